@@ -28,7 +28,7 @@ use growler_results::visible::without_secrets;
 
 use crate::error::{Blame, CommandError};
 use crate::spec::What;
-use crate::terminal::{complain, has_colours, print, print_json, print_lines, print_verdict};
+use crate::terminal::{complain, has_colours, print, print_json, print_lines};
 use inspect::{compare, export, report, repro, runs};
 
 /// Test a DynamoDB-compatible store's consistency guarantees under faults.

@@ -5,6 +5,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use clap::{Args, Command, FromArgMatches};
+use growler_results::internal::{Layout, Summary};
 use growler_results::test_file::without_output;
 use growler_results::verdict::{Results, Verdict};
 use growler_results::visible::without_secrets;
@@ -113,7 +114,8 @@ impl std::fmt::Display for Outcome {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "verdict: {}", self.verdict().name())?;
         let report = self.report.iter().map(|page| format!("report: {}", page.display()));
-        let mut lines = crate::cli::results::lines(&self.results, None, false).into_iter().chain(report);
+        let summary = Summary::of_run(&self.directory, &self.results);
+        let mut lines = summary.lines(Layout::default()).into_iter().chain(report);
         lines.try_for_each(|line| write!(f, "\n{}", growler_results::visible::visible(&line)))
     }
 }

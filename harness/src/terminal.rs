@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use anstream::stream::RawStream;
 use anstream::{AutoStream, ColorChoice};
 use anstyle::{AnsiColor, Style};
-use growler_results::internal::json_line;
+use growler_results::internal::{Layout, json_line};
 use growler_results::verdict::Verdict;
 use growler_results::visible::{self, visible};
 use serde::Serialize;
@@ -40,6 +40,14 @@ pub(crate) fn be_verbose() {
 
 pub(crate) fn is_verbose() -> bool {
     VERBOSE.load(Ordering::Relaxed)
+}
+
+/// How to lay results out. `COLUMNS` overrides the terminal's width, and gives one to a pipe.
+pub(crate) fn layout() -> Layout {
+    let given = std::env::var("COLUMNS").ok().and_then(|columns| columns.parse().ok());
+    let measured =
+        || terminal_size::terminal_size_of(std::io::stdout()).map(|(width, _)| usize::from(width.0));
+    Layout { columns: given.or_else(measured), is_verbose: is_verbose() }
 }
 
 /// Whether standard error is a terminal, without `--quiet`.

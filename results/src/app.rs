@@ -3,6 +3,7 @@
 mod failure;
 mod file;
 mod reports;
+mod summary;
 mod test_results;
 mod text;
 

@@ -11,6 +11,8 @@ use crate::baseline::{Changes, Record};
 use crate::verdict::Verdict;
 
 mod report;
+mod summary;
+mod wording;
 
 /// `audit.json`, and what `growler audit --json` prints.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

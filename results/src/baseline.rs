@@ -13,8 +13,8 @@ mod marking;
 mod record;
 
 pub use changes::{Change, Changes};
-pub use digest::{Digest, rerun_note};
-pub(crate) use digest::{RERUN, TEMPLATE};
+pub use digest::Digest;
+pub(crate) use digest::{TEMPLATE, rerun_note};
 pub use failures::Failure;
 pub use gate::Gate;
 pub use record::{Record, case_outcomes};

@@ -19,7 +19,10 @@ use crate::audit::{Asked, Audit, AuditFile};
 use crate::files::contents::ReportError;
 use crate::files::schema::Versioned;
 use crate::history::ReadHistory;
-use crate::suite::{SuiteFile, table};
+use crate::suite::SuiteFile;
+use crate::suite::runs::SuiteRuns;
+use crate::summary::data::Summary;
+use crate::summary::text::Layout;
 use crate::text::visible::visible;
 use crate::verdict::{Expectations, FailureReason, OpCounts, Results, RunEnd, Verdict, VerdictInput};
 
@@ -31,7 +34,27 @@ pub type History = ReadHistory;
 #[deprecated(note = "use `lines`")]
 #[must_use]
 pub fn text(suite: &SuiteFile) -> String {
-    table::lines(suite).join("\n")
+    lines(suite).join("\n")
+}
+
+/// The lines that follow a suite's verdict.
+#[must_use]
+pub fn lines(suite: &SuiteFile) -> Vec<String> {
+    Summary::of_suite(suite, &SuiteRuns::default()).lines(Layout::default())
+}
+
+impl Audit {
+    /// `summary.md`, given the suite that this audit evaluates.
+    #[must_use]
+    pub fn summary(&self, _suite: &SuiteFile) -> String {
+        Summary::of_audit(self, &SuiteRuns::default()).markdown()
+    }
+
+    /// The text that follows the verdict on standard output.
+    #[must_use]
+    pub fn lines(&self) -> Vec<String> {
+        Summary::of_audit(self, &SuiteRuns::default()).lines(Layout::default())
+    }
 }
 
 impl Results {

@@ -47,6 +47,7 @@ pub mod runs_index;
 #[doc(hidden)]
 pub mod series;
 pub mod suite;
+pub mod summary;
 mod text;
 pub mod verdict;
 
@@ -60,7 +61,7 @@ pub use files::run::RunFolder;
 pub use files::test_file::TestFile;
 pub use files::{run, schema, test_file};
 pub use history::{Recorder, read_history};
-pub use render::{junit, show, summary};
+pub use render::{junit, show};
 #[doc(hidden)]
 pub use text::{secrets, visible};
 pub use verdict::{Judgement, Results, Verdict, judge};
@@ -78,7 +79,7 @@ pub mod internal {
         DeviationRecord, ExchangeRecord, FailedTest, FindingStatus, FixedNames, RuleScope, Tally,
         failed_tests,
     };
-    pub use crate::baseline::{Change, Changes, Digest, Failure, Gate, Record, case_outcomes, rerun_note};
+    pub use crate::baseline::{Change, Changes, Digest, Failure, Gate, Record, case_outcomes};
     pub use crate::files::baseline_file::{BaselineFile, KnownFinding};
     pub use crate::files::directory::ResultDirectory;
     pub use crate::files::node_log::capture_time;
@@ -91,6 +92,9 @@ pub mod internal {
     pub use crate::history::long::{LongHistory, Operations};
     pub use crate::history::writer::hold_for_session;
     pub use crate::repro::suite::SuiteRepro;
+    pub use crate::suite::runs::SuiteRuns;
+    pub use crate::summary::data::Summary;
+    pub use crate::summary::text::Layout;
     pub use crate::text::escape::{json_file, json_line};
     pub use crate::text::redaction::known::{SecretSet, masked, masked_field, masked_json, masked_output};
     pub use crate::text::redaction::supplied::redacted_arguments;

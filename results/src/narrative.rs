@@ -165,7 +165,7 @@ fn offsets(op: &Operation<'_>) -> String {
 }
 
 /// A short form of a value: a long list becomes its length.
-fn brief(value: &Value) -> String {
+pub(crate) fn brief(value: &Value) -> String {
     if value.is_null() {
         return "nothing".to_owned();
     }

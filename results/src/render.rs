@@ -7,11 +7,12 @@ use growler_checker::history::History;
 use crate::files::contents::{Abridged, Contents, ReportError, with_shown};
 use crate::files::recording::Recording;
 use crate::files::run::RunFolder;
-use crate::report;
+use crate::summary::data::Summary;
+use crate::summary::diagnostic::DiagnosticsFile;
 use crate::verdict::Results;
+use crate::{report, summary};
 
 pub mod junit;
-pub mod summary;
 
 /// Writes a run's `junit.xml`, `summary.md` and `index.html`, and appends the summary to `step_summary`, the file that
 /// `GITHUB_STEP_SUMMARY` names. If one report fails, the others are still written.
@@ -37,14 +38,17 @@ fn write_all(
     abridged: Option<Abridged<'_>>,
     step_summary: Option<&Path>,
 ) -> Vec<ReportError> {
-    let mut failures: Vec<_> = junit::write(run).err().into_iter().collect();
-    match Contents::read(run, history, Vec::new()) {
-        Ok(contents) => {
-            let contents = Contents { abridged, ..contents };
-            failures.extend(summary::write_from(&contents, run, step_summary).err());
-            failures.extend(report::build_from(&contents, run).err());
-        }
-        Err(e) => failures.push(e),
-    }
-    failures
+    let contents = match Contents::read(run, history, Vec::new()) {
+        Ok(contents) => Contents { abridged, ..contents },
+        Err(error) => return junit::write(run).err().into_iter().chain([error]).collect(),
+    };
+
+    let summary = Summary::of_contents(&contents, run.path());
+    let written = [
+        junit::write_from(run, &summary),
+        summary::write_from(&summary, run, step_summary),
+        DiagnosticsFile::write(run, &summary.findings).map_err(ReportError::from),
+        report::build_from(&contents, &summary, run).map(drop),
+    ];
+    written.into_iter().filter_map(Result::err).collect()
 }

@@ -5,7 +5,6 @@
 //! one view at a time, and add zoom, search and the timeline of operations. The output depends only on the run's files.
 
 mod axis;
-mod bare_history;
 mod cause;
 mod charts;
 mod convergence;
@@ -13,7 +12,6 @@ mod copies;
 mod diagram;
 mod exchanges;
 mod findings;
-mod meaning;
 mod objectives;
 mod overview;
 mod performance;
@@ -36,16 +34,17 @@ use serde::Serialize;
 
 use crate::analysis::activity::Activity;
 use crate::analysis::availability::disturbances;
-use crate::baseline::{self, Digest};
+use crate::analysis::{bare_history, meaning};
+use crate::baseline;
 use crate::files::contents::{Abridged, Contents, FaultSource, ReportError, open_with, with_shown};
 use crate::files::recording::{Reading, Recording};
 use crate::files::run::{RunFolder, replace_file};
 use crate::files::test_file::Timings;
-
+use crate::summary::{self, data::Summary};
 use crate::text::escape;
 use crate::text::visible::visible;
 use crate::text::words::{seconds, sentence_case};
-use crate::verdict::Results;
+use crate::verdict::{Results, Verdict};
 
 /// The report's templates, by the names under which they include one another. The first is the page.
 const TEMPLATES: [(&str, &str); 21] = [
@@ -92,14 +91,20 @@ impl Reading<'_> {
     /// # Errors
     /// As for that.
     pub fn build_report(self, run: &RunFolder) -> Result<PathBuf, ReportError> {
-        open_with(run, self, |contents| build_from(contents, run))
+        open_with(run, self, |contents| {
+            build_from(contents, &Summary::of_contents(contents, run.path()), run)
+        })
     }
 }
 
 /// Like [`build`], from contents that were already read.
-pub(crate) fn build_from(contents: &Contents<'_>, run: &RunFolder) -> Result<PathBuf, ReportError> {
+pub(crate) fn build_from(
+    contents: &Contents<'_>,
+    summary: &Summary,
+    run: &RunFolder,
+) -> Result<PathBuf, ReportError> {
     let started = contents.test.as_ref().and_then(|test| test.timings.started.parse().ok());
-    let page = render(contents, &run.path().to_string_lossy(), started)?;
+    let page = render(contents, summary, &run.path().to_string_lossy(), started)?;
     contents.verify(run.path())?;
     run.write_bytes(&run.index_html(), page.as_bytes())?;
     Ok(run.index_html())
@@ -154,7 +159,9 @@ fn write_page(
     };
 
     let started = shifted.as_ref().and_then(bare_history::Shifted::started);
-    let page = render(&contents, &file.to_string_lossy(), started)?;
+    let mut summary = Summary::of_contents(&contents, file);
+    summary.add_scope("consistency model", results.promise.clone());
+    let page = render(&contents, &summary, &file.to_string_lossy(), started)?;
     contents.verify(file)?;
     Ok(replace_file(to, page.as_bytes())?)
 }
@@ -162,6 +169,7 @@ fn write_page(
 /// Renders the page. `folder` is the run's path, for the commands that it shows. `started` is the wall-clock time at 0 s.
 fn render(
     contents: &Contents<'_>,
+    summary: &Summary,
     folder: &str,
     started: Option<jiff::Timestamp>,
 ) -> Result<String, ReportError> {
@@ -194,8 +202,8 @@ fn render(
         scripts => Value::from_safe_string(script::bundle()),
         data => Value::from_safe_string(script_safe(&data)?),
         shown => Serde(shown),
-        overview => Serde(overview::overview(contents, folder, measured.as_deref())),
-        baseline => Serde(contents.results.as_ref().and_then(|results| Digest::of(results.baseline.as_slice()))),
+        overview => Serde(overview::overview(contents, measured.as_deref())),
+        compact => true,
         rerun => contents.results.as_ref().and_then(|results| results.rerun.clone()),
         objectives => Serde(contents.results.as_ref().map(|results| &results.objectives)),
         objective_charts => Serde(objectives::charts(contents, axis)),
@@ -214,11 +222,21 @@ fn render(
         node_logs => Serde(cause::node_logs(contents)),
         notes => contents.all_notes(),
     };
-    render_template(
-        "index.html",
-        &[&TEMPLATES[..], &diagram::TEMPLATES, &[baseline::TEMPLATE]].concat(),
-        page,
-    )
+    render_page(&[&TEMPLATES[..], &diagram::TEMPLATES].concat(), summary, page)
+}
+
+/// Renders an `index.html` from the first of `templates`, which may include the head and the baseline of the `summary`.
+pub(crate) fn render_page(
+    templates: &[(&'static str, &'static str)],
+    summary: &Summary,
+    data: Value,
+) -> Result<String, ReportError> {
+    let head = context! {
+        summary => Serde(summary),
+        sign => summary.verdict.map_or("?", Verdict::sign),
+        ..data
+    };
+    render_template("index.html", &[templates, &summary::TEMPLATES, &[baseline::TEMPLATE]].concat(), head)
 }
 
 /// Renders the first of `templates`, which may include the others. Names must end in `.html`, which turns on escaping.

@@ -3,7 +3,8 @@
 //! A suite is a table. Rows are tests, columns are seeds, and each cell is a run of `growler test` with its own directory.
 //! `suite.json` ([`SuiteFile`]) holds the planned runs, their verdicts and paths, and the requested figures. It is rewritten
 //! after every run, so an interrupted suite shows its progress. The HTML report ([`page`]), JUnit ([`junit`]), Markdown
-//! ([`summary`]) and the text table depend only on that file. A suite may also draw a map of [`Figure`]s.
+//! ([`summary`]) and the terminal's text depend on that file, and take the evidence of findings from the runs.
+//! A suite may also draw a map of [`Figure`]s.
 //!
 //! One function, `count`, decides how a run counts. The suite's verdict is the most severe of those, by
 //! [`Verdict::combine`](crate::Verdict::combine). This module starts no runs.
@@ -16,6 +17,7 @@ pub mod junit;
 #[doc(hidden)]
 pub mod map;
 pub mod page;
+pub(crate) mod runs;
 pub mod summary;
 #[doc(hidden)]
 pub mod table;

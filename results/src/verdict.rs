@@ -36,8 +36,8 @@ pub(crate) use outcomes::Outcomes;
 pub use outcomes::{FailureReason, OpCounts, Refused, failure_lines};
 pub use placement::{CellPlacement, FinalPlacement, PartitionPlacement};
 pub use reasons::Reason;
+pub(crate) use results::counts_by_name;
 pub use results::{Limitation, Results, on_keys};
-pub(crate) use results::{counts_by_name, total_of};
 #[doc(hidden)]
 pub use sensitivity::{PLACES_MIN, by_kind, within};
 

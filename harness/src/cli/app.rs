@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use clap::{Args, value_parser};
+use growler_results::internal::Summary;
 use growler_results::schema::Versioned;
 use growler_results::verdict::Verdict;
 
@@ -99,10 +100,7 @@ impl AppCommand {
         if self.json {
             super::print_json(&Versioned::new(&file)).internal()?;
         } else {
-            super::print_verdict(file.verdict);
-            super::print_lines(file.lines());
-            super::print(&format!("report: {}/index.html", file.directory));
-            super::print(&file.directory);
+            super::results::print_with_directory(&Summary::of_app(&file), file.directory.as_ref());
         }
         Ok(file.verdict.unwrap_or(Verdict::Internal))
     }

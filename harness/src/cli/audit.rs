@@ -150,20 +150,13 @@ impl AuditCommand {
 
     /// Writes the audit's files, and prints its verdict.
     fn publish(&self, mut reports: suite::Reports) -> Result<Verdict, CommandError> {
-        let directory = reports.folder.path().to_owned();
         let verdict = reports.publish();
-        let audit = reports.audit.context("the audit has no result").internal()?;
+        let audit = reports.audit.as_ref().context("the audit has no result").internal()?;
         if self.json {
             super::suite::warn_of_notes(&reports.suite);
             super::print_json(&Versioned::new(&audit)).internal()?;
         } else {
-            super::print_verdict(Some(verdict));
-            super::print_lines(audit.lines());
-            if !audit.causes.is_empty() {
-                super::print(&format!("bug reports and scripts: growler repro {}", directory.display()));
-            }
-            super::print(&format!("report: {}", directory.join("audit.html").display()));
-            super::print(&directory.display().to_string());
+            super::results::print_with_directory(&reports.summary(), reports.folder.path());
         }
         Ok(verdict)
     }

@@ -8,6 +8,7 @@ mod initial;
 mod objectives;
 mod parsers;
 mod suite;
+mod summary;
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -143,12 +144,13 @@ impl CheckCommand {
         // Work that exceeds a limit goes on until the process ends.
         let command: &'static Self = Box::leak(Box::new(self));
         let run: Option<&'static RecordedRun> = run.map(|run| &*Box::leak(Box::new(run)));
-        let results = command.results(run)?;
+        let memory = MemoryLimit::watch(command.memory_limit);
+        let (results, history) = command.results(run, memory)?;
 
         if command.json {
             super::print_json(&Versioned::new(&results)).internal()?;
         } else {
-            super::results::print(&results, command.checked_as(&results, run.is_some()));
+            super::results::print_summary(&command.summary(&results, history, run, memory));
         }
         Ok(results.verdict)
     }
@@ -177,8 +179,11 @@ impl CheckCommand {
     }
 
     /// Reads and checks the history, decides the verdict, and writes the page.
-    fn results(&'static self, run: Option<&'static RecordedRun>) -> Result<Results, CommandError> {
-        let memory = MemoryLimit::watch(self.memory_limit);
+    fn results(
+        &'static self,
+        run: Option<&'static RecordedRun>,
+        memory: &'static MemoryLimit,
+    ) -> Result<(Results, Option<Loaded>), CommandError> {
         let mut assessment = Assessment::default();
         let (history, mut input) = match memory.run(move || self.prepare(run, memory)) {
             Ok(prepared) => {
@@ -213,7 +218,7 @@ impl CheckCommand {
         }
 
         self.write_page(history, &mut results, memory)?;
-        Ok(results)
+        Ok((results, history))
     }
 
     /// Adds what a run's files say beyond its history.
@@ -229,16 +234,6 @@ impl CheckCommand {
             input.baseline.clone_from(&run.test.baseline);
         }
         input.inconclusive.extend(baseline::unfinished_case(&run.test, &input.evaluation));
-    }
-
-    /// The models that the history was checked against, and which of them were not given.
-    fn checked_as(&self, results: &Results, is_run: bool) -> Option<String> {
-        let mark = |is_given: bool, how| if is_given || is_run { "" } else { how };
-        let Results { model, promise, .. } = results;
-        let inferred = mark(self.model.is_some() || self.model_command.is_some(), " (inferred)");
-        let default = mark(self.promise.is_some(), " (its default)");
-        (!model.is_empty())
-            .then(|| format!("model: {model}{inferred}; consistency model: {promise}{default}"))
     }
 
     fn read(&self, test: Option<&TestFile>, memory: &MemoryLimit) -> Result<Imported, CommandError> {

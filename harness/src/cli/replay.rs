@@ -2,7 +2,7 @@
 
 use anyhow::anyhow;
 use clap::{Args, value_parser};
-use growler_results::internal::{AppFile, AppFolder, redacted_arguments};
+use growler_results::internal::{AppFile, AppFolder, Summary, redacted_arguments};
 use growler_results::schema::Versioned;
 use growler_results::test_file::command_line;
 use growler_results::verdict::Verdict;
@@ -13,7 +13,7 @@ use crate::campaign::app::Replay;
 use crate::campaign::shrink::{Original, Session, Source, shows};
 use crate::error::{Blame, CommandError};
 use crate::spec::redacted;
-use crate::terminal::{print, print_json, print_verdict, say, warn};
+use crate::terminal::{layout, print, print_json, print_lines, print_verdict, say, warn};
 
 const EXAMPLES: &str = "Examples:
   growler replay runs/latest
@@ -59,6 +59,9 @@ struct Replayed {
     reproduced: bool,
     run: Option<String>,
     reasons: Vec<String>,
+    /// Absent if the run printed no results, and for an application.
+    #[serde(skip)]
+    summary: Option<Summary>,
 }
 
 impl ReplayCommand {
@@ -101,7 +104,7 @@ impl ReplayCommand {
         // Not silenced by --quiet: the options may be somebody else's.
         warn(&format!("replaying: {}", command_line(&command)));
         let runs = self.repeat(|number| self.replay_once(&session, number));
-        self.report(runs, &command, session.original.anomaly.as_deref(), 3)
+        self.report(runs, &command, session.original.anomaly.as_deref())
     }
 
     fn replay_once(&self, session: &Session, number: u32) -> (Replayed, bool) {
@@ -113,8 +116,10 @@ impl ReplayCommand {
         // A signal may come as the child ends by itself.
         let stopped = session.is_interrupted();
         let verdict = if stopped { tested.verdict.combine(Verdict::Interrupted) } else { tested.verdict };
-        let run = tested.results.and_then(|results| results.run);
-        (Replayed { verdict, reproduced, run, reasons: tested.reasons }, stopped)
+        let run = tested.results.as_ref().and_then(|results| results.run.clone());
+        let summary =
+            run.as_ref().zip(tested.results).map(|(run, results)| Summary::of_run(run.as_ref(), &results));
+        (Replayed { verdict, reproduced, run, reasons: tested.reasons, summary }, stopped)
     }
 
     fn replay_application(&self, file: &AppFile) -> Result<Vec<Replayed>, CommandError> {
@@ -145,11 +150,17 @@ impl ReplayCommand {
             let reasons =
                 lines.iter().map(|line| line.strip_prefix("  ").unwrap_or(line).to_owned()).collect();
             (
-                Replayed { verdict, reproduced: verdict == Verdict::Violation, run: None, reasons },
+                Replayed {
+                    verdict,
+                    reproduced: verdict == Verdict::Violation,
+                    run: None,
+                    reasons,
+                    summary: None,
+                },
                 verdict == Verdict::Interrupted,
             )
         });
-        self.report(runs, &command, Some(&replay.kind), usize::MAX)
+        self.report(runs, &command, Some(&replay.kind))
     }
 
     /// Calls `once` with the number of each run. It also returns whether the user has interrupted.
@@ -174,13 +185,12 @@ impl ReplayCommand {
         runs
     }
 
-    /// Prints the result, with at most so many `reasons` of one run.
+    /// Prints the result, with the summary of the most telling run.
     fn report(
         &self,
         runs: Vec<Replayed>,
         command: &[String],
         anomaly: Option<&str>,
-        reasons: usize,
     ) -> Result<Vec<Replayed>, CommandError> {
         let reproduced = runs.iter().filter(|run| run.reproduced).count();
         if self.source.json {
@@ -194,7 +204,11 @@ impl ReplayCommand {
         let overall = verdict(&runs);
         let telling = runs.iter().max_by_key(|run| (run.reproduced, run.verdict == overall));
         print_verdict(Some(overall));
-        telling.iter().flat_map(|run| &run.reasons).take(reasons).for_each(|why| print(&format!("  {why}")));
+        if let Some(summary) = telling.and_then(|run| run.summary.as_ref()) {
+            print_lines(summary.lines(layout()));
+        } else {
+            telling.iter().flat_map(|run| &run.reasons).for_each(|why| print(&format!("  {why}")));
+        }
         print(&format!("{} showed in {reproduced} of {} runs", anomaly.unwrap_or("a violation"), runs.len()));
         telling.iter().filter_map(|run| run.run.as_deref()).for_each(print);
         Ok(runs)
@@ -222,7 +236,13 @@ mod tests {
 
     #[test]
     fn a_commit_is_bad_only_with_the_anomaly_and_good_only_if_every_run_passed() {
-        let run = |verdict, reproduced| Replayed { verdict, reproduced, run: None, reasons: Vec::new() };
+        let run = |verdict, reproduced| Replayed {
+            verdict,
+            reproduced,
+            run: None,
+            reasons: Vec::new(),
+            summary: None,
+        };
         let codes =
             Verdict::ALL.map(|verdict| bisect_code(&[run(verdict, false), run(Verdict::Pass, false)]));
         assert_eq!(codes, [0, 125, 125, 125, 125, 130, 125, 125]);

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use anyhow::anyhow;
 use clap::Args;
 use growler_results::schema::Versioned;
-use growler_results::suite::{Shard, SuiteFile, table};
+use growler_results::suite::{Shard, SuiteFile};
 use growler_results::verdict::Verdict;
 
 use crate::campaign::suite::{self, Overrides, Reports, Seeds};
@@ -101,9 +101,7 @@ pub(crate) fn publish(mut reports: Reports, json: bool) -> Result<Verdict, Comma
         warn_of_notes(&reports.suite);
         super::print_json(&Versioned::new(&reports.suite)).internal()?;
     } else {
-        super::print_verdict(Some(verdict));
-        super::print_lines(table::lines(&reports.suite));
-        super::print(&reports.folder.path().display().to_string());
+        super::results::print_with_directory(&reports.summary(), reports.folder.path());
     }
     Ok(verdict)
 }

@@ -1,6 +1,7 @@
 //! `growler test`: runs one test.
 
 use clap::Args;
+use growler_results::internal::Summary;
 use growler_results::schema::Versioned;
 use growler_results::verdict::Verdict;
 
@@ -43,12 +44,8 @@ impl TestCommand {
         if self.options.json {
             super::print_json(&Versioned::new(&finished.results)).internal()?;
         } else {
-            super::results::print(&finished.results, None);
-            let page = finished.folder.join("index.html");
-            if page.is_file() {
-                super::print(&format!("report: {}", page.display()));
-            }
-            super::print(&finished.folder.display().to_string());
+            let summary = Summary::of_run(&finished.folder, &finished.results);
+            super::results::print_with_directory(&summary, &finished.folder);
         }
         Ok(finished.results.verdict)
     }

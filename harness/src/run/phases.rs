@@ -106,7 +106,8 @@ impl Run {
         due.send_replace(None);
         self.end_phase(PhaseKind::Main, began);
 
-        let began = self.begin_phase(PhaseKind::Recovery, "healing");
+        let activity = if self.spec.faults.kinds.is_empty() { "" } else { "healing" };
+        let began = self.begin_phase(PhaseKind::Recovery, activity);
         let roster = scene.probes.roster.clone();
         let interrupt = self.interrupt.clone();
         halting.spawn(async move {

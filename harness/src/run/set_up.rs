@@ -29,7 +29,10 @@ impl Run {
     }
 
     async fn run_system(&mut self, logs: PathBuf) {
-        let began = self.begin_phase(PhaseKind::SetUp, "starting the system under test");
+        let is_running = self.spec.target.endpoints().is_some();
+        let activity =
+            if is_running { "connecting to the endpoint" } else { "starting the system under test" };
+        let began = self.begin_phase(PhaseKind::SetUp, activity);
         let system = tokio::select! {
             system = System::start(&self.spec, logs) => system,
             () = self.interrupt.wait(), if self.spec.target.can_abandon_start() => return self.end_phase(PhaseKind::SetUp, began),

@@ -14,7 +14,7 @@ use crate::files::phase_kind::PhaseKind;
 use crate::narrative::{Step, tell};
 use crate::plan::FaultEntry;
 use crate::text::visible::visible;
-use crate::text::words::{displayed, duration, join_and};
+use crate::text::words::{displayed, duration, join_and, sentence_case};
 use crate::verdict::{Crash, RecoveryMiss, WHOLE};
 
 /// How long a healed fault counts as recent.
@@ -72,9 +72,18 @@ impl<'a> Situation<'a> {
         Some(Self { incident, span: (from, to), active, healed, leadership, end_ns, knows_all_faults })
     }
 
-    /// `During partition n3; n1 and n3 both claimed to lead p0`. Empty if neither faults nor leaders are known.
+    /// `during partition n3; n1 and n3 both claimed to lead p0`. Empty if neither faults nor leaders are known.
+    pub(crate) fn clauses(&self) -> String {
+        self.with_leaders(self.fault_clause())
+    }
+
+    /// The same at the start of a sentence. A node's name keeps its case.
     pub(crate) fn summary(&self) -> String {
-        let clauses: Vec<_> = self.fault_clause().into_iter().chain(self.leader_clause()).collect();
+        self.with_leaders(self.fault_clause().as_deref().map(sentence_case))
+    }
+
+    fn with_leaders(&self, faults: Option<String>) -> String {
+        let clauses: Vec<_> = faults.into_iter().chain(self.leader_clause()).collect();
         clauses.join("; ")
     }
 
@@ -89,13 +98,13 @@ impl<'a> Situation<'a> {
                 _ => true,
             });
         Some(match (during.is_empty(), between.is_empty(), self.healed.first()) {
-            (false, true, _) => format!("During {}", titles(&during)),
-            (false, false, _) => format!("During {}, with {} in between", titles(&during), titles(&between)),
-            (true, false, _) => format!("Between the operations: {}", titles(&between)),
+            (false, true, _) => format!("during {}", titles(&during)),
+            (false, false, _) => format!("during {}, with {} in between", titles(&during), titles(&between)),
+            (true, false, _) => format!("between the operations: {}", titles(&between)),
             (true, true, Some((fault, ns))) if *ns <= RECENT_NS => {
                 format!("{} after {} ended", duration(*ns), title(fault))
             }
-            (true, true, _) if self.knows_all_faults => "No fault was active".to_owned(),
+            (true, true, _) if self.knows_all_faults => "no fault was active".to_owned(),
             (true, true, _) => return None,
         })
     }

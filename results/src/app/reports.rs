@@ -1,6 +1,5 @@
 //! The directory of an application's test, with its HTML, JUnit and Markdown reports.
 
-use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -9,13 +8,15 @@ use minijinja::{Value, context};
 use quick_junit::{NonSuccessKind, TestCase, TestCaseStatus, TestSuite};
 
 use super::file::{AppFile, AppFinding, CommandResult, DeviationRecord, FindingStatus};
+use super::summary::diagnostics;
 use crate::files::contents::ReportError;
 use crate::files::directory::ResultDirectory;
 use crate::files::run::{RunError, RunFolder, create_folder, read_json, replace_file};
 use crate::render::junit::{self, failed, skipped, verdict_status};
-use crate::render::summary::append_to;
-use crate::report::{STYLE, render_template};
-use crate::text::escape::{code_block, escaped};
+use crate::report::{STYLE, render_page};
+use crate::summary::append_to;
+use crate::summary::data::Summary;
+use crate::summary::text::WIDTH;
 use crate::text::visible::visible;
 use crate::text::words::moment;
 use crate::verdict::Verdict;
@@ -78,7 +79,7 @@ impl AppFolder {
     /// Writes `app.json` and all reports, and appends the summary to `step_summary`. Returns the errors.
     #[must_use]
     pub fn publish(&self, file: &AppFile, step_summary: Option<&Path>) -> Vec<ReportError> {
-        let summary = summary(file);
+        let summary = Summary::of_app(file).markdown();
         let write = |name: &str, text: &str| Ok(replace_file(&self.0.join(name), text.as_bytes())?);
         let results = [
             self.write(file).map_err(ReportError::from),
@@ -102,9 +103,10 @@ fn junit_xml(file: &AppFile) -> Result<String, ReportError> {
         }
         suite.add_test_case(case);
     };
-    for (number, finding) in (1..).zip(&file.findings) {
-        let (name, lines) = (format!("{number}. {}", finding.title()), file.finding_lines(number));
-        let kind = finding.deviations.last().map_or("violation", |deviation| &deviation.kind);
+    for ((number, finding), diagnostic) in (1..).zip(&file.findings).zip(diagnostics(file)) {
+        let name = format!("{number}. {}", finding.title());
+        let lines = diagnostic.body(WIDTH, false);
+        let kind = &diagnostic.kind;
         match finding.status {
             _ if finding.allowed => add(&name, TestCaseStatus::success(), &lines),
             FindingStatus::Confirmed => {
@@ -122,28 +124,7 @@ fn junit_xml(file: &AppFile) -> Result<String, ReportError> {
     let verdict = file.verdict.filter(|&verdict| verdict != Verdict::Violation).unwrap_or(Verdict::Pass);
     add("run", verdict_status(verdict, &[file.reasons.clone(), output].concat()), &file.notes);
     suite.set_time(Duration::from_millis(file.took_ms));
-    junit::xml("growler", suite)
-}
-
-fn summary(file: &AppFile) -> String {
-    let mut text = format!("## growler app: {}\n\n", file.verdict.map_or("unfinished", Verdict::name));
-    text.push_str(&code_block("sh", &visible(&file.command_line())));
-    for line in file.reasons.iter().chain(&file.notes) {
-        let _ = writeln!(text, "\n- {}", escaped(line));
-    }
-    text.extend(
-        file.clean_run_problem()
-            .map(|result| format!("\n{}", code_block("text", &junit::text(&result.lines())))),
-    );
-    for (number, finding) in (1..).zip(&file.findings) {
-        let lines = code_block("text", &junit::text(&file.finding_lines(number)));
-        let _ = write!(text, "\n### {number}. {}\n\n{lines}", escaped(&finding.title()));
-    }
-    text.extend((!file.coverage.is_empty()).then_some("\n| kind | deviations |\n|---|---|\n"));
-    for kind in &file.coverage {
-        let _ = writeln!(text, "| {} | {} |", escaped(&kind.kind), escaped(&kind.describe()));
-    }
-    text
+    junit::xml("growler", suite, &Summary::of_app(file))
 }
 
 fn result_context(result: &CommandResult) -> Value {
@@ -184,26 +165,11 @@ fn page(file: &AppFile) -> Result<String, ReportError> {
     let coverage = file.coverage.iter().map(|kind| Value::from(Serde((kind.clone(), kind.describe()))));
     let page = context! {
         style => Value::from_safe_string(STYLE.to_owned()),
-        verdict => file.verdict.map_or("none", Verdict::name),
-        sign => file.verdict.map_or("?", Verdict::sign),
-        title => match file.verdict {
-            Some(Verdict::Pass) => "Pass",
-            Some(Verdict::Violation) => "Violation",
-            Some(Verdict::Unknown) => "Unknown",
-            Some(Verdict::Vacuous) => "Vacuous",
-            Some(Verdict::Interrupted) => "Interrupted",
-            Some(_) => "Could not run",
-            None => "Unfinished",
-        },
-        command => file.command_line(),
-        set_up => file.set_up.clone(),
         started => moment(&file.started),
-        reasons => file.reasons.clone(),
-        notes => file.notes.clone(),
         figures => Value::from(Serde(file.figures())),
         clean_run => file.clean_run_problem().map(result_context),
         findings => (1..).zip(&file.findings).map(finding).collect::<Vec<_>>(),
         coverage => coverage.collect::<Vec<_>>(),
     };
-    render_template("index.html", &TEMPLATES, page)
+    render_page(&TEMPLATES, &Summary::of_app(file), page)
 }

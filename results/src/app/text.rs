@@ -141,7 +141,7 @@ impl CommandResult {
     /// The failed tests with their messages and frames, or the end of the output.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
-        aligned(&self.facts())
+        aligned(self.facts())
     }
 }
 
@@ -160,13 +160,19 @@ fn abridged(names: &[String]) -> Vec<String> {
     first.iter().cloned().chain(more).collect()
 }
 
-/// Each label is shown once for the lines that share it.
-fn aligned(facts: &[Fact]) -> Vec<String> {
-    let line = |(at, (label, text)): (usize, &Fact)| {
-        let is_repeated = at > 0 && facts[at - 1].0 == *label;
-        format!("  {:<10} {text}", if is_repeated { "" } else { label })
-    };
-    facts.iter().enumerate().map(line).collect()
+/// Leaves each label only on the first of the lines that share it.
+fn without_repeated_labels(mut facts: Vec<Fact>) -> Vec<Fact> {
+    let mut previous = "";
+    for (label, _) in &mut facts {
+        if std::mem::replace(&mut previous, label) == *label {
+            *label = "";
+        }
+    }
+    facts
+}
+
+fn aligned(facts: Vec<Fact>) -> Vec<String> {
+    without_repeated_labels(facts).iter().map(|(label, text)| format!("  {label:<10} {text}")).collect()
 }
 
 impl AppFinding {
@@ -176,9 +182,8 @@ impl AppFinding {
         if is_cause { &self.deviations } else { &[] }
     }
 
-    /// A line that names it.
-    #[must_use]
-    pub fn title(&self) -> String {
+    /// The deviations that make the command fail, and how certain that is.
+    pub(super) fn cause(&self) -> String {
         let titles: Vec<_> = self.described().iter().map(DeviationRecord::title).collect();
         let cause = match titles.is_empty() {
             false if self.status == FindingStatus::Confirmed => titles.join(" together with "),
@@ -191,13 +196,19 @@ impl AppFinding {
             FindingStatus::Flaky => "flaky: ",
             FindingStatus::Unfinished => "unconfirmed: ",
         };
+        format!("{status}{cause}")
+    }
+
+    /// A line that names it.
+    #[must_use]
+    pub fn title(&self) -> String {
         let acceptance = match (self.recorded, self.allowed) {
             (true, _) => " (recorded)",
             (false, true) => " (allowed)",
             (false, false) if !self.new_tests.is_empty() => " (known, but new tests fail)",
             (false, false) => "",
         };
-        format!("{status}{cause}{acceptance}")
+        self.cause() + acceptance
     }
 
     /// How the command ended, and how often.
@@ -219,11 +230,15 @@ impl AppFinding {
     /// What was done, what followed, and what to do.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
+        aligned(self.rows())
+    }
+
+    pub(super) fn rows(&self) -> Vec<Fact> {
         let deviations = self.described().iter().flat_map(DeviationRecord::facts);
         let mut facts: Vec<_> = deviations.chain([("result", self.evidence())]).collect();
         facts.extend(abridged(&self.new_tests).into_iter().map(|test| ("new test", test)));
         facts.extend(self.result.facts());
-        aligned(&facts)
+        without_repeated_labels(facts)
     }
 }
 
@@ -233,7 +248,7 @@ impl Coverage {
         let mut shapes: Vec<_> =
             self.untested.iter().take(NAMES).map(|shape| ("untested", shape.clone())).collect();
         shapes.extend((self.untested.len() > NAMES).then(|| ("untested", "and more".to_owned())));
-        aligned(&shapes)
+        aligned(shapes)
     }
 
     /// What became of its deviations.
@@ -270,11 +285,6 @@ impl AppFile {
         Some(command_line(&arguments.map(str::to_owned)))
     }
 
-    pub(super) fn finding_lines(&self, number: usize) -> Vec<String> {
-        let replay = Vec::from_iter(self.replay(number).map(|command| ("replay", command)));
-        [self.findings[number - 1].lines(), aligned(&replay)].concat()
-    }
-
     /// The clean run's result, if it explains the verdict.
     pub(super) fn clean_run_problem(&self) -> Option<&CommandResult> {
         let baseline = self.baseline.as_ref()?;
@@ -288,25 +298,6 @@ impl AppFile {
             ("clean run", format!("{} in {}", counted(run.requests, "request"), time(run.took_ms)))
         });
         let runs = ("runs", format!("{} in {}", self.runs, time(self.took_ms)));
-        baseline.into_iter().chain([runs, ("seed", self.seed.to_string())]).collect()
-    }
-
-    /// The text that follows the verdict.
-    #[must_use]
-    pub fn lines(&self) -> Vec<String> {
-        let mut lines: Vec<_> = self.reasons.iter().map(|reason| format!("  {reason}")).collect();
-        lines.extend(self.clean_run_problem().into_iter().flat_map(CommandResult::lines));
-        for (number, finding) in (1..).zip(&self.findings) {
-            lines.extend([String::new(), format!("{number}. {}", finding.title())]);
-            lines.extend(self.finding_lines(number));
-        }
-        lines.extend((!self.findings.is_empty()).then(String::new));
-        for kind in &self.coverage {
-            lines.push(format!("{}: {}", kind.kind, kind.describe()));
-            lines.extend(kind.untested_lines());
-        }
-        lines.extend(self.notes.iter().map(|note| format!("note: {note}")));
-        lines.extend(self.figures().iter().map(|(label, text)| format!("{label}: {text}")));
-        lines
+        baseline.into_iter().chain([runs]).collect()
     }
 }

@@ -1,77 +1,20 @@
-//! An audit as text and as HTML. Both show only what `audit.json` holds.
-
-use std::collections::BTreeMap;
+//! The page of an audit.
 
 use growler_checker::finding::BaselineStatus;
 use minijinja::value::Serde;
 use minijinja::{Value, context};
 
-use super::{Answer, Asked, Audit, CauseGroup, FindingCount};
-use crate::baseline::{self, Digest};
+use super::wording::tally;
+use super::{Asked, Audit, CauseGroup, FindingCount};
 use crate::files::contents::ReportError;
-use crate::files::test_file::rerun_line;
-use crate::render::summary::baseline_section;
-use crate::report::{STYLE, render_template};
+use crate::report::{STYLE, render_page};
 use crate::suite::page::SUITE_STYLE;
-use crate::suite::{SuiteFile, summary};
-use crate::text::visible::visible;
-use crate::text::words::{self, clip, count, counted, grouped};
+use crate::suite::runs::SuiteRuns;
+use crate::summary::data::Summary;
+use crate::summary::diagnostic::DiagnosticView;
+use crate::text::words;
 
-const TEMPLATES: [(&str, &str); 2] = [("audit.html", include_str!("audit.html")), baseline::TEMPLATE];
-
-/// Limits that keep the text on one screen: the causes, the wrong requests of one, the characters of a line, and those of a reason.
-const CAUSES_MAX: usize = 5;
-const REQUESTS_MAX: usize = 3;
-const LINE_CHARS_MAX: usize = 118;
-const REASON_CHARS_MAX: usize = 236;
-
-impl Answer {
-    /// Its label in reports.
-    #[must_use]
-    pub fn words(self) -> &'static str {
-        match self {
-            Self::Kept => "kept",
-            Self::Broken => "broken",
-            Self::NotOffered => "not offered",
-            Self::NotShown => "not shown",
-        }
-    }
-
-    /// The CSS class for its colour.
-    fn style(self) -> &'static str {
-        match self {
-            Self::Kept => "pass",
-            Self::Broken => "violation",
-            Self::NotOffered => "measured",
-            Self::NotShown => "vacuous",
-        }
-    }
-}
-
-impl Asked {
-    /// The evidence for the result, in a line.
-    #[must_use]
-    pub fn grounds(&self) -> String {
-        let evidence = match self.answer {
-            Answer::Broken if !self.anomalies.is_empty() => {
-                tally(self.anomalies.iter().map(|(name, n)| (name.clone(), *n)))
-            }
-            Answer::Kept => {
-                let sensitivity = self.sensitivity.map(|share| format!(", sensitivity {share:.2}"));
-                let races = format!("{} operations, {} races", count(self.operations), count(self.races));
-                races + &sensitivity.unwrap_or_default()
-            }
-            _ => self.reasons.first().cloned().unwrap_or_default(),
-        };
-        if self.known { format!("known: {evidence}") } else { evidence }
-    }
-}
-
-/// `lost-write (3), stale-read (1)`, in order of first appearance.
-fn tally(counts: impl Iterator<Item = (String, u64)>) -> String {
-    let sum = |(name, counts): (String, Vec<u64>)| format!("{name} ({})", counts.iter().sum::<u64>());
-    grouped(counts).into_iter().map(sum).collect::<Vec<_>>().join(", ")
-}
+const TEMPLATES: [(&str, &str); 1] = [("audit.html", include_str!("audit.html"))];
 
 impl FindingCount {
     /// `new wrong-item`, or without a baseline only the name.
@@ -87,19 +30,6 @@ impl CauseGroup {
         let statuses = self.findings.iter().filter_map(|finding| finding.status);
         let status = if self.known { statuses.max().or(Some(BaselineStatus::Known)) } else { statuses.min() };
         status.map(BaselineStatus::name)
-    }
-
-    fn broken(&self) -> String {
-        if self.breaks.is_empty() { "no listed guarantee".to_owned() } else { self.breaks.join(", ") }
-    }
-
-    /// For each kind of request that has a wrong result, its description and an example.
-    fn requests(&self) -> Vec<(String, String)> {
-        let findings =
-            self.findings.iter().filter(|finding| !finding.features.is_empty() && !finding.side_effect);
-        findings
-            .map(|one| (format!("{}: {}", one.title(), one.features.join(", ")), one.example.clone()))
-            .collect()
     }
 
     /// The labelled details of a cause.
@@ -119,170 +49,57 @@ impl CauseGroup {
 }
 
 impl Audit {
-    fn notes_of(&self, row: &Asked) -> &[String] {
-        self.notes.get(&row.workload).map_or(&[], Vec::as_slice)
-    }
-
-    /// `summary.md`, given the suite that this audit evaluates.
-    #[must_use]
-    pub fn summary(&self, suite: &SuiteFile) -> String {
-        let cells = |row: &Asked| {
-            vec![row.workload.clone(), row.answer.words().to_owned(), row.promise.clone(), row.grounds()]
-        };
-        let names = ["workload", "result", "guarantee", "evidence"].map(str::to_owned);
-        let rows: Vec<_> = self.table.promises.iter().map(cells).collect();
-        let lines: Vec<_> = self.preamble().into_iter().chain(self.exercised()).collect();
-        let lead = baseline_section(&self.changes, self.rerun.as_deref());
-        summary::with_table(suite, &lead, &lines, &names, &rows)
-    }
-
-    fn number(&self, answer: Answer) -> usize {
-        self.table.promises.iter().filter(|row| row.answer == answer).count()
-    }
-
-    /// What `api` covered, in a line. None if no run says. Earlier releases counted only features.
-    fn exercised(&self) -> Option<String> {
-        if let [Some(run), Some(sweep), Some(random)] =
-            ["run", "sweep", "random"].map(|name| self.cases.get(name).copied())
-        {
-            return Some(format!(
-                "api ran {} of the sweep's {}, and {}",
-                count(run),
-                counted(sweep, "case"),
-                counted(random, "random case")
-            ));
-        }
-
-        let missed =
-            self.features.iter().filter(|(_, requests)| **requests == 0).map(|(name, _)| name.as_str());
-        let (missed, all): (Vec<_>, _) = (missed.collect(), self.features.len());
-        let except = if missed.is_empty() { String::new() } else { format!("; not {}", missed.join(", ")) };
-        (all > 0).then(|| format!("api exercised {} of {all} features{except}", all - missed.len()))
-    }
-
-    /// The lines below the verdict in every report.
-    fn preamble(&self) -> Vec<String> {
-        let mut lines = self.reasons.clone();
-        let (unasked, asked): (Vec<_>, Vec<_>) =
-            self.skipped.iter().map(String::as_str).partition(|name| self.left_out.contains_key(*name));
-        let unlisted = self.unlisted.iter().map(String::as_str).collect();
-        for (label, names) in [
-            ("not in --expect-file, so reported without failing the audit", unlisted),
-            ("left out by --only or --skip", asked),
-            ("optional, and not run", unasked),
-        ] {
-            lines.extend((!names.is_empty()).then(|| format!("{label}: {}", names.join(", "))));
-        }
-        lines
-    }
-
-    /// The text for standard output, which fits one screen: the verdict's reasons, a line for each guarantee, and the most
-    /// severe causes. Examples and notes are in the reports, except for what was left behind.
-    #[must_use]
-    pub fn lines(&self) -> Vec<String> {
-        let mut lines: Vec<_> = Digest::of(&self.changes).iter().flat_map(Digest::lines).collect();
-        lines.extend(self.preamble().iter().map(|line| format!("  {line}")));
-        let width = self.table.promises.iter().map(|row| row.workload.len()).max().unwrap_or(0);
-        let mut said = BTreeMap::new();
-        for row in &self.table.promises {
-            let (detail, chars_max) = match row.answer {
-                Answer::Kept => (row.promise.clone(), LINE_CHARS_MAX),
-                Answer::Broken => (row.grounds(), LINE_CHARS_MAX),
-                // An unreachable server gives every row the same long reason.
-                _ => match *said.entry(row.grounds()).or_insert(&row.workload) {
-                    first if *first == row.workload || row.reasons.is_empty() => {
-                        (row.grounds(), REASON_CHARS_MAX)
-                    }
-                    first => (format!("the same as {first}"), LINE_CHARS_MAX),
-                },
-            };
-            let line = format!("{:<width$}  {:<11}  {detail}", row.workload, row.answer.words());
-            lines.push(clip(line.trim_end(), chars_max));
-        }
-        let counts = [Answer::Kept, Answer::Broken, Answer::NotShown, Answer::NotOffered]
-            .map(|answer| format!("{} {}", self.number(answer), answer.words()));
-        lines.push(counts.join(", "));
-        lines.extend(self.exercised().map(|line| clip(&line, LINE_CHARS_MAX)));
-        for (number, group) in (1..).zip(self.causes.iter().take(CAUSES_MAX)) {
-            let label = group.label().map(|label| format!(" ({label})")).unwrap_or_default();
-            let line = format!("cause {number}{label}: {}; breaks {}", group.summary, group.broken());
-            lines.push(clip(&line, LINE_CHARS_MAX));
-            let requests = group.requests();
-            lines.extend(
-                requests
-                    .iter()
-                    .take(REQUESTS_MAX)
-                    .map(|(what, _)| clip(&format!("  {what}"), LINE_CHARS_MAX)),
-            );
-            lines.extend(
-                (requests.len() > REQUESTS_MAX)
-                    .then(|| format!("  and {} more", requests.len() - REQUESTS_MAX)),
-            );
-        }
-        let more = self.causes.len().saturating_sub(CAUSES_MAX);
-        let (notes, omitted) =
-            (self.notes.values().flatten().count(), self.not_tested.values().flatten().count());
-        let rest = [
-            (more > 0).then(|| counted(more, "more cause")),
-            (notes > 0).then(|| counted(notes, "note")),
-            (omitted > 0).then(|| format!("{omitted} of them on what was not tested")),
-        ];
-        let rest: Vec<_> = rest.into_iter().flatten().collect();
-        lines.extend((!rest.is_empty()).then(|| format!("only in the report: {}", rest.join(", "))));
-        lines.extend(self.rerun.as_deref().map(baseline::rerun_note));
-        lines.extend(self.left_behind.values().flatten().cloned());
-        lines.iter().map(|line| visible(line).to_string()).collect()
-    }
-
-    /// The HTML report.
+    /// The HTML report, from the record alone.
     ///
     /// # Errors
     /// [`ReportError::Render`] on a defect of the template.
     pub fn page(&self) -> Result<String, ReportError> {
-        let table = &self.table;
-        let number = |answer| self.number(answer);
-        let row = |row: &Asked| {
-            let omitted = self.not_tested.get(&row.workload).cloned().unwrap_or_default();
-            let notes: Vec<_> =
-                self.notes_of(row).iter().filter(|note| !omitted.contains(note)).cloned().collect();
-            let (label, style, evidence) = (row.answer.words(), row.answer.style(), row.grounds());
-            Value::from(Serde((row.clone(), label, style, evidence, omitted, notes)))
-        };
-        let cause = |group: &CauseGroup| {
-            let found_by =
-                |row: &&Asked| group.findings.iter().any(|finding| finding.workload == row.workload);
-            let runs: Vec<_> = table.promises.iter().filter(found_by).cloned().collect();
-            Value::from(Serde((group.clone(), group.facts(), runs, group.requests(), group.label())))
-        };
+        let runs = SuiteRuns::default();
+        Summary::of_audit(self, &runs).audit_page(self, &runs)
+    }
+
+    fn row_view(&self, row: &Asked) -> Value {
+        let omitted = self.not_tested.get(&row.workload).cloned().unwrap_or_default();
+        let all_notes = self.notes.get(&row.workload).into_iter().flatten();
+        let notes: Vec<_> = all_notes.filter(|note| !omitted.contains(note)).collect();
+        Value::from(Serde((row, row.answer.words(), row.answer.style(), row.grounds(), &omitted, notes)))
+    }
+
+    fn cause_view(&self, group: &CauseGroup, runs: &SuiteRuns) -> Value {
+        let has_found_it =
+            |row: &&Asked| group.findings.iter().any(|finding| finding.workload == row.workload);
+        let rows: Vec<_> = self.table.promises.iter().filter(has_found_it).collect();
+        let examples: Vec<_> = group.examples(runs).iter().map(DiagnosticView::from).collect();
+        Value::from(Serde((group, group.facts(), rows, examples, group.label())))
+    }
+}
+
+impl Summary {
+    /// The page of the audit that this summarizes.
+    ///
+    /// # Errors
+    /// [`ReportError::Render`] on a defect of the template.
+    pub fn audit_page(&self, audit: &Audit, runs: &SuiteRuns) -> Result<String, ReportError> {
         let page = context! {
             style => Value::from_safe_string(format!("{STYLE}\n{SUITE_STYLE}")),
-            target => table.target.clone(),
-            started => words::moment(&table.started),
-            verdict => table.verdict.name(),
-            sign => table.verdict.sign(),
-            baseline => Value::from(Serde(Digest::of(&self.changes))),
-            rerun => self.rerun.clone(),
-            preamble => self.preamble(),
-            exercised => self.exercised(),
-            features => Value::from(Serde(Vec::from_iter(self.features.clone()))),
-            limits => self.limits.clone(),
-            kept => number(Answer::Kept),
-            broken => number(Answer::Broken),
-            not_shown => number(Answer::NotShown),
-            not_offered => number(Answer::NotOffered),
-            offered => table.promises.len() - number(Answer::NotOffered),
-            causes => self.causes.iter().map(cause).collect::<Vec<_>>(),
-            rows => table.promises.iter().map(row).collect::<Vec<_>>(),
-            again => rerun_line(&table.command),
+            target => audit.table.target.clone(),
+            started => words::moment(&audit.table.started),
+            exercised => audit.exercised(),
+            features => Value::from(Serde(Vec::from_iter(audit.features.clone()))),
+            limits => audit.limits.clone(),
+            causes => audit.causes.iter().map(|group| audit.cause_view(group, runs)).collect::<Vec<_>>(),
+            rows => audit.table.promises.iter().map(|row| audit.row_view(row)).collect::<Vec<_>>(),
         };
-        render_template("audit.html", &TEMPLATES, page)
+        render_page(&TEMPLATES, self, page)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use super::*;
-    use crate::audit::AuditFile;
+    use crate::audit::{Answer, AuditFile};
     use crate::verdict::Verdict;
 
     #[test]

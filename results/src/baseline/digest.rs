@@ -8,7 +8,7 @@ use serde::Serialize;
 use super::changes::Changes;
 use crate::text::words::{clip, count, counted};
 
-/// Draws the variable `baseline`, a [`Digest`].
+/// Draws the [`Digest`] of the variable `summary`.
 pub(crate) const TEMPLATE: (&str, &str) = ("baseline.html", include_str!("baseline.html"));
 
 /// The entries that plain text shows of a list that fails the gate, and of another.
@@ -16,13 +16,9 @@ const URGENT_MAX: usize = 5;
 const OTHERS_MAX: usize = 2;
 const ENTRY_CHARS_MAX: usize = 236;
 
-/// How the note with the command that reruns one case begins.
-pub(crate) const RERUN: &str = "rerun one case: ";
-
-/// That note.
-#[must_use]
-pub fn rerun_note(command: &str) -> String {
-    format!("{RERUN}{command}")
+/// The note with the command that reruns one case.
+pub(crate) fn rerun_note(command: &str) -> String {
+    format!("rerun one case: {command}")
 }
 
 /// What differs from a baseline, the most urgent first.

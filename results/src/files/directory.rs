@@ -71,6 +71,7 @@ impl Kind {
                 "plan.json",
                 "results.json",
                 "exchanges.json",
+                "diagnostics.json",
                 "leaders.jsonl",
             ],
             Self::Suite | Self::Audit => &["audit.json", "audit.html"],

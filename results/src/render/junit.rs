@@ -14,25 +14,33 @@ use growler_checker::verdict::{CheckResult, Validity};
 use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, TestSuite};
 
 use crate::baseline::{Digest, rerun_note};
-use crate::files::contents::{ReportError, results_of};
+use crate::files::contents::{Contents, ReportError, results_of};
 use crate::files::run::RunFolder;
 use crate::files::test_file::TestFile;
+use crate::summary::data::Summary;
+use crate::summary::diagnostic::Diagnostic;
+use crate::summary::text::{Layout, WIDTH};
 use crate::text::escape::xml_text;
 use crate::text::visible::visible;
 use crate::verdict::figures::{CHECK, Evaluation, Status};
-use crate::verdict::{Expectations, Results, Verdict, total_of};
+use crate::verdict::{Expectations, Results, Verdict};
 
-/// The most explanations that are listed for one check.
-const LISTED_MAX: usize = 5;
+/// The most findings that one case shows in full.
+const DETAILED_MAX: usize = 10;
 
 /// Writes `junit.xml` from `results.json` and `test.json`.
 ///
 /// # Errors
 /// [`ReportError`] when there is no verdict, or a file cannot be read or written.
 pub fn write(run: &RunFolder) -> Result<(), ReportError> {
+    write_from(run, &Summary::of_run(run.path(), &results_of(run)?))
+}
+
+/// Like [`write()`], for a summary that was already built.
+pub(crate) fn write_from(run: &RunFolder, summary: &Summary) -> Result<(), ReportError> {
     let results = results_of(run)?;
     let test = run.read_json(&run.test_json())?.unwrap_or_default();
-    let xml = render(&results, &test)?;
+    let xml = render_from(&results, &test, summary)?;
     Ok(run.write_bytes(&run.junit_xml(), xml.as_bytes())?)
 }
 
@@ -41,6 +49,13 @@ pub fn write(run: &RunFolder) -> Result<(), ReportError> {
 /// # Errors
 /// [`ReportError::Render`] on a defect of the XML writer.
 pub fn render(results: &Results, test: &TestFile) -> Result<String, ReportError> {
+    let contents =
+        Contents { test: Some(test.clone()), results: Some(results.clone()), ..Contents::default() };
+    let folder = results.run.as_deref().unwrap_or_default();
+    render_from(results, test, &Summary::of_contents(&contents, folder.as_ref()))
+}
+
+fn render_from(results: &Results, test: &TestFile, summary: &Summary) -> Result<String, ReportError> {
     let subject = if test.workload.is_empty() { "history" } else { &test.workload };
     let mut suite = TestSuite::new(xml_text(if test.name.is_empty() { subject } else { &test.name }));
     for (name, value) in properties(results, test) {
@@ -48,7 +63,7 @@ pub fn render(results: &Results, test: &TestFile) -> Result<String, ReportError>
     }
 
     let expectations = test.expectations();
-    let checks = check_cases(results, subject, &expectations);
+    let checks = check_cases(results, summary, subject, &expectations);
     let objectives: Vec<_> =
         results.objectives.iter().map(|one| objective_case(one, subject, &expectations)).collect();
     let has_failure = checks.iter().any(|case| problem(case).is_some())
@@ -65,7 +80,7 @@ pub fn render(results: &Results, test: &TestFile) -> Result<String, ReportError>
         suite.extra.insert("timestamp".into(), xml_text(&test.timings.started));
     }
 
-    xml("growler", suite)
+    xml("growler", suite, summary)
 }
 
 fn new_case(name: &str, subject: &str, status: TestCaseStatus) -> TestCase {
@@ -87,18 +102,24 @@ fn problem(case: &TestCase) -> Option<NonSuccessKind> {
 }
 
 /// A case for each check but that of the objectives, which have their own.
-fn check_cases(results: &Results, subject: &str, expectations: &Expectations) -> Vec<TestCase> {
+fn check_cases(
+    results: &Results,
+    summary: &Summary,
+    subject: &str,
+    expectations: &Expectations,
+) -> Vec<TestCase> {
     let cut_short = results.applies(Verdict::Interrupted);
     let mut cases = Vec::new();
     for (name, check) in results.checks.iter().filter(|(name, _)| *name != CHECK) {
+        let findings = diagnostics(summary, check);
         let status = match not_done(name, check, cut_short) {
             Some(why) => skipped(why),
-            None => status(results, name, check, expectations),
+            None => status(results, name, check, expectations, &findings),
         };
 
         let mut case = new_case(name, subject, status);
         if check.valid == Validity::Invalid && matches!(case.status, TestCaseStatus::Success { .. }) {
-            case.set_system_out(format!("allowed or expected:\n{}", text(&explanations(results, check))));
+            case.set_system_out(format!("allowed or expected:\n{}", text(&findings)));
         }
         cases.push(case);
     }
@@ -127,8 +148,14 @@ fn baseline_case(results: &Results, subject: &str) -> Option<TestCase> {
     Some(case)
 }
 
-/// A JUnit file with one test suite.
-pub(crate) fn xml(name: &str, suite: TestSuite) -> Result<String, ReportError> {
+/// A JUnit file with one test suite, whose output is the summary.
+pub(crate) fn xml(name: &str, mut suite: TestSuite, summary: &Summary) -> Result<String, ReportError> {
+    for fact in &summary.scope {
+        suite.add_property(Property::new(xml_text(&fact.label), visible(&fact.text).as_ref()));
+    }
+    let verdict = format!("verdict: {}", summary.verdict.map_or("none", Verdict::name));
+    suite.set_system_out(text(&[vec![verdict], summary.lines(Layout::default())].concat()));
+
     let mut report = Report::new(name);
     report.add_test_suite(suite);
     report.to_string().map_err(|e| ReportError::Render { what: "junit.xml", reason: e.to_string() })
@@ -165,7 +192,13 @@ pub(crate) fn skipped(why: &str) -> TestCaseStatus {
     status
 }
 
-fn status(results: &Results, name: &str, check: &CheckResult, expectations: &Expectations) -> TestCaseStatus {
+fn status(
+    results: &Results,
+    name: &str,
+    check: &CheckResult,
+    expectations: &Expectations,
+    findings: &[String],
+) -> TestCaseStatus {
     let found = results.findings_of(name);
     let forbidden = found.iter().filter(|finding| !expectations.permit_finding(finding, &admits));
     let worst =
@@ -174,7 +207,7 @@ fn status(results: &Results, name: &str, check: &CheckResult, expectations: &Exp
         Validity::Invalid if worst.is_some() || check.anomalies.is_empty() => {
             let kind = worst.map_or("violation", |a| &a.kind);
             let message = worst.map_or("the check failed", |a| &a.explanation);
-            failed(NonSuccessKind::Failure, kind, message, &explanations(results, check))
+            failed(NonSuccessKind::Failure, kind, message, findings)
         }
         _ if !check.unknown.is_empty() || check.valid == Validity::Unknown => {
             failed(NonSuccessKind::Error, "unknown", "the check could not decide", &check.unknown)
@@ -227,19 +260,22 @@ pub(crate) fn text(lines: &[String]) -> String {
     lines.iter().map(|line| visible(line)).collect::<Vec<_>>().join("\n")
 }
 
-fn explanations(results: &Results, check: &CheckResult) -> Vec<String> {
-    let mut lines: Vec<String> = results
-        .worth_telling(check)
-        .iter()
-        .take(LISTED_MAX)
-        .map(|anomaly| {
-            let label = results.label(anomaly).filter(|_| results.baseline.is_some());
-            let label = label.map(|label| format!(" ({label})")).unwrap_or_default();
-            format!("{}{label}: {}", anomaly.kind, anomaly.explanation)
-        })
-        .collect();
-    if let more @ 1.. = total_of(check) - lines.len() as u64 {
-        lines.push(format!("and {more} more"));
+/// The lines of the findings whose names this check reported.
+fn diagnostics(summary: &Summary, check: &CheckResult) -> Vec<String> {
+    let is_reported =
+        |finding: &&Diagnostic| check.anomalies.iter().any(|anomaly| anomaly.kind == finding.kind);
+    finding_lines(summary.findings.iter().filter(is_reported))
+}
+
+/// The first of these findings in full, as the description of a failure.
+pub(crate) fn finding_lines<'d>(findings: impl Iterator<Item = &'d Diagnostic>) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (at, finding) in findings.enumerate() {
+        lines.extend(if at < DETAILED_MAX {
+            finding.lines(WIDTH, false)
+        } else {
+            finding.heading_lines(WIDTH)
+        });
     }
     lines
 }

@@ -14,10 +14,11 @@ use serde_json::Value;
 use super::axis::{Axis, Interval};
 use super::cause::{Cause, cause};
 use super::diagram::{self, Diagram, Subject};
+use super::exchanges;
 use super::picture::{Picture, draw};
 use super::replicas::{Replicas, replicas};
-use super::{exchanges, meaning};
 use crate::analysis::finding_context::Situation;
+use crate::analysis::meaning;
 use crate::files::contents::Contents;
 use crate::narrative::api::ApiStory;
 use crate::narrative::{STEPS_MAX, Step, Story, tell};
@@ -243,7 +244,7 @@ fn brief(
         operations: shown_proof(anomaly).to_vec(),
         wrong: contents.details(check, anomaly, false).wrong,
         others: other_explanations(contents, anomaly),
-        title: meaning::of(&anomaly.kind).split([':', ';']).next().unwrap_or_default(),
+        title: meaning::title(&anomaly.kind),
         meaning: meaning::of(&anomaly.kind),
         forbidden: meaning::forbidden(check, contents.promise()),
         allowed: contents

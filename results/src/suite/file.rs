@@ -197,6 +197,11 @@ impl SuiteFile {
         self.reasons = reasons;
     }
 
+    /// Each run with its row.
+    pub(super) fn runs_with_rows(&self) -> impl Iterator<Item = (&Row, &Run)> {
+        self.rows.iter().flat_map(|row| row.runs.iter().map(move |run| (row, run)))
+    }
+
     pub(super) fn runs(&self) -> impl Iterator<Item = &Run> {
         self.rows.iter().flat_map(|row| &row.runs)
     }
@@ -303,7 +308,7 @@ impl Row {
     }
 }
 
-fn reason(row: &Row, run: &Run) -> String {
+pub(super) fn reason(row: &Row, run: &Run) -> String {
     let counts_as = run.counts_as.unwrap_or(Verdict::Pass);
     let why = run.reasons.first().map(|why| format!(": {why}")).unwrap_or_default();
     format!("{}, seed {}: {counts_as}{why}", row.name, run.seed)

@@ -9,27 +9,47 @@ use std::time::Duration;
 use quick_junit::{NonSuccessKind, Property, TestCase, TestCaseStatus, TestSuite};
 
 use super::file::{Row, Run, SuiteFile};
+use super::runs::SuiteRuns;
 use crate::files::contents::ReportError;
 use crate::files::test_file::rerun_line;
-use crate::render::junit::{class_name, skipped, text, verdict_status, xml};
+use crate::render::junit::{class_name, finding_lines, skipped, text, verdict_status, xml};
+use crate::summary::data::Summary;
 use crate::text::escape::xml_text;
 use crate::text::visible::visible;
 use crate::verdict::Verdict;
 
-/// Renders the file. Characters that are invalid in XML are escaped.
+/// Renders the file from the record alone. Characters that are invalid in XML are escaped.
 ///
 /// # Errors
 /// [`ReportError::Render`] on a defect of the XML writer.
 pub fn render(suite: &SuiteFile) -> Result<String, ReportError> {
+    let runs = SuiteRuns::default();
+    Summary::of_suite(suite, &runs).suite_junit(suite, &runs)
+}
+
+impl Summary {
+    /// The JUnit file of the suite or the audit that this summarizes.
+    ///
+    /// # Errors
+    /// [`ReportError::Render`] on a defect of the XML writer.
+    pub fn suite_junit(&self, suite: &SuiteFile, runs: &SuiteRuns) -> Result<String, ReportError> {
+        xml("growler suite", cases(suite, runs), self)
+    }
+}
+
+fn cases(suite: &SuiteFile, runs: &SuiteRuns) -> TestSuite {
     let mut cases = TestSuite::new(xml_text(&suite.title()));
     let verdict = suite.verdict.map_or("none", Verdict::name);
     for (name, value) in [("verdict", verdict), ("again", rerun_line(&suite.command).as_str())] {
         cases.add_property(Property::new(name, visible(value).as_ref()));
     }
-    for row in &suite.rows {
-        for run in &row.runs {
-            cases.add_test_case(case(suite, row, run));
+    for (row, run) in suite.runs_with_rows() {
+        let mut case = case(suite, row, run);
+        let findings = finding_lines(runs.failing(row, run).into_iter());
+        if !findings.is_empty() {
+            case.set_system_out(text(&findings));
         }
+        cases.add_test_case(case);
     }
     let of_runs = suite.runs().filter_map(|run| run.counts_as).fold(Verdict::Pass, Verdict::combine);
     if !suite.merge_problems().is_empty() {
@@ -42,7 +62,7 @@ pub fn render(suite: &SuiteFile) -> Result<String, ReportError> {
     if let Some(took_ms) = suite.runs().filter_map(|run| run.took_ms).reduce(|sum, took| sum + took) {
         cases.set_time(Duration::from_millis(took_ms));
     }
-    xml("growler suite", cases)
+    cases
 }
 
 /// A case for the suite itself, if it fails for a reason other than its runs.

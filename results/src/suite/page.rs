@@ -1,9 +1,6 @@
 //! The HTML report of a suite: the verdict, the map and the table of all runs.
 //!
-//! It opens from disk, needs no network or script, and links to each run's report by a relative path. It depends only on
-//! `suite.json`. Failures come first. Expected and merely measured results come last, collapsed.
-
-use std::collections::BTreeSet;
+//! It opens from disk, needs no network or script, and links to each run's report by a relative path. Failures come first. Expected and merely measured results come last, collapsed.
 
 use growler_checker::verdict::Validity;
 use minijinja::value::Serde;
@@ -11,11 +8,12 @@ use minijinja::{Value, context};
 use serde::Serialize;
 
 use super::file::{Row, Run, SuiteFile};
+use super::runs::SuiteRuns;
 use super::{map, table};
 use crate::files::contents::ReportError;
-use crate::files::test_file::rerun_line;
-use crate::report::{STYLE, render_template};
-use crate::text::visible::visible;
+use crate::report::{STYLE, render_page};
+use crate::summary::data::Summary;
+use crate::summary::diagnostic::DiagnosticView;
 use crate::text::words;
 use crate::verdict::Verdict;
 
@@ -29,35 +27,39 @@ const TEMPLATES: [(&str, &str); 4] = [
 /// Additional styles for reports about many runs.
 pub(crate) const SUITE_STYLE: &str = include_str!("page/suite.css");
 
-/// Renders the page.
+/// Renders the page from the record alone.
 ///
 /// # Errors
 /// [`ReportError::Render`] on a defect of the template.
 pub fn render(suite: &SuiteFile) -> Result<String, ReportError> {
-    let verdict = suite.verdict.map_or("none", Verdict::name);
-    let promises = table::promises(suite);
-    let rows: Vec<RowView> =
-        suite.own_rows().enumerate().map(|(at, row)| row_view(suite, row, at + 1, &promises)).collect();
-    let page = context! {
-        style => Value::from_safe_string(format!("{STYLE}\n{SUITE_STYLE}")),
-        name => suite.title(),
-        started => words::moment(&suite.started),
-        verdict => verdict,
-        sign => suite.verdict.map_or("?", Verdict::sign),
-        lead => lead(suite),
-        caveats => suite.partial_note().iter().chain(suite.merge_problems()).map(|text| visible(text).into_owned()).collect::<Vec<_>>(),
-        facts => Value::from(Serde(facts(suite))),
-        map => Value::from(Serde(map::draw(suite))),
-        promises => promises,
-        notes => suite.note_lines().map(|note| visible(&note).into_owned()).collect::<Vec<_>>(),
-        seeds => suite.seeds.clone(),
-        unexpected => rows.iter().any(|row| !row.unexpected.is_empty()),
-        known => rows.iter().any(|row| !row.known.is_empty()),
-        rows => Value::from(Serde(rows)),
-        again => rerun_line(&suite.command),
-        versions => versions(suite),
-    };
-    render_template("index.html", &TEMPLATES, page)
+    Summary::of_suite(suite, &SuiteRuns::default()).suite_page(suite)
+}
+
+impl Summary {
+    /// The page of the suite that this summarizes.
+    ///
+    /// # Errors
+    /// [`ReportError::Render`] on a defect of the template.
+    pub fn suite_page(&self, suite: &SuiteFile) -> Result<String, ReportError> {
+        let promises = table::promises(suite);
+        let rows: Vec<RowView> =
+            suite.own_rows().enumerate().map(|(at, row)| row_view(suite, row, at + 1, &promises)).collect();
+        let diagnostics: Vec<_> = self.failing().map(DiagnosticView::from).collect();
+        let page = context! {
+            style => Value::from_safe_string(format!("{STYLE}\n{SUITE_STYLE}")),
+            started => words::moment(&suite.started),
+            facts => Value::from(Serde(facts(suite))),
+            diagnostics => Value::from(Serde(diagnostics)),
+            map => Value::from(Serde(map::draw(suite))),
+            promises => promises,
+            seeds => suite.seeds.clone(),
+            unexpected => rows.iter().any(|row| !row.unexpected.is_empty()),
+            known => rows.iter().any(|row| !row.known.is_empty()),
+            rows => Value::from(Serde(rows)),
+            versions => versions(suite),
+        };
+        render_page(&TEMPLATES, self, page)
+    }
 }
 
 #[derive(Debug, Serialize)]
@@ -187,42 +189,10 @@ fn finding(run: &Run) -> Option<Finding> {
     (!words.is_empty()).then_some(Finding { seed: run.seed, words, links })
 }
 
-fn lead(suite: &SuiteFile) -> String {
-    let all = suite.runs().count();
-    let ended = suite.runs().filter(|run| run.verdict.is_some()).count();
-    let judged: usize = suite.rows.iter().filter(|row| row.judge).map(|row| row.runs.len()).sum();
-    let failed = suite.runs().filter(|run| run.fails()).count();
-    let skipped = suite.runs().filter(|run| run.is_skipped()).count();
-    let are = if failed == 1 { "is" } else { "are" };
-    match suite.verdict {
-        None => format!("It is still running, or was killed: {ended} of {all} runs have ended."),
-        Some(Verdict::Pass) if all == 0 => "It has no runs.".to_owned(),
-        Some(Verdict::Pass) if judged == 0 => {
-            format!("{all} runs were measured; none counts towards the verdict.")
-        }
-        Some(Verdict::Pass) if judged < all => {
-            format!("All {judged} runs that count passed, and {} were only measured.", all - judged)
-        }
-        Some(Verdict::Pass) if skipped > 0 => {
-            format!("{} of {all} runs passed, and the rest were skipped.", all - skipped)
-        }
-        Some(Verdict::Pass) => format!("All {all} runs passed."),
-        Some(_) if ended < all => {
-            format!("{ended} of {all} runs have ended, {failed} of them {are} not passing.")
-        }
-        Some(_) if failed == 0 => suite.reasons.join("; "),
-        Some(_) => format!("{failed} of {all} runs {are} not passing."),
-    }
-}
-
 fn facts(suite: &SuiteFile) -> Vec<(&'static str, String)> {
     let ops = suite.runs().filter_map(|run| run.stats).map(|stats| stats.ops).sum();
     let took = suite.took_ms.map_or("–".to_owned(), |ms| words::duration(ms * 1_000_000));
-    let endpoints: BTreeSet<&str> = suite.rows.iter().flat_map(Row::endpoints).collect();
     let pairs = [
-        ("endpoint", endpoints.into_iter().collect::<Vec<_>>().join(", ")),
-        ("rows", suite.own_rows().count().to_string()),
-        ("seeds", suite.seeds.len().to_string()),
         ("runs", suite.runs().count().to_string()),
         ("shards", suite.merge.as_ref().map_or_else(String::new, |merge| merge.shards.to_string())),
         ("in parallel", suite.parallel.to_string()),

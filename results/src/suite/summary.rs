@@ -1,101 +1,173 @@
-//! A suite in Markdown, for pull requests.
-//!
-//! It has the verdict and its reasons, the rows, and the command that repeats the suite. Untrusted text is escaped. A CI
-//! shows at most 1 MiB, so a large suite lists only some rows, failures first.
+//! The summary of a suite, and its Markdown for pull requests.
 
-use std::fmt::Write as _;
+use std::collections::BTreeSet;
 
-use super::file::SuiteFile;
+use super::file::{Row, SuiteFile, reason};
+use super::runs::SuiteRuns;
 use super::table;
-use crate::baseline::RERUN;
-use crate::files::test_file::rerun_line;
-use crate::text::escape::{code_block, escaped};
+use crate::files::test_file::{command_line, rerun_line};
+use crate::summary::data::{Command, Fact, Summary};
+use crate::summary::diagnostic::Diagnostic;
+use crate::text::words::{counted, grouped, join_and};
 use crate::verdict::Verdict;
 
-const ROWS_MAX: usize = 300;
+/// The most names in a list of targets, tests or rows.
+const NAMES_MAX: usize = 5;
 
-const NOTES_MAX: usize = 100;
+const RERUNS_MAX: usize = 5;
 
-/// Renders the file.
+/// Renders `summary.md` from the record alone.
 #[must_use]
 pub fn render(suite: &SuiteFile) -> String {
-    let (names, rows) = table::cells(suite);
-    with_table(suite, "", &suite.reasons, &names, &rows)
+    Summary::of_suite(suite, &SuiteRuns::default()).markdown()
 }
 
-/// The summary with this `lead` in Markdown, these reasons and this table, which has one row for each of the suite's.
-pub(crate) fn with_table(
-    suite: &SuiteFile,
-    lead: &str,
-    reasons: &[String],
-    names: &[String],
-    rows: &[Vec<String>],
-) -> String {
-    let mut text = String::new();
-    let sign = if suite.verdict == Some(Verdict::Pass) { "✅" } else { "❌" };
-    let verdict = suite.verdict.map_or("no verdict", Verdict::name);
-    // Formatting into a string cannot fail.
-    let _ = writeln!(text, "## {sign} {verdict} — {}\n", escaped(&suite.title()));
-    text.push_str(lead);
-    for reason in reasons {
-        let _ = writeln!(text, "- {}", escaped(reason));
-    }
-
-    write_table(&mut text, suite, names, rows);
-    write_notes(&mut text, suite);
-
-    text.push_str("\n### Run it again\n\n");
-    text + &code_block("sh", &rerun_line(&suite.command))
-}
-
-fn write_table(text: &mut String, suite: &SuiteFile, names: &[String], rows: &[Vec<String>]) {
-    line(text, names);
-    text.push_str(&"|---".repeat(names.len()));
-    text.push_str("|\n");
-
-    let verdicts: Vec<_> = suite.own_rows().map(|row| row.verdict).collect();
-    let (passed, failed): (Vec<usize>, Vec<usize>) =
-        (0..rows.len()).partition(|&at| verdicts.get(at) == Some(&Some(Verdict::Pass)));
-    for at in failed.into_iter().chain(passed).take(ROWS_MAX) {
-        line(text, &rows[at]);
-    }
-    if let Some(more @ 1..) = rows.len().checked_sub(ROWS_MAX) {
-        let _ = writeln!(text, "\nand {more} more rows in the suite's index.html");
+impl Summary {
+    /// The summary of a suite with these runs.
+    #[must_use]
+    pub fn of_suite(suite: &SuiteFile, runs: &SuiteRuns) -> Self {
+        let findings = findings(suite, runs);
+        let notes = notes(suite.rows.iter().filter_map(|row| suite.notes.get_key_value(&row.name)));
+        Self {
+            verdict: suite.verdict,
+            name: suite.title(),
+            lead: lead(suite),
+            reasons: suite.partial_note().into_iter().chain(reasons(suite, runs)).collect(),
+            scope: vec![Fact::new("target", target(suite)), Fact::new("tested", tested(suite, runs))],
+            table: table::of(suite),
+            outcomes: vec![Fact::new("runs", tally(suite))],
+            notes,
+            next: next(suite, runs, !findings.is_empty()),
+            again: vec![Command::repeat(rerun_line(&suite.command))],
+            findings,
+            ..Self::default()
+        }
     }
 }
 
-fn write_notes(text: &mut String, suite: &SuiteFile) {
-    let mut items = Vec::from_iter(suite.partial_note().map(|note| format!("- {}\n", escaped(&note))));
-    for row in &suite.rows {
-        let notes = suite.notes.get(&row.name).into_iter().flatten();
-        items.extend(notes.map(|note| format!("- {}: {}\n", escaped(&row.name), escaped(note))));
-
-        let reruns = suite.reruns.get(&row.name).into_iter().flatten();
-        items.extend(reruns.map(|command| rerun_item(&row.name, command)));
+/// The findings of all failing runs by kind, each shown by the first run that has it.
+fn findings(suite: &SuiteFile, runs: &SuiteRuns) -> Vec<Diagnostic> {
+    let mut merged: Vec<Diagnostic> = Vec::new();
+    for (row, run) in suite.runs_with_rows() {
+        for finding in runs.failing(row, run) {
+            if let Some(earlier) = merged.iter_mut().find(|earlier| earlier.is_like(finding)) {
+                earlier.count = earlier.count.saturating_add(finding.count);
+                continue;
+            }
+            let mut first = finding.clone();
+            first.notes.push(format!("in {}, seed {}", row.name, run.seed));
+            merged.push(first);
+        }
     }
-    if items.is_empty() {
-        return;
-    }
-
-    text.push_str("\n### Notes\n\n");
-    text.extend(items.iter().take(NOTES_MAX).map(String::as_str));
-    if let Some(more @ 1..) = items.len().checked_sub(NOTES_MAX) {
-        let _ = writeln!(text, "- and {more} more in the suite's index.html");
-    }
+    merged
 }
 
-/// A list item with a code block, so that the command can be copied.
-fn rerun_item(row: &str, command: &str) -> String {
-    format!("- {}: {}\n\n{}\n", escaped(row), RERUN.trim_end(), code_block("sh", command))
+/// The suite's reasons. That of a run whose findings are shown only names them.
+fn reasons(suite: &SuiteFile, runs: &SuiteRuns) -> Vec<String> {
+    let mut reasons = suite.reasons.clone();
+    for (row, run) in suite.runs_with_rows() {
+        let by_kind = grouped(runs.failing(row, run).into_iter().map(|finding| (finding.kind.as_str(), ())));
+        let kinds: Vec<&str> = by_kind.into_iter().map(|(kind, _)| kind).collect();
+        if kinds.is_empty() {
+            continue;
+        }
+
+        let recorded = reason(row, run);
+        if let Some(listed) = reasons.iter_mut().find(|listed| **listed == recorded) {
+            *listed = format!("{}, seed {}: violation: {}", row.name, run.seed, kinds.join(", "));
+        }
+    }
+    reasons
 }
 
-fn line(text: &mut String, cells: &[String]) {
-    if !text.ends_with("|\n") {
-        text.push('\n');
+fn target(suite: &SuiteFile) -> String {
+    let targets: BTreeSet<String> = suite.own_rows().map(target_of).collect();
+    abridged(&Vec::from_iter(targets))
+}
+
+fn target_of(row: &Row) -> String {
+    let endpoints = row.endpoints();
+    if !endpoints.is_empty() {
+        return endpoints.join(", ");
     }
-    text.push('|');
-    for cell in cells {
-        let _ = write!(text, " {} |", escaped(cell));
+    row.option("cluster").map_or_else(|| "the bundled store".to_owned(), |file| format!("the cluster {file}"))
+}
+
+/// `items and bank in 4 rows with 3 seeds, under kill`.
+fn tested(suite: &SuiteFile, runs: &SuiteRuns) -> String {
+    let by_test = grouped(suite.own_rows().map(|row| (row.test.clone(), ())));
+    let tests: Vec<String> = by_test.into_iter().map(|(test, _)| test).collect();
+    let rows = counted(suite.own_rows().count(), "row");
+    format!(
+        "{} in {rows} with {}{}",
+        abridged(&tests),
+        counted(suite.seeds.len(), "seed"),
+        runs.under_faults()
+    )
+}
+
+/// `a, b and c`, or the first names and the number of the others.
+fn abridged(names: &[String]) -> String {
+    let mut listed: Vec<String> = names.iter().take(NAMES_MAX).cloned().collect();
+    listed.extend((names.len() > NAMES_MAX).then(|| format!("{} more", names.len() - NAMES_MAX)));
+    join_and(&listed, "and")
+}
+
+/// `5 pass, 1 violation`, by the runs' own verdicts.
+fn tally(suite: &SuiteFile) -> String {
+    let by_verdict = grouped(suite.runs().map(|run| (run.verdict.map_or("not started", Verdict::name), ())));
+    let counts: Vec<_> =
+        by_verdict.iter().map(|(verdict, runs)| format!("{} {verdict}", runs.len())).collect();
+    counts.join(", ")
+}
+
+/// Each note once, after the names of the rows that have it.
+pub(crate) fn notes<'n>(by_row: impl IntoIterator<Item = (&'n String, &'n Vec<String>)>) -> Vec<String> {
+    let all = by_row.into_iter().flat_map(|(row, notes)| notes.iter().map(move |note| (note, row.clone())));
+    grouped(all).into_iter().map(|(note, rows)| format!("{}: {note}", abridged(&rows))).collect()
+}
+
+fn next(suite: &SuiteFile, runs: &SuiteRuns, has_findings: bool) -> Vec<Command> {
+    let reruns = suite.rows.iter().filter_map(|row| suite.reruns.get(&row.name)).flatten();
+    let mut commands: Vec<_> = reruns.take(RERUNS_MAX).map(|line| Command::rerun_case(line)).collect();
+
+    // An external client's requests are not recorded.
+    let has_exchanges = suite.rows.iter().any(|row| row.option("client").is_none());
+    commands.extend(bug_reports(runs).filter(|_| has_findings && has_exchanges));
+    commands
+}
+
+/// The command that writes a bug report for each kind of finding.
+pub(crate) fn bug_reports(runs: &SuiteRuns) -> Option<Command> {
+    let line = command_line(&["repro".to_owned(), runs.directory.clone()?]);
+    Some(Command { purpose: "write bug reports", line })
+}
+
+fn lead(suite: &SuiteFile) -> String {
+    let all = suite.runs().count();
+    let ended = suite.runs().filter(|run| run.verdict.is_some()).count();
+    let judged: usize = suite.rows.iter().filter(|row| row.judge).map(|row| row.runs.len()).sum();
+    let failed = suite.runs().filter(|run| run.fails()).count();
+    let skipped = suite.runs().filter(|run| run.is_skipped()).count();
+    let are = if failed == 1 { "is" } else { "are" };
+    match suite.verdict {
+        None => format!("It is still running, or was killed: {ended} of {all} runs have ended."),
+        Some(Verdict::Pass) if all == 0 => "It has no runs.".to_owned(),
+        Some(Verdict::Pass) if judged == 0 => {
+            format!("{all} runs were measured; none counts towards the verdict.")
+        }
+        Some(Verdict::Pass) if judged < all => {
+            format!("All {judged} runs that count passed, and {} were only measured.", all - judged)
+        }
+        Some(Verdict::Pass) if skipped > 0 => {
+            format!("{} of {all} runs passed, and the rest were skipped.", all - skipped)
+        }
+        Some(Verdict::Pass) if all == 1 => "Its only run passed.".to_owned(),
+        Some(Verdict::Pass) => format!("All {all} runs passed."),
+        Some(_) if ended < all => {
+            format!("{ended} of {all} runs have ended, {failed} of them {are} not passing.")
+        }
+        Some(_) if failed == 0 => "No run failed, but the suite did.".to_owned(),
+        Some(_) => format!("{failed} of {all} runs {are} not passing."),
     }
-    text.push('\n');
 }

@@ -1,51 +1,40 @@
-//! A suite in plain text, for standard output: the reasons of its verdict, and a line for each row.
+//! The table of a suite's summary, with a line for each row.
 
 use growler_checker::verdict::Validity;
 
 use super::file::{Row, Run, SuiteFile};
-use crate::text::visible::visible;
+use crate::summary::data::{Table, TableRow};
 use crate::text::words::grouped;
 use crate::verdict::Verdict;
 
 #[allow(deprecated)]
-pub use crate::compat::text;
+pub use crate::compat::{lines, text};
 
-/// The lines that follow the verdict.
-#[must_use]
-pub fn lines(suite: &SuiteFile) -> Vec<String> {
-    let mut lines: Vec<_> = suite.reasons.iter().map(|reason| format!("  {reason}")).collect();
-    lines.extend(suite.note_lines().map(|note| format!("  note: {note}")));
-    lines.push(String::new());
-    let (names, mut rows) = cells(suite);
-    // Escaping changes the width, so it comes before measuring.
-    rows.iter_mut().flatten().for_each(|cell| *cell = visible(cell).into_owned());
-    let widths: Vec<usize> = (0..names.len())
-        .map(|column| rows.iter().chain([&names]).map(|row| row[column].chars().count()).max().unwrap_or(0))
-        .collect();
-    for row in [&names].into_iter().chain(&rows) {
-        let padded = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}"));
-        lines.push(padded.collect::<Vec<_>>().join("  ").trim_end().to_owned());
-    }
-    lines
-}
+/// With more rows, a short summary leaves out those that simply passed.
+const ALL_SHOWN_MAX: usize = 6;
 
-/// The column names, and the cells of each row.
-pub(super) fn cells(suite: &SuiteFile) -> (Vec<String>, Vec<Vec<String>>) {
+pub(super) fn of(suite: &SuiteFile) -> Table {
     let promises = promises(suite);
     let figures = suite.whole_map().map_or(&[][..], |map| map.figures.as_slice());
-    let mut names = vec!["row".to_owned(), "counts as".to_owned(), "runs".to_owned()];
-    names.extend(promises.iter().cloned());
-    names.extend(figures.iter().map(|figure| figure.label.clone()));
-    let row = |row: &Row| {
+    let mut columns = vec!["row".to_owned(), "result".to_owned(), "runs".to_owned()];
+    columns.extend(promises.iter().cloned());
+    columns.extend(figures.iter().map(|figure| figure.label.clone()));
+
+    let is_long = suite.own_rows().count() > ALL_SHOWN_MAX;
+    let has_measurements = !promises.is_empty() || !figures.is_empty();
+    let mut rows = Vec::new();
+    for row in suite.own_rows() {
         let mut cells = vec![row.name.clone(), counts_as(row), row.verdicts()];
         cells.extend(promises.iter().map(|promise| measured(row, promise)));
-        cells.extend(figures.iter().map(|figure| {
+        for figure in figures {
             let values = row.runs.iter().filter_map(|run| run.figures.get(&figure.label));
-            figure.words(&figure.aggregate(values))
-        }));
-        cells
-    };
-    (names, suite.own_rows().map(row).collect())
+            cells.push(figure.words(&figure.aggregate(values)));
+        }
+
+        let has_passed = row.judge && row.runs.iter().all(|run| run.counts_as == Some(Verdict::Pass));
+        rows.push(TableRow { cells, is_routine: is_long && has_passed && !has_measurements });
+    }
+    Table { columns, rows }
 }
 
 /// The consistency models that any row measures.

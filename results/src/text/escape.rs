@@ -16,10 +16,22 @@ fn lines(text: &str) -> String {
     masked(text).split('\n').map(one_line).collect::<Vec<_>>().join("\n")
 }
 
-/// Escapes text for Markdown and HTML, on one line.
+/// Escapes text for Markdown, on one line.
 pub(crate) fn escaped(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for c in visible(text).chars() {
+    let words: Vec<_> = visible(text).split(' ').map(escaped_word).collect();
+    words.join(" ")
+}
+
+/// A plain URL becomes code, which is no link and stays readable in the source.
+fn escaped_word(word: &str) -> String {
+    let url = word.trim_end_matches([',', '.', ':', ';']);
+    let is_plain = url.chars().all(|c| c.is_ascii_alphanumeric() || ":/.-_".contains(c));
+    if is_plain && (url.starts_with("http://") || url.starts_with("https://")) {
+        return format!("`{url}`{}", &word[url.len()..]);
+    }
+
+    let mut out = String::with_capacity(word.len());
+    for c in word.chars() {
         match c {
             '&' => out.push_str("&amp;"),
             '<' => out.push_str("&lt;"),

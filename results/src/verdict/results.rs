@@ -128,11 +128,6 @@ pub(crate) fn counts_by_name(check: &CheckResult) -> BTreeMap<&str, u64> {
     listed.map(|(name, all)| (name, findings::total(name, all.len(), [&check.stats].into_iter()))).collect()
 }
 
-/// The number of all its findings.
-pub(crate) fn total_of(check: &CheckResult) -> u64 {
-    counts_by_name(check).values().sum()
-}
-
 /// The number of keys on which a check found anomalies: ` on 2 of 40 keys`. Empty if it does not count keys, or there is
 /// only one.
 #[must_use]

@@ -4,9 +4,9 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use growler_results::audit::Audit;
-use growler_results::internal::json_file;
+use growler_results::internal::{SuiteRuns, Summary, json_file};
 use growler_results::schema::Versioned;
-use growler_results::suite::{SuiteFile, SuiteFolder, junit, page, summary};
+use growler_results::suite::{SuiteFile, SuiteFolder, page};
 use growler_results::verdict::Verdict;
 
 pub(crate) struct Reports {
@@ -14,6 +14,8 @@ pub(crate) struct Reports {
     /// The audit that evaluates the suite, if it is one.
     pub(crate) audit: Option<Audit>,
     pub(crate) folder: SuiteFolder,
+    /// Read when the reports are published.
+    runs: SuiteRuns,
     /// Keeps `--resume` out of the directory until the last file is written.
     pub(super) lock: Option<File>,
     /// The files that could not be written, as sentences.
@@ -22,7 +24,7 @@ pub(crate) struct Reports {
 
 impl Reports {
     pub(super) fn new(suite: SuiteFile, folder: SuiteFolder) -> Self {
-        Self { suite, audit: None, folder, lock: None, errors: Vec::new() }
+        Self { suite, audit: None, folder, runs: SuiteRuns::default(), lock: None, errors: Vec::new() }
     }
 
     /// Writes the record and the page as they are now.
@@ -34,13 +36,15 @@ impl Reports {
     /// Writes every file and the GitHub step summary, and returns the final verdict. A write error never hides a
     /// violation, but it turns a pass into an environment error.
     pub(crate) fn publish(&mut self) -> Verdict {
+        self.runs = SuiteRuns::read(&self.folder, &self.suite);
         self.write_all();
         if self.count_errors() {
             self.write_all();
         }
         // It cannot be rewritten, so it comes last.
         let step_summary = std::env::var_os("GITHUB_STEP_SUMMARY").map(PathBuf::from);
-        let appended = growler_results::summary::append_to(step_summary.as_deref(), &self.summary());
+        let appended =
+            growler_results::summary::append_to(step_summary.as_deref(), &self.summary().markdown());
         self.errors.extend(appended.err().map(|e| e.to_string()));
         if self.count_errors() {
             self.write_all();
@@ -52,18 +56,27 @@ impl Reports {
         self.suite.verdict.unwrap_or(Verdict::Internal)
     }
 
-    fn summary(&self) -> String {
-        self.audit.as_ref().map_or_else(|| summary::render(&self.suite), |audit| audit.summary(&self.suite))
+    pub(crate) fn summary(&self) -> Summary {
+        match &self.audit {
+            Some(audit) => Summary::of_audit(audit, &self.runs),
+            None => Summary::of_suite(&self.suite, &self.runs),
+        }
     }
 
     fn write_all(&mut self) {
-        self.write_progress();
-        self.write(&self.folder.junit_xml(), junit::render(&self.suite));
-        self.write_text(&self.folder.summary_md(), &self.summary());
-        if let Some(audit) = &self.audit {
-            let (json, page) = (json_file(&Versioned::new(audit)), audit.page());
-            self.write(&self.folder.path().join("audit.json"), json);
-            self.write(&self.folder.path().join("audit.html"), page);
+        let summary = self.summary();
+        self.write(&self.folder.suite_json(), self.suite.to_json());
+        self.write(&self.folder.junit_xml(), summary.suite_junit(&self.suite, &self.runs));
+        self.write_text(&self.folder.summary_md(), &summary.markdown());
+
+        let Some(audit) = &self.audit else {
+            return self.write(&self.folder.index_html(), summary.suite_page(&self.suite));
+        };
+        let page = summary.audit_page(audit, &self.runs).map_err(|error| error.to_string());
+        self.write(&self.folder.path().join("audit.json"), json_file(&Versioned::new(audit)));
+        // Releases called the page audit.html, and programs link to it.
+        for path in [self.folder.index_html(), self.folder.path().join("audit.html")] {
+            self.write(&path, page.clone());
         }
     }
 

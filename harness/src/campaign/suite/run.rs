@@ -26,7 +26,7 @@ use super::{Ready, record, salvage};
 use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
 use crate::spec::Arguments;
-use crate::terminal::{say, warn};
+use crate::terminal::{counted, say, warn};
 
 /// Runs a suite, whose reports are then to be published. With `resume`, it continues the newest such suite in `out`, if any.
 /// It returns an error only before the first run starts.
@@ -129,8 +129,10 @@ fn announce(suite: &SuiteFile, folder: &SuiteFolder, left: Option<usize>) {
     let runs: usize = suite.rows.iter().map(|row| row.runs.len()).sum();
     let shard =
         suite.shard.map_or_else(String::new, |shard| format!("; shard {shard} has {runs} of the runs"));
-    let (path, rows, seeds) = (folder.path().display(), suite.rows.len(), suite.seeds.len());
-    say(&format!("suite {path}: {rows} rows × {seeds} seeds, {} at a time{shard}", suite.parallel));
+    let path = folder.path().display();
+    let rows = counted(suite.rows.len(), "row");
+    let seeds = counted(suite.seeds.len(), "seed");
+    say(&format!("suite {path}: {rows} × {seeds}, {} at a time{shard}", suite.parallel));
     match left {
         None => (),
         Some(0) => warn(&format!(
@@ -165,7 +167,9 @@ impl Runner {
     }
 
     fn store(&self, job: &Job, run: Run) {
-        run.reasons.iter().take(1).for_each(|why| say(&format!("        {why}")));
+        // The summary shows the findings.
+        let first_reason = run.reasons.first().filter(|_| run.verdict != Some(Verdict::Violation));
+        first_reason.into_iter().for_each(|why| say(&format!("        {why}")));
         let mut reports = self.reports.borrow_mut();
         reports.suite.rows[job.row].runs[job.at] = run;
         reports.suite.note_end(job.row, job.at);

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use growler_checker::anomaly::SLO_MISSED;
+use growler_results::internal::Summary;
 use growler_results::schema::Versioned;
 use growler_results::verdict::{Results, Verdict};
 use tokio::sync::mpsc::Receiver;
@@ -15,7 +16,7 @@ use super::retention::Retention;
 use super::settings::Settings;
 use crate::interrupt::Interrupt;
 use crate::run::Unchecked;
-use crate::terminal::{print, print_json_line, say, warn};
+use crate::terminal::{layout, print, print_json_line, say, warn};
 
 /// The watch's verdict is the first of these that a window had, else a pass. A signal is its normal end, once the
 /// load has begun.
@@ -153,10 +154,15 @@ impl Verdicts {
         }
         let (stats, verdict) = (&results.stats, results.verdict.name());
         let counts = format!("{} ok, {} fail, {} info", stats.ok, stats.fail, stats.info);
-        let reason = results.reasons.first().filter(|_| results.verdict != Verdict::Pass);
-        let reason = reason.cloned().or_else(|| results.failed_requests.as_ref().map(ToString::to_string));
+        let reason = results.other_reasons().first().map(ToString::to_string);
+        let reason = reason.or_else(|| results.failed_requests.as_ref().map(ToString::to_string));
         let reason = reason.map(|reason| format!("  {reason}")).unwrap_or_default();
         print(&format!("window {number}: {verdict}  {counts}  {}{reason}", folder.display()));
+
+        if results.verdict == Verdict::Violation {
+            let summary = Summary::of_run(folder, results);
+            summary.finding_lines(layout()).iter().for_each(|line| print(format!("  {line}").trim_end()));
+        }
     }
 
     /// Fires or resolves the alarms that a verdict decides. `is_explained`: by an outage, which has its own.

@@ -8,13 +8,15 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use anyhow::Context;
+use growler_results::internal::{SuiteRuns, Summary};
 use growler_results::run::read_json;
 use growler_results::schema::Versioned;
-use growler_results::suite::{Run, SuiteFolder, table};
+use growler_results::suite::{Run, SuiteFolder};
 use growler_results::verdict::{Results, Verdict};
 
+use crate::cli::results::print_summary;
 use crate::error::{Blame, CommandError};
-use crate::terminal::{print_json, print_lines, print_verdict, say};
+use crate::terminal::{print_json, say};
 
 /// A run's verdict and reasons, where they replace the recorded ones.
 struct Revision {
@@ -55,8 +57,9 @@ pub(super) fn check(directory: &Path, given: &Path, json: bool) -> Result<Verdic
     if json {
         print_json(&Versioned::new(&suite)).internal()?;
     } else {
-        print_verdict(suite.verdict);
-        print_lines(table::lines(&suite));
+        // What the runs stored describes their recorded results.
+        let runs = if is_revised { SuiteRuns::default() } else { SuiteRuns::read(&folder, &suite) };
+        print_summary(&Summary::of_suite(&suite, &runs));
     }
     Ok(suite.verdict.unwrap_or(Verdict::Internal))
 }

@@ -1,11 +1,11 @@
-//! `growler report`: builds the HTML report of a run, a suite or an application's test again.
+//! `growler report`: builds the HTML report of a run, a suite, an audit or an application's test again.
 
 use std::path::PathBuf;
 
 use clap::Args;
-use growler_results::internal::{AppFolder, Limits, Reading, ResultDirectory};
-use growler_results::run::RunFolder;
-use growler_results::suite::{SuiteFolder, page};
+use growler_results::internal::{AppFolder, Limits, Reading, ResultDirectory, SuiteRuns, Summary};
+use growler_results::run::{RunFolder, read_json};
+use growler_results::suite::{SuiteFile, SuiteFolder};
 use growler_results::verdict::Verdict;
 
 use crate::error::{Blame, CommandError};
@@ -30,7 +30,7 @@ impl ReportCommand {
         if let Some(folder) = ResultDirectory::suite(&self.run).as_deref().map(SuiteFolder::at)
             && let Some(suite) = folder.read().usage()?
         {
-            folder.write(&folder.index_html(), page::render(&suite).internal()?.as_bytes()).environment()?;
+            folder.write(&folder.index_html(), page_of(&folder, &suite)?.as_bytes()).environment()?;
             crate::cli::print(&folder.index_html().display().to_string());
             return Ok(Verdict::Pass);
         }
@@ -43,5 +43,15 @@ impl ReportCommand {
         let page = memory.run(build).map_err(anyhow::Error::msg).environment()?.usage()?;
         crate::cli::print(&page.display().to_string());
         Ok(Verdict::Pass)
+    }
+}
+
+/// An audit is a suite with its own page.
+fn page_of(folder: &SuiteFolder, suite: &SuiteFile) -> Result<String, CommandError> {
+    let runs = SuiteRuns::read(folder, suite);
+    let audit = folder.file("audit.json").map(|path| read_json(&path)).transpose().usage()?;
+    match audit.flatten() {
+        Some(audit) => Summary::of_audit(&audit, &runs).audit_page(&audit, &runs).internal(),
+        None => Summary::of_suite(suite, &runs).suite_page(suite).internal(),
     }
 }

@@ -15,8 +15,8 @@ use growler_checker::verdict::{Anomaly, Facet};
 use serde_json::Value;
 
 use super::call::{condition, name, request, required, seen, short, text, written};
+use crate::analysis::meaning;
 use crate::narrative::{Story, returned};
-use crate::report::meaning;
 use crate::text::words::duration;
 
 /// Operations are named by their indexes.
@@ -354,7 +354,7 @@ impl<'h> Case<'_, 'h> {
         };
 
         let on = op.key().map(|key| format!(" on {}", short(&key.to_string()))).unwrap_or_default();
-        let definition = meaning::of(self.kind).split([':', ';']).next().filter(|_| excluded.is_none());
+        let definition = Some(meaning::title(self.kind)).filter(|_| excluded.is_none());
         let what = definition.filter(|clause| !clause.is_empty()).unwrap_or(callout);
 
         let found = Contradiction::new(op, format!("{}{on}: {what}", request(op)), callout.to_owned());

@@ -1,4 +1,4 @@
-//! What a page takes from a history that has no run directory: its faults, and the beginning of its time.
+//! What reports take from a history that has no run directory: its faults, and the beginning of its time.
 
 use std::collections::BTreeSet;
 
@@ -19,14 +19,14 @@ const HOUR_NS: u64 = 3_600_000_000_000;
 const EPOCH_TIMES_FROM_NS: u64 = 1_000_000_000_000_000_000;
 
 /// A history whose times count from long before its first event, moved to begin at 0. It would be a sliver on its axis.
-pub(super) struct Shifted {
-    pub(super) events: Vec<Event>,
+pub(crate) struct Shifted {
+    pub(crate) events: Vec<Event>,
     /// The time of the first event.
-    pub(super) origin_ns: u64,
+    pub(crate) origin_ns: u64,
 }
 
 impl Shifted {
-    pub(super) fn of(events: &[Event]) -> Option<Self> {
+    pub(crate) fn of(events: &[Event]) -> Option<Self> {
         // The nemesis' events may lack times although the clients' have them.
         let timed = events.iter().filter(|event| event.time > 0 || event.process != Process::Nemesis);
         let origin_ns = timed.map(|event| event.time).min()?;
@@ -39,7 +39,7 @@ impl Shifted {
         Some(Self { events, origin_ns })
     }
 
-    pub(super) fn note(&self) -> String {
+    pub(crate) fn note(&self) -> String {
         let origin = seconds(self.origin_ns);
         format!(
             "times count from the first event, at {origin}; the checks' sentences and tables keep the history's own"
@@ -47,7 +47,7 @@ impl Shifted {
     }
 
     /// The time of day of the first event, if the times count from 1970.
-    pub(super) fn started(&self) -> Option<jiff::Timestamp> {
+    pub(crate) fn started(&self) -> Option<jiff::Timestamp> {
         jiff::Timestamp::from_nanosecond(self.origin_ns.into())
             .ok()
             .filter(|_| self.origin_ns >= EPOCH_TIMES_FROM_NS)
@@ -56,7 +56,7 @@ impl Shifted {
 
 /// The faults according to the nemesis' events, which are no evidence that they took effect, and a note about the events that
 /// are not drawn. Their times count from `origin_ns`.
-pub(super) fn faults(events: &[Event], origin_ns: u64) -> (Option<PlanFile>, Option<String>) {
+pub(crate) fn faults(events: &[Event], origin_ns: u64) -> (Option<PlanFile>, Option<String>) {
     let (known, unknown): (Vec<_>, Vec<_>) =
         internal::faults(events).into_iter().partition(|fault| fault.has_known_period);
     if !have_times(&known, events, origin_ns) {

@@ -9,12 +9,17 @@ use growler_checker::{anomaly, promise};
 use crate::files::contents::Contents;
 
 /// The anomaly's definition in the catalogue. Empty for a name that this version does not know.
-pub(super) fn of(kind: &str) -> &'static str {
+pub(crate) fn of(kind: &str) -> &'static str {
     anomaly::find(kind).map_or("", |kind| kind.about)
 }
 
+/// The definition's first clause.
+pub(crate) fn title(kind: &str) -> &'static str {
+    of(kind).split([':', ';']).next().unwrap_or_default()
+}
+
 /// The rule that forbids the findings of this check.
-pub(super) fn forbidden(check: &str, promise: &str) -> String {
+pub(crate) fn forbidden(check: &str, promise: &str) -> String {
     match RuleSource::of(check) {
         RuleSource::Documentation(sentence) | RuleSource::Requirement(sentence) => sentence.to_owned(),
         RuleSource::EveryPromise => "Every consistency model forbids it: a returned value must have been \
@@ -28,12 +33,12 @@ pub(super) fn forbidden(check: &str, promise: &str) -> String {
 }
 
 /// Whether a check tests the consistency model, rather than an option or a requirement on every system.
-pub(super) fn is_of_the_promise(check: &str) -> bool {
+pub(crate) fn is_of_the_promise(check: &str) -> bool {
     !matches!(RuleSource::of(check), RuleSource::Requirement(_))
 }
 
 /// Whether each client had its own tables, so that the run tested responses and not concurrency.
-pub(super) fn is_sequential(contents: &Contents<'_>) -> bool {
+pub(crate) fn is_sequential(contents: &Contents<'_>) -> bool {
     contents.model().map(ModelKind::of) == Some(ModelKind::SequentialApi)
 }
 

@@ -1,0 +1,121 @@
+//! The summary of an application's test.
+
+use growler_checker::finding::BaselineStatus;
+
+use super::file::{AppFile, AppFinding, CommandResult};
+use crate::summary::data::{Fact, Summary};
+use crate::summary::diagnostic::{Diagnostic, accepted_totals};
+use crate::text::words::{counted, join_and};
+use crate::verdict::Verdict;
+
+impl Summary {
+    /// The summary of an application's test.
+    #[must_use]
+    pub fn of_app(file: &AppFile) -> Self {
+        let (accepted, failing): (Vec<_>, Vec<_>) =
+            diagnostics(file).into_iter().partition(Diagnostic::is_accepted);
+        let clean_run = file.clean_run_problem().map(clean_run);
+
+        let mut outcomes = accepted_totals(&accepted);
+        let (untested, tested) = coverage(file);
+        outcomes.extend(untested);
+        outcomes.extend(file.figures().into_iter().map(|(label, text)| Fact::new(label, text)));
+
+        Self {
+            verdict: file.verdict,
+            name: "growler app".to_owned(),
+            lead: lead(file).to_owned(),
+            reasons: file.reasons.clone(),
+            scope: scope(file),
+            findings: [failing, accepted].concat(),
+            outcomes: clean_run.into_iter().chain(outcomes).collect(),
+            seed: Some(file.seed),
+            notes: file.notes.clone(),
+            details: tested,
+            ..Self::default()
+        }
+    }
+}
+
+fn lead(file: &AppFile) -> &'static str {
+    match file.verdict {
+        Some(Verdict::Pass) if file.findings.is_empty() => {
+            "The command passed under every deviation that was tried."
+        }
+        Some(Verdict::Pass) => "The command failed only under deviations that are allowed or known.",
+        Some(Verdict::Violation) => "The command fails when DynamoDB behaves as its documentation allows.",
+        Some(Verdict::Unknown) => "The search could not decide.",
+        Some(Verdict::Vacuous) => "Too little was tested for a pass.",
+        Some(Verdict::Interrupted) => "The search was interrupted.",
+        Some(_) => "The test could not run.",
+        None => "It is still running, or was killed.",
+    }
+}
+
+fn scope(file: &AppFile) -> Vec<Fact> {
+    let set_up = file.set_up.as_ref().map(|script| format!(", after {script}")).unwrap_or_default();
+    let tried = file.coverage.iter().filter(|kind| kind.passed + kind.set_aside > 0);
+    let tried: Vec<&str> = tried.map(|kind| kind.kind.as_str()).collect();
+    let tested = if tried.is_empty() { "no deviation".to_owned() } else { join_and(&tried, "and") };
+    vec![Fact::new("target", file.command_line() + &set_up), Fact::new("tested", tested)]
+}
+
+/// Why the command failed, or sent nothing, without any deviation.
+fn clean_run(result: &CommandResult) -> Fact {
+    let lines = result.lines().into_iter().map(|line| line.strip_prefix("  ").unwrap_or(&line).to_owned());
+    Fact {
+        parts: lines.collect(),
+        ..Fact::new("without deviations", format!("the command {}", result.ending))
+    }
+}
+
+/// The lines about the kinds that were not tested in full, and those about all kinds.
+fn coverage(file: &AppFile) -> (Vec<Fact>, Vec<Fact>) {
+    let mut untested = Vec::new();
+    let mut details = Vec::new();
+    for kind in &file.coverage {
+        let parts = kind
+            .untested_lines()
+            .iter()
+            .map(|line| line.strip_prefix("  ").unwrap_or(line).to_owned())
+            .collect();
+        let list = if kind.untested.is_empty() { &mut details } else { &mut untested };
+        list.push(Fact { parts, ..Fact::new(&kind.kind, kind.describe()) });
+    }
+
+    let impossible = file.coverage.iter().filter(|kind| kind.possible == 0);
+    let impossible: Vec<&str> = impossible.map(|kind| kind.kind.as_str()).collect();
+    untested.extend((!impossible.is_empty()).then(|| Fact::new("no chance to occur", impossible.join(", "))));
+    (untested, details)
+}
+
+/// One for each finding, in the order of their numbers.
+pub(super) fn diagnostics(file: &AppFile) -> Vec<Diagnostic> {
+    let mut all = Vec::new();
+    for (number, finding) in (1..).zip(&file.findings) {
+        let evidence = finding.rows().into_iter().map(|(label, text)| vec![label.to_owned(), text]);
+        all.push(Diagnostic {
+            kind: finding.deviations.last().map_or("violation", |deviation| &deviation.kind).to_owned(),
+            subject: format!("{number}. {}", finding.cause()),
+            title: new_tests(finding),
+            baseline: standing(finding),
+            is_allowed: finding.allowed,
+            count: 1,
+            evidence: evidence.collect(),
+            replay: file.replay(number),
+            ..Diagnostic::default()
+        });
+    }
+    all
+}
+
+fn new_tests(finding: &AppFinding) -> String {
+    if finding.new_tests.is_empty() {
+        return String::new();
+    }
+    format!("known, but with {}", counted(finding.new_tests.len(), "new failing test"))
+}
+
+fn standing(finding: &AppFinding) -> Option<BaselineStatus> {
+    finding.recorded.then_some(BaselineStatus::Accepted)
+}

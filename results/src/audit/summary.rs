@@ -1,0 +1,230 @@
+//! The summary of an audit.
+
+use growler_checker::finding::BaselineStatus;
+
+use super::{Answer, Asked, Audit, CauseGroup, FindingCount};
+use crate::analysis::meaning;
+use crate::baseline::Digest;
+use crate::files::test_file::rerun_line;
+use crate::suite::runs::SuiteRuns;
+use crate::suite::summary::{bug_reports, notes};
+use crate::summary::data::{Command, Fact, Summary, Table, TableRow};
+use crate::summary::diagnostic::{Diagnostic, accepted_totals};
+use crate::text::words::{clip, count, counted};
+use crate::verdict::Verdict;
+
+/// The characters of the reason why a guarantee was not shown. The report has all of it.
+const REASON_CHARS_MAX: usize = 236;
+
+const ANSWERS: [Answer; 4] = [Answer::Kept, Answer::Broken, Answer::NotShown, Answer::NotOffered];
+
+impl Summary {
+    /// The summary of an audit with these runs.
+    #[must_use]
+    pub fn of_audit(audit: &Audit, runs: &SuiteRuns) -> Self {
+        let findings = audit.diagnostics(runs);
+        let rerun = audit.rerun.as_deref().map(Command::rerun_case);
+        let reports = bug_reports(runs).filter(|_| findings.iter().any(|finding| !finding.is_accepted()));
+        let tested = counted(audit.table.promises.len(), "guarantee") + &runs.under_faults();
+
+        let mut summary = Self {
+            verdict: Some(audit.table.verdict),
+            name: "audit".to_owned(),
+            lead: audit.lead(),
+            reasons: audit.preamble(),
+            scope: vec![Fact::new("target", &audit.table.target), Fact::new("tested", tested)],
+            baseline: Digest::of(&audit.changes),
+            table: audit.guarantees(),
+            outcomes: [accepted_totals(&findings), audit.outcomes()].concat(),
+            findings,
+            next: rerun.into_iter().chain(reports).collect(),
+            again: vec![Command::repeat(rerun_line(&audit.table.command))],
+            ..Self::default()
+        };
+        summary.add_audit_notes(audit);
+        summary
+    }
+
+    /// What was not tested or was left behind is a note. The many other remarks of the runs are details.
+    fn add_audit_notes(&mut self, audit: &Audit) {
+        self.notes = [notes(&audit.not_tested), notes(&audit.left_behind)].concat();
+
+        let mut others = notes(&audit.notes);
+        others.retain(|note| !self.notes.contains(note));
+        if !others.is_empty() {
+            self.notes
+                .push(format!("-v and the report show {} of the runs", counted(others.len(), "more note")));
+        }
+        self.details = others.into_iter().map(|note| Fact::new("note", note)).collect();
+    }
+}
+
+impl Audit {
+    fn with_answer(&self, answer: Answer) -> Vec<&str> {
+        self.table
+            .promises
+            .iter()
+            .filter(|row| row.answer == answer)
+            .map(|row| row.workload.as_str())
+            .collect()
+    }
+
+    fn lead(&self) -> String {
+        let [kept, broken, not_shown, _] = ANSWERS.map(|answer| self.with_answer(answer).len());
+        let offered = counted(kept + broken + not_shown, "guarantee");
+        let tally = match broken {
+            0 => format!("{kept} of {offered} kept"),
+            _ => format!("{broken} of {offered} broken"),
+        };
+
+        if self.table.verdict == Verdict::Pass && !self.changes.is_empty() {
+            format!("No worse than the baseline: {tally}.")
+        } else if broken == 0 && !self.causes.is_empty() {
+            format!("Anomalies were found, with {tally}.")
+        } else {
+            format!("{tally}.")
+        }
+    }
+
+    /// The guarantees by their results.
+    fn outcomes(&self) -> Vec<Fact> {
+        let mut facts = Vec::new();
+        for answer in ANSWERS {
+            let names = self.with_answer(answer);
+            facts.extend((!names.is_empty()).then(|| Fact::new(answer.words(), names.join(", "))));
+        }
+        facts.extend(self.exercised().map(|line| Fact::new("coverage", line)));
+        facts
+    }
+
+    /// A short summary needs only the rows that have a reason to give. Findings explain the broken ones.
+    fn guarantees(&self) -> Table {
+        let mut rows = Vec::new();
+        for row in &self.table.promises {
+            let is_unexplained = row.answer == Answer::NotShown && !row.known;
+            let cells = vec![row.workload.clone(), row.answer.words().to_owned(), self.evidence(row)];
+            rows.push(TableRow { cells, is_routine: !is_unexplained });
+        }
+        Table { columns: ["guarantee", "result", "evidence"].map(str::to_owned).into(), rows }
+    }
+
+    fn evidence(&self, row: &Asked) -> String {
+        if matches!(row.answer, Answer::Kept | Answer::Broken) {
+            return format!("{}: {}", row.promise, row.grounds());
+        }
+        // An unreachable server gives every row the same long reason.
+        let first = self.table.promises.iter().find(|other| other.grounds() == row.grounds());
+        match first.filter(|first| first.workload != row.workload && !row.reasons.is_empty()) {
+            Some(first) => format!("the same as {}", first.workload),
+            None => clip(&row.grounds(), REASON_CHARS_MAX),
+        }
+    }
+
+    /// The examples of each cause, the new ones first.
+    fn diagnostics(&self, runs: &SuiteRuns) -> Vec<Diagnostic> {
+        let mut all = Vec::new();
+        for group in &self.causes {
+            let mut examples = group.examples(runs);
+            if let Some(first) = examples.first_mut() {
+                first.notes.push(format!("cause: {}; breaks {}", group.summary, group.broken()));
+            }
+            all.extend(examples);
+        }
+
+        let (accepted, failing): (Vec<_>, Vec<_>) = all.into_iter().partition(Diagnostic::is_accepted);
+        [failing, accepted].concat()
+    }
+
+    /// What `api` covered, in a line. None if no run says. Earlier releases counted only features.
+    pub(super) fn exercised(&self) -> Option<String> {
+        if let [Some(run), Some(sweep), Some(random)] =
+            ["run", "sweep", "random"].map(|name| self.cases.get(name).copied())
+        {
+            return Some(format!(
+                "api ran {} of the sweep's {}, and {}",
+                count(run),
+                counted(sweep, "case"),
+                counted(random, "random case")
+            ));
+        }
+
+        let missed =
+            self.features.iter().filter(|(_, requests)| **requests == 0).map(|(name, _)| name.as_str());
+        let (missed, all): (Vec<_>, _) = (missed.collect(), self.features.len());
+        let except = if missed.is_empty() { String::new() } else { format!("; not {}", missed.join(", ")) };
+        (all > 0).then(|| format!("api exercised {} of {all} features{except}", all - missed.len()))
+    }
+
+    /// The lines below the verdict in every report.
+    fn preamble(&self) -> Vec<String> {
+        let mut lines = self.reasons.clone();
+        let (unasked, asked): (Vec<_>, Vec<_>) =
+            self.skipped.iter().map(String::as_str).partition(|name| self.left_out.contains_key(*name));
+        let unlisted = self.unlisted.iter().map(String::as_str).collect();
+        for (label, names) in [
+            ("not in --expect-file, so reported without failing the audit", unlisted),
+            ("left out by --only or --skip", asked),
+            ("optional, and not run", unasked),
+        ] {
+            lines.extend((!names.is_empty()).then(|| format!("{label}: {}", names.join(", "))));
+        }
+        lines
+    }
+}
+
+impl CauseGroup {
+    pub(super) fn broken(&self) -> String {
+        if self.breaks.is_empty() { "no listed guarantee".to_owned() } else { self.breaks.join(", ") }
+    }
+
+    /// One for each kind of request that has a wrong result, or else the clearest finding.
+    pub(super) fn examples(&self, runs: &SuiteRuns) -> Vec<Diagnostic> {
+        let requests =
+            self.findings.iter().filter(|finding| !finding.features.is_empty() && !finding.side_effect);
+        let mut chosen: Vec<&FindingCount> = requests.collect();
+        if chosen.is_empty() {
+            chosen.extend(self.findings.first());
+        }
+
+        // An expect-file of an early release marks only whole causes.
+        let of_cause = self.known.then_some(BaselineStatus::Known);
+        let mut examples = Vec::new();
+        for finding in chosen {
+            let baseline = finding.status.or(of_cause);
+            examples.push(Diagnostic { baseline, is_allowed: false, ..finding.diagnostic(runs) });
+        }
+        examples
+    }
+}
+
+impl FindingCount {
+    /// The diagnostic that its run stored, or else its sentence.
+    fn diagnostic(&self, runs: &SuiteRuns) -> Diagnostic {
+        let alike: Vec<_> =
+            runs.of_row(&self.workload).filter(|stored| stored.kind == self.anomaly).collect();
+        let same = alike.iter().find(|stored| stored.explanation == self.example);
+        // Requests with other features are another defect.
+        let stored = same.or(alike.first().filter(|_| self.features.is_empty()));
+
+        let mut diagnostic = stored.map_or_else(|| self.sentence(), |stored| (*stored).clone());
+        diagnostic.count = self.count;
+        if self.features.is_empty() {
+            diagnostic.notes.push(format!("in the workload {}", self.workload));
+        }
+        diagnostic
+    }
+
+    fn sentence(&self) -> Diagnostic {
+        let title = match self.features.as_slice() {
+            [] => meaning::title(&self.anomaly).to_owned(),
+            features => features.join(", "),
+        };
+        Diagnostic {
+            kind: self.anomaly.clone(),
+            subject: self.anomaly.clone(),
+            title,
+            explanation: self.example.clone(),
+            ..Diagnostic::default()
+        }
+    }
+}

@@ -1,0 +1,76 @@
+//! What the reports of a suite take from the directories of its runs: their diagnostics and their faults.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::file::{Row, Run, SuiteFile};
+use super::folder::SuiteFolder;
+use crate::files::run::RunFolder;
+use crate::plan::PlanFile;
+use crate::summary::data::under_faults;
+use crate::summary::diagnostic::{Diagnostic, DiagnosticsFile};
+use crate::verdict::Verdict;
+
+/// The most runs whose diagnostics are kept. The others are shown by their reasons.
+const WITH_DIAGNOSTICS_MAX: usize = 100;
+
+/// What is known of a suite's runs beyond `suite.json`. By default that is nothing.
+#[derive(Debug, Default)]
+pub struct SuiteRuns {
+    /// The suite's directory.
+    pub(crate) directory: Option<String>,
+    /// By the name of the row, and the seed.
+    diagnostics: BTreeMap<(String, u64), Vec<Diagnostic>>,
+    /// The kinds of fault that took effect in any run. None if no run has a plan.
+    faults: Option<BTreeSet<String>>,
+}
+
+impl SuiteRuns {
+    /// Reads what can be read. The directory may come from anybody, so links that leave it are not followed.
+    #[must_use]
+    pub fn read(folder: &SuiteFolder, suite: &SuiteFile) -> Self {
+        let mut known = Self { directory: Some(folder.path().display().to_string()), ..Self::default() };
+        let all = suite.runs_with_rows();
+        let (failing, others): (Vec<_>, Vec<_>) = all.partition(|(_, run)| run.fails());
+        for (row, run) in failing.into_iter().chain(others) {
+            known.add(folder, row, run);
+        }
+        known
+    }
+
+    fn add(&mut self, folder: &SuiteFolder, row: &Row, run: &Run) {
+        let Some(relative) = &run.run else { return };
+        let directory = RunFolder::at(folder.path().join(relative));
+        let has = |name: &str| folder.file(&format!("{relative}/{name}")).is_some();
+
+        if has("plan.json")
+            && let Ok(Some(plan)) = directory.read_json::<PlanFile>(&directory.plan_json())
+        {
+            let (_, _, kinds) = plan.took_effect();
+            self.faults.get_or_insert_default().extend(kinds);
+        }
+        if self.diagnostics.len() < WITH_DIAGNOSTICS_MAX
+            && has(DiagnosticsFile::NAME)
+            && let Some(diagnostics) = DiagnosticsFile::read(&directory)
+        {
+            self.diagnostics.insert((row.name.clone(), run.seed), diagnostics);
+        }
+    }
+
+    /// The diagnostics of all runs of a row.
+    pub(crate) fn of_row<'r>(&'r self, row: &'r str) -> impl Iterator<Item = &'r Diagnostic> {
+        self.diagnostics.iter().filter(move |((name, _), _)| name == row).flat_map(|(_, found)| found)
+    }
+
+    /// The findings by which a run fails the suite.
+    pub(super) fn failing(&self, row: &Row, run: &Run) -> Vec<&Diagnostic> {
+        let is_violation = run.counts_as == Some(Verdict::Violation);
+        let found = self.diagnostics.get(&(row.name.clone(), run.seed)).filter(|_| is_violation);
+        found.into_iter().flatten().filter(|finding| !finding.is_accepted()).collect()
+    }
+
+    /// `, under kill and partition`. Empty if the faults are not known.
+    pub(crate) fn under_faults(&self) -> String {
+        let Some(kinds) = &self.faults else { return String::new() };
+        format!(", {}", under_faults(&Vec::from_iter(kinds.iter().cloned())))
+    }
+}

@@ -1,0 +1,134 @@
+//! The lines of a run's checks and objectives, and the figures that show how much it tested.
+
+use growler_checker::internal::CheckStatus;
+use growler_checker::sensitivity::is_judged;
+use growler_checker::verdict::CheckResult;
+
+use super::data::Fact;
+use crate::analysis::meaning::is_of_the_promise;
+use crate::analysis::performance::headlines;
+use crate::verdict::figures::{CHECK, Evaluation, Status};
+use crate::verdict::{PLACES_MIN, Results, by_kind, failure_lines, on_keys, within};
+
+/// The keys for which a bare history says how far the search came.
+const REACHES_MAX: usize = 3;
+
+/// A line for each check and objective. Checks of the run that do not apply to it share one.
+pub(super) fn outcomes(results: &Results) -> Vec<Fact> {
+    let mut facts = Vec::new();
+    let mut skipped = Vec::new();
+    for (name, check) in results.checks.iter().filter(|(name, _)| *name != CHECK) {
+        if is_inapplicable(name, check) {
+            skipped.push(name.as_str());
+        } else {
+            facts.push(Fact { parts: reaches(results, check), ..Fact::new(name, outcome(results, check)) });
+        }
+    }
+
+    if !skipped.is_empty() {
+        facts.push(Fact::new("not checked", skipped.join(", ")));
+    }
+    facts.extend(results.objectives.iter().map(|evaluation| objective(results, evaluation)));
+    facts
+}
+
+/// Why each of the checks that share a line did not run.
+pub(super) fn inapplicable(results: &Results) -> impl Iterator<Item = Fact> {
+    let checks = results.checks.iter().filter(|(name, check)| *name != CHECK && is_inapplicable(name, check));
+    checks.map(|(name, check)| Fact::new(name, outcome(results, check)))
+}
+
+/// Such as `recovery` in a run without faults. It matters more if a check of the consistency model examined nothing.
+fn is_inapplicable(name: &str, check: &CheckResult) -> bool {
+    matches!(CheckStatus::of(check), CheckStatus::NotExamined(_)) && !is_of_the_promise(name)
+}
+
+fn outcome(results: &Results, check: &CheckResult) -> String {
+    let word = match CheckStatus::of(check) {
+        CheckStatus::Passed => "valid",
+        CheckStatus::Failed => "INVALID",
+        CheckStatus::Undecided => "unknown",
+        CheckStatus::NotExamined(why) => return format!("not checked ({why})"),
+    };
+    let is_known =
+        !check.anomalies.is_empty() && check.anomalies.iter().all(|a| results.allowed.contains(&a.kind));
+    let excuse = if results.baseline.is_some() { ", without failing the gate" } else { ", as allowed" };
+    format!("{word}{}{}", on_keys(check), if is_known { excuse } else { "" })
+}
+
+/// Users of other checkers expect to see how far the search came. A run has its report for that.
+fn reaches(results: &Results, check: &CheckResult) -> Vec<String> {
+    let reaches = check.reach.iter().filter(|reach| results.run.is_none() && reach.ordered != Some(0));
+    let mut lines = Vec::new();
+    for reach in reaches.take(REACHES_MAX) {
+        let key = reach.key.as_ref().map_or(String::new(), |key| format!("on {key} "));
+        lines.push(format!("{key}{}", reach.words()));
+    }
+    lines
+}
+
+/// Why an objective is undecided is among the reasons.
+fn objective(results: &Results, evaluation: &Evaluation) -> Fact {
+    let is_allowed = results.allowed.iter().any(|name| name == growler_checker::anomaly::SLO_MISSED);
+    let text = match evaluation.status {
+        Status::Met => format!("met: {}", evaluation.explanation),
+        Status::Missed if is_allowed => format!("MISSED, as allowed: {}", evaluation.explanation),
+        Status::Missed => format!("MISSED: {}", evaluation.explanation),
+        other => other.name().to_owned(),
+    };
+    Fact::new(format!("objective {}", evaluation.objective), text)
+}
+
+pub(super) fn operations(results: &Results) -> Fact {
+    let stats = &results.stats;
+    Fact::new(
+        "operations",
+        format!("{} ({} ok, {} fail, {} info)", stats.ops, stats.ok, stats.fail, stats.info),
+    )
+}
+
+/// Why operations failed, by function.
+pub(super) fn failures(results: &Results) -> Vec<Fact> {
+    failure_lines(&results.failures).into_iter().map(|(whose, why)| Fact::new(whose, why)).collect()
+}
+
+pub(super) fn contention(results: &Results) -> Option<Fact> {
+    let words = results.exposure.as_ref()?.words();
+    Some(Fact::new("contention", format!("overlapped another write of the key: {words}")))
+}
+
+/// The lowest sensitivity that counts towards the verdict, with a line for each kind of mutation.
+pub(super) fn sensitivity(results: &Results) -> Option<Fact> {
+    let kinds = by_kind(&results.sensitivity_details);
+    if kinds.is_empty() {
+        return None;
+    }
+
+    let enforced = kinds.iter().filter(|(kind, tally)| {
+        is_judged(kind)
+            && results.allowance(kind).is_empty()
+            && tally.places >= PLACES_MIN
+            && tally.injected > 0
+    });
+    let text = match enforced.min_by(|(_, a), (_, b)| a.share().total_cmp(&b.share())) {
+        Some((kind, tally)) => format!("{:.2} (lowest: {kind})", tally.share()),
+        None => "too few mutations to measure".to_owned(),
+    };
+    let parts = kinds.iter().map(|(kind, tally)| {
+        format!("{kind} {:.2}{}{}", tally.share(), within(tally.interval()), results.allowance(kind))
+    });
+    Some(Fact { parts: parts.collect(), ..Fact::new("sensitivity", text) })
+}
+
+/// The main figures. They never stand without what distorts them, such as requests that waited for a client.
+pub(super) fn performance(results: &Results) -> Vec<Fact> {
+    let Some(performance) = &results.performance else { return Vec::new() };
+    let mut facts: Vec<_> =
+        headlines(performance).into_iter().map(|(name, text)| Fact::new(name, text)).collect();
+
+    let caveats = performance.starved.iter().chain(&performance.notes);
+    if let Some(last) = facts.last_mut() {
+        last.parts = caveats.filter(|caveat| !results.notes.contains(caveat)).cloned().collect();
+    }
+    facts
+}

@@ -1,0 +1,115 @@
+//! What a command has to say about its verdict, without any layout. Its text is neither redacted nor escaped yet.
+
+use serde::Serialize;
+
+use super::diagnostic::Diagnostic;
+use crate::baseline::Digest;
+use crate::verdict::Verdict;
+
+/// The summary of a run, a history, a suite, an audit or an application's test.
+#[derive(Debug, Default, Serialize)]
+pub struct Summary {
+    /// None while the command is running, or if it was killed.
+    pub(crate) verdict: Option<Verdict>,
+    /// The name of the test.
+    pub(crate) name: String,
+    /// What the verdict means here, in a sentence.
+    pub(crate) lead: String,
+    /// Why the verdict is not `pass`, apart from the findings.
+    pub(crate) reasons: Vec<String>,
+    /// The target, and what was tested under which faults.
+    pub(crate) scope: Vec<Fact>,
+    pub(crate) baseline: Option<Digest>,
+    /// One for each kind. Those that fail the command come first.
+    pub(crate) findings: Vec<Diagnostic>,
+    pub(crate) table: Table,
+    /// The result of each check, and the counts.
+    pub(crate) outcomes: Vec<Fact>,
+    pub(crate) seed: Option<u64>,
+    /// What limits the verdict, or needs the user's attention.
+    pub(crate) notes: Vec<String>,
+    /// The rest, which the terminal shows only with `-v`.
+    pub(crate) details: Vec<Fact>,
+    /// What to do about this verdict.
+    pub(crate) next: Vec<Command>,
+    /// The commands that repeat the test or its check.
+    pub(crate) again: Vec<Command>,
+}
+
+/// A labelled line.
+#[derive(Debug, Clone, Serialize)]
+pub(crate) struct Fact {
+    pub(crate) label: String,
+    pub(crate) text: String,
+    /// Lines that belong to it.
+    pub(crate) parts: Vec<String>,
+}
+
+/// A command for the user to copy.
+#[derive(Debug, Clone, Serialize)]
+pub(crate) struct Command {
+    /// Follows "to": `write a bug report`.
+    pub(crate) purpose: &'static str,
+    pub(crate) line: String,
+}
+
+/// The rows of a suite, or the guarantees of an audit.
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct Table {
+    pub(crate) columns: Vec<String>,
+    pub(crate) rows: Vec<TableRow>,
+}
+
+#[derive(Debug, Serialize)]
+pub(crate) struct TableRow {
+    pub(crate) cells: Vec<String>,
+    /// Whether the outcomes say enough about it, so that a short summary can leave it out.
+    pub(crate) is_routine: bool,
+}
+
+impl Fact {
+    pub(crate) fn new(label: impl Into<String>, text: impl Into<String>) -> Self {
+        Self { label: label.into(), text: text.into(), parts: Vec::new() }
+    }
+}
+
+impl Command {
+    pub(crate) fn rerun_case(line: &str) -> Self {
+        Self { purpose: "rerun one case", line: line.to_owned() }
+    }
+
+    pub(crate) fn repeat(line: String) -> Self {
+        Self { purpose: "run it again", line }
+    }
+}
+
+impl Summary {
+    /// Its verdict. None if the command has not ended.
+    #[must_use]
+    pub fn verdict(&self) -> Option<Verdict> {
+        self.verdict
+    }
+
+    /// Adds a line about what was tested.
+    pub fn add_scope(&mut self, label: &str, text: String) {
+        self.scope.push(Fact::new(label, text));
+    }
+
+    /// Adds a command to run next.
+    pub fn suggest(&mut self, purpose: &'static str, line: String) {
+        self.next.push(Command { purpose, line });
+    }
+
+    /// The findings that fail the command.
+    pub(crate) fn failing(&self) -> impl Iterator<Item = &Diagnostic> {
+        self.findings.iter().filter(|finding| !finding.is_accepted())
+    }
+}
+
+/// `under kill and partition`, for the kinds of fault that took effect.
+pub(crate) fn under_faults(kinds: &[String]) -> String {
+    if kinds.is_empty() {
+        return "without faults".to_owned();
+    }
+    format!("under {}", crate::text::words::join_and(kinds, "and"))
+}

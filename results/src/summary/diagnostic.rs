@@ -1,0 +1,162 @@
+//! A finding in the form of a compiler's diagnostic: a heading, the evidence in columns, and notes.
+//!
+//! A diagnostic needs the history, so a run stores its own. A suite or a replay can then show them without reading that.
+
+use growler_checker::finding::BaselineStatus;
+use serde::{Deserialize, Serialize};
+
+use super::data::Fact;
+use super::wrapping::{columns, wrapped};
+use crate::files::run::{RunError, RunFolder};
+use crate::text::words::{clip, count, grouped};
+
+/// The characters of an explanation in a short summary. The report has all of it.
+const EXPLANATION_CHARS_MAX: usize = 1_000;
+
+/// The first finding of a kind.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Diagnostic {
+    /// The name of the anomaly or deviation.
+    pub(crate) kind: String,
+    /// How the heading begins: `lost-write on k6`.
+    pub(crate) subject: String,
+    /// What the name means, in a few words.
+    pub(crate) title: String,
+    pub(crate) baseline: Option<BaselineStatus>,
+    /// Whether it was allowed or expected.
+    pub(crate) is_allowed: bool,
+    /// The number of findings that it stands for, with itself.
+    pub(crate) count: u64,
+    /// The operations or requests that show it.
+    pub(crate) evidence: Vec<Vec<String>>,
+    pub(crate) explanation: String,
+    /// Whether the explanation would only repeat the evidence.
+    pub(crate) is_self_evident: bool,
+    /// Further lines, such as the faults and leaders of that time.
+    pub(crate) notes: Vec<String>,
+    /// The command that repeats it.
+    pub(crate) replay: Option<String>,
+}
+
+/// `diagnostics.json`. It is no part of the public interface.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct DiagnosticsFile {
+    pub(crate) diagnostics: Vec<Diagnostic>,
+}
+
+impl DiagnosticsFile {
+    pub(crate) const NAME: &str = "diagnostics.json";
+
+    /// Most runs have no findings, and no such file.
+    pub(crate) fn write(run: &RunFolder, diagnostics: &[Diagnostic]) -> Result<(), RunError> {
+        if diagnostics.is_empty() {
+            return Ok(());
+        }
+        run.write_json(&run.path().join(Self::NAME), &Self { diagnostics: diagnostics.to_vec() })
+    }
+
+    /// None if the run has no readable file. Its findings are then shown by their sentences.
+    pub(crate) fn read(run: &RunFolder) -> Option<Vec<Diagnostic>> {
+        let file: Self = run.read_json(&run.path().join(Self::NAME)).ok()??;
+        Some(file.diagnostics)
+    }
+}
+
+impl Diagnostic {
+    fn passes_baseline(&self) -> bool {
+        self.baseline.is_some_and(|status| status != BaselineStatus::New)
+    }
+
+    /// Whether it leaves the verdict alone.
+    pub(crate) fn is_accepted(&self) -> bool {
+        self.is_allowed || self.passes_baseline()
+    }
+
+    fn label(&self) -> Option<&'static str> {
+        if self.is_allowed && !self.passes_baseline() {
+            return Some("allowed");
+        }
+        self.baseline.map(BaselineStatus::name)
+    }
+
+    /// Whether one of the two can stand for both.
+    pub(crate) fn is_like(&self, other: &Self) -> bool {
+        self.kind == other.kind && self.title == other.title && self.label() == other.label()
+    }
+
+    /// `lost-write on k6 (new): an acknowledged write disappeared (4 more like it)`.
+    pub(crate) fn heading(&self) -> String {
+        let mut heading = self.subject.clone();
+        if let Some(label) = self.label() {
+            heading += &format!(" ({label})");
+        }
+        if !self.title.is_empty() {
+            heading += &format!(": {}", self.title);
+        }
+        if self.count > 1 {
+            heading += &format!(" ({} more like it)", count(self.count - 1));
+        }
+        heading
+    }
+
+    /// The lines below the heading, indented and at most `width` wide. Only a command can be wider.
+    pub(crate) fn body(&self, width: usize, is_verbose: bool) -> Vec<String> {
+        let mut lines = columns(&self.evidence, "  ", width);
+        if is_verbose {
+            lines.extend(wrapped(&self.explanation, "  ", "  ", width));
+        } else if !self.is_self_evident {
+            lines.extend(wrapped(&clip(&self.explanation, EXPLANATION_CHARS_MAX), "  ", "  ", width));
+        }
+        for note in &self.notes {
+            lines.extend(wrapped(note, "  ", "    ", width));
+        }
+        lines.extend(self.replay.iter().map(|command| format!("  to repeat it: {command}")));
+        lines
+    }
+
+    pub(crate) fn heading_lines(&self, width: usize) -> Vec<String> {
+        wrapped(&self.heading(), "", "    ", width)
+    }
+
+    pub(crate) fn lines(&self, width: usize, is_verbose: bool) -> Vec<String> {
+        [self.heading_lines(width), self.body(width, is_verbose)].concat()
+    }
+}
+
+/// A line for each way in which findings are accepted: `known findings: 3 wrong-item, 1 lost-write`.
+pub(crate) fn accepted_totals<'d>(findings: impl IntoIterator<Item = &'d Diagnostic>) -> Vec<Fact> {
+    let accepted = findings.into_iter().filter(|finding| finding.is_accepted());
+    let by_label = grouped(accepted.map(|finding| (finding.label().unwrap_or_default(), finding)));
+    by_label
+        .iter()
+        .map(|(label, findings)| Fact::new(format!("{label} findings"), totals(findings)))
+        .collect()
+}
+
+/// `3 wrong-item, 1 lost-write`.
+pub(super) fn totals(findings: &[&Diagnostic]) -> String {
+    let by_kind = grouped(findings.iter().map(|finding| (&finding.kind, finding.count)));
+    let mut totals = Vec::new();
+    for (kind, counts) in by_kind {
+        let total = counts.into_iter().fold(0, u64::saturating_add);
+        totals.push(format!("{} {kind}", count(total)));
+    }
+    totals.join(", ")
+}
+
+/// What the macro `diagnostic` draws.
+#[derive(Debug, Serialize)]
+pub(crate) struct DiagnosticView {
+    heading: String,
+    evidence: Vec<Vec<String>>,
+    lines: Vec<String>,
+}
+
+impl From<&Diagnostic> for DiagnosticView {
+    fn from(finding: &Diagnostic) -> Self {
+        let explanation = Some(&finding.explanation).filter(|_| !finding.is_self_evident);
+        let lines = explanation.into_iter().chain(&finding.notes).cloned().collect();
+        Self { heading: finding.heading(), evidence: finding.evidence.clone(), lines }
+    }
+}

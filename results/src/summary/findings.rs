@@ -1,0 +1,102 @@
+//! The diagnostics of a run or a history: one for each kind of finding.
+
+use growler_checker::finding::{Facts, Finding, Verification};
+use growler_checker::verdict::Anomaly;
+
+use super::diagnostic::Diagnostic;
+use super::{operations, requests};
+use crate::analysis::finding_context::Situation;
+use crate::analysis::meaning;
+use crate::files::contents::Contents;
+use crate::text::words::{clip, clipped, grouped, join_and};
+use crate::verdict::Results;
+
+/// Later diagnostics have no evidence, which keeps a server with hundreds of defects from filling a file with them.
+const WITH_EVIDENCE_MAX: usize = 100;
+
+/// The characters of an explanation. The report has all of it.
+const EXPLANATION_CHARS_MAX: usize = 4_000;
+
+/// An anomaly, and the name of the check that found it.
+type Found<'c> = (&'c str, &'c Anomaly);
+
+/// The diagnostics in the order of the results: the most severe first, and the accepted ones last.
+pub(super) fn diagnostics(contents: &Contents<'_>) -> Vec<Diagnostic> {
+    let Some(results) = &contents.results else { return Vec::new() };
+    let all = results.all_worth_telling().into_iter();
+    let groups = grouped(all.map(|found| (group_of(contents, results, found), found)));
+    let totals = results.totals();
+
+    let mut diagnostics = Vec::new();
+    for ((kind, ..), members) in &groups {
+        // Checks count by name, also what they do not list.
+        let has_all_of_kind = groups.iter().filter(|((other, ..), _)| other == kind).count() == 1;
+        let total = totals.iter().find(|(name, _)| name == kind && has_all_of_kind);
+        let count = total.map_or(members.len() as u64, |(_, total)| *total);
+
+        let mut diagnostic = Diagnostic { count, ..without_evidence(contents, results, members[0]) };
+        if diagnostics.len() < WITH_EVIDENCE_MAX {
+            add_evidence(&mut diagnostic, contents, members[0]);
+        }
+        diagnostics.push(diagnostic);
+    }
+    diagnostics
+}
+
+/// Findings are alike if they have the same name and standing. Those of `api` must also concern the same features.
+fn group_of<'c>(
+    contents: &Contents<'_>,
+    results: &Results,
+    (check, anomaly): Found<'c>,
+) -> (&'c str, Option<&'static str>, Option<String>) {
+    let headline = contents.finding(check, anomaly).and_then(|finding| requests::title(&finding.facts));
+    (&anomaly.kind, results.label(anomaly), headline)
+}
+
+fn without_evidence(contents: &Contents<'_>, results: &Results, (check, anomaly): Found<'_>) -> Diagnostic {
+    let finding = contents.finding(check, anomaly);
+    let headline = finding.and_then(|finding| requests::title(&finding.facts));
+    // The key of a finding of `api` is only the name of a table.
+    let key = anomaly.key.as_ref().filter(|_| headline.is_none());
+    let place = key.map(|key| format!(" on {}", clipped(&key.to_string())));
+
+    Diagnostic {
+        kind: anomaly.kind.clone(),
+        subject: format!("{}{}", anomaly.kind, place.unwrap_or_default()),
+        title: headline.unwrap_or_else(|| meaning::title(&anomaly.kind).to_owned()),
+        baseline: finding.and_then(|finding| finding.baseline),
+        is_allowed: results.allowed.contains(&anomaly.kind),
+        explanation: clip(&anomaly.explanation, EXPLANATION_CHARS_MAX),
+        ..Diagnostic::default()
+    }
+}
+
+fn add_evidence(diagnostic: &mut Diagnostic, contents: &Contents<'_>, (check, anomaly): Found<'_>) {
+    let finding = contents.finding(check, anomaly);
+    if let Some(Facts::Api(facts)) = finding.map(|finding| &finding.facts) {
+        diagnostic.evidence = requests::rows(facts);
+        diagnostic.is_self_evident = true;
+        diagnostic.notes = facts.remarks();
+    } else if let Some(excerpt) = operations::excerpt(contents, check, anomaly) {
+        diagnostic.is_self_evident =
+            excerpt.is_complete && contents.has_times() && finding.is_some_and(is_plain_register_finding);
+        diagnostic.evidence = excerpt.rows;
+    }
+
+    let also_fits = finding.map(|finding| &finding.also_fits).filter(|names| !names.is_empty());
+    diagnostic
+        .notes
+        .extend(also_fits.map(|names| format!("the history also fits {}", join_and(names, "or"))));
+
+    let had_faults = contents.faults().next().is_some();
+    let situation = Situation::of(contents, anomaly, None).filter(|_| had_faults);
+    diagnostic.notes.extend(situation.map(|situation| situation.clauses()).filter(|text| !text.is_empty()));
+}
+
+/// Whether its sentence tells only what the operations did: it has no diagnosis, no caveat and nothing to add up.
+fn is_plain_register_finding(finding: &Finding) -> bool {
+    let has_caveat = !finding.anomaly.irreducible
+        || finding.undiagnosed
+        || finding.verification != Verification::Confirmed;
+    matches!(finding.facts, Facts::Register(_)) && matches!(finding.diagnosis, Facts::Unstated) && !has_caveat
+}

@@ -1,0 +1,74 @@
+//! The sentence that says what the verdict of a run means.
+
+use std::collections::BTreeMap;
+
+use growler_checker::verdict::Validity;
+
+use crate::analysis::meaning::{is_of_the_promise, is_sequential};
+use crate::baseline::Changes;
+use crate::files::contents::Contents;
+use crate::text::words::join_and;
+use crate::verdict::{Results, Verdict};
+
+/// What the verdict means here, in one sentence.
+pub(super) fn of(contents: &Contents<'_>) -> String {
+    let verdict = contents.results.as_ref().map(|results| results.verdict);
+    let promise = contents.promise();
+    let promised = if is_sequential(contents) {
+        "DynamoDB's documented behaviour".to_owned()
+    } else if promise.is_empty() {
+        "The consistency model".to_owned()
+    } else {
+        format!("The consistency model “{promise}”")
+    };
+    let changes = contents.results.as_ref().and_then(|results| results.baseline.as_ref());
+    match verdict {
+        Some(Verdict::Pass) if changes.is_some_and(|changes| changes.written) => {
+            "The baseline now records this run.".to_owned()
+        }
+        Some(Verdict::Pass) if changes.is_some() => "Nothing is worse than in the baseline.".to_owned(),
+        Some(Verdict::Violation) if changes.is_some_and(Changes::is_worse) => {
+            "The run found failures that the baseline does not have.".to_owned()
+        }
+        Some(Verdict::Pass) => passed(contents, &promised),
+        Some(Verdict::Violation) => violated(contents, &promised),
+        Some(Verdict::Unknown) => "A check could not decide whether the history is valid.".to_owned(),
+        Some(Verdict::Vacuous) => "Too little was tested for a pass.".to_owned(),
+        Some(Verdict::Environment) => "A problem of the environment prevented the test.".to_owned(),
+        Some(Verdict::Interrupted) => "The run was interrupted; what was recorded was checked.".to_owned(),
+        Some(Verdict::Usage) => "The test's options are invalid.".to_owned(),
+        Some(Verdict::Internal) => "Growler itself failed.".to_owned(),
+        None => "This run was not checked.".to_owned(),
+    }
+}
+
+fn passed(contents: &Contents<'_>, promised: &str) -> String {
+    let known: Vec<&String> = contents.results.iter().flat_map(|results| &results.allowed).collect();
+    if known.is_empty() {
+        return format!("{promised} held throughout this run.");
+    }
+    format!("Only allowed or expected anomalies were found: {}.", join_and(&known, "and"))
+}
+
+fn violated(contents: &Contents<'_>, promised: &str) -> String {
+    let allowed = |kind: &String| contents.results.iter().any(|results| results.allowed.contains(kind));
+    let all = contents.results.iter().flat_map(Results::all_worth_telling);
+    let found = all.filter(|(_, anomaly)| !allowed(&anomaly.kind));
+    let (broken, others): (BTreeMap<&str, _>, BTreeMap<&str, _>) =
+        found.map(|(check, anomaly)| (anomaly.kind.as_str(), check)).partition(|(_, c)| is_of_the_promise(c));
+    let names = |found: BTreeMap<&str, &str>| join_and(&found.into_keys().collect::<Vec<_>>(), "and");
+    let mut checks = contents.results.iter().flat_map(|results| &results.checks);
+    let is_undecided =
+        checks.any(|(name, check)| is_of_the_promise(name) && check.valid == Validity::Unknown);
+    match (broken.is_empty(), others.is_empty()) {
+        (true, true) => "The expected anomaly was not found.".to_owned(),
+        (true, false) if is_undecided => {
+            format!("{promised} was not decided, but the run found: {}.", names(others))
+        }
+        (true, false) => format!("{promised} was not violated, but the run found: {}.", names(others)),
+        (false, true) => format!("{promised} was violated: {}.", names(broken)),
+        (false, false) => {
+            format!("{promised} was violated: {}; the run also found {}.", names(broken), names(others))
+        }
+    }
+}

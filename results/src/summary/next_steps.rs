@@ -1,0 +1,85 @@
+//! The commands that follow from the verdict of a run.
+
+use growler_checker::finding::Facts;
+
+use super::data::Command;
+use crate::files::contents::Contents;
+use crate::files::phase_kind::PhaseKind;
+use crate::files::test_file::{TestFile, check_line, command_line};
+use crate::verdict::{Results, Verdict};
+
+/// What to do next. `folder` is the run's directory.
+pub(super) fn next(contents: &Contents<'_>, folder: &str) -> Vec<Command> {
+    let (Some(test), Some(results)) = (&contents.test, &contents.results) else { return Vec::new() };
+    let step = match results.verdict {
+        Verdict::Violation => bug_report(test, results, folder),
+        Verdict::Unknown => recheck(test, results, folder),
+        Verdict::Vacuous => longer_run(test, results),
+        Verdict::Environment => doctor(test, results),
+        Verdict::Pass | Verdict::Interrupted | Verdict::Usage | Verdict::Internal => None,
+    };
+    let rerun = results.rerun.as_deref().map(Command::rerun_case);
+    rerun.into_iter().chain(step).collect()
+}
+
+/// The commands that repeat the run, and its check.
+pub(super) fn again(test: Option<&TestFile>, folder: &str) -> Vec<Command> {
+    let run = test.map(|test| Command::repeat(test.command_line()));
+    let check = check_line(test, folder).map(|line| Command { purpose: "check its history again", line });
+    run.into_iter().chain(check).collect()
+}
+
+/// `growler repro` needs a finding, and the requests that only growler's own client records.
+fn bug_report(test: &TestFile, results: &Results, folder: &str) -> Option<Command> {
+    let first =
+        results.findings.first().filter(|first| !results.allowed.iter().any(|name| name == first.name()))?;
+    if test.has_external_client() || matches!(first.facts, Facts::Run(_)) {
+        let line = test.command_line();
+        return Some(Command { purpose: "repeat the test with the same faults", line });
+    }
+    Some(Command {
+        purpose: "write a bug report",
+        line: command_line(&["repro".to_owned(), folder.to_owned()]),
+    })
+}
+
+/// A run limits the time of its checks, and `growler check` does not.
+fn recheck(test: &TestFile, results: &Results, folder: &str) -> Option<Command> {
+    let has_undecided_check = results.checks.values().any(|check| !check.unknown.is_empty());
+    let line = check_line(Some(test), folder).filter(|_| has_undecided_check)?;
+    Some(Command { purpose: "check it without a time limit", line })
+}
+
+/// More time helps only a run whose load ran to its end, and whose requests mostly succeeded.
+fn longer_run(test: &TestFile, results: &Results) -> Option<Command> {
+    let is_sound = test.timings.stopped_early.is_none() && results.failed_requests.is_none();
+    if !is_sound || results.stats.ok == 0 || test.window.is_some() || test.command.is_empty() {
+        return None;
+    }
+
+    let main = PhaseKind::Main.find(&test.timings)?;
+    let seconds = main.end_ns.saturating_sub(main.start_ns) / 1_000_000_000;
+    let mut command = without_time(&test.command);
+    command.extend(["--time".to_owned(), format!("{}s", (3 * seconds).max(10))]);
+    Some(Command { purpose: "test for longer", line: TestFile { command, ..test.clone() }.command_line() })
+}
+
+fn without_time(arguments: &[String]) -> Vec<String> {
+    let mut kept = Vec::new();
+    let mut arguments = arguments.iter();
+    while let Some(argument) = arguments.next() {
+        if argument == "--time" {
+            arguments.next();
+        } else if !argument.starts_with("--time=") {
+            kept.push(argument.clone());
+        }
+    }
+    kept
+}
+
+/// A cluster that could not be set up. Other failures of the environment have their remedy in their reason.
+fn doctor(test: &TestFile, results: &Results) -> Option<Command> {
+    let file = test.values_of("cluster").pop().filter(|_| results.stats.ops == 0)?;
+    let line = command_line(&["doctor".to_owned(), "--cluster".to_owned(), file]);
+    Some(Command { purpose: "check the cluster's set-up", line })
+}

@@ -1,0 +1,200 @@
+//! The evidence of a finding in a history: a row for each operation, with its time, client, node, call and outcome.
+
+use growler_checker::dynamodb::global_table::FINAL_READ;
+use growler_checker::history::{Operation, Outcome, is_transaction};
+use growler_checker::internal::details::Details;
+use growler_checker::internal::{CustomCall, IndexSort};
+use growler_checker::verdict::Anomaly;
+use serde_json::Value;
+
+use crate::files::contents::Contents;
+use crate::narrative::{brief, label, returned};
+use crate::text::words::{clip, clipped, counted, seconds, unquoted};
+
+/// The most rows. The wrong response, and the operation that it contradicts, are always among them.
+const ROWS_MAX: usize = 6;
+
+const CALL_CHARS_MAX: usize = 56;
+
+pub(super) struct Excerpt {
+    pub(super) rows: Vec<Vec<String>>,
+    /// Whether it has the whole proof.
+    pub(super) is_complete: bool,
+}
+
+/// None if the history has none of the finding's operations.
+pub(super) fn excerpt(contents: &Contents<'_>, check: &str, anomaly: &Anomaly) -> Option<Excerpt> {
+    if contents.proof(anomaly).is_empty() {
+        return None;
+    }
+    let details = contents.details(check, anomaly, false);
+    let shown = selected(contents, anomaly, &details);
+
+    let mut rows = Vec::new();
+    for op in &shown {
+        let mut cells = vec![start(op, contents.has_times()), client(op), place(op), call(op, anomaly)];
+        let notes: Vec<_> = outcome(op).into_iter().chain(remark(op, &shown, &details)).collect();
+        cells.push(notes.join("  "));
+        rows.push(cells);
+    }
+
+    let is_shown = |index: &&u64| shown.iter().any(|op| op.invocation.index == **index);
+    let omitted = anomaly.ops.len() - anomaly.ops.iter().filter(is_shown).count();
+    if omitted > 0 {
+        let more = format!("and {}", counted(omitted, "more operation"));
+        rows.push(vec!["…".to_owned(), String::new(), String::new(), more]);
+    }
+    Some(Excerpt { rows, is_complete: omitted == 0 })
+}
+
+/// The operations to show, in the order of their invocations. Of a long proof, the latest matter most.
+fn selected<'h>(contents: &Contents<'h>, anomaly: &Anomaly, details: &Details) -> Vec<&'h Operation<'h>> {
+    let decisive = [details.wrong, details.contradicts].into_iter().flatten();
+    let decisive = decisive.filter_map(|index| contents.operation(index));
+
+    let mut shown: Vec<&Operation<'_>> = Vec::new();
+    for op in decisive.chain(contents.proof(anomaly).into_iter().rev()) {
+        if shown.len() < ROWS_MAX && shown.iter().all(|other| other.index != op.index) {
+            shown.push(op);
+        }
+    }
+    shown.index_sort_by_key(|op| op.call);
+    shown
+}
+
+fn start(op: &Operation<'_>, has_times: bool) -> String {
+    if has_times { seconds(op.start_ns()) } else { format!("event {}", op.index) }
+}
+
+/// The name that the finding's sentence uses.
+fn client(op: &Operation<'_>) -> String {
+    let noun = if op.invocation.client.is_some() { "client" } else { "process" };
+    op.session().map(|number| format!("{noun} {number}")).unwrap_or_default()
+}
+
+/// The node, after its region if it has one.
+fn place(op: &Operation<'_>) -> String {
+    let region = op.invocation.extra().region.as_ref().map(ToString::to_string);
+    let names: Vec<_> = region.into_iter().chain(op.node().map(str::to_owned)).collect();
+    clipped(&names.join(" "))
+}
+
+/// `PutItem 2427`, `GetItem → 2347`. Without a recorded API call, the function stands in its place.
+fn call(op: &Operation<'_>, anomaly: &Anomaly) -> String {
+    let other_key = op.key().filter(|key| Some(*key) != anomaly.key.as_ref());
+    let key = other_key.map(|key| format!(" {}", clipped(&key.to_string()))).unwrap_or_default();
+    let name = op.api().unwrap_or(op.f());
+
+    let text = match (arguments(op), op.api()) {
+        (Some(arguments), _) => format!("{name}{key} {arguments}"),
+        (None, Some(api)) => format!("{api}{key}: {}", label(op)),
+        (None, None) if key.is_empty() => label(op),
+        (None, None) => format!("{} on{key}", label(op)),
+    };
+    clip(text.trim_end(), CALL_CHARS_MAX)
+}
+
+/// What follows the name of a read, a write or a transaction. None for other operations.
+fn arguments(op: &Operation<'_>) -> Option<String> {
+    if CustomCall::of_operation(op).is_some() {
+        return None;
+    }
+    let is_delete_call = op.api() == Some("DeleteItem");
+    match (op.f(), op.argument()) {
+        ("read" | FINAL_READ, _) => {
+            Some(returned(op).map(|value| format!("→ {}", brief(value))).unwrap_or_default())
+        }
+        ("write", Value::Null) if is_delete_call => Some(String::new()),
+        ("write", value) => Some(brief(value)),
+        ("cas", Value::Array(pair)) if pair.len() == 2 => {
+            let condition = if pair[0].is_null() { "absent".to_owned() } else { brief(&pair[0]) };
+            let value = if is_delete_call { String::new() } else { format!("{} ", brief(&pair[1])) };
+            Some(format!("{value}if {condition}"))
+        }
+        (_, argument) if is_transaction(argument) => steps(returned(op).unwrap_or(argument)),
+        _ => None,
+    }
+}
+
+/// `r(1) = [4, 5], append(2, 7)`. None unless the value is a list of steps.
+fn steps(value: &Value) -> Option<String> {
+    let mut steps = Vec::new();
+    for step in value.as_array()? {
+        let [function, key, value] = step.as_array()?.as_slice() else { return None };
+        let key = unquoted(key);
+        steps.push(match function.as_str()? {
+            "r" | "read" => format!("r({key}) = {}", list_end(value)),
+            write => format!("{write}({key}, {})", brief(value)),
+        });
+    }
+    Some(steps.join(", "))
+}
+
+/// A list by its last elements, since appends change only its end.
+fn list_end(value: &Value) -> String {
+    const SHOWN: usize = 2;
+    let Some(elements) = value.get("last").unwrap_or(value).as_array() else { return brief(value) };
+
+    let length = value["length"].as_u64().unwrap_or(0).max(elements.len() as u64);
+    let last: Vec<_> = elements[elements.len().saturating_sub(SHOWN)..].iter().map(brief).collect();
+    let earlier = if length > last.len() as u64 { "…, " } else { "" };
+    format!("[{earlier}{}]", last.join(", "))
+}
+
+/// None for a read that succeeded, whose call has the result.
+fn outcome(op: &Operation<'_>) -> Option<String> {
+    let error = op.completion.and_then(|end| end.error_name()).map(|name| format!(" ({})", clipped(name)));
+    let error = error.unwrap_or_default();
+    Some(match (op.outcome(), op.observed()) {
+        (Outcome::Ok, _) if is_read(op) => return None,
+        (Outcome::Ok, Some(old)) => format!("ok, replaced {}", brief(old)),
+        (Outcome::Ok, None) => "ok".to_owned(),
+        (Outcome::Fail, Some(found)) if op.condition_failed() => format!("rejected, found {}", brief(found)),
+        (Outcome::Fail, _) if op.condition_failed() => "rejected".to_owned(),
+        (Outcome::Fail, _) => format!("failed{error}"),
+        (Outcome::Info, _) => format!("indeterminate{error}"),
+    })
+}
+
+fn is_read(op: &Operation<'_>) -> bool {
+    matches!(op.f(), "read" | FINAL_READ) && CustomCall::of_operation(op).is_none()
+}
+
+/// Points at what is wrong with an operation.
+fn remark(op: &Operation<'_>, shown: &[&Operation<'_>], details: &Details) -> Option<String> {
+    if let Some(write) = shown.iter().find(|write| had_replaced_what_it_saw(write, op)) {
+        let successor = written(write).filter(|value| !value.is_null());
+        return Some(format!(
+            "← the value that {} replaced",
+            successor.map_or("the delete".to_owned(), brief)
+        ));
+    }
+    if details.wrong != Some(op.index) {
+        return None;
+    }
+
+    let other =
+        shown.iter().find(|other| details.contradicts == Some(other.index) && other.index != op.index);
+    Some(match other.and_then(|other| written(other)).filter(|value| !value.is_null()) {
+        Some(value) => format!("← contradicts the write of {}", brief(value)),
+        None => "← the wrong response".to_owned(),
+    })
+}
+
+/// Whether `write` had completed, and replaced a value, before `later` began and saw that value.
+fn had_replaced_what_it_saw(write: &Operation<'_>, later: &Operation<'_>) -> bool {
+    let seen = if is_read(later) { returned(later) } else { later.observed() };
+    let is_before = write.ret.is_some_and(|completion| completion < later.call);
+    let has_replaced = write.outcome() == Outcome::Ok && written(write).is_some() && write.observed() == seen;
+    seen.is_some_and(|value| !value.is_null()) && is_before && has_replaced && !later.is_eventual()
+}
+
+/// The value that it gave a register. Null for a delete.
+fn written<'h>(op: &Operation<'h>) -> Option<&'h Value> {
+    match op.f() {
+        _ if CustomCall::of_operation(op).is_some() => None,
+        "write" => Some(op.argument()),
+        "cas" => op.argument().get(1),
+        _ => None,
+    }
+}

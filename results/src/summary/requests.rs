@@ -1,0 +1,54 @@
+//! The evidence of a finding of `api`: one request per line, and then the expected and the actual result in the same notation.
+
+use growler_checker::finding::Facts;
+use growler_checker::internal::api::{Aspect, Difference, result_summary};
+use growler_checker::internal::facts::api::{ApiFacts, headline};
+use serde_json::Value;
+
+use crate::narrative::api::subject;
+use crate::text::words::{clip, counted};
+
+/// A longer counterexample is shown by its last requests.
+const REQUESTS_MAX: usize = 8;
+const RESULT_CHARS_MAX: usize = 300;
+
+/// What is wrong with which features. None for the findings of other checks.
+pub(super) fn title(facts: &Facts) -> Option<String> {
+    let Facts::Api(ApiFacts::Mismatch { kind, features, .. }) = facts else { return None };
+    let mut title = headline(*kind, *features);
+    title.get_mut(..1)?.make_ascii_lowercase();
+    Some(title)
+}
+
+pub(super) fn rows(facts: &ApiFacts) -> Vec<Vec<String>> {
+    let ApiFacts::Mismatch { counterexample, .. } = facts;
+    let mut requests = counterexample.request_summaries();
+    let omitted = requests.len().saturating_sub(REQUESTS_MAX);
+    if omitted > 0 {
+        requests.splice(..omitted, [format!("… {} in the report", counted(omitted, "earlier request"))]);
+    }
+
+    let mut rows = Vec::new();
+    for (at, request) in requests.into_iter().enumerate() {
+        let label = if at == 0 { "requests" } else { "" };
+        rows.push(vec![label.to_owned(), request]);
+    }
+
+    let difference = &counterexample.difference;
+    rows.push(vec!["expected".to_owned(), expected(difference)]);
+    rows.push(vec![
+        "actual".to_owned(),
+        format!("{}  ← {}", result(&difference.actual), subject(difference)),
+    ]);
+    rows
+}
+
+fn expected(difference: &Difference) -> String {
+    let bound = if difference.aspect == Aspect::PageSize { "at most " } else { "" };
+    let alternatives: Vec<_> = difference.expected.iter().map(result).collect();
+    format!("{bound}{}", alternatives.join(" or "))
+}
+
+fn result(value: &Value) -> String {
+    clip(&result_summary(value), RESULT_CHARS_MAX)
+}

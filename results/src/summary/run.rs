@@ -1,0 +1,186 @@
+//! The summary of a run, or of a bare history.
+
+use std::path::Path;
+
+use growler_checker::finding::NoteKind;
+use growler_checker::history::History;
+
+use super::data::{Fact, Summary, under_faults};
+use super::diagnostic::{Diagnostic, DiagnosticsFile, accepted_totals};
+use super::findings::diagnostics;
+use super::{checks, lead, next_steps};
+use crate::analysis::{bare_history, meaning};
+use crate::baseline::Digest;
+use crate::files::contents::{Contents, FaultSource, with_shown};
+use crate::files::leaders;
+use crate::files::phase_kind::PhaseKind;
+use crate::files::recording::Recording;
+use crate::files::run::RunFolder;
+use crate::files::test_file::TestFile;
+use crate::text::words::{counted, duration};
+use crate::verdict::{Results, Verdict};
+
+impl Summary {
+    /// The summary of a run that has just ended with these results. It does not read the history.
+    #[must_use]
+    pub fn of_run(directory: &Path, results: &Results) -> Self {
+        let run = &RunFolder::at(directory.to_owned());
+        let contents = without_history(run, results);
+        let findings = DiagnosticsFile::read(run).unwrap_or_else(|| diagnostics(&contents));
+        Self::with_findings(&contents, run.path(), findings)
+    }
+
+    /// The summary of `growler check` on the history in `file`, which may belong to a `run`.
+    #[must_use]
+    pub fn of_check(recording: &Recording, file: &Path, run: Option<&RunFolder>, results: &Results) -> Self {
+        // Finding the operations takes a pass over a long history.
+        let has_operations = results.all_worth_telling().iter().any(|(_, anomaly)| !anomaly.ops.is_empty());
+        let path = run.map_or(file, RunFolder::path);
+        if has_operations
+            && let Ok(summary) = with_shown(recording, file, Some(results), |history, abridged, _| {
+                Ok(Self::of_contents(&Contents { abridged, ..checked(history, run, results) }, path))
+            })
+        {
+            return summary;
+        }
+        Self::of_contents(&checked(&History::default(), run, results), path)
+    }
+
+    /// `path` is that of the run's directory, or of the bare history.
+    pub(crate) fn of_contents(contents: &Contents<'_>, path: &Path) -> Self {
+        Self::with_findings(contents, path, diagnostics(contents))
+    }
+
+    fn with_findings(contents: &Contents<'_>, path: &Path, findings: Vec<Diagnostic>) -> Self {
+        let path = path.to_string_lossy();
+        let test = contents.test.as_ref();
+        let mut summary = Self {
+            name: test.map_or("a history", |test| &test.name).to_owned(),
+            lead: lead::of(contents),
+            scope: scope(contents, &path),
+            findings,
+            seed: test.map(|test| test.seed),
+            next: next_steps::next(contents, &path),
+            again: next_steps::again(test, &path),
+            ..Self::default()
+        };
+        if let Some(results) = &contents.results {
+            summary.add_results(results, test);
+            summary.add_notes(results);
+        }
+        summary.details.extend(fault_counts(contents));
+        summary
+    }
+
+    fn add_results(&mut self, results: &Results, test: Option<&TestFile>) {
+        self.verdict = Some(results.verdict);
+        self.seed = results.seed.or(self.seed);
+        self.reasons = results.other_reasons().into_iter().map(str::to_owned).collect();
+        self.baseline = Digest::of(results.baseline.as_slice());
+
+        // A note counts the allowed findings.
+        self.outcomes = accepted_totals(self.findings.iter().filter(|finding| finding.baseline.is_some()));
+        self.outcomes.extend(checks::outcomes(results));
+        self.outcomes.push(checks::operations(results));
+
+        let may_explain_verdict = !matches!(results.verdict, Verdict::Pass | Verdict::Violation);
+        self.add_facts(checks::failures(results), may_explain_verdict);
+        let is_about_performance = test.is_some_and(|test| test.neighbours.is_some());
+        self.add_facts(checks::performance(results), is_about_performance);
+
+        self.details.extend(checks::inapplicable(results));
+        self.details.extend(checks::contention(results));
+        self.details.extend(checks::sensitivity(results));
+    }
+
+    fn add_facts(&mut self, facts: Vec<Fact>, are_essential: bool) {
+        let list = if are_essential { &mut self.outcomes } else { &mut self.details };
+        list.extend(facts);
+    }
+
+    /// A violation stands whether or not a verifier saw it, so the notes about that are details.
+    fn add_notes(&mut self, results: &Results) {
+        let unconfirmed = results.typed_notes.iter().filter(|note| note.kind == NoteKind::NotConfirmed);
+        let unconfirmed: Vec<String> = unconfirmed.map(ToString::to_string).collect();
+
+        self.notes = results.notes.iter().filter(|note| !unconfirmed.contains(note)).cloned().collect();
+        self.details.extend(unconfirmed.into_iter().map(|note| Fact::new("note", note)));
+    }
+}
+
+/// The run's small files. A summary is still of use without them.
+fn without_history<'h>(run: &RunFolder, results: &Results) -> Contents<'h> {
+    Contents {
+        test: run.read_json(&run.test_json()).unwrap_or_default(),
+        plan: run.read_json(&run.plan_json()).unwrap_or_default(),
+        results: Some(results.clone()),
+        ..Contents::default()
+    }
+}
+
+/// A history with the results of checking it, which may differ from those that its run stored.
+fn checked<'h>(history: &'h History<'_>, run: Option<&RunFolder>, results: &Results) -> Contents<'h> {
+    let mut contents = match run {
+        Some(run) => without_history(run, results),
+        None => Contents {
+            results: Some(results.clone()),
+            plan: bare_history::faults(history.events(), 0).0,
+            fault_source: FaultSource::History,
+            ..Contents::default()
+        },
+    };
+    contents.events = history.events();
+    contents.operations = history.operations();
+    if let Some(run) = run {
+        contents.leaders = leaders::read(run.path(), contents.end_ns(), &mut Vec::new());
+    }
+    contents
+}
+
+fn scope(contents: &Contents<'_>, path: &str) -> Vec<Fact> {
+    let Some(test) = &contents.test else { return vec![Fact::new("history", path)] };
+
+    let mut facts = vec![Fact::new("target", target(test)), Fact::new("tested", tested(contents, test))];
+    if let Some(stopped) = &test.timings.stopped_early {
+        let text = format!("after {}: {}", duration(stopped.at_ns), stopped.reason);
+        facts.push(Fact::new("stopped early", text));
+    }
+    facts.retain(|fact| !fact.text.is_empty());
+    facts
+}
+
+/// A run that could not start has no description of its system.
+fn target(test: &TestFile) -> String {
+    if !test.system.description.is_empty() {
+        return test.system.description.clone();
+    }
+    [test.values_of("endpoint"), test.values_of("cluster")].concat().join(", ")
+}
+
+/// `register against linearizable for 30.0 s, under kill and partition`.
+fn tested(contents: &Contents<'_>, test: &TestFile) -> String {
+    let has_operations = contents.results.as_ref().is_none_or(|results| results.stats.ops > 0);
+    if !has_operations {
+        return format!("nothing: the workload {} did not run", test.workload);
+    }
+
+    let mut text = test.workload.clone();
+    if !contents.promise().is_empty() && !meaning::is_sequential(contents) {
+        text += &format!(" against {}", contents.promise());
+    }
+    if let Some(main) = PhaseKind::Main.find(&test.timings) {
+        text += &format!(" for {}", duration(main.end_ns.saturating_sub(main.start_ns)));
+    }
+    if let Some(plan) = &contents.plan {
+        let (_, _, kinds) = plan.took_effect();
+        text += &format!(", {}", under_faults(&kinds));
+    }
+    text
+}
+
+fn fault_counts(contents: &Contents<'_>) -> Option<Fact> {
+    let (installed, planned, _) =
+        contents.plan.as_ref().filter(|_| contents.knows_all_faults())?.took_effect();
+    (planned > 0)
+        .then(|| Fact::new("faults", format!("{installed} of {} took effect", counted(planned, "fault"))))
+}

@@ -1,0 +1,146 @@
+//! A summary as plain text, for terminals and JUnit.
+
+use super::data::{Fact, Summary, TableRow};
+use super::diagnostic::{Diagnostic, totals};
+use super::wrapping::{columns, wrapped, wrapped_between_words};
+use crate::text::visible::visible;
+
+/// The width of findings and tables where no terminal gives one.
+pub(crate) const WIDTH: usize = 100;
+
+/// A narrower terminal wraps the lines by itself.
+const WIDTH_MIN: usize = 40;
+
+/// A short summary shows so many findings in full, and so many more by their headings.
+const DETAILED_MAX: usize = 3;
+const HEADINGS_MAX: usize = 7;
+
+/// How to lay a summary out.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Layout {
+    /// The width of the terminal. Without one, reasons and notes stay on one line each, so that scripts can search them.
+    pub columns: Option<usize>,
+    /// Whether to show everything.
+    pub is_verbose: bool,
+}
+
+impl Layout {
+    fn width(self) -> usize {
+        self.columns.unwrap_or(WIDTH).max(WIDTH_MIN)
+    }
+
+    fn paragraph(self, text: &str, indent: &str) -> Vec<String> {
+        if self.columns.is_none() {
+            return vec![format!("{indent}{}", visible(text))];
+        }
+        wrapped_between_words(text, indent, &format!("{indent}  "), self.width())
+    }
+
+    fn facts(self, facts: &[Fact]) -> Vec<String> {
+        let mut lines = Vec::new();
+        for Fact { label, text, parts } in facts {
+            lines.extend(self.paragraph(&format!("{label}: {text}"), ""));
+            lines.extend(parts.iter().flat_map(|part| self.paragraph(part, "  ")));
+        }
+        lines
+    }
+}
+
+impl Summary {
+    /// The lines that follow the verdict, redacted and escaped.
+    #[must_use]
+    pub fn lines(&self, layout: Layout) -> Vec<String> {
+        let mut lines = Vec::new();
+        lines.extend(self.reasons.iter().flat_map(|reason| layout.paragraph(reason, "  ")));
+        lines.extend(layout.facts(&self.scope));
+        if let Some(digest) = &self.baseline {
+            lines.extend(layout.paragraph(&digest.headline, ""));
+            lines.extend(digest.details().iter().flat_map(|line| layout.paragraph(line, "  ")));
+        }
+
+        let findings = self.finding_lines(layout);
+        if !findings.is_empty() {
+            lines.push(String::new());
+            lines.extend(findings);
+            lines.push(String::new());
+        }
+
+        lines.extend(self.table_lines(layout));
+        lines.extend(layout.facts(&self.outcomes));
+        if layout.is_verbose {
+            lines.extend(layout.facts(&self.details));
+        }
+        lines.extend(self.seed.map(|seed| format!("seed: {seed}")));
+        lines.extend(self.notes.iter().flat_map(|note| layout.paragraph(&format!("note: {note}"), "")));
+        if lines.iter().any(|line| names_a_version(line)) {
+            lines.push("versions: n1/18:75 is write 75 of node n1 in its epoch 18".to_owned());
+        }
+
+        // A command is never wrapped, so that it can be copied.
+        let next = self.next.iter().map(|command| format!("next, to {}: {}", command.purpose, command.line));
+        lines.extend(next.map(|line| visible(&line).into_owned()));
+        lines
+    }
+
+    /// Only the findings. A short summary has those that fail the command.
+    #[must_use]
+    pub fn finding_lines(&self, layout: Layout) -> Vec<String> {
+        let width = layout.width();
+        if layout.is_verbose {
+            let blocks: Vec<_> = self.findings.iter().map(|finding| finding.lines(width, true)).collect();
+            return blocks.join(&String::new());
+        }
+
+        let failing: Vec<&Diagnostic> = self.failing().collect();
+        let (detailed, others) = failing.split_at(failing.len().min(DETAILED_MAX));
+        let mut blocks: Vec<_> = detailed.iter().map(|finding| finding.lines(width, false)).collect();
+        if !others.is_empty() {
+            blocks.push(headings(others, width));
+        }
+        blocks.join(&String::new())
+    }
+
+    fn table_lines(&self, layout: Layout) -> Vec<String> {
+        let is_shown = |row: &&TableRow| layout.is_verbose || !row.is_routine;
+        let mut rows: Vec<_> = self.table.rows.iter().filter(is_shown).map(|row| row.cells.clone()).collect();
+        if rows.is_empty() {
+            return Vec::new();
+        }
+        rows.insert(0, self.table.columns.clone());
+        columns(&rows, "", layout.columns.unwrap_or(usize::MAX / 2).max(WIDTH_MIN))
+    }
+}
+
+/// The findings that are not shown in full.
+fn headings(findings: &[&Diagnostic], width: usize) -> Vec<String> {
+    let (listed, counted) = findings.split_at(findings.len().min(HEADINGS_MAX));
+    let mut lines: Vec<_> = listed.iter().flat_map(|finding| finding.heading_lines(width)).collect();
+    if !counted.is_empty() {
+        lines.extend(wrapped(&format!("… and {}", totals(counted)), "", "    ", width));
+    }
+    lines.push("  (-v shows these in full)".to_owned());
+    lines
+}
+
+/// Whether a text names a version as the quorum store does: `n1/18:75`.
+fn names_a_version(text: &str) -> bool {
+    let digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+    let words = text.split(|c: char| c.is_whitespace() || "()[],|;".contains(c));
+    let mut versions = words.filter_map(|word| word.split_once('/'));
+    versions.any(|(node, rest)| {
+        let numbers = rest.trim_end_matches(['.', ':']).split_once(':');
+        !node.is_empty() && numbers.is_some_and(|(epoch, number)| digits(epoch) && digits(number))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn versions_are_told_from_other_words() {
+        assert!(names_a_version("in the end there is 5 (n4/18:75), and nothing replaced it"));
+        assert!(names_a_version("version n4/18:75."));
+        assert!(!names_a_version("http://127.0.0.1:8000/a n1/n2: 3/4 and (events 4 to 5)"));
+    }
+}
