@@ -1,7 +1,8 @@
 # A gate for a server that has known defects. Copy it to .github/workflows/growler.yml, start your server in place of
 # dynalite, and replace OWNER/growler@REF with your copy of growler's repository and a commit.
 #
-# To record the baseline, start the workflow by hand with `update`, and commit the file from its artifact.
+# To record the baseline, start the workflow by hand with `update`, and commit the file from its artifact. Until then, the
+# job fails with exit code 254.
 name: growler
 on:
   push:

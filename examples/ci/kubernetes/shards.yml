@@ -41,7 +41,8 @@ spec:
             - |
               shard=$((JOB_COMPLETION_INDEX + 1))
               exec growler suite /suite/suite.toml --shard "$shard/3" --resume --out "/results/RUN_NAME/shards/$shard"
-          # A server outside the pod needs credentials: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+          # A server outside the pod needs credentials: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. The suite must also set
+          # allow-remote = true.
           envFrom:
             - secretRef: { name: growler-credentials, optional: true }
           resources:
