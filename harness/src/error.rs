@@ -25,7 +25,15 @@ impl CommandError {
     /// The chain of causes on one line. It may quote the command line or a file, so passwords are removed.
     pub(crate) fn describe(&self) -> String {
         let (Self::Usage(e) | Self::Environment(e) | Self::Internal(e)) = self;
-        without_secrets(&format!("{e:#}"))
+        let mut text = e.to_string();
+        for cause in e.chain().skip(1) {
+            let said = cause.to_string();
+            // Some errors quote the operating system's words, and also give them as their source.
+            if !(cause.is::<std::io::Error>() && text.contains(&said)) {
+                text = format!("{text}: {said}");
+            }
+        }
+        without_secrets(&text)
     }
 }
 
