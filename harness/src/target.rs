@@ -19,7 +19,7 @@ mod status;
 pub(crate) use bundled::{AdminClient, Bundled, BundledOptions, FatalError, SECRET};
 pub(crate) use cluster::{FailedHeals, OwnCluster, Trial, enter_namespaces};
 pub(crate) use connector::Connector;
-pub(crate) use endpoints::Endpoints;
+pub(crate) use endpoints::{Endpoints, with_advice_to_wait};
 pub(crate) use excuses::Excuses;
 pub(crate) use leader_probe::{Claims, LeaderProbe};
 pub(crate) use scratch::{Scratch, remove_abandoned_scratch, scratch_directories};

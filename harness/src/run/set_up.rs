@@ -16,7 +16,7 @@ use super::recording::leaders::LeaderSampler;
 use super::recording::log_times::LogTimes;
 use super::recording::outside_cpu::CpuSampler;
 use super::recovery::Probes;
-use crate::target::{OwnCluster, System};
+use crate::target::{OwnCluster, System, with_advice_to_wait};
 
 impl Run {
     /// Starts, tests and stops the system, and timestamps its logs meanwhile.
@@ -88,7 +88,10 @@ impl Run {
                 self.notes.limitation = Some(limitation);
                 self.notes.usage.push(why);
             }
-            Some(Err(SetUpFailure::Environment(why))) => self.notes.environment.push(why),
+            Some(Err(SetUpFailure::Environment(why))) => {
+                let why = self.with_advice_if_gone(system, why).await;
+                self.notes.environment.push(why);
+            }
             Some(Ok(Prepared { keys, services, before, notes })) if !self.interrupt.requested() => {
                 self.end_phase(PhaseKind::SetUp, began);
                 self.notes.typed.extend(notes);
@@ -118,6 +121,15 @@ impl Run {
         self.notes.spent = driver.spent();
         self.end_phase(PhaseKind::TearDown, began);
         Ok(())
+    }
+
+    /// Adds advice to the reason of a failed set-up if an endpoint refuses connections. Only a watch's start can wait.
+    async fn with_advice_if_gone(&self, system: &System, why: String) -> String {
+        let is_start = self.window.as_ref().is_none_or(|(number, _)| *number <= 1);
+        match self.spec.target.endpoints() {
+            Some(given) if is_start && !system.gone().await.is_empty() => with_advice_to_wait(why, given),
+            _ => why,
+        }
     }
 
     /// Learns the functions of the custom workload, if the run has it. False if the run cannot go on.

@@ -36,7 +36,7 @@ impl Endpoints {
             links.push(Link {
                 from: CLIENTS.to_owned(),
                 to: endpoint.name.clone(),
-                target: find(hop).await?,
+                target: find(hop).await.map_err(|e| with_advice_if_refused(e, given))?,
             });
         }
         let network = ProxyNetwork::bind(links).await?;
@@ -67,6 +67,15 @@ impl Cluster for Endpoints {
     fn network(&self) -> Option<&dyn Network> {
         self.network.as_ref().map(|n| n as &dyn Network)
     }
+}
+
+/// Adds the option that waits for a server to the reason why an endpoint refused a connection, unless it was given.
+pub(crate) fn with_advice_to_wait(why: String, given: &spec::Endpoints) -> String {
+    if given.wait.is_zero() { format!("{why}; if the server is still starting, add --wait 30s") } else { why }
+}
+
+fn with_advice_if_refused(error: anyhow::Error, given: &spec::Endpoints) -> anyhow::Error {
+    if is_refusal(&error) { anyhow!(with_advice_to_wait(format!("{error:#}"), given)) } else { error }
 }
 
 /// Waits at most `longest` until each URL accepts a connection.
