@@ -15,6 +15,7 @@
 //! was cut short, and [`salvage`] the results that it did not record. A failed run is repeated only on `--resume`, and
 //! only if its environment failed.
 
+mod allowances;
 mod arguments;
 mod baseline;
 pub(super) mod child;

@@ -34,6 +34,10 @@ impl Reports {
     /// Writes every file and the GitHub step summary, and returns the final verdict. A write error never hides a
     /// violation, but it turns a pass into an environment error.
     pub(crate) fn publish(&mut self) -> Verdict {
+        // What an audit's rows allow is not the user's choice.
+        if self.audit.is_none() {
+            super::allowances::note_unused(&mut self.suite, &self.folder);
+        }
         self.write_all();
         if self.count_errors() {
             self.write_all();
