@@ -12,6 +12,7 @@ pub(crate) mod inspect;
 mod list;
 mod mark;
 mod merge;
+pub(crate) mod mistakes;
 mod packaging;
 mod replay;
 pub(crate) mod results;
@@ -116,7 +117,11 @@ enum Command {
 /// Parses the process's arguments.
 pub(crate) fn parse() -> Result<Cli, clap::Error> {
     let mut command = help::grouped(Cli::command());
-    let matches = command.try_get_matches_from_mut(std::env::args_os())?;
+    let words: Vec<_> = std::env::args_os().collect();
+    let matches = match command.try_get_matches_from_mut(&words) {
+        Ok(matches) => matches,
+        Err(e) => return Err(mistakes::with_tip(e, command, words.get(1..).unwrap_or_default())),
+    };
     Cli::from_arg_matches(&matches).map_err(|e| e.format(&mut command))
 }
 

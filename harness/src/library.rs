@@ -1,5 +1,6 @@
 //! [`Test`]: a run from a Rust program, with the program's own client.
 
+use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -76,8 +77,10 @@ impl Test {
     fn run_here(&self, arguments: &[String]) -> Result<Outcome, CommandError> {
         let command = TestOptions::augment_args(Command::new("test").no_binary_name(true));
         let default = Linked::default_workload(Some(&self.linked));
-        let matches =
-            command.mut_arg("workload", |arg| arg.default_value(default)).try_get_matches_from(arguments);
+        let mut command = command.mut_arg("workload", |arg| arg.default_value(default));
+        let words: Vec<OsString> = arguments.iter().map(OsString::from).collect();
+        let matches = command.try_get_matches_from_mut(&words);
+        let matches = matches.map_err(|e| crate::cli::mistakes::with_tip(e, command, &words));
         let options = matches.and_then(|matches| TestOptions::from_arg_matches(&matches));
         let options =
             options.map_err(|e| anyhow::anyhow!(without_secrets(e.to_string().trim_end()))).usage()?;

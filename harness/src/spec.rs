@@ -13,6 +13,7 @@ mod bounds;
 mod client;
 mod cluster;
 mod custom;
+pub(crate) mod hint;
 mod names;
 mod objectives;
 mod options;
@@ -38,7 +39,7 @@ use growler_workloads::workload::Description;
 use crate::linked::Linked;
 use crate::linked::model::CustomModel;
 
-pub(crate) use arguments::{Arguments, TABLES, stored, stored_text};
+pub(crate) use arguments::{Arguments, TABLES, stored, stored_text, unknown_option};
 pub(crate) use aws::AwsOptions;
 pub(crate) use baseline::{API, BaselineOptions, case_plan, sweep_of};
 pub(crate) use bounds::Bounds;
@@ -48,7 +49,7 @@ pub(crate) use cluster::{
 };
 pub(crate) use custom::{CUSTOM, PROPOSE};
 pub(crate) use growler_results::secrets::redacted;
-pub(crate) use names::{What, proposal, workloads};
+pub(crate) use names::{What, workloads};
 pub(crate) use objectives::check_operations;
 pub(crate) use options::TestOptions;
 pub(crate) use plan_file::WRONG_UNIT_NS;

@@ -4,6 +4,7 @@
 mod builds;
 mod interruption;
 mod library;
+mod mistakes;
 mod reference;
 mod releases;
 mod runs;

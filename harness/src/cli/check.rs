@@ -259,7 +259,7 @@ impl CheckCommand {
         };
         let imported = match how.read(&self.history, reading) {
             failed @ Err(RecordingError::Disk(_)) => failed.environment()?,
-            read => read.usage()?,
+            read => read.map_err(|e| crate::spec::hint::with_advice_on_history(&self.history, e)).usage()?,
         };
 
         info!("{} operations read in {:.1?}", imported.recording.outcomes.counts().ops, began.elapsed());

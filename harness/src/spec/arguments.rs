@@ -19,6 +19,7 @@ use growler_results::visible::without_secrets;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
+use super::hint::{self, Topic};
 use super::options::{DISPLACES, TestOptions};
 use super::values::with_number_advice;
 
@@ -56,6 +57,16 @@ impl TestOptions {
     pub(crate) fn arguments(&self) -> Arguments {
         Arguments::from_json(&self.to_json()).expect("every option serialises to a value that it accepts")
     }
+}
+
+/// The message about a word that is no option of a test. It suggests none of the `excluded` ones, and writes names
+/// after `prefix`.
+pub(crate) fn unknown_option(prefix: &str, word: &str, excluded: &[&str]) -> String {
+    let names = TestOptions::definitions().map(|(name, _)| name);
+    let names: Vec<_> = names.filter(|name| !excluded.contains(name)).collect();
+    let meant = hint::suggestions(Topic::OptionOf("test"), word.trim_start_matches('-'), &names);
+    let advice = hint::question(prefix, &meant).unwrap_or_else(|| "see `growler test --help`".to_owned());
+    format!("`growler test` has no option `{word}`; {advice}")
 }
 
 /// An option's value, or a word that holds it, without its secrets.
@@ -116,7 +127,7 @@ impl Arguments {
                     *long == name || option.get_all_aliases().is_some_and(|aliases| aliases.contains(&name))
                 })
             });
-            let Some((long, option)) = known else { bail!("`growler test` has no option `{name}`") };
+            let Some((long, option)) = known else { bail!(unknown_option("--", name, &[])) };
             let value = match value {
                 None if option.get_action().takes_values() => {
                     Some(words.next().ok_or_else(|| anyhow!("{name} needs a value"))?.clone())

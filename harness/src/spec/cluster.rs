@@ -31,6 +31,7 @@ use nix::sys::signal::Signal;
 use serde::{Deserialize, Deserializer};
 use toml::Spanned;
 
+use super::hint::FileKind;
 use super::{Endpoints, toml_file};
 use crate::mechanism::Mechanism;
 use agent::{AgentKeys, have_agents};
@@ -174,6 +175,16 @@ struct Written {
     nodes: BTreeMap<Spanned<String>, WrittenNode>,
     #[serde(default)]
     faults: BTreeMap<String, Spanned<OwnFault>>,
+}
+
+impl toml_file::Document for Written {
+    const KIND: FileKind = FileKind::Cluster;
+
+    fn place_of(key: &str, keys: &[&str]) -> Option<String> {
+        let is_at_top = keys == toml_file::keys_of::<Self>();
+        let is_of_node = toml_file::keys_of::<WrittenNode>().contains(&key);
+        (is_at_top && is_of_node).then(|| "it belongs under [node] or [nodes.NAME]".to_owned())
+    }
 }
 
 #[derive(Debug, Default, PartialEq, Eq, Deserialize)]

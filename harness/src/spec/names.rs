@@ -1,16 +1,15 @@
 //! Checks names against growler's catalogues.
 //!
-//! Every unknown name is rejected in the same way: with similar names, as clap does for options, or else with all names.
+//! Every unknown name is rejected in the same way: with what was probably meant, or else with all names.
+
+use std::collections::BTreeSet;
 
 use anyhow::anyhow;
 use clap::ValueEnum;
 use growler_results::formats::Format;
 use growler_workloads::workload::Description;
 
-/// A name is suggested if its Jaro similarity (0 to 1) exceeds this. Clap uses the same measure and threshold.
-const SIMILARITY_MIN: f64 = 0.7;
-
-const SUGGESTIONS_MAX: usize = 3;
+use super::hint::{self, Topic};
 
 /// What `growler list` lists.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -60,22 +59,84 @@ impl What {
             Self::Promises => growler_checker::promise::catalogue().iter().map(|known| known.name).collect(),
             Self::Anomalies => growler_checker::anomaly::catalogue().iter().map(|known| known.name).collect(),
             Self::Bugs => growler_store::bugs::catalogue().iter().map(|known| known.name).collect(),
-            Self::Settings => growler_store::node::settings().iter().map(|known| known.name).collect(),
+            Self::Settings => setting_names(),
             Self::Deviations => growler_workloads::internal::Kind::ALL.map(|known| known.name).into(),
             Self::Formats => Format::all().map(|known| known.info().name).collect(),
         }
     }
 
-    /// Checks that the catalogue has this name. The error suggests similar ones.
+    /// The option that takes these names.
+    pub(crate) fn option(self) -> &'static str {
+        match self {
+            Self::Workloads => "workload",
+            Self::Faults => "faults",
+            Self::Recipes => "plan",
+            Self::Models => "model",
+            Self::Promises => "promise",
+            Self::Anomalies => "allow",
+            Self::Bugs => "bug",
+            Self::Settings => "set",
+            Self::Deviations => "deviations",
+            Self::Formats => "format",
+        }
+    }
+
+    /// The catalogues that have this name, except that of anomalies: nobody should allow one by mistake.
+    pub(crate) fn containing(name: &str) -> impl Iterator<Item = Self> {
+        let catalogues = Self::value_variants().iter().copied().filter(|what| *what != Self::Anomalies);
+        catalogues.filter(move |what| what.names().contains(&name))
+    }
+
+    /// Checks that the catalogue has this name. The error says what was probably meant.
     pub(crate) fn check(self, name: &str) -> anyhow::Result<()> {
         let names = self.names();
         if names.contains(&name) {
             return Ok(());
         }
-        let (what, all, proposal) = (self.singular(), self.plural(), proposal(name, &names));
-        let then = if proposal.ends_with('?') { "" } else { ";" };
-        Err(anyhow!("unknown {what} `{name}`; {proposal}{then} see `growler list {all}`"))
+        let advice = self
+            .advice_on_several(name, &names)
+            .or_else(|| hint::question("", &hint::suggestions(Topic::Value, name, &names)))
+            .or_else(|| self.advice_on_other_catalogue(name))
+            .unwrap_or_else(|| hint::available(Topic::Value, &names));
+        let then = if advice.ends_with('?') { "" } else { ";" };
+        Err(anyhow!(
+            "unknown {} `{name}`; {advice}{then} see `growler list {}`",
+            self.singular(),
+            self.plural()
+        ))
     }
+
+    /// For `all` or a list, where one name is expected.
+    fn advice_on_several(self, name: &str, names: &[&str]) -> Option<String> {
+        let is_list = name.split(',').all(|part| names.contains(&part.trim()));
+        let advice = match self {
+            _ if name != "all" && !is_list => return None,
+            Self::Workloads => {
+                "a test runs one workload: for several, use `growler audit` or the matrix of a suite"
+            }
+            _ if is_list => "give one name at a time",
+            Self::Faults => {
+                "name each kind, as in `--faults partition,kill,pause,clock`; `growler doctor` shows which work here"
+            }
+            Self::Anomalies => "name each anomaly, or record the known ones with `--baseline FILE`",
+            _ => return None,
+        };
+        Some(advice.to_owned())
+    }
+
+    /// For a name that another option takes. No command has both `--workload` and `--model`.
+    fn advice_on_other_catalogue(self, name: &str) -> Option<String> {
+        let other = Self::containing(name).find(|other| {
+            !matches!((self, other), (Self::Workloads, Self::Models) | (Self::Models, Self::Workloads))
+        })?;
+        Some(format!("it is one of the {}, for --{}", other.plural(), other.option()))
+    }
+}
+
+/// Each name once, although both modes of the store may have it.
+fn setting_names() -> Vec<&'static str> {
+    let mut seen = BTreeSet::new();
+    growler_store::node::settings().iter().map(|known| known.name).filter(|name| seen.insert(*name)).collect()
 }
 
 /// Every workload that `--workload` can name: those of growler's own client, then those that need an external one.
@@ -84,18 +145,6 @@ pub(crate) fn workloads() -> impl Iterator<Item = &'static Description> {
     let is_new = move |external: &&Description| own.iter().all(|known| known.name != external.name);
     let external = growler_workloads::external::workloads().iter().filter(is_new);
     own.iter().copied().chain(external).chain([&super::custom::CUSTOM])
-}
-
-/// Suggests the `names` that resemble the unknown `name`, or else lists all of them.
-pub(crate) fn proposal(name: &str, names: &[&str]) -> String {
-    let mut near: Vec<_> = names.iter().map(|known| (strsim::jaro(name, known), *known)).collect();
-    near.retain(|(similarity, _)| *similarity > SIMILARITY_MIN);
-    near.sort_by(|(one, _), (other, _)| other.total_cmp(one));
-    if near.is_empty() {
-        return format!("available: {}", names.join(", "));
-    }
-    let near: Vec<_> = near.iter().take(SUGGESTIONS_MAX).map(|(_, known)| format!("`{known}`")).collect();
-    format!("did you mean {}?", near.join(" or "))
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use growler_workloads::neighbours;
 use growler_workloads::workload::Description;
 
 use super::custom::CUSTOM;
-use super::names::proposal;
+use super::hint::proposal;
 
 /// Checks objectives against the operations of a workload's model.
 pub(super) fn check(objectives: &[Objective], workload: &Description) -> anyhow::Result<()> {

@@ -9,7 +9,8 @@ use growler_nemesis::{Plan, TOLD};
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::names::{What, proposal};
+use super::hint::proposal;
+use super::names::What;
 
 /// A plan that ends at such a time was not written in nanoseconds. `[0, 1]` is a way to write "at once".
 pub(crate) const WRONG_UNIT_NS: Range<u64> = 2..1_000_000;

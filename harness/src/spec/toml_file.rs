@@ -1,14 +1,82 @@
-//! Parses TOML files, and reports errors with their line.
+//! Parses TOML files, and reports errors with their line and a hint.
 
 use anyhow::anyhow;
-use serde::de::DeserializeOwned;
+use serde::de::{self, DeserializeOwned, Visitor};
+use serde::{Deserializer, forward_to_deserialize_any};
 use toml::Spanned;
 
-pub(crate) fn read<T: DeserializeOwned>(name: &str, text: &str) -> anyhow::Result<T> {
+use super::hint::{self, FileKind, Topic};
+
+/// The top level of a file.
+pub(crate) trait Document: DeserializeOwned {
+    const KIND: FileKind;
+
+    /// Where a key belongs, if it is valid in a section other than the one with these `keys`.
+    fn place_of(key: &str, keys: &[&str]) -> Option<String>;
+}
+
+pub(crate) fn read<T: Document>(name: &str, text: &str) -> anyhow::Result<T> {
     toml::from_str(text).map_err(|e| {
+        if let Some(other) = FileKind::of_text(text).filter(|kind| *kind != T::KIND) {
+            return anyhow!(other.advice(name));
+        }
         let line = e.span().map_or(1, |span| line_at(text, span.start));
-        anyhow!("{name}:{line}: {}", e.message().trim().replace('\n', "; "))
+        let message = e.message().trim().replace('\n', "; ");
+        anyhow!("{name}:{line}: {}", with_hint::<T>(&message).unwrap_or(message))
     })
+}
+
+/// Rewrites serde's message about an unknown key or value, which lists every known one. The error has no other form.
+fn with_hint<T: Document>(message: &str) -> Option<String> {
+    let (unknown, expected) = message.rsplit_once("`, expected ")?;
+    let names: Vec<_> = expected.split('`').skip(1).step_by(2).collect();
+    if let Some(value) = unknown.strip_prefix("unknown variant `") {
+        return Some(format!("unknown value `{value}`; {}", hint::proposal(value, &names)));
+    }
+
+    let key = unknown.strip_prefix("unknown field `")?;
+    let place = T::place_of(key, &names).or_else(|| place_at_top::<T>(key));
+    let similar = hint::question("", &hint::suggestions(Topic::Key, key, &names));
+    let advice = place.or(similar).unwrap_or_else(|| hint::available(Topic::Key, &names));
+    Some(format!("unknown field `{key}`; {advice}"))
+}
+
+/// The advice for a key of the top level that follows a section's header, and so became part of that section.
+pub(crate) fn place_at_top<T: Document>(key: &str) -> Option<String> {
+    keys_of::<T>().contains(&key).then(|| "it belongs at the top of the file, before any section".to_owned())
+}
+
+/// The keys of a struct that derives `Deserialize`.
+pub(crate) fn keys_of<T: DeserializeOwned>() -> &'static [&'static str] {
+    let mut keys: &'static [&'static str] = &[];
+    // It always fails, once it has seen the keys.
+    let _ = T::deserialize(KeyRecorder(&mut keys));
+    keys
+}
+
+struct KeyRecorder<'k>(&'k mut &'static [&'static str]);
+
+impl<'de> Deserializer<'de> for KeyRecorder<'_> {
+    type Error = de::value::Error;
+
+    fn deserialize_any<V: Visitor<'de>>(self, _: V) -> Result<V::Value, Self::Error> {
+        Err(de::Error::custom("there is no value"))
+    }
+
+    fn deserialize_struct<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        keys: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Self::Error> {
+        *self.0 = keys;
+        self.deserialize_any(visitor)
+    }
+
+    forward_to_deserialize_any! {
+        bool i8 i16 i32 i64 u8 u16 u32 u64 f32 f64 char str string bytes byte_buf option unit unit_struct
+        newtype_struct seq tuple tuple_struct map enum identifier ignored_any
+    }
 }
 
 /// The line of a value, from 1.

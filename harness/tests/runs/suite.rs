@@ -196,7 +196,7 @@ fn a_mistake_in_the_last_row_starts_nothing() {
     let output = run(&["suite", &file, "--out", &out, "--json"]);
     let told = stderr(&output);
     assert_eq!(code(output.status), 254, "{told}");
-    assert!(told.contains("suite.toml:5: row `bad keys=0`") && told.contains("--keys 0"), "{told}");
+    assert!(told.contains("suite.toml:6: row `bad keys=0`") && told.contains("--keys 0"), "{told}");
     assert!(!Path::new(&out).exists(), "nothing was started");
     for (arguments, fragment) in [
         (vec!["suite", "/no/such/suite.toml"], "/no/such/suite.toml"),

@@ -2,7 +2,8 @@
 
 use growler_workloads::internal::{Kind, Rule};
 
-use crate::spec::{What, proposal};
+use crate::spec::What;
+use crate::spec::hint::proposal;
 
 const OPERATIONS: [&str; 11] = [
     "GetItem",

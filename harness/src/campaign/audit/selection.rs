@@ -5,7 +5,8 @@ use clap::Args;
 use growler_workloads::audit::{GUARANTEES, Guarantee};
 use growler_workloads::workload::Description;
 
-use crate::spec::{API, proposal};
+use crate::spec::API;
+use crate::spec::hint::proposal;
 
 /// `--require` for every selected guarantee.
 const ALL: &str = "all";

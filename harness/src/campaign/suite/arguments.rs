@@ -3,15 +3,9 @@
 use anyhow::{Context, anyhow, bail};
 use serde_json::{Value, json};
 
+use super::file::{RESERVED, place_outside_options};
 use super::matrix::{FlatOptions, PlannedRow, table_entry};
-use crate::spec::{Arguments, TestOptions, TestSpec, What, proposal};
-
-/// The options that the suite sets itself, and what to do instead.
-pub(super) const RESERVED: [(&str, &str); 3] = [
-    ("seed", "set seeds at the top of the suite file: seeds = [1, 2, 3]"),
-    ("out", "runs are stored in the suite's directory: pass --out to `growler suite`"),
-    ("json", "runs in a suite always print JSON"),
-];
+use crate::spec::{Arguments, TestOptions, TestSpec, What, unknown_option};
 
 /// The arguments of a row, without the reserved ones, checked with every seed as far as is possible before a run.
 pub(super) fn checked(row: &PlannedRow, seeds: &[u64]) -> anyhow::Result<Arguments> {
@@ -28,28 +22,34 @@ pub(super) fn checked(row: &PlannedRow, seeds: &[u64]) -> anyhow::Result<Argumen
     Ok(arguments)
 }
 
-/// Adds the place of the mistake to a row's error: a default that fails alone in the same way, or else the row. A mistake
-/// in the command line's `overrides` has no place in the file.
+/// Adds the place of the mistake to a row's error: the line of an option that fails alone in the same way, or else the
+/// row's. A mistake in the command line's `overrides` has no place in the file.
 pub(super) fn locate(
     error: anyhow::Error,
     file: &str,
     row: &PlannedRow,
     overrides: &FlatOptions,
 ) -> anyhow::Error {
-    if spec_of(overrides).is_err_and(|own| own.to_string() == error.to_string()) {
+    if fails_alike(overrides, &error) {
         return error;
     }
 
+    let mut line = row.line;
     for (name, value) in &row.options {
-        let Some(line) = row.default_lines.get(name) else { continue };
-
-        let alone = written(&FlatOptions::from([(name.clone(), value.clone())]));
-        let parsed = alone.and_then(|arguments| arguments.options());
-        if parsed.is_err_and(|own| own.to_string() == error.to_string()) {
-            return error.context(format!("{file}:{line}: [defaults]"));
+        let Some(origin) = row.origins.get(name) else { continue };
+        if fails_alike(&FlatOptions::from([(name.clone(), value.clone())]), &error) {
+            if origin.is_default {
+                return error.context(format!("{file}:{}: [defaults]", origin.line));
+            }
+            line = origin.line;
+            break;
         }
     }
-    error.context(format!("{file}:{}: row `{}`", row.line, row.record.name))
+    error.context(format!("{file}:{line}: row `{}`", row.record.name))
+}
+
+fn fails_alike(options: &FlatOptions, error: &anyhow::Error) -> bool {
+    spec_of(options).is_err_and(|own| own.to_string() == error.to_string())
 }
 
 fn spec_of(options: &FlatOptions) -> anyhow::Result<TestSpec> {
@@ -68,10 +68,10 @@ pub(super) fn written(options: &FlatOptions) -> anyhow::Result<Arguments> {
             bail!("{name} is not allowed in a row: {why}");
         }
         if TestOptions::definition(name).is_none() {
-            let names = TestOptions::definitions().map(|(name, _)| name);
-            let names: Vec<_> =
-                names.filter(|name| RESERVED.iter().all(|(reserved, _)| reserved != name)).collect();
-            bail!("`growler test` has no option `{name}`; {}", proposal(name, &names));
+            match place_outside_options(name) {
+                Some(place) => bail!("`{name}` is no option of `growler test`; {place}"),
+                None => bail!(unknown_option("", name, &RESERVED.map(|(reserved, _)| reserved))),
+            }
         }
         if name == "faults" && *value == Value::Array(Vec::new()) {
             bail!("faults = [] is ambiguous: write faults = \"none\"");

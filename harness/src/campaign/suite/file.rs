@@ -10,10 +10,19 @@ use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 use toml::Spanned;
 
-use crate::spec::toml_file::{self, line_of};
+use crate::spec::TestOptions;
+use crate::spec::hint::FileKind;
+use crate::spec::toml_file::{self, Document, keys_of, line_of};
 
 /// The most seeds of a suite. More are probably a typo.
 const SEEDS_MAX: u64 = 10_000;
+
+/// The options that the suite sets itself, and what to do instead.
+pub(super) const RESERVED: [(&str, &str); 3] = [
+    ("seed", "set seeds at the top of the suite file: seeds = [1, 2, 3]"),
+    ("out", "runs are stored in the suite's directory: pass --out to `growler suite`"),
+    ("json", "runs in a suite always print JSON"),
+];
 
 /// The file as it is written.
 #[derive(Debug, Deserialize)]
@@ -72,6 +81,30 @@ fn one() -> usize {
 
 fn yes() -> bool {
     true
+}
+
+impl Document for File {
+    const KIND: FileKind = FileKind::Suite;
+
+    fn place_of(key: &str, keys: &[&str]) -> Option<String> {
+        if let Some((_, instead)) = RESERVED.iter().find(|(reserved, _)| *reserved == key) {
+            return Some((*instead).to_owned());
+        }
+        let is_option = TestOptions::definition(key).is_some();
+        if is_option && keys == keys_of::<Test>() {
+            Some(format!("it is an option of `growler test`: write `options.{key} = ...`"))
+        } else if is_option && keys == keys_of::<Self>() {
+            Some("it is an option of `growler test`: move it under [defaults]".to_owned())
+        } else {
+            place_outside_options(key)
+        }
+    }
+}
+
+/// Where a key belongs that is the suite's own, and no option of a test.
+pub(super) fn place_outside_options(key: &str) -> Option<String> {
+    let in_test = keys_of::<Test>().contains(&key).then(|| "it belongs directly under [[test]]".to_owned());
+    in_test.or_else(|| toml_file::place_at_top::<File>(key))
 }
 
 impl File {

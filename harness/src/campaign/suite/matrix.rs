@@ -31,9 +31,19 @@ pub(super) struct PlannedRow {
     /// The test's line in the file.
     pub(super) line: usize,
     pub(super) options: FlatOptions,
-    /// The lines of the options whose values are those of `[defaults]`.
-    pub(super) default_lines: BTreeMap<String, usize>,
+    /// Where the file sets each option.
+    pub(super) origins: Origins,
 }
+
+/// The place of an option in the file.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Origin {
+    pub(super) line: usize,
+    /// Whether it is in `[defaults]`.
+    pub(super) is_default: bool,
+}
+
+type Origins = BTreeMap<String, Origin>;
 
 /// The rows of a file called `name`, each of which will run `seeds` times.
 pub(super) fn rows(
@@ -130,6 +140,10 @@ impl Source<'_> {
             defaults.iter().map(|entry| (entry.option.clone(), entry.value.clone())).collect();
         let own = self.flat(&test.options)?;
         let matrix = self.matrix(test, &own)?;
+        let mut origins: Origins = origins_of(defaults, true).collect();
+        origins.extend(origins_of(&own, false));
+        origins.extend(origins_of(&self.flat(&test.matrix)?, false));
+        origins.retain(|option, _| !self.overrides.contains_key(option));
         options.extend(own.into_iter().map(|entry| (entry.option, entry.value)));
 
         let line = line_of(self.text, &test.name);
@@ -147,7 +161,7 @@ impl Source<'_> {
         }
 
         let rows = combinations(&matrix).into_iter();
-        Ok(rows.map(|combination| row(test, line, defaults, options.clone(), &combination)).collect())
+        Ok(rows.map(|combination| row(test, line, origins.clone(), options.clone(), &combination)).collect())
     }
 
     /// The options of a test's matrix, with their values.
@@ -171,11 +185,15 @@ impl Source<'_> {
     }
 }
 
+fn origins_of(entries: &[Entry], is_default: bool) -> impl Iterator<Item = (String, Origin)> {
+    entries.iter().map(move |entry| (entry.option.clone(), Origin { line: entry.line, is_default }))
+}
+
 /// The row for one combination of a test's matrix. `options` are those that all its rows share.
 fn row(
     test: &Test,
     line: usize,
-    defaults: &[Entry],
+    origins: Origins,
     mut options: FlatOptions,
     combination: &[(&str, &Value)],
 ) -> PlannedRow {
@@ -185,9 +203,6 @@ fn row(
         name = format!("{name} {short}={}", words(&stored(option, value)));
         options.insert(option.to_owned(), value.clone());
     }
-
-    let inherited = defaults.iter().filter(|entry| options.get(&entry.option) == Some(&entry.value));
-    let default_lines = inherited.map(|entry| (entry.option.clone(), entry.line)).collect();
 
     let record = Row {
         name,
@@ -200,7 +215,7 @@ fn row(
         verdict: None,
         runs: Vec::new(),
     };
-    PlannedRow { record, line, options, default_lines }
+    PlannedRow { record, line, options, origins }
 }
 
 /// Every combination, the last option changing fastest. An empty matrix has one empty combination.

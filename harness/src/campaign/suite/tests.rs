@@ -108,7 +108,7 @@ fn every_option_is_accepted_in_a_row() {
         // TOML reads other JSON values as the same.
         let value = if value.is_object() { value.to_string().replace(':', "=") } else { value.to_string() };
         let written = arguments::written(&planned(&format!("{HEAD}options.{name} = {value}"))[0].options);
-        if arguments::RESERVED.iter().all(|(reserved, _)| *reserved != name) {
+        if super::file::RESERVED.iter().all(|(reserved, _)| *reserved != name) {
             assert_eq!(written.unwrap().words().last(), arguments.words().last());
         }
     }
@@ -166,8 +166,8 @@ fn a_mistake_is_rejected_with_its_line() {
         refused(text, fragments);
     }
     let rest: &[(&str, &[&str])] = &[
-        ("options.tiem = \"5s\"", &["s.toml:3: row `a`", "no option `tiem`; did you mean `time`"]),
-        ("options.time = \"soon\"", &["s.toml:3: row `a`", "--time", "30s"]),
+        ("options.tiem = \"5s\"", &["s.toml:4: row `a`", "no option `tiem`; did you mean `time`"]),
+        ("options.time = \"soon\"", &["s.toml:4: row `a`", "--time", "30s"]),
         ("options.time = [\"5s\"]", &["row `a`", "time takes one value"]),
         ("options.time = true", &["time needs a value"]),
         ("options.fail-fast = 1", &["fail-fast must be true or false"]),
@@ -192,7 +192,7 @@ fn a_mistake_is_rejected_with_its_line() {
         ),
         (
             "[test.matrix]\nkeys = [1, 2]\nworkload = [\"register\", \"nonsense\"]",
-            &["s.toml:3: row `a keys=1 workload=nonsense`"],
+            &["s.toml:6: row `a keys=1 workload=nonsense`"],
         ),
         ("[test.matrix]\nkeys = [1, 1]", &["second row", "`a keys=1`"]),
         ("[map]\nx = \"keys\"\ny = \"time\"\nfigures = []", &["no figures"]),
@@ -260,7 +260,7 @@ fn the_examples_are_suites() {
 
 #[test]
 fn a_wrong_default_is_reported_at_its_own_line() {
-    for wrong in ["tiem = '5s'", "time = 'soon'", "seed = 3"] {
+    for wrong in ["tiem = '5s'", "time = 'soon'", "seed = 3", "workload = 'bnak'"] {
         refused(
             &format!("name = 's'\n[defaults]\nkeys = 4\n{wrong}\n[[test]]\nname = 'a'"),
             &["s.toml:4: [defaults]"],

@@ -67,7 +67,9 @@ enum Tool {
 impl ExportCommand {
     pub(crate) fn run(self) -> Result<Verdict, CommandError> {
         self.out.iter().try_for_each(|out| self.check_destination(out)).usage()?;
-        let (_, history) = formats::read(&self.run, None).usage()?;
+        let read = formats::read(&self.run, None);
+        let (_, history) =
+            read.map_err(|e| crate::spec::hint::with_advice_on_history(&self.run, e)).usage()?;
         for warning in &history.warnings {
             warn(&format!("growler: warning: {warning}"));
         }
@@ -192,7 +194,10 @@ fn sorted(written: Result<Exported, ExportError>, to: &str) -> Result<Exported, 
     match written {
         Err(ExportError::Io(e)) => {
             let wrong_path = matches!(e.kind(), io::ErrorKind::NotFound | io::ErrorKind::IsADirectory);
-            let error = Err(anyhow!("cannot write to {to}: {e}; free some space or choose another --out"));
+            let is_full = matches!(e.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded);
+            let advice =
+                if is_full { "free some space or choose another --out" } else { "choose another --out" };
+            let error = Err(anyhow!("cannot write to {to}: {e}; {advice}"));
             if wrong_path { error.usage() } else { error.environment() }
         }
         other => other.usage(),

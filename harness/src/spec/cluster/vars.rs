@@ -11,7 +11,8 @@ use minijinja::value::Serde;
 use serde::{Deserialize, Serialize};
 
 use super::template_engine::{check_size, environment};
-use crate::spec::{Secrets, proposal};
+use crate::spec::Secrets;
+use crate::spec::hint::proposal;
 
 /// A number with fewer digits is taken for a count, such as `num_tokens`.
 const SECRET_DIGITS_MIN: usize = 6;

@@ -1,0 +1,87 @@
+//! Decides what is suggested for an unknown command, option, key or value. Every message that suggests a name asks here.
+//!
+//! A word of another tool ([`vocabulary`]) comes first, and then a likely misspelling ([`spelling`]). No suggestion is
+//! better than a wrong one. People paste suggestions without reading the help, so one never lifts a safeguard: only the
+//! error of that safeguard names its option.
+
+mod files;
+mod spelling;
+mod vocabulary;
+
+pub(crate) use files::{FileKind, with_advice_on_history};
+pub(crate) use vocabulary::Topic;
+
+/// The options and keys that let growler reach other machines, run recorded commands, delete data, take more nodes down,
+/// or pass where it would have refused or failed.
+const SAFEGUARDS: [&str; 6] =
+    ["allow-remote", "allow-commands", "yes", "baseline-update", "skip-impossible", "max-unavailable"];
+
+/// The options with which `growler clean` deletes what a live run may still use. Elsewhere these names are harmless.
+const SAFEGUARDS_OF_CLEAN: [&str; 2] = ["run", "watch"];
+
+/// More names than these are no suggestion.
+const SUGGESTIONS_MAX: usize = 5;
+
+/// Whether this option or key lifts a safeguard.
+pub(crate) fn lifts_safeguard(topic: Topic<'_>, name: &str) -> bool {
+    match topic {
+        Topic::OptionOf("clean") => SAFEGUARDS.contains(&name) || SAFEGUARDS_OF_CLEAN.contains(&name),
+        Topic::OptionOf(_) | Topic::Key => SAFEGUARDS.contains(&name),
+        Topic::Command | Topic::Value => false,
+    }
+}
+
+/// The `names` that the unknown `word` probably stands for.
+pub(crate) fn suggestions<'n>(topic: Topic<'_>, word: &str, names: &[&'n str]) -> Vec<&'n str> {
+    let word = spelling::normalised(word);
+    let mut meant = vocabulary::translations(topic, &word, names);
+    if meant.is_empty() {
+        meant = spelling::corrections(&word, names);
+    }
+    // Safeguards compete first, so that a misspelt one does not draw the next best name.
+    meant.retain(|name| !lifts_safeguard(topic, name));
+    if meant.len() > SUGGESTIONS_MAX { Vec::new() } else { meant }
+}
+
+/// The suggestions as a question, if there are any. `prefix` precedes each name.
+pub(crate) fn question(prefix: &str, meant: &[&str]) -> Option<String> {
+    let quoted: Vec<_> = meant.iter().map(|name| format!("`{prefix}{name}`")).collect();
+    (!quoted.is_empty()).then(|| format!("did you mean {}?", quoted.join(" or ")))
+}
+
+/// Lists the `names` that may be suggested.
+pub(crate) fn available(topic: Topic<'_>, names: &[&str]) -> String {
+    let harmless: Vec<_> = names.iter().copied().filter(|name| !lifts_safeguard(topic, name)).collect();
+    format!("available: {}", harmless.join(", "))
+}
+
+/// Suggests values in place of the unknown `word`, or else lists all of them.
+pub(crate) fn proposal(word: &str, names: &[&str]) -> String {
+    let meant = suggestions(Topic::Value, word, names);
+    question("", &meant).unwrap_or_else(|| available(Topic::Value, names))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_close_name_is_suggested() {
+        let names = ["time", "timeout", "region", "runs", "max-staleness", "allow", "allow-remote"];
+        for (word, meant) in [
+            ("tiem", "time"),
+            ("Time_Out", "timeout"),
+            ("staleness", "max-staleness"),
+            ("reg", "region"),
+            ("duration", "time"),
+            ("reason", ""),
+            ("alow", "allow"),
+            ("allow-", "allow"),
+            ("allow-remot", ""),
+            ("remote", ""),
+            ("", ""),
+        ] {
+            assert_eq!(suggestions(Topic::OptionOf("test"), word, &names).join(" "), meant, "{word}");
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! Recognises a file that was given to the wrong command or option, and names the right one.
+
+use std::path::Path;
+
+use anyhow::anyhow;
+use toml::de::{DeTable, DeValue};
+
+/// A larger file is not read for a hint.
+const BYTES_MAX: u64 = 1 << 20;
+
+/// The files beside a history that are easily taken for it.
+const RESULT_FILES: [&str; 9] = [
+    "index.html",
+    "audit.html",
+    "summary.md",
+    "junit.xml",
+    "results.json",
+    "test.json",
+    "plan.json",
+    "suite.json",
+    "audit.json",
+];
+
+/// The TOML files that users write.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum FileKind {
+    Suite,
+    Cluster,
+}
+
+impl FileKind {
+    /// The kind of a text, by the section that only this kind has and needs.
+    pub(crate) fn of_text(text: &str) -> Option<Self> {
+        let table = DeTable::parse(text).ok()?.into_inner();
+        let has_tests = table.get("test").is_some_and(|tests| matches!(tests.get_ref(), DeValue::Array(_)));
+        let has_nodes = table.get("nodes").is_some_and(|nodes| matches!(nodes.get_ref(), DeValue::Table(_)));
+        match (has_tests, has_nodes) {
+            (true, false) => Some(Self::Suite),
+            (false, true) => Some(Self::Cluster),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn of_file(path: &Path) -> Option<Self> {
+        // Reading a pipe could block.
+        path.metadata().ok().filter(|file| file.is_file() && file.len() <= BYTES_MAX)?;
+        Self::of_text(&std::fs::read_to_string(path).ok()?)
+    }
+
+    /// Says what the file is, and which command takes it.
+    pub(crate) fn advice(self, name: &str) -> String {
+        match self {
+            Self::Suite => format!("{name} is a suite file: run it with `growler suite {name}`"),
+            Self::Cluster => {
+                format!("{name} is a cluster file: test it with `growler test --cluster {name}`")
+            }
+        }
+    }
+}
+
+/// Replaces the error about a file that could not be read as a history, if it is another of growler's files.
+pub(crate) fn with_advice_on_history(path: &Path, error: impl Into<anyhow::Error>) -> anyhow::Error {
+    let name = path.display().to_string();
+    if let Some(kind) = FileKind::of_file(path) {
+        return anyhow!(kind.advice(&name));
+    }
+    match result_directory(path) {
+        Some(directory) => anyhow!("{name} is not a history: pass its directory, {}", directory.display()),
+        None => error.into(),
+    }
+}
+
+/// The directory of the run or suite that wrote this file beside its histories.
+fn result_directory(path: &Path) -> Option<&Path> {
+    let is_result = path.is_file() && RESULT_FILES.iter().any(|name| path.ends_with(name));
+    let has_record = ["test.json", "suite.json"].iter().any(|name| path.with_file_name(name).is_file());
+    // A history of another tool may itself be called test.json.
+    let has_page = path.with_file_name("index.html").is_file();
+    let parent = path.parent().filter(|_| is_result && has_record && has_page)?;
+    Some(if parent.as_os_str().is_empty() { Path::new(".") } else { parent })
+}

@@ -1,0 +1,48 @@
+//! Finds the names that a word is a misspelling or a part of.
+//!
+//! It counts edits. Jaro similarity, which clap uses, also relates `duration` to `region` and `junit` to `quiet`.
+
+/// A shorter word resembles too many names.
+const LETTERS_MIN: usize = 3;
+
+/// A word of this length may have two wrong letters, and a shorter word one.
+const LETTERS_FOR_TWO_EDITS: usize = 8;
+
+/// The word in lower case, with hyphens for underscores.
+pub(super) fn normalised(word: &str) -> String {
+    word.trim().to_lowercase().replace('_', "-")
+}
+
+/// The names with the fewest edits from a normalised word, or else those that it abbreviates.
+pub(super) fn corrections<'n>(word: &str, names: &[&'n str]) -> Vec<&'n str> {
+    let fewest = names.iter().filter_map(|name| edits(word, name)).min();
+    let names = names.iter().copied();
+    match fewest {
+        Some(_) => names.filter(|name| edits(word, name) == fewest).collect(),
+        None => names.filter(|name| abbreviates(word, name)).collect(),
+    }
+}
+
+/// The number of insertions, deletions, replacements and swaps from the word to the name, if they are few.
+fn edits(word: &str, name: &str) -> Option<usize> {
+    let name = normalised(name);
+    let letters = word.chars().count();
+    let name_letters = name.chars().count();
+    let most = match letters {
+        LETTERS_FOR_TWO_EDITS.. => 2,
+        _ if letters.max(name_letters) >= LETTERS_MIN => 1,
+        _ => 0,
+    };
+    // A word from a file may be very long.
+    if letters.abs_diff(name_letters) > most {
+        return None;
+    }
+    Some(strsim::osa_distance(word, &name)).filter(|edits| *edits <= most)
+}
+
+/// Whether the word is the beginning of the name, or the part after one of its hyphens.
+fn abbreviates(word: &str, name: &str) -> bool {
+    let name = normalised(name);
+    let is_end = name.strip_suffix(word).is_some_and(|rest| rest.ends_with('-'));
+    word.chars().count() >= LETTERS_MIN && (name.starts_with(word) || is_end)
+}
