@@ -37,6 +37,10 @@ impl Reports {
     /// violation, but it turns a pass into an environment error.
     pub(crate) fn publish(&mut self) -> Verdict {
         self.runs = SuiteRuns::read(&self.folder, &self.suite);
+        // What an audit's rows allow is not the user's choice.
+        if self.audit.is_none() {
+            super::allowances::note_unused(&mut self.suite, &self.folder);
+        }
         self.write_all();
         if self.count_errors() {
             self.write_all();
