@@ -9,6 +9,7 @@ mod reference;
 mod releases;
 mod runs;
 mod structure;
+mod summaries;
 mod support;
 mod tidy;
 mod two_users;

@@ -36,12 +36,13 @@ fn script(page: &str) -> String {
     script
 }
 
-/// Runs a script in an empty directory, and returns that.
-fn run(script: &str, patience: &str) -> tempfile::TempDir {
+/// Runs a script in an empty directory, and returns that and the results that it printed.
+fn run(script: &str, patience: &str) -> (tempfile::TempDir, String) {
     let directory = tempfile::tempdir().unwrap();
     let output = Command::new("bash")
         .args(["-xc", &format!("{PRELUDE}{script}")])
         .env("GROWLER", env!("CARGO_BIN_EXE_growler"))
+        .env("COLUMNS", "100")
         .env("patience", patience)
         .env_remove("GITHUB_STEP_SUMMARY")
         .current_dir(directory.path())
@@ -49,12 +50,13 @@ fn run(script: &str, patience: &str) -> tempfile::TempDir {
         .output()
         .unwrap();
     assert!(output.status.success(), "{}{}", stdout(&output), stderr(&output));
-    directory
+    (directory, stdout(&output))
 }
 
 #[test]
 fn the_commands_of_the_readme_do_what_it_says() {
-    let directory = run(&script("README.md"), "--seed 1");
+    let (directory, printed) = run(&script("README.md"), "--seed 1");
+    assert!(printed.lines().count() <= 45 && printed.contains("partition"), "{printed}");
     let report = std::fs::read_to_string(directory.path().join("runs/latest/index.html")).unwrap();
     assert!(report.contains("id=\"finding-1\""));
 }
@@ -68,6 +70,6 @@ fn the_commands_of_the_tutorial_do_what_it_says() {
         assert!(script.contains(written), "the tutorial no longer has `{written}`");
         script = script.replace(written, replacement);
     }
-    let directory = run(&script, "--timeout 30s");
+    let (directory, _) = run(&script, "--timeout 30s");
     assert!(directory.path().join("runs/latest/suite.json").exists());
 }

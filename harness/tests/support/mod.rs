@@ -39,6 +39,7 @@ pub fn growler(arguments: &[&str]) -> Command {
     command
         .args(arguments)
         .env_remove("GITHUB_STEP_SUMMARY")
+        .env_remove("COLUMNS")
         .env_remove("RUST_LOG")
         .env(SKIP_SENSITIVITY, "1");
     command.env("PATH", &*SEARCH_PATH);

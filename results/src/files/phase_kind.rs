@@ -20,6 +20,13 @@ pub enum PhaseKind {
 }
 
 impl PhaseKind {
+    /// How long the load ran, with its warm-up. None if the main phase never began.
+    pub(crate) fn load_ns(timings: &Timings) -> Option<u64> {
+        let main = Self::Main.find(timings)?;
+        let first = Self::WarmUp.find(timings).unwrap_or(main);
+        Some(main.end_ns.saturating_sub(first.start_ns))
+    }
+
     /// Its name in files and on the terminal.
     #[must_use]
     pub fn name(self) -> &'static str {

@@ -5,7 +5,6 @@ use growler_checker::sensitivity::is_judged;
 use growler_checker::verdict::CheckResult;
 
 use super::data::Fact;
-use crate::analysis::meaning::is_of_the_promise;
 use crate::analysis::performance::headlines;
 use crate::verdict::figures::{CHECK, Evaluation, Status};
 use crate::verdict::{PLACES_MIN, Results, by_kind, failure_lines, on_keys, within};
@@ -13,34 +12,29 @@ use crate::verdict::{PLACES_MIN, Results, by_kind, failure_lines, on_keys, withi
 /// The keys for which a bare history says how far the search came.
 const REACHES_MAX: usize = 3;
 
-/// A line for each check and objective. Checks of the run that do not apply to it share one.
+/// A line for each check that ran, and for each objective.
 pub(super) fn outcomes(results: &Results) -> Vec<Fact> {
     let mut facts = Vec::new();
-    let mut skipped = Vec::new();
-    for (name, check) in results.checks.iter().filter(|(name, _)| *name != CHECK) {
-        if is_inapplicable(name, check) {
-            skipped.push(name.as_str());
-        } else {
-            facts.push(Fact { parts: reaches(results, check), ..Fact::new(name, outcome(results, check)) });
-        }
-    }
-
-    if !skipped.is_empty() {
-        facts.push(Fact::new("not checked", skipped.join(", ")));
+    for (name, check) in checks(results).filter(|(_, check)| has_run(check)) {
+        facts.push(Fact { parts: reaches(results, check), ..Fact::new(name, outcome(results, check)) });
     }
     facts.extend(results.objectives.iter().map(|evaluation| objective(results, evaluation)));
     facts
 }
 
-/// Why each of the checks that share a line did not run.
-pub(super) fn inapplicable(results: &Results) -> impl Iterator<Item = Fact> {
-    let checks = results.checks.iter().filter(|(name, check)| *name != CHECK && is_inapplicable(name, check));
-    checks.map(|(name, check)| Fact::new(name, outcome(results, check)))
+/// Why each of the other checks had nothing to examine.
+pub(super) fn idle(results: &Results) -> Vec<Fact> {
+    let idle = checks(results).filter(|(_, check)| !has_run(check));
+    idle.map(|(name, check)| Fact::new(name, outcome(results, check))).collect()
 }
 
-/// Such as `recovery` in a run without faults. It matters more if a check of the consistency model examined nothing.
-fn is_inapplicable(name: &str, check: &CheckResult) -> bool {
-    matches!(CheckStatus::of(check), CheckStatus::NotExamined(_)) && !is_of_the_promise(name)
+/// All but that of the objectives, which have their own lines.
+fn checks(results: &Results) -> impl Iterator<Item = (&String, &CheckResult)> {
+    results.checks.iter().filter(|(name, _)| *name != CHECK)
+}
+
+fn has_run(check: &CheckResult) -> bool {
+    !matches!(CheckStatus::of(check), CheckStatus::NotExamined(_))
 }
 
 fn outcome(results: &Results, check: &CheckResult) -> String {
@@ -88,8 +82,11 @@ pub(super) fn operations(results: &Results) -> Fact {
 }
 
 /// Why operations failed, by function.
-pub(super) fn failures(results: &Results) -> Vec<Fact> {
-    failure_lines(&results.failures).into_iter().map(|(whose, why)| Fact::new(whose, why)).collect()
+pub(super) fn failures(results: &Results) -> Option<Fact> {
+    let lines = failure_lines(&results.failures).into_iter();
+    let parts: Vec<_> = lines.map(|(whose, why)| format!("{whose}: {why}")).collect();
+    let total = results.stats.fail + results.stats.info;
+    (!parts.is_empty()).then(|| Fact { parts, ..Fact::new("not ok", total.to_string()) })
 }
 
 pub(super) fn contention(results: &Results) -> Option<Fact> {

@@ -8,10 +8,11 @@ use serde::{Deserialize, Serialize};
 use super::data::Fact;
 use super::wrapping::{columns, wrapped};
 use crate::files::run::{RunError, RunFolder};
-use crate::text::words::{clip, count, grouped};
+use crate::text::visible::visible;
+use crate::text::words::{count, grouped};
 
-/// The characters of an explanation in a short summary. The report has all of it.
-const EXPLANATION_CHARS_MAX: usize = 1_000;
+/// The lines of an explanation in a short summary.
+const EXPLANATION_LINES_MAX: usize = 8;
 
 /// The first finding of a kind.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -33,6 +34,8 @@ pub(crate) struct Diagnostic {
     pub(crate) explanation: String,
     /// Whether the explanation would only repeat the evidence.
     pub(crate) is_self_evident: bool,
+    /// Whether the explanation is an argument in steps, which reads better with a line for each sentence.
+    pub(crate) has_steps: bool,
     /// Further lines, such as the faults and leaders of that time.
     pub(crate) notes: Vec<String>,
     /// The command that repeats it.
@@ -85,7 +88,7 @@ impl Diagnostic {
         self.kind == other.kind && self.title == other.title && self.label() == other.label()
     }
 
-    /// `lost-write on k6 (new): an acknowledged write disappeared (4 more like it)`.
+    /// `lost-write on k6 (new): an acknowledged write disappeared (4 like it)`.
     pub(crate) fn heading(&self) -> String {
         let mut heading = self.subject.clone();
         if let Some(label) = self.label() {
@@ -95,7 +98,7 @@ impl Diagnostic {
             heading += &format!(": {}", self.title);
         }
         if self.count > 1 {
-            heading += &format!(" ({} more like it)", count(self.count - 1));
+            heading += &format!(" ({} like it)", count(self.count - 1));
         }
         heading
     }
@@ -103,16 +106,31 @@ impl Diagnostic {
     /// The lines below the heading, indented and at most `width` wide. Only a command can be wider.
     pub(crate) fn body(&self, width: usize, is_verbose: bool) -> Vec<String> {
         let mut lines = columns(&self.evidence, "  ", width);
-        if is_verbose {
-            lines.extend(wrapped(&self.explanation, "  ", "  ", width));
-        } else if !self.is_self_evident {
-            lines.extend(wrapped(&clip(&self.explanation, EXPLANATION_CHARS_MAX), "  ", "  ", width));
+        let mut explanation = self.explanation_lines(width);
+        if !is_verbose && explanation.len() > EXPLANATION_LINES_MAX {
+            explanation
+                .splice(EXPLANATION_LINES_MAX - 1.., ["  … (-v and the report show the rest)".to_owned()]);
         }
+        if is_verbose || !self.is_self_evident {
+            lines.extend(explanation);
+        }
+
         for note in &self.notes {
             lines.extend(wrapped(note, "  ", "    ", width));
         }
         lines.extend(self.replay.iter().map(|command| format!("  to repeat it: {command}")));
         lines
+    }
+
+    fn explanation_lines(&self, width: usize) -> Vec<String> {
+        if !self.has_steps {
+            return wrapped(&self.explanation, "  ", "  ", width);
+        }
+        // A secret may contain a full stop.
+        let text = visible(&self.explanation);
+        text.split_inclusive(". ")
+            .flat_map(|sentence| wrapped(sentence.trim_end(), "  ", "    ", width))
+            .collect()
     }
 
     pub(crate) fn heading_lines(&self, width: usize) -> Vec<String> {

@@ -66,6 +66,7 @@ fn without_evidence(contents: &Contents<'_>, results: &Results, (check, anomaly)
         title: headline.unwrap_or_else(|| meaning::title(&anomaly.kind).to_owned()),
         baseline: finding.and_then(|finding| finding.baseline),
         is_allowed: results.allowed.contains(&anomaly.kind),
+        has_steps: !anomaly.dependencies.is_empty(),
         explanation: clip(&anomaly.explanation, EXPLANATION_CHARS_MAX),
         ..Diagnostic::default()
     }

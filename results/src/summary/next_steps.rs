@@ -57,8 +57,7 @@ fn longer_run(test: &TestFile, results: &Results) -> Option<Command> {
         return None;
     }
 
-    let main = PhaseKind::Main.find(&test.timings)?;
-    let seconds = main.end_ns.saturating_sub(main.start_ns) / 1_000_000_000;
+    let seconds = PhaseKind::load_ns(&test.timings)? / 1_000_000_000;
     let mut command = without_time(&test.command);
     command.extend(["--time".to_owned(), format!("{}s", (3 * seconds).max(10))]);
     Some(Command { purpose: "test for longer", line: TestFile { command, ..test.clone() }.command_line() })

@@ -1,8 +1,9 @@
 //! The evidence of a finding in a history: a row for each operation, with its time, client, node, call and outcome.
 
 use growler_checker::dynamodb::global_table::FINAL_READ;
-use growler_checker::history::{Operation, Outcome, is_transaction};
-use growler_checker::internal::details::Details;
+use growler_checker::finding::Facts;
+use growler_checker::history::{INDEX_READ, Operation, Outcome, POLL, REPLICA_READ, is_transaction};
+use growler_checker::internal::facts::register::RegisterFacts;
 use growler_checker::internal::{CustomCall, IndexSort};
 use growler_checker::verdict::Anomaly;
 use serde_json::Value;
@@ -22,18 +23,38 @@ pub(super) struct Excerpt {
     pub(super) is_complete: bool,
 }
 
+/// The operations that decide a finding, by their indexes.
+struct Roles {
+    /// The responses at which the contradiction shows.
+    wrong: Vec<u64>,
+    /// The operation that they are at odds with.
+    contradicted: Option<u64>,
+}
+
+impl Roles {
+    fn of(contents: &Contents<'_>, check: &str, anomaly: &Anomaly) -> Self {
+        let details = contents.details(check, anomaly, false);
+        let mut wrong = Vec::from_iter(details.wrong);
+        // It takes a second response to tell a loss from a stale read.
+        if let Facts::Register(RegisterFacts::RolledBack { again, .. }) = contents.facts(check, anomaly) {
+            wrong.extend(again.index());
+        }
+        Self { wrong, contradicted: details.contradicts }
+    }
+}
+
 /// None if the history has none of the finding's operations.
 pub(super) fn excerpt(contents: &Contents<'_>, check: &str, anomaly: &Anomaly) -> Option<Excerpt> {
     if contents.proof(anomaly).is_empty() {
         return None;
     }
-    let details = contents.details(check, anomaly, false);
-    let shown = selected(contents, anomaly, &details);
+    let roles = Roles::of(contents, check, anomaly);
+    let shown = selected(contents, anomaly, &roles);
 
     let mut rows = Vec::new();
     for op in &shown {
         let mut cells = vec![start(op, contents.has_times()), client(op), place(op), call(op, anomaly)];
-        let notes: Vec<_> = outcome(op).into_iter().chain(remark(op, &shown, &details)).collect();
+        let notes: Vec<_> = outcome(op).into_iter().chain(remark(op, &shown, &roles)).collect();
         cells.push(notes.join("  "));
         rows.push(cells);
     }
@@ -48,8 +69,8 @@ pub(super) fn excerpt(contents: &Contents<'_>, check: &str, anomaly: &Anomaly) -
 }
 
 /// The operations to show, in the order of their invocations. Of a long proof, the latest matter most.
-fn selected<'h>(contents: &Contents<'h>, anomaly: &Anomaly, details: &Details) -> Vec<&'h Operation<'h>> {
-    let decisive = [details.wrong, details.contradicts].into_iter().flatten();
+fn selected<'h>(contents: &Contents<'h>, anomaly: &Anomaly, roles: &Roles) -> Vec<&'h Operation<'h>> {
+    let decisive = roles.wrong.iter().copied().chain(roles.contradicted);
     let decisive = decisive.filter_map(|index| contents.operation(index));
 
     let mut shown: Vec<&Operation<'_>> = Vec::new();
@@ -101,7 +122,8 @@ fn arguments(op: &Operation<'_>) -> Option<String> {
     }
     let is_delete_call = op.api() == Some("DeleteItem");
     match (op.f(), op.argument()) {
-        ("read" | FINAL_READ, _) => {
+        (INDEX_READ | POLL, _) if op.api().is_some() => Some(String::new()),
+        ("read" | FINAL_READ | REPLICA_READ, _) => {
             Some(returned(op).map(|value| format!("→ {}", brief(value))).unwrap_or_default())
         }
         ("write", Value::Null) if is_delete_call => Some(String::new()),
@@ -147,7 +169,8 @@ fn outcome(op: &Operation<'_>) -> Option<String> {
     let error = error.unwrap_or_default();
     Some(match (op.outcome(), op.observed()) {
         (Outcome::Ok, _) if is_read(op) => return None,
-        (Outcome::Ok, Some(old)) => format!("ok, replaced {}", brief(old)),
+        (Outcome::Ok, Some(old)) if written(op).is_some() => format!("ok, replaced {}", brief(old)),
+        (Outcome::Ok, Some(found)) => format!("ok, found {}", brief(found)),
         (Outcome::Ok, None) => "ok".to_owned(),
         (Outcome::Fail, Some(found)) if op.condition_failed() => format!("rejected, found {}", brief(found)),
         (Outcome::Fail, _) if op.condition_failed() => "rejected".to_owned(),
@@ -157,36 +180,46 @@ fn outcome(op: &Operation<'_>) -> Option<String> {
 }
 
 fn is_read(op: &Operation<'_>) -> bool {
-    matches!(op.f(), "read" | FINAL_READ) && CustomCall::of_operation(op).is_none()
+    matches!(op.f(), "read" | FINAL_READ | REPLICA_READ) && CustomCall::of_operation(op).is_none()
 }
 
-/// Points at what is wrong with an operation.
-fn remark(op: &Operation<'_>, shown: &[&Operation<'_>], details: &Details) -> Option<String> {
-    if let Some(write) = shown.iter().find(|write| had_replaced_what_it_saw(write, op)) {
-        let successor = written(write).filter(|value| !value.is_null());
-        return Some(format!(
-            "← the value that {} replaced",
-            successor.map_or("the delete".to_owned(), brief)
-        ));
-    }
-    if details.wrong != Some(op.index) {
+/// Points at a response that shows the contradiction, and says why if another row explains it.
+fn remark(op: &Operation<'_>, shown: &[&Operation<'_>], roles: &Roles) -> Option<String> {
+    if !roles.wrong.contains(&op.index) {
         return None;
     }
 
-    let other =
-        shown.iter().find(|other| details.contradicts == Some(other.index) && other.index != op.index);
-    Some(match other.and_then(|other| written(other)).filter(|value| !value.is_null()) {
-        Some(value) => format!("← contradicts the write of {}", brief(value)),
-        None => "← the wrong response".to_owned(),
+    let mut others = shown.iter().filter(|other| other.index != op.index && is_acknowledged_write(other));
+    let rival = others.clone().find(|write| has_replaced_what_it_saw(write, op));
+    let contradicted = others.find(|write| roles.contradicted == Some(write.index));
+    Some(match (rival, contradicted) {
+        (Some(write), _) if is_acknowledged_write(op) => format!("← so did {}", write_name(write)),
+        (Some(write), _) => format!("← {} had replaced that", write_name(write)),
+        (None, Some(write)) if seen(op).is_some() => format!("← contradicts {}", write_name(write)),
+        (None, _) => "← here".to_owned(),
     })
 }
 
-/// Whether `write` had completed, and replaced a value, before `later` began and saw that value.
-fn had_replaced_what_it_saw(write: &Operation<'_>, later: &Operation<'_>) -> bool {
-    let seen = if is_read(later) { returned(later) } else { later.observed() };
-    let is_before = write.ret.is_some_and(|completion| completion < later.call);
-    let has_replaced = write.outcome() == Outcome::Ok && written(write).is_some() && write.observed() == seen;
-    seen.is_some_and(|value| !value.is_null()) && is_before && has_replaced && !later.is_eventual()
+fn is_acknowledged_write(op: &Operation<'_>) -> bool {
+    op.outcome() == Outcome::Ok && written(op).is_some()
+}
+
+/// What it read, or its old image.
+fn seen<'h>(op: &Operation<'h>) -> Option<&'h Value> {
+    if is_read(op) { returned(op) } else { op.observed() }
+}
+
+/// Whether `write` replaced the value that `op` saw. Unless `op` replaced it too, the write must have completed first.
+fn has_replaced_what_it_saw(write: &Operation<'_>, op: &Operation<'_>) -> bool {
+    let is_same_value = write.key() == op.key() && seen(op).is_some() && write.observed() == seen(op);
+    let is_before = write.ret.is_some_and(|completion| completion < op.call);
+    is_same_value && (is_before || is_acknowledged_write(op))
+}
+
+/// `the write of 17`, or `the delete`.
+fn write_name(write: &Operation<'_>) -> String {
+    let value = written(write).filter(|value| !value.is_null());
+    value.map_or_else(|| "the delete".to_owned(), |value| format!("the write of {}", brief(value)))
 }
 
 /// The value that it gave a register. Null for a delete.

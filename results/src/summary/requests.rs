@@ -35,11 +35,9 @@ pub(super) fn rows(facts: &ApiFacts) -> Vec<Vec<String>> {
     }
 
     let difference = &counterexample.difference;
+    rows.push(vec!["compared".to_owned(), subject(difference)]);
     rows.push(vec!["expected".to_owned(), expected(difference)]);
-    rows.push(vec![
-        "actual".to_owned(),
-        format!("{}  ← {}", result(&difference.actual), subject(difference)),
-    ]);
+    rows.push(vec!["actual".to_owned(), result(&difference.actual)]);
     rows
 }
 

@@ -17,7 +17,7 @@ use crate::files::phase_kind::PhaseKind;
 use crate::files::recording::Recording;
 use crate::files::run::RunFolder;
 use crate::files::test_file::TestFile;
-use crate::text::words::{counted, duration};
+use crate::text::words::duration;
 use crate::verdict::{Results, Verdict};
 
 impl Summary {
@@ -81,19 +81,19 @@ impl Summary {
         // A note counts the allowed findings.
         self.outcomes = accepted_totals(self.findings.iter().filter(|finding| finding.baseline.is_some()));
         self.outcomes.extend(checks::outcomes(results));
-        self.outcomes.push(checks::operations(results));
 
         let may_explain_verdict = !matches!(results.verdict, Verdict::Pass | Verdict::Violation);
+        self.add_facts(checks::idle(results), may_explain_verdict);
+        self.outcomes.push(checks::operations(results));
         self.add_facts(checks::failures(results), may_explain_verdict);
         let is_about_performance = test.is_some_and(|test| test.neighbours.is_some());
         self.add_facts(checks::performance(results), is_about_performance);
 
-        self.details.extend(checks::inapplicable(results));
         self.details.extend(checks::contention(results));
         self.details.extend(checks::sensitivity(results));
     }
 
-    fn add_facts(&mut self, facts: Vec<Fact>, are_essential: bool) {
+    fn add_facts(&mut self, facts: impl IntoIterator<Item = Fact>, are_essential: bool) {
         let list = if are_essential { &mut self.outcomes } else { &mut self.details };
         list.extend(facts);
     }
@@ -168,8 +168,8 @@ fn tested(contents: &Contents<'_>, test: &TestFile) -> String {
     if !contents.promise().is_empty() && !meaning::is_sequential(contents) {
         text += &format!(" against {}", contents.promise());
     }
-    if let Some(main) = PhaseKind::Main.find(&test.timings) {
-        text += &format!(" for {}", duration(main.end_ns.saturating_sub(main.start_ns)));
+    if let Some(ns) = PhaseKind::load_ns(&test.timings) {
+        text += &format!(" for {}", duration(ns));
     }
     if let Some(plan) = &contents.plan {
         let (_, _, kinds) = plan.took_effect();
@@ -181,6 +181,5 @@ fn tested(contents: &Contents<'_>, test: &TestFile) -> String {
 fn fault_counts(contents: &Contents<'_>) -> Option<Fact> {
     let (installed, planned, _) =
         contents.plan.as_ref().filter(|_| contents.knows_all_faults())?.took_effect();
-    (planned > 0)
-        .then(|| Fact::new("faults", format!("{installed} of {} took effect", counted(planned, "fault"))))
+    (planned > 0).then(|| Fact::new("faults", format!("{installed} of {planned} took effect")))
 }

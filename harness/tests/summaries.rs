@@ -1,0 +1,162 @@
+//! What each command says about recorded results: snapshots, and the limits on their length and width.
+//!
+//! After a deliberate change, run these tests with `INSTA_UPDATE=always`, and read the difference.
+
+use std::path::Path;
+
+use growler_checker::history::History;
+use growler_results::audit::Audit;
+use growler_results::internal::{AppFolder, Layout, SuiteRuns, Summary};
+use growler_results::suite::{SuiteFile, SuiteFolder};
+use growler_results::{Results, RunFolder, read_history, show};
+use serde_json::{Value, json};
+
+use crate::support::fixture::{names_in, recorded_run, unpack, unpack_into};
+use crate::support::{growler, stdout};
+
+const TERMINAL: Layout = Layout { columns: Some(100), is_verbose: false };
+
+/// `verdict:` before the summary, and `report:` and the directory after it.
+const OTHER_LINES: usize = 3;
+
+/// Writes the reports of a recorded run as its end does, and returns its results.
+fn publish(directory: &Path) -> Results {
+    let run = RunFolder::open(directory).unwrap();
+    let events = read_history(&run.find_history().unwrap()).unwrap().events;
+    assert!(show(&run, &History::new(&events).unwrap(), None).is_empty());
+    run.read_json(&run.results_json()).unwrap().unwrap()
+}
+
+/// The text without the name of the temporary directory.
+fn stable(text: &str, directory: &Path) -> String {
+    text.replace(directory.canonicalize().unwrap().to_str().unwrap(), "DIR")
+}
+
+fn terminal(summary: &Summary, directory: &Path) -> String {
+    stable(&summary.lines(TERMINAL).join("\n"), directory)
+}
+
+fn of_recorded_run(name: &str, layout: Layout) -> String {
+    let (directory, run) = recorded_run(name);
+    let summary = Summary::of_run(&run, &publish(&run));
+    stable(&summary.lines(layout).join("\n"), directory.path())
+}
+
+#[test]
+fn a_test_names_its_target_and_shows_the_rest_on_request() {
+    insta::assert_snapshot!("test-pass", of_recorded_run("bank", TERMINAL));
+    insta::assert_snapshot!("test-verbose", of_recorded_run("bank", Layout { is_verbose: true, ..TERMINAL }));
+}
+
+#[test]
+fn a_finding_has_its_operations_and_the_faults_of_its_time() {
+    insta::assert_snapshot!("test-faults", of_recorded_run("set+ack-before-quorum", TERMINAL));
+    insta::assert_snapshot!("test-register", of_recorded_run("cas-register+condition-ignored", TERMINAL));
+    insta::assert_snapshot!("test-cycle", of_recorded_run("long-fork+torn-read", TERMINAL));
+    insta::assert_snapshot!("test-api", of_recorded_run("api+filter-before-limit", TERMINAL));
+}
+
+#[test]
+fn every_recorded_run_is_short_and_fits_the_terminal() {
+    let runs = unpack("7994766", "runs");
+    for name in names_in(runs.path()) {
+        let run = runs.path().join(&name);
+        let results = publish(&run);
+        let summary = Summary::of_run(&run, &results);
+
+        let lines = summary.lines(TERMINAL);
+        let without_notes = lines.iter().take_while(|line| !line.starts_with("note: ")).count();
+        if results.reasons.is_empty() {
+            assert!(without_notes + OTHER_LINES <= 15, "{name}: {lines:#?}");
+        }
+        assert!(lines.len() + OTHER_LINES <= 45, "{name}: {lines:#?}");
+
+        for columns in [60, 100] {
+            let findings = summary.finding_lines(Layout { columns: Some(columns), is_verbose: true });
+            assert!(findings.iter().all(|line| line.chars().count() <= columns), "{name}: {findings:#?}");
+        }
+    }
+}
+
+#[test]
+fn check_shows_a_bare_history_in_the_same_way() {
+    let cases = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cases");
+    let output = growler(&["check", "stale_read_names_wrong_witness.jsonl"]).current_dir(cases).output();
+    insta::assert_snapshot!("check", stdout(&output.unwrap()));
+}
+
+/// A finished suite in `directory`, with a row for each of these recorded runs.
+fn suite_of(directory: &Path, rows: &[(&str, &str)]) -> (SuiteFile, SuiteRuns) {
+    let runs = directory.join("runs");
+    std::fs::create_dir(&runs).unwrap();
+    let row = |(name, recorded): &(&str, &str)| {
+        unpack_into(&runs, "7994766", "runs", &format!("./{recorded}"));
+        let Results { verdict, reasons, .. } = publish(&runs.join(recorded));
+        let run =
+            json!({"seed": 1, "verdict": verdict, "reasons": reasons, "run": format!("runs/{recorded}")});
+        json!({"name": name, "test": name, "options": {}, "judge": true, "runs": [run]})
+    };
+    let rows: Vec<Value> = rows.iter().map(row).collect();
+
+    let record = json!({"name": "gate", "command": ["suite", "gate.toml"], "seeds": [1], "rows": rows});
+    let mut suite: SuiteFile = serde_json::from_value(record).unwrap();
+    (0..suite.rows.len()).for_each(|row| suite.note_end(row, 0));
+    suite.conclude();
+    let runs = SuiteRuns::read(&SuiteFolder::at(directory), &suite);
+    (suite, runs)
+}
+
+#[test]
+fn a_suite_names_its_target_everywhere_and_shows_the_findings_of_its_runs() {
+    let directory = tempfile::tempdir().unwrap();
+    let rows = [("items", "cas-register"), ("conditions", "cas-register+condition-ignored")];
+    let (suite, runs) = suite_of(directory.path(), &rows);
+    let summary = Summary::of_suite(&suite, &runs);
+    insta::assert_snapshot!("suite", terminal(&summary, directory.path()));
+    insta::assert_snapshot!("suite-markdown", stable(&summary.markdown(), directory.path()));
+
+    for report in [summary.suite_page(&suite).unwrap(), summary.suite_junit(&suite, &runs).unwrap()] {
+        assert!(report.contains("the bundled store") && report.contains("PutItem 12 if absent"), "{report}");
+    }
+}
+
+#[test]
+fn an_audit_puts_new_findings_first_and_shows_requests_on_its_page() {
+    let directory = tempfile::tempdir().unwrap();
+    let rows = [("api", "api+filter-before-limit"), ("cas-register", "cas-register+condition-ignored")];
+    let (_, runs) = suite_of(directory.path(), &rows);
+    let api = publish(&directory.path().join("runs/api+filter-before-limit"));
+
+    let guarantee = |workload: &str, answer: &str| json!({"promise": "a guarantee", "source": "", "workload": workload, "answer": answer, "operations": 9, "races": 1});
+    let cause = |workload: &str, summary: &str, known: bool, mut finding: Value| {
+        finding["workload"] = workload.into();
+        finding["side_effect"] = false.into();
+        json!({"cause": workload, "summary": summary, "breaks": [workload], "undecided": [], "known": known, "findings": [finding]})
+    };
+    let known =
+        json!({"anomaly": "condition-held-though-it-failed", "status": "known", "count": 2, "example": ""});
+    let new = json!({
+        "anomaly": "wrong-read-result", "status": "new", "count": 1, "features": ["Scan", "Limit"],
+        "example": api.findings[0].anomaly.explanation,
+    });
+    let audit: Audit = serde_json::from_value(json!({
+        "verdict": "violation", "target": "http://127.0.0.1:8000", "started": "", "command": ["audit"],
+        "reasons": ["broken: api"],
+        "promises": [guarantee("api", "broken"), guarantee("cas-register", "broken"), guarantee("bank", "not-offered")],
+        "causes": [cause("cas-register", "Conditions are ignored", true, known), cause("api", "Wrong results", false, new)],
+    }))
+    .unwrap();
+
+    let summary = Summary::of_audit(&audit, &runs);
+    insta::assert_snapshot!("audit", terminal(&summary, directory.path()));
+    insta::assert_snapshot!("audit-markdown", stable(&summary.markdown(), directory.path()));
+    let page = summary.audit_page(&audit, &runs).unwrap();
+    assert!(page.contains("<td>expected</td><td>at most 1</td>"), "{page}");
+}
+
+#[test]
+fn an_application_has_the_same_summary() {
+    let project = unpack("7994766", "app");
+    let (_, file) = AppFolder::open(&project.path().join("results")).unwrap().unwrap();
+    insta::assert_snapshot!("app", terminal(&Summary::of_app(&file), project.path()));
+}
