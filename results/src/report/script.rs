@@ -4,7 +4,7 @@
 //! declaration, and no two modules declare the same name.
 
 /// Each module comes after those that it imports.
-const MODULES: [&str; 18] = [
+const MODULES: [&str; 19] = [
     include_str!("page/history.js"),
     include_str!("page/explorer/dom.js"),
     include_str!("page/explorer/format.js"),
@@ -14,6 +14,7 @@ const MODULES: [&str; 18] = [
     include_str!("page/explorer/findings.js"),
     include_str!("page/explorer/tracks.js"),
     include_str!("page/explorer/charts.js"),
+    include_str!("page/explorer/proof.js"),
     include_str!("page/explorer/layout.js"),
     include_str!("page/explorer/lanes.js"),
     include_str!("page/explorer/matches.js"),

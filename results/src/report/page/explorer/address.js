@@ -1,7 +1,11 @@
 // The explorer's state in the URL's fragment: `#view=1.5,2&lanes=key&node=n1&op=17`. Times there are seconds.
 
 /** @typedef {"text"|"key"|"value"|"client"|"node"|"api"|"f"|"outcome"|"from"|"to"} FilterName */
-/** @typedef {Partial<Record<FilterName, string>>} FilterFields As typed: `from` and `to` are seconds. */
+/**
+ * As typed: `from` and `to` are seconds. `finding` is a number, and keeps that finding's proof. The form has no field for it,
+ * so a new search covers all operations.
+ * @typedef {Partial<Record<FilterName|"finding", string>>} FilterFields
+ */
 /** @typedef {"client"|"node"|"key"} LaneField */
 /**
  * @typedef {object} ExplorerState
@@ -30,6 +34,8 @@ export function parseState(fragment) {
     const value = fields.get(name)?.slice(0, 4096), isTime = name === "from" || name === "to";
     if (value && !(isTime && parseSeconds(value) === undefined)) filter[name] = value;
   }
+  const finding = fields.get("finding") ?? "";
+  if (/^\d+$/.test(finding)) filter.finding = finding;
   return {
     view: from !== undefined && to !== undefined && from < to ? { from, to } : null,
     lanes: lanes === "node" || lanes === "key" ? lanes : "client",
@@ -45,6 +51,7 @@ export function formatState({ view, lanes, filter, op }) {
   // Always present: an empty fragment would name the top of the page.
   fields.set("lanes", lanes);
   for (const name of FILTER_NAMES) if (filter[name]) fields.set(name, filter[name]);
+  if (filter.finding) fields.set("finding", filter.finding);
   if (op !== null) fields.set("op", String(op));
   return `#${String(fields).replaceAll("%2C", ",")}`;
 }

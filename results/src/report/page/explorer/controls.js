@@ -5,7 +5,7 @@ import { elements, required, setText, targetOf } from "./dom.js";
 import { formatDuration, formatMoment } from "./format.js";
 import { enableGestures, plotFraction } from "./gestures.js";
 import { goTo, isCurrentView, reveal } from "./navigation.js";
-import { padRange, panRange, zoomRange } from "./range.js";
+import { panRange, zoomRange } from "./range.js";
 
 /** The command of each key. @type {Record<string, string>} */
 const SHORTCUTS = {
@@ -13,12 +13,26 @@ const SHORTCUTS = {
   ArrowRight: "later", n: "next", p: "previous", f: "fit", "/": "search", Escape: "deselect",
 };
 
-/** Brings the filters, lanes and detail panel onto the screen. */
-export function showOperations() {
+/**
+ * Brings the lanes onto the screen, with the filters if both fit. A proof begins at its heading instead.
+ * @param {import("./explorer.js").Explorer} explorer
+ */
+export function showOperations(explorer) {
   const part = required("#explorer", HTMLElement);
+  const lanes = required("#lanes", HTMLElement);
   reveal(part);
-  part.scrollIntoView();
-  required("#lanes", HTMLElement).focus({ preventScroll: true });
+  // Drawing decides the heights of the lanes and of the axis above them.
+  explorer.draw();
+  scrollBelowAxis(explorer.proof ? required("#proof-heading", HTMLElement) : part);
+  if (lanes.getBoundingClientRect().bottom > window.innerHeight) lanes.scrollIntoView({ block: "end" });
+  lanes.focus({ preventScroll: true });
+}
+
+/** The axis sticks to the top of the window, and its height depends on the window's width. @param {Element} target */
+function scrollBelowAxis(target) {
+  target.scrollIntoView();
+  const covers = elements(".navigator, .explorer-head").map(cover => cover.getBoundingClientRect().bottom);
+  window.scrollBy(0, target.getBoundingClientRect().top - Math.max(...covers) - 4);
 }
 
 /** @param {import("./explorer.js").Explorer} explorer */
@@ -39,9 +53,10 @@ export function enableControls(explorer) {
   for (const button of elements("[data-show-from]")) {
     button.hidden = false;
     button.addEventListener("click", () => {
-      const { showFrom, showTo, key } = button.dataset, view = padRange(Number(showFrom), Number(showTo), 0.1);
-      explorer.change({ view: Number.isFinite(view.to - view.from) ? view : null, filter: key ? { key } : {}, op: null });
-      showOperations();
+      const { showFrom, showTo, finding = "" } = button.dataset;
+      explorer.showFinding(finding, { from: Number(showFrom), to: Number(showTo) });
+      // A crash or a slow recovery is on the tracks above the lanes.
+      if (explorer.proof) showOperations(explorer); else goTo(required("#view-timeline", HTMLElement));
     });
   }
   const redraw = () => explorer.redraw();

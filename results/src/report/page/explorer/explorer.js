@@ -9,12 +9,15 @@ import { formatCount } from "./format.js";
 import { Lanes } from "./lanes.js";
 import { MatchTable, rankOf } from "./matches.js";
 import { isCurrentView } from "./navigation.js";
+import { drawProofHeading, proofOf, proofRange } from "./proof.js";
 import { clampRange, padRange } from "./range.js";
 import { Tracks } from "./tracks.js";
 
 export class Explorer {
   address = new AddressBar();
   state = parseState("");
+  /** The proof to which the filter limits the operations. @type {import("./proof.js").Proof|null} */
+  proof = null;
   #tracks = new Tracks();
   #table;
   #form;
@@ -45,7 +48,9 @@ export class Explorer {
   get matches() {
     const filter = JSON.stringify(this.state.filter);
     if (filter !== this.#query.filter) {
-      this.#query = { filter, matches: this.operations.select(toOperationFilter(this.state.filter)) };
+      const { proof } = this;
+      const matches = this.operations.select(toOperationFilter(this.state.filter));
+      this.#query = { filter, matches: proof ? matches.filter(p => proof.positions.has(p)) : matches };
     }
     return this.#query.matches;
   }
@@ -54,6 +59,8 @@ export class Explorer {
   restore(state) {
     const view = state.view && clampRange(state.view, this.runUs);
     this.state = { ...state, view: view && view.to - view.from < this.runUs ? view : null };
+    if (state.filter.finding !== this.proof?.finding) this.proof = proofOf(this.operations, state.filter.finding);
+    drawProofHeading(this.proof, this.operations.anomalies);
     this.#form.show(state.filter);
     required(`[name=lanes][value=${state.lanes}]`, HTMLInputElement).checked = true;
     // The tab leads back to this state from other views.
@@ -81,6 +88,16 @@ export class Explorer {
   /** @param {number} position */
   zoomTo(position) {
     if (position >= 0) this.change({ op: this.operations.index[position], view: this.rangeAround(position) });
+  }
+
+  /**
+   * Shows only a finding's proof, and selects the wrong response. Of a finding without operations, it shows the period.
+   * @param {string} finding @param {import("./range.js").TimeRange} period
+   */
+  showFinding(finding, period) {
+    const proof = proofOf(this.operations, finding);
+    if (proof) this.change({ view: proofRange(this.operations, proof), filter: { finding }, op: proof.wrong });
+    else this.change({ view: padRange(period.from, period.to, 0.1), filter: {}, op: null });
   }
 
   /** Selects the next or previous match, and pans to it if it is out of view. @param {1|-1} direction */
@@ -112,7 +129,7 @@ export class Explorer {
       this.charts.draw(range, this.runUs);
     }
     const hasMoved = now.view !== before.view || now.filter !== before.filter || lanes !== before.lanes;
-    if (hasMoved) this.#drawCounts(this.lanes.layOut(matches, range, lanes));
+    if (hasMoved) this.#drawCounts(this.lanes.layOut(matches, range, lanes, this.proof));
     if (op !== before.op) drawDetail(this.operations, op, this.#tracks);
     if (hasMoved || op !== before.op) {
       const { start, end } = this.operations;

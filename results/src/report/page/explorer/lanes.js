@@ -4,11 +4,14 @@
 // shape as well as colour: ok is a solid box, fail a dashed one, info a pointed one.
 
 import { create, required } from "./dom.js";
-import { layOutLanes } from "./layout.js";
+import { ROWS_PER_LANE_MAX, layOutLanes } from "./layout.js";
 import { rangeTicks } from "./range.js";
 
 const ROW_HEIGHT = 22;
+/** In a proof, a label stands above its bar: operations that lie seconds apart are too narrow to hold one. */
+const CAPTIONED_ROW_HEIGHT = 37;
 const BAR_INSET = 3;
+const LETTER_WIDTH = 7.3;
 
 export class Lanes {
   #operations;
@@ -23,6 +26,8 @@ export class Lanes {
   /** @type {import("./address.js").LaneField} */
   #field = "client";
   #layout;
+  /** The proof whose operations have captions. @type {import("./proof.js").Proof|null} */
+  #captioned = null;
   #width = 1;
   /** @type {Record<string, string>} */
   #colours = {};
@@ -32,15 +37,26 @@ export class Lanes {
     this.#operations = operations;
     this.#cited = new Uint8Array(operations.count);
     for (const p of operations.findings.keys()) this.#cited[p] = 1;
-    this.#layout = layOutLanes(operations, new Uint32Array(0), this.#range, this.#field);
+    this.#layout = layOutLanes(operations, new Uint32Array(0), this.#range, this.#field, false);
   }
 
-  /** @param {Uint32Array} matches @param {import("./range.js").TimeRange} range @param {import("./address.js").LaneField} field */
-  layOut(matches, range, field) {
+  get #rowHeight() {
+    return this.#captioned ? CAPTIONED_ROW_HEIGHT : ROW_HEIGHT;
+  }
+
+  /**
+   * @param {Uint32Array} matches @param {import("./range.js").TimeRange} range @param {import("./address.js").LaneField} field
+   * @param {import("./proof.js").Proof|null} proof
+   */
+  layOut(matches, range, field, proof) {
     if (field !== this.#field) this.#box.scrollTop = 0;
     [this.#range, this.#field] = [range, field];
-    this.#layout = layOutLanes(this.#operations, matches, range, field);
-    this.#content.style.height = `${(this.#layout.firstRows.at(-1) ?? 0) * ROW_HEIGHT}px`;
+    this.#captioned = matches.length <= ROWS_PER_LANE_MAX ? proof : null;
+    this.#layout = layOutLanes(this.#operations, matches, range, field, this.#captioned !== null);
+    const rows = this.#layout.firstRows.at(-1) ?? 0;
+    this.#content.style.height = `${rows * this.#rowHeight}px`;
+    // Also for the operations that are out of range, or the box would shrink during a zoom.
+    this.#box.style.setProperty("--proof-height", `${Math.max(rows, matches.length) * this.#rowHeight}px`);
     return this.#layout;
   }
 
@@ -48,8 +64,8 @@ export class Lanes {
   reveal(position) {
     const entry = this.#layout.positions.indexOf(position), { scrollTop, clientHeight } = this.#box;
     if (entry < 0) return;
-    const y = this.#layout.rows[entry] * ROW_HEIGHT;
-    if (y < scrollTop || y + ROW_HEIGHT > scrollTop + clientHeight) this.#box.scrollTop = y - clientHeight / 2;
+    const y = this.#layout.rows[entry] * this.#rowHeight;
+    if (y < scrollTop || y + this.#rowHeight > scrollTop + clientHeight) this.#box.scrollTop = y - clientHeight / 2;
   }
 
   /** The operation at or near a point of the window, or -1. @param {{clientX: number, clientY: number}} point */
@@ -57,7 +73,7 @@ export class Lanes {
     const { positions, rows } = this.#layout, { start, end } = this.#operations;
     const box = this.#canvas.getBoundingClientRect(), perPixel = (this.#range.to - this.#range.from) / this.#width;
     const us = this.#range.from + (clientX - box.left) * perPixel;
-    const row = Math.floor((clientY - box.top + this.#box.scrollTop) / ROW_HEIGHT);
+    const row = Math.floor((clientY - box.top + this.#box.scrollTop) / this.#rowHeight);
     let best = -1, least = 4 * perPixel;
     for (let i = 0; i < rows.length; i++) {
       if (rows[i] !== row) continue;
@@ -82,7 +98,7 @@ export class Lanes {
     pen.setTransform(scale, 0, 0, scale, 0, -top * scale);
     pen.font = `12px ${this.#colours.mono}`;
     pen.textBaseline = "middle";
-    const first = Math.floor(top / ROW_HEIGHT), last = Math.ceil((top + height) / ROW_HEIGHT);
+    const first = Math.floor(top / this.#rowHeight), last = Math.ceil((top + height) / this.#rowHeight);
     this.#drawGrid(top, height);
     if (isDense) this.#drawDensity(first, last);
     const marked = [], cited = this.#cited;
@@ -92,6 +108,7 @@ export class Lanes {
       if (cited[positions[i]] || positions[i] === selected) marked.push(i);
     }
     for (const i of marked) if (cited[positions[i]]) this.#drawFinding(positions[i], rows[i]);
+    if (this.#captioned) for (const i of marked) this.#drawCaption(positions[i], rows[i]);
     for (const i of marked) if (positions[i] === selected) this.#drawOutline(selected, rows[i], this.#colours.ink, 2);
     if (rows.length === 0) {
       pen.fillStyle = this.#colours.soft;
@@ -105,18 +122,23 @@ export class Lanes {
     return Math.min(Math.max(x, -10), this.#width + 10);
   }
 
+  /** Where the part of a row begins that holds the bar. @param {number} row */
+  #barTop(row) {
+    return (row + 1) * this.#rowHeight - ROW_HEIGHT;
+  }
+
   /** The ticks, and the rules and names of the lanes in view. @param {number} top @param {number} height */
   #drawGrid(top, height) {
     const { lanes, firstRows } = this.#layout, pen = this.#pen, labels = [];
     pen.fillStyle = this.#colours.rule;
     for (const us of rangeTicks(this.#range, this.#width).moments) pen.fillRect(Math.round(this.#x(us)), top, 1, height);
-    for (let at = 0; at < lanes.length && firstRows[at] * ROW_HEIGHT < top + height; at++) {
-      const bottom = firstRows[at + 1] * ROW_HEIGHT;
+    for (let at = 0; at < lanes.length && firstRows[at] * this.#rowHeight < top + height; at++) {
+      const bottom = firstRows[at + 1] * this.#rowHeight;
       if (bottom <= top) continue;
       pen.fillRect(0, bottom - 1, this.#width, 1);
       const name = this.#operations.names[this.#field][lanes[at]] || `no ${this.#field}`, label = create("span", "", name);
       label.title = name;
-      label.style.top = `${Math.min(Math.max(firstRows[at] * ROW_HEIGHT, top), bottom - ROW_HEIGHT) - top}px`;
+      label.style.top = `${Math.min(Math.max(firstRows[at] * this.#rowHeight, top), bottom - this.#rowHeight) - top}px`;
       labels.push(label);
     }
     this.#labels.replaceChildren(...labels);
@@ -157,7 +179,7 @@ export class Lanes {
   #drawBar(p, row) {
     const { start, end, outcome, names } = this.#operations, pen = this.#pen, name = names.outcome[outcome[p]];
     const x = this.#x(start[p]), width = Math.max(this.#x(end[p]) - x, 1);
-    const y = row * ROW_HEIGHT + BAR_INSET - 0.5, height = ROW_HEIGHT - 2 * BAR_INSET;
+    const y = this.#barTop(row) + BAR_INSET - 0.5, height = ROW_HEIGHT - 2 * BAR_INSET;
     pen.strokeStyle = this.#colours[name];
     pen.fillStyle = this.#colours[`${name}-fill`] ?? this.#colours.paper;
     pen.setLineDash(name === "fail" ? [3, 2] : []);
@@ -173,20 +195,37 @@ export class Lanes {
     pen.stroke();
     pen.setLineDash([]);
     const left = Math.max(x, 0) + (this.#cited[p] ? 14 : 4), right = Math.min(x + width - point, this.#width);
-    const letters = Math.floor((right - left - 2) / 7.3);
-    if (letters < 1) return;
-    const other = this.#field === "key" ? "client" : "key", context = names[other][this.#operations[other][p]];
-    const label = this.#operations.label(p), full = context ? `${label} · ${context}` : label;
+    const letters = Math.floor((right - left - 2) / LETTER_WIDTH);
+    if (letters < 1 || this.#captioned) return;
+    pen.fillStyle = this.#colours.ink;
+    pen.fillText(this.#fittedLabel(p, letters), left, y + height / 2 + 1);
+  }
+
+  /** The longest label of an operation that has at most so many letters. @param {number} p @param {number} letters */
+  #fittedLabel(p, letters) {
+    const other = this.#field === "key" ? "client" : "key";
+    const context = this.#operations.names[other][this.#operations[other][p]];
+    const label = this.#operations.label(p);
+    const full = context ? `${label} · ${context}` : label;
     // A number that is cut short reads as another number, so a label loses whole values only.
     const forms = [full, label, label.replace(/^(\w)\S*/, "$1"), label.split(" ")[0], label.slice(0, 1)];
-    const text = forms.find(form => form.length <= letters) ?? "";
-    pen.fillStyle = this.#colours.ink;
-    pen.fillText(text, left, y + height / 2 + 1);
+    return forms.find(form => form.length <= letters) ?? "";
+  }
+
+  /** Above the start of the bar, or as near to it as fits. @param {number} p @param {number} row */
+  #drawCaption(p, row) {
+    const pen = this.#pen;
+    const isWrong = this.#operations.index[p] === this.#captioned?.wrong;
+    const sign = isWrong ? "✗ " : "";
+    const text = sign + this.#fittedLabel(p, Math.floor(this.#width / LETTER_WIDTH) - sign.length);
+    const x = Math.min(this.#x(this.#operations.start[p]), this.#width - pen.measureText(text).width);
+    pen.fillStyle = isWrong ? this.#colours.bad : this.#colours.ink;
+    pen.fillText(text, Math.max(x, 0), this.#barTop(row) - 5);
   }
 
   /** @param {number} p @param {number} row */
   #drawFinding(p, row) {
-    const pen = this.#pen, x = Math.max(this.#x(this.#operations.start[p]), 0), y = row * ROW_HEIGHT + BAR_INSET - 1;
+    const pen = this.#pen, x = Math.max(this.#x(this.#operations.start[p]), 0), y = this.#barTop(row) + BAR_INSET - 1;
     this.#drawOutline(p, row, this.#colours.bad, 0);
     pen.fillStyle = this.#colours.bad;
     pen.fillRect(x, y, 10, ROW_HEIGHT - 2 * BAR_INSET + 1);
@@ -200,7 +239,7 @@ export class Lanes {
     pen.strokeStyle = colour;
     pen.lineWidth = 2;
     const width = Math.max(this.#x(end[p]) - x, this.#cited[p] ? 10 : 2);
-    pen.strokeRect(x - gap, row * ROW_HEIGHT + inset - 0.5, width + 2 * gap, ROW_HEIGHT - 2 * inset);
+    pen.strokeRect(x - gap, this.#barTop(row) + inset - 0.5, width + 2 * gap, ROW_HEIGHT - 2 * inset);
     pen.lineWidth = 1;
   }
 }

@@ -14,7 +14,7 @@
 
 const BARS_MAX = 1500;
 const ALL_KEYS_MAX = 10000;
-const ROWS_PER_LANE_MAX = 64;
+export const ROWS_PER_LANE_MAX = 64;
 
 /** Reused, since a frame of a long history would otherwise allocate megabytes. */
 let layoutScratch = { positions: new Uint32Array(0), rows: new Uint32Array(0) };
@@ -23,9 +23,10 @@ let layoutScratch = { positions: new Uint32Array(0), rows: new Uint32Array(0) };
  * The result is valid until the next call.
  * @param {import("../history.js").Operations} operations @param {Uint32Array} matches
  * @param {import("./range.js").TimeRange} range @param {import("./address.js").LaneField} field
+ * @param {boolean} isSpread Whether each operation gets a row to itself.
  * @returns {LaneLayout}
  */
-export function layOutLanes(operations, matches, { from, to }, field) {
+export function layOutLanes(operations, matches, { from, to }, field, isSpread) {
   const { start, end, count } = operations, column = operations[field];
   if (layoutScratch.rows.length < count) layoutScratch = { positions: new Uint32Array(count), rows: new Uint32Array(count) };
   // `rows` holds each entry's lane until the lanes have their places.
@@ -46,7 +47,7 @@ export function layOutLanes(operations, matches, { from, to }, field) {
   /** When each row of a lane becomes free: concurrent operations are stacked. @type {Map<number, number[]>} */
   const busyUntil = new Map();
   for (let i = 0; i < levels.length; i++) {
-    const ends = busyUntil.get(rows[i]) ?? [], free = ends.findIndex(until => until <= start[positions[i]]);
+    const ends = busyUntil.get(rows[i]) ?? [], free = ends.findIndex(until => !isSpread && until <= start[positions[i]]);
     levels[i] = free >= 0 ? free : Math.min(ends.length, ROWS_PER_LANE_MAX - 1);
     ends[levels[i]] = end[positions[i]];
     busyUntil.set(rows[i], ends);

@@ -15,12 +15,12 @@ function followAddress(explorer) {
   if (index) {
     const position = explorer.operations.positionOf(Number(index));
     explorer.restore({ ...parseState(`op=${index}`), view: position < 0 ? null : explorer.rangeAround(position) });
-    showOperations();
+    showOperations(explorer);
   } else if (fragment.includes("=")) {
     const state = parseState(fragment);
     explorer.restore(state);
     if (isCurrentView("timeline")) return;
-    if (state.op !== null || Object.keys(state.filter).length) showOperations(); else goTo(required("#view-timeline", HTMLElement));
+    if (state.op !== null || Object.keys(state.filter).length) showOperations(explorer); else goTo(required("#view-timeline", HTMLElement));
   } else {
     revealTarget();
     if (fragment === "" || fragment === "view-timeline") explorer.restore(parseState(""));
@@ -44,7 +44,7 @@ async function startExplorer() {
     if (href === location.hash) followAddress(explorer);
   });
   followAddress(explorer);
-  if (explorer.state.op !== null) showOperations();
+  if (explorer.state.op !== null) showOperations(explorer);
   explorer.draw();
 }
 
