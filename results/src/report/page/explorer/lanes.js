@@ -208,7 +208,8 @@ export class Lanes {
     const label = this.#operations.label(p);
     const full = context ? `${label} · ${context}` : label;
     // A number that is cut short reads as another number, so a label loses whole values only.
-    const forms = [full, label, label.replace(/^(\w)\S*/, "$1"), label.split(" ")[0], label.slice(0, 1)];
+    const firstValues = label.slice(0, Math.max(letters - 1, 0)).match(/^.*,/)?.map(values => `${values}…`) ?? [];
+    const forms = [full, label, label.replace(/^(\w)\S*/, "$1"), ...firstValues, label.split(" ")[0], label.slice(0, 1)];
     return forms.find(form => form.length <= letters) ?? "";
   }
 
@@ -220,12 +221,14 @@ export class Lanes {
     const text = sign + this.#fittedLabel(p, Math.floor(this.#width / LETTER_WIDTH) - sign.length);
     const x = Math.min(this.#x(this.#operations.start[p]), this.#width - pen.measureText(text).width);
     pen.fillStyle = isWrong ? this.#colours.bad : this.#colours.ink;
-    pen.fillText(text, Math.max(x, 0), this.#barTop(row) - 5);
+    pen.fillText(text, Math.max(x, 0), this.#barTop(row) - 6);
   }
 
   /** @param {number} p @param {number} row */
   #drawFinding(p, row) {
-    const pen = this.#pen, x = Math.max(this.#x(this.#operations.start[p]), 0), y = this.#barTop(row) + BAR_INSET - 1;
+    // The sign stays whole at either edge.
+    const x = Math.max(Math.min(this.#x(this.#operations.start[p]), this.#width - 10), 0);
+    const pen = this.#pen, y = this.#barTop(row) + BAR_INSET - 1;
     this.#drawOutline(p, row, this.#colours.bad, 0);
     pen.fillStyle = this.#colours.bad;
     pen.fillRect(x, y, 10, ROW_HEIGHT - 2 * BAR_INSET + 1);
