@@ -20,15 +20,17 @@ use serde::Serialize;
 
 use crate::files::contents::Contents;
 
-/// The diagrams' templates. Each gets its data as `diagram`.
-pub(super) const TEMPLATES: [(&str, &str); 7] = [
+/// The diagrams' templates, which get their data as `diagram`, and the parts that they and the picture include.
+pub(super) const TEMPLATES: [(&str, &str); 9] = [
     ("api.html", include_str!("diagram/api.html")),
     ("cycle.html", include_str!("diagram/cycle.html")),
+    ("chain.html", include_str!("diagram/cycle/chain.html")),
     ("elements.html", include_str!("diagram/elements.html")),
     ("index.html", include_str!("diagram/index.html")),
     ("pagination.html", include_str!("diagram/pagination.html")),
     ("range.html", include_str!("diagram/range.html")),
     ("stream.html", include_str!("diagram/stream.html")),
+    ("upright.html", include_str!("picture/upright.html")),
 ];
 
 pub(super) const STYLE: &str = concat!(

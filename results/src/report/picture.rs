@@ -6,6 +6,7 @@
 
 mod call;
 mod contradiction;
+mod upright;
 
 use std::collections::BTreeMap;
 
@@ -19,6 +20,7 @@ use super::axis::{TimeTick, rounded};
 use crate::narrative::{Step, Story};
 use crate::text::visible::visible;
 use contradiction::Contradiction;
+use upright::Upright;
 
 const GUTTER: f64 = 92.0;
 const LANE: f64 = 46.0;
@@ -58,6 +60,7 @@ pub(super) struct Picture {
     arrows: Vec<Arrow>,
     /// Operations of the context that had no room.
     omitted: usize,
+    upright: Upright,
 }
 
 /// Why the marked bar is impossible.
@@ -96,6 +99,8 @@ struct Bar {
     height: f64,
     label: String,
     detail: String,
+    /// Empty if the detail names it.
+    client: String,
     outcome: &'static str,
     /// Whether it never completed.
     open: bool,
@@ -203,6 +208,7 @@ fn lay_out(story: &Story<'_>, contradiction: Option<&Contradiction>, run_end_ns:
         headline: contradiction.map(|found| found.headline.clone()),
         callout,
         omitted: 0,
+        upright: upright::lay_out(story, &marks(story, run_end_ns)),
     }
 }
 
@@ -222,6 +228,7 @@ fn lanes(story: &Story<'_>) -> (Vec<String>, Vec<(usize, Bar)>) {
             let op = &step.op;
             let client = op.session().map_or_else(|| "nemesis".to_owned(), |s| format!("client {s}"));
             let detail = call::detail(op, with_keys);
+            let own_client = if own_lane { client.clone() } else { String::new() };
             let (name, detail) = match detail {
                 _ if own_lane => (client, detail),
                 _ if detail.is_empty() => ("others".to_owned(), client),
@@ -233,13 +240,13 @@ fn lanes(story: &Story<'_>) -> (Vec<String>, Vec<(usize, Bar)>) {
                 lanes.len() - 1
             });
             lanes[lane].1 = op.ret.unwrap_or(usize::MAX);
-            bars.insert(i, (lane, bar(step, detail)));
+            bars.insert(i, (lane, bar(step, detail, own_client)));
         }
     }
     (lanes.into_iter().map(|(name, _)| name).collect(), bars.into_values().collect())
 }
 
-fn bar(step: &Step<'_>, detail: String) -> Bar {
+fn bar(step: &Step<'_>, detail: String, client: String) -> Bar {
     let label = call::title(&step.op);
     let width = (text_width(&label) + PADDING).max(text_width(&detail) * 0.88 + 20.0);
     Bar {
@@ -249,6 +256,7 @@ fn bar(step: &Step<'_>, detail: String) -> Bar {
         height: BAR,
         label,
         detail,
+        client,
         outcome: step.op.outcome().name(),
         open: step.op.completion.is_none(),
         proof: step.proof,

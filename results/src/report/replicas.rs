@@ -31,6 +31,7 @@ pub(super) struct Replicas {
     others: String,
     missing: Missing,
     picture: KeyPicture,
+    narrow_picture: KeyPicture,
     /// Whether the operations of the anomaly are all in the table of replicas.
     pub(super) tells_all: bool,
     /// When the first operation that is shown began.
@@ -74,6 +75,8 @@ pub(super) fn replicas(subject: Subject<'_>, run_ns: u64) -> Option<Replicas> {
     let rows = rows(anomaly, &answers, details.wrong);
     let held: Vec<ReplicaValue> = rows.iter().map(|row| row.cells.held()).collect();
     let ends = (answers.as_slice(), held.as_slice());
+    let draw =
+        |frame| picture::draw(&of_key, ends, details.wrong, &missing, &faults, (from, to, run_ns), frame);
     Some(Replicas {
         asked: answers.first()?.is_replica_read(),
         columns: Columns {
@@ -85,7 +88,8 @@ pub(super) fn replicas(subject: Subject<'_>, run_ns: u64) -> Option<Replicas> {
         rows,
         others: join_and(&compared.other_nodes.iter().map(|node| clipped(node)).collect::<Vec<_>>(), "and"),
         tells_all: anomaly.kind == DIVERGED,
-        picture: picture::draw(&of_key, ends, details.wrong, &missing, &faults, (from, to), run_ns),
+        picture: draw(picture::WIDE),
+        narrow_picture: draw(picture::NARROW),
         missing,
         since_ns: from,
     })

@@ -51,7 +51,7 @@ test("a transaction of a cycle leads to its operation", async t => {
   const run = skew(HOSTILE), page = await openReport(t, run, { viewport: { width: 390, height: 800 } });
   assert.equal(await scrollsSideways(page), false);
   assert.equal(await page.locator("#finding-1 img").count(), 0);
-  await page.locator(`#finding-1 .cycle svg a[href="#op-${run.indexes[1]}"]`).first().press("Enter");
+  await page.locator(`#finding-1 .cycle a[href="#op-${run.indexes[1]}"]:visible`).first().press("Enter");
   await eventually(() => isOnScreen(page, "#timeline"), true);
   assert.match(page.url(), new RegExp(`op[-=]${run.indexes[1]}\\b`));
 });

@@ -167,13 +167,14 @@ fn a_diverged_key_is_shown_replica_by_replica() {
     let told = finding(&page, "<b>diverged</b> on k1");
     for words in [
         // The replicas, and how they differ.
-        "<th scope=\"row\">n3 <b class=\"replica-wrong-label\">✗</b> <small>proof</small></th><td class=\" differs\"><span class=\"line\">≠ &quot;v1&quot;",
+        "<th scope=\"row\">n3 <b class=\"replica-wrong-label\">✗</b> <small>proof</small></th><td data-name=\"value\" class=\" differs\"><span class=\"line\">≠ &quot;v1&quot;",
         "<span class=\"line behind\">n1/1: 1 of 2</span>",
-        "<td class=\"code differs\"><span class=\"line\">≠ n1/1:1</span>",
+        "<td data-name=\"version\" class=\"code differs\"><span class=\"line\">≠ n1/1:1</span>",
         "n4 reported holding no replica of this key.",
         // The write that is missing, who wrote it, when, and in which fault.
         "client 0 wrote &quot;v2&quot; to k1 through n1: ok after 1.00 ms",
-        "<td class=\"code\">n1/1:2</td><td class=\"lacks\">n3</td><td>n1 and n2</td><td>partition of n3</td>",
+        "<td data-name=\"version\" class=\"code\">n1/1:2</td><td data-name=\"missing at\" class=\"lacks\">n3</td>",
+        "<td data-name=\"returned by\">n1 and n2</td><td data-name=\"active faults\">partition of n3</td>",
         // The picture.
         "<g class=\"mark ok missing\"><title>0.002 s: write &quot;v2&quot;: ok (index 2)</title>",
         "<text class=\"held differs\"",
@@ -181,8 +182,8 @@ fn a_diverged_key_is_shown_replica_by_replica() {
     ] {
         assert!(told.contains(words), "{words}\n{told}");
     }
-    assert_eq!(told.matches("<circle class=\"replica-read").count(), 3);
-    assert_eq!(told.matches("<td class=\"lacks\">").count(), 1, "the first write reached all of them");
+    assert_eq!(told.matches("<circle class=\"replica-read").count(), 2 * 3, "for wide and narrow windows");
+    assert_eq!(told.matches(" class=\"lacks\">").count(), 1, "the first write reached all of them");
     assert!(!told.contains("class=\"steps\""), "its operations are in the table of replicas");
 }
 
@@ -193,7 +194,7 @@ fn lists_show_what_each_lacks_and_what_came_back_keeps_its_story() {
     let set = finding(&page, "<b>diverged</b> on s");
     assert!(set.contains("lacks &quot;2&quot;</span>"), "{set}");
     assert!(
-        set.contains("client 0 added &quot;2&quot; to s") && set.contains("<td class=\"lacks\">n2</td>"),
+        set.contains("client 0 added &quot;2&quot; to s") && set.contains(" class=\"lacks\">n2</td>"),
         "{set}"
     );
     assert!(!set.contains(">version</th>") && !set.contains(">clock</th>"), "no column that nobody fills");

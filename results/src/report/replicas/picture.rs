@@ -16,10 +16,29 @@ use crate::plan::FaultEntry;
 use crate::report::axis::{TimeTick, round_times, rounded};
 use crate::text::words::seconds;
 
-const WIDTH: f64 = 1040.0;
-const GUTTER: f64 = 92.0;
-/// Room at the right for what a replica holds.
-const HELD: f64 = 200.0;
+/// The measures that depend on the window's width, in pixels.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Frame {
+    width: f64,
+    /// Where the lanes begin and end.
+    left: f64,
+    right: f64,
+    /// Where the text of what a replica holds begins.
+    held_x: f64,
+    /// The height of a line above each lane for its texts. Without one, they stand beside it.
+    heading: f64,
+    ticks: u64,
+}
+
+pub(super) const WIDE: Frame =
+    Frame { width: 1040.0, left: 92.0, right: 840.0, held_x: 856.0, heading: 0.0, ticks: 8 };
+pub(super) const NARROW: Frame =
+    Frame { width: 336.0, left: 4.0, right: 328.0, held_x: 92.0, heading: 18.0, ticks: 4 };
+
+/// Room for a lane's name.
+const NAME: f64 = 84.0;
+/// Room for the label of a tick, which has the time of day.
+const TICK_LABEL: f64 = 80.0;
 const LANE: f64 = 46.0;
 const BAND_ROW: f64 = 20.0;
 const FOOT: f64 = 38.0;
@@ -28,7 +47,6 @@ const MARK: f64 = 10.0;
 const TALL: f64 = 18.0;
 /// The width of a letter.
 const LETTER: f64 = 7.3;
-const TICKS: u64 = 8;
 /// The most writes that are drawn. The last ones are kept.
 const MARKS_MAX: usize = 2_000;
 /// The margin before the first listed write, as a fraction of the period.
@@ -41,6 +59,7 @@ pub(super) struct KeyPicture {
     height: f64,
     left: f64,
     right: f64,
+    held_x: f64,
     top: f64,
     bottom: f64,
     lanes: Vec<Lane>,
@@ -54,6 +73,8 @@ pub(super) struct KeyPicture {
 struct Lane {
     /// Its middle.
     y: f64,
+    /// The baseline of its texts.
+    text_y: f64,
     node: String,
     /// The replica's final value. Empty for a node that is not a replica.
     held: String,
@@ -97,28 +118,44 @@ struct Read {
 struct Scale {
     from_ns: u64,
     to_ns: u64,
+    frame: Frame,
+}
+
+impl Frame {
+    /// Where a lane begins, below the top of the first.
+    fn lane_top(self, lane: usize) -> f64 {
+        (self.heading + LANE) * lane as f64
+    }
+
+    fn lane_middle(self, lane: usize) -> f64 {
+        self.lane_top(lane) + self.heading + LANE / 2.0
+    }
+
+    fn text_baseline(self, lane: usize) -> f64 {
+        if self.heading > 0.0 { self.lane_top(lane) + 14.0 } else { self.lane_middle(lane) + 4.0 }
+    }
 }
 
 impl Scale {
     fn x(self, ns: u64) -> f64 {
         let span = (self.to_ns - self.from_ns).max(1) as f64;
         let part = ns.clamp(self.from_ns, self.to_ns) - self.from_ns;
-        rounded(GUTTER + part as f64 / span * (WIDTH - GUTTER - HELD))
+        rounded(self.frame.left + part as f64 / span * (self.frame.right - self.frame.left))
     }
 }
 
-/// Draws the key between two times. `answers` are its final reads, and `held` their values as text.
+/// Draws the key between two times of a run that lasted `run_ns`. `answers` are its final reads, and `held` their values as text.
 pub(super) fn draw(
     of_key: &[Operation<'_>],
     (answers, held): (&[Operation<'_>], &[ReplicaValue]),
     wrong: Option<u64>,
     missing: &Missing,
     faults: &[&FaultEntry],
-    (from_ns, to_ns): (u64, u64),
-    run_ns: u64,
+    (from_ns, to_ns, run_ns): (u64, u64, u64),
+    frame: Frame,
 ) -> KeyPicture {
     let before = ((to_ns - from_ns) as f64 * BEFORE) as u64;
-    let scale = Scale { from_ns: from_ns.saturating_sub(before), to_ns };
+    let scale = Scale { from_ns: from_ns.saturating_sub(before), to_ns, frame };
     let in_view =
         |op: &&Operation<'_>| op.start_ns() <= to_ns && op.end_ns().unwrap_or(run_ns) >= scale.from_ns;
     let mut written: Vec<&Operation<'_>> =
@@ -134,23 +171,26 @@ pub(super) fn draw(
     let top = BAND_ROW * rows as f64 + 4.0;
     let y_of = |op: &Operation<'_>| {
         let lane = nodes.binary_search(&node(op)).unwrap_or(0);
-        top + LANE * (lane as f64 + 0.5)
+        top + frame.lane_middle(lane)
     };
-    let bottom = top + LANE * nodes.len() as f64;
+    let bottom = top + frame.lane_top(nodes.len());
     let asked = of_key.iter().filter(|op| op.invocation.f == REPLICA_READ && op.outcome() == Outcome::Ok);
     let reads: Vec<&Operation<'_>> = asked.filter(in_view).collect();
     let mut reads = if reads.is_empty() { answers.iter().collect() } else { reads };
     // The wrong one comes last, so that no other covers it.
     reads.retain(|op| Some(op.index) != wrong);
     reads.extend(marked);
+    let mut ticks = round_times(scale.from_ns, scale.to_ns, frame.ticks, |ns| scale.x(ns));
+    ticks.retain(|tick| tick.at + TICK_LABEL <= frame.width);
     KeyPicture {
-        width: WIDTH,
+        width: frame.width,
         height: bottom + FOOT,
-        left: GUTTER,
-        right: WIDTH - HELD,
+        left: frame.left,
+        right: frame.right,
+        held_x: frame.held_x,
         top,
         bottom,
-        lanes: lanes(&nodes, answers, held, top),
+        lanes: lanes(&nodes, answers, held, top, frame),
         marks: marks(&written, missing, scale, y_of),
         reads: reads
             .into_iter()
@@ -160,7 +200,7 @@ pub(super) fn draw(
                 Read { x: scale.x(op.start_ns()), y: y_of(op), is_wrong: Some(op.index) == wrong, about }
             })
             .collect(),
-        ticks: round_times(scale.from_ns, scale.to_ns, TICKS, |ns| scale.x(ns)),
+        ticks,
         bands,
     }
 }
@@ -170,13 +210,20 @@ fn node<'a>(op: &Operation<'a>) -> &'a str {
 }
 
 /// The lanes, with the value of each node's last response.
-fn lanes(nodes: &[&str], answers: &[Operation<'_>], held: &[ReplicaValue], top: f64) -> Vec<Lane> {
+fn lanes(
+    nodes: &[&str],
+    answers: &[Operation<'_>],
+    held: &[ReplicaValue],
+    top: f64,
+    frame: Frame,
+) -> Vec<Lane> {
     let lane = |(at, name): (usize, &&str)| {
         let held = answers.iter().zip(held).rev().find(|(op, _)| node(op) == *name).map(|(_, held)| held);
         Lane {
-            y: top + LANE * (at as f64 + 0.5),
-            node: fitted(name, GUTTER - 8.0),
-            held: held.map(|held| fitted(&held.text, HELD - 36.0)).unwrap_or_default(),
+            y: top + frame.lane_middle(at),
+            text_y: top + frame.text_baseline(at),
+            node: fitted(name, NAME),
+            held: held.map(|held| fitted(&held.text, frame.width - frame.held_x - 24.0)).unwrap_or_default(),
             differs: held.is_some_and(|held| held.differs),
         }
     };
@@ -228,7 +275,7 @@ fn marks(
         let name = label(op);
         let right = x + name.chars().count() as f64 * LETTER + 8.0;
         let taken = free.iter().any(|(y, until)| *y == middle && *until > x);
-        let has_label = !role.is_empty() && !taken && right < WIDTH - HELD;
+        let has_label = !role.is_empty() && !taken && right < scale.frame.right;
         if has_label {
             free.push((middle, right));
         }
@@ -299,9 +346,9 @@ mod tests {
         let answers = &operations[2..];
         let missing = found(&events, &[4, 6]);
         let faults: Vec<_> = plan.faults.iter().collect();
-        let span = (2_000_000_000, 10_000_000_000);
+        let span = (2_000_000_000, 10_000_000_000, 10_000_000_000);
         let held = [2, 1].map(|n| ReplicaValue { text: n.to_string(), differs: n == 1 });
-        let picture = draw(&operations, (answers, &held), None, &missing, &faults, span, 10_000_000_000);
+        let picture = draw(&operations, (answers, &held), None, &missing, &faults, span, WIDE);
 
         let held: Vec<_> =
             picture.lanes.iter().map(|lane| (&*lane.node, &*lane.held, lane.differs)).collect();
