@@ -15,7 +15,7 @@ use crate::files::contents::Contents;
 use crate::files::leaders::Tenure;
 use crate::files::test_file::{Outage, Phase};
 use crate::narrative::fault_sentence;
-use crate::plan::{FaultEntry, FaultOutcome};
+use crate::plan::{FaultEntry, FaultOutcome, TOLD};
 use crate::series::Series;
 use crate::text::visible::visible;
 use crate::text::words::{duration, grouped, seconds, share};
@@ -43,6 +43,7 @@ pub(super) fn tracks(
         band_labels => band_labels(&windows, axis),
         outages => outages.map(|one| outage(one, axis)).collect::<Value>(),
         faults => fault_tracks(contents, axis),
+        marks => marks(&windows, axis),
         recoveries => recoveries(contents, axis),
         leaders => leader_tracks(&contents.leaders, axis),
         charts => Serde(charts(series, axis)),
@@ -82,13 +83,18 @@ fn band_labels(windows: &[((u64, u64), &FaultEntry)], axis: Axis) -> Value {
         }
     }
     let label = |(from, to, faults): (u64, u64, Vec<&FaultEntry>)| {
-        let kinds = grouped(faults.iter().map(|fault| (visible(&fault.fault), ())));
+        let kinds = grouped(faults.iter().map(|fault| (visible(kind_of(fault)), ())));
         let kinds: Vec<_> = kinds.into_iter().map(|(kind, _)| kind).collect();
         let label = if let [fault] = faults[..] { title(fault) } else { kinds.join(", ") };
         let about = format!("{}: {} to {}", titles(&faults), seconds(from), seconds(to));
         context! { place => Serde(axis.interval(from, to)), label, about }
     };
     stretches.into_iter().map(label).collect()
+}
+
+/// Plans store an annotation under another name than its command's.
+fn kind_of(fault: &FaultEntry) -> &str {
+    if fault.fault == TOLD { "mark" } else { &fault.fault }
 }
 
 /// Its label has its whole length, also if it began in an earlier window.
@@ -101,7 +107,7 @@ fn outage(outage: &Outage, axis: Axis) -> Value {
 
 /// A track for each kind of fault, in the order of their first windows. A fault that was only planned is not `active`.
 fn fault_tracks(contents: &Contents<'_>, axis: Axis) -> Value {
-    let windows = contents.faults().filter_map(|fault| {
+    let windows = contents.faults().filter(|fault| fault.fault != TOLD).filter_map(|fault| {
         let (from, to) = fault.window(axis.run_ns).or(fault.planned)?;
         let words: Vec<_> =
             fault.particular().into_iter().chain(fault.targets.iter().map(String::as_str)).collect();
@@ -115,6 +121,17 @@ fn fault_tracks(contents: &Contents<'_>, axis: Axis) -> Value {
         Some((visible(&fault.fault), window))
     });
     grouped(windows).into_iter().map(|(kind, windows)| context! { kind, windows }).collect()
+}
+
+/// The annotations of `growler mark`, in order of their starts.
+fn marks(windows: &[((u64, u64), &FaultEntry)], axis: Axis) -> Value {
+    let mark = |&((from, to), fault): &((u64, u64), &FaultEntry)| {
+        let label = visible(fault.particular().unwrap_or_default());
+        let until = if to > from { format!(" to {}", seconds(to)) } else { String::new() };
+        let about = format!("{label}: {}{until}", seconds(from));
+        context! { place => Serde(axis.interval(from, to)), label, about }
+    };
+    windows.iter().filter(|(_, fault)| fault.fault == TOLD).map(mark).collect()
 }
 
 fn about_fault(fault: &FaultEntry, run_ns: u64) -> String {

@@ -68,7 +68,7 @@ test("every finding has a link, which also selects it in the list", async t => {
   for (let number = 60; number > 0; number--) {
     await page.evaluate(number => { location.hash = `finding-${number}`; }, number);
     await showsOnly(page, `view-findings finding-${number}`);
-    await shows(page, ".finding-list [aria-current] .entry", `${number}. ${keys[number - 1]}`);
+    await shows(page, ".finding-list [aria-current] .entry", keys[number - 1]);
     assert.ok(await isOnScreen(page, `#finding-${number}`) && await isOnScreen(page, ".finding-list [aria-current]"));
   }
   await page.click("#overview [href='#finding-50']");
@@ -112,6 +112,8 @@ test("a bare history has the faults of its nemesis, and times since 1970 are tim
   await shows(page, "#finding-1 .situation", "During partition.");
   await shows(page, "#overview .bands span", "partition");
   await page.click("#finding-1 [data-show-from]");
+  await shows(page, "#matches", "2 of 3 operations match");
+  await page.click("text=Only this key");
   await shows(page, "#matches", "3 of 3 operations match");
 });
 
@@ -130,9 +132,9 @@ test("the list is searched by anomaly and key", async t => {
   const entries = () => page.locator(".finding-list .entry:visible").allTextContents();
   await page.keyboard.press("/");
   await page.keyboard.type("Phantom");
-  await eventually(entries, [`${keys.indexOf("k30") + 1}. k30`]);
+  await eventually(entries, ["k30"]);
   await page.fill("#finding-search", "stale k47");
-  await eventually(entries, [`${number}. k47`]);
+  await eventually(entries, ["k47"]);
   await shows(page, "#finding-matches", "1 of 60 match");
   await page.keyboard.press("Enter");
   await showsOnly(page, `view-findings finding-${number}`);
@@ -203,4 +205,12 @@ test("without scripts, all views and findings are shown, and links lead to them"
     await page.click(link);
     assert.ok(await isOnScreen(page, target), target);
   }
+});
+
+test("a mark has its text beside it, also if it is only a moment", async t => {
+  const mark = { fault: "told", detail: { text: "failover by hand" }, targets: [], from: 3000, to: 3000 };
+  const page = await openReport(t, buildRun({ operations: history(n => n + 1), faults: [...faults, mark] }));
+  await shows(page, ".marks .name", "mark failover by hand");
+  assert.ok((await page.locator(".annotation").boundingBox()).width >= 10);
+  assert.doesNotMatch(await page.locator("#view-timeline").innerText(), /told/);
 });
