@@ -100,7 +100,7 @@ fn lines_of_all_nodes_are_merged_with_operations_and_faults() {
     assert!(!text.contains("too ") && !text.contains("left out"), "{text}");
     assert_in_order(
         &page(&run),
-        &["data-key=\"k7-17\"", "<td>5.300 s</td><td class=\"clock\">03:04:10.300</td>"],
+        &["data-finding=\"1\"", "<td>5.300 s</td><td class=\"clock\">03:04:10.300</td>"],
     );
 }
 

@@ -93,7 +93,7 @@ fn a_cycle_shows_only_the_steps_and_elements_involved() {
     ]));
     let graph = graph(history, LISTS, "fractured-read");
     assert_eq!(attributes(&graph, "data-edge=\""), ["wr", "rw"]);
-    assert_eq!(attributes(&graph, "href=\""), ["#op-2", "#op-4"]);
+    assert_eq!(attributes(&graph, "href=\""), ["#op-2", "#op-4"].repeat(2), "for wide and narrow windows");
     assert_says(
         &graph,
         &[
@@ -238,7 +238,11 @@ fn a_lost_write_is_marked_with_the_read_that_missed_it() {
     );
     let undone = graph(serial(&json!([write, has, lacks, lacks])), terms, "lost-write");
     assert_says(&undone, &["T1’s write of 1 to a was read, then lost", "✕ lost", "✕ no 1"]);
-    assert_eq!(attributes(&undone, "href=\""), ["#op-0", "#op-2", "#op-4"]);
+    assert_eq!(
+        attributes(&undone, "href=\""),
+        ["#op-0", "#op-2", "#op-4"].repeat(2),
+        "for wide and narrow windows"
+    );
 }
 
 #[test]

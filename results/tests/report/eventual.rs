@@ -199,7 +199,7 @@ fn lists_show_what_each_lacks_and_what_came_back_keeps_its_story() {
     );
     assert!(!set.contains(">version</th>") && !set.contains(">clock</th>"), "no column that nobody fills");
     let back = finding(&page, "<b>resurrected</b> on k2");
-    assert!(back.contains("class=\"replicas\"") && back.contains("class=\"steps\""), "{back}");
+    assert!(back.contains("class=\"replicas stacked\"") && back.contains("class=\"steps\""), "{back}");
     assert!(back.contains("client 1 deleted k2 through n2"));
 }
 
@@ -264,7 +264,8 @@ fn a_report_without_these_checks_has_nothing_of_it() {
     let out = tempfile::tempdir().unwrap();
     for violation in [false, true] {
         let page = built(&support::run(&out.path().join(violation.to_string()), 200, violation));
-        for word in ["id=\"convergence\"", "key-life", "class=\"replicas\"", ".pbs", "missing-writes"] {
+        for word in ["id=\"convergence\"", "key-life", "class=\"replicas stacked\"", ".pbs", "missing-writes"]
+        {
             assert!(!page.contains(word), "{word}");
         }
     }
@@ -290,8 +291,8 @@ fn hostile_keys_values_nodes_and_versions_stay_text() {
     run.write_json(&run.results_json(), &results).unwrap();
     let page = built(&run);
     for shown in [
-        "class=\"replicas\"",
-        "class=\"missing-writes\"",
+        "class=\"replicas stacked\"",
+        "class=\"missing-writes stacked\"",
         "class=\"mark ok missing\"",
         "class=\"pbs\"",
         "1 of 2",
