@@ -4,6 +4,7 @@
 //! were expected and observed. Its sentence is derived from these after it is verified and diagnosed, and nothing reads
 //! that sentence. [`Anomaly`] is the view of a finding that earlier releases had.
 
+pub(crate) mod api_parts;
 pub(crate) mod cause;
 pub(crate) mod details;
 #[doc(hidden)]

@@ -65,14 +65,16 @@ fn every_recorded_run_is_short_and_fits_the_terminal() {
         let summary = Summary::of_run(&run, &results);
 
         let lines = summary.lines(TERMINAL);
-        let without_notes = lines.iter().take_while(|line| !line.starts_with("note: ")).count();
+        // What limits a verdict is never left out for the sake of length.
+        let without_notes = lines.iter().take_while(|line| !line.starts_with("note: "));
+        let plain = without_notes.filter(|line| !line.contains(": not checked (")).count();
         if results.reasons.is_empty() {
-            assert!(without_notes + OTHER_LINES <= 15, "{name}: {lines:#?}");
+            assert!(plain + OTHER_LINES <= 15, "{name}: {lines:#?}");
         }
         assert!(lines.len() + OTHER_LINES <= 45, "{name}: {lines:#?}");
 
         for columns in [60, 100] {
-            let findings = summary.finding_lines(Layout { columns: Some(columns), is_verbose: true });
+            let findings = summary.indented_findings(Layout { columns: Some(columns), is_verbose: true });
             assert!(findings.iter().all(|line| line.chars().count() <= columns), "{name}: {findings:#?}");
         }
     }
@@ -159,4 +161,32 @@ fn an_application_has_the_same_summary() {
     let project = unpack("7994766", "app");
     let (_, file) = AppFolder::open(&project.path().join("results")).unwrap().unwrap();
     insta::assert_snapshot!("app", terminal(&Summary::of_app(&file), project.path()));
+}
+
+#[test]
+fn a_recheck_with_other_options_suggests_nothing_that_needs_the_stored_findings() {
+    let (_directory, run) = recorded_run("set");
+    let arguments = ["check", run.to_str().unwrap(), "--promise", "linearizable", "--all-reads"];
+    let printed = stdout(&growler(&arguments).output().unwrap());
+    assert!(printed.contains("--all-reads --page report.html") && !printed.contains("repro"), "{printed}");
+}
+
+#[test]
+fn the_lines_that_scripts_read_stay_whole_on_a_narrow_terminal() {
+    let lines = of_recorded_run("bank", Layout { columns: Some(20), ..TERMINAL });
+    let operations = lines.lines().find(|line| line.starts_with("operations: "));
+    assert!(operations.unwrap().ends_with(" info)"), "{lines}");
+}
+
+#[test]
+fn a_violation_without_a_failing_finding_still_has_its_reason() {
+    let (_directory, run) = recorded_run("api+filter-before-limit");
+    let mut results = publish(&run);
+    std::fs::remove_file(run.join("diagnostics.json")).unwrap();
+    // As when a case fails under another name than the allowed finding that counts it.
+    results.allowed = vec!["wrong-read-result".to_owned()];
+    results.typed_reasons[0].anomaly = Some("wrong-item".to_owned());
+
+    let lines = Summary::of_run(&run, &results).lines(Layout::default());
+    assert_eq!(lines[0].trim_start(), results.reasons[0]);
 }

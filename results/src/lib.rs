@@ -39,7 +39,6 @@ pub mod history;
 pub mod locate;
 mod narrative;
 pub mod plan;
-mod proof;
 mod render;
 pub mod report;
 pub mod repro;

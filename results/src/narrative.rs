@@ -16,7 +16,7 @@ use growler_checker::verdict::Anomaly;
 use serde_json::Value;
 
 use crate::plan::{FaultEntry, PlanFile};
-use crate::proof::shown_proof;
+use crate::text::proof::shown_proof;
 use crate::text::words::{LABEL_CHARS_MAX, clip, clipped, counted_up, duration, join_and, seconds};
 
 /// Characters of a value or a name in a sentence about a context operation.
@@ -141,7 +141,7 @@ fn source(argument: &Value) -> String {
 }
 
 /// A short form of what a read returned: balances become their total.
-fn found(op: &Operation<'_>) -> String {
+pub(crate) fn found(op: &Operation<'_>) -> String {
     let Some(value) = returned(op) else { return "?".to_owned() };
     let total = op.completion.and_then(|end| total_read(op, end));
     total.map_or_else(|| brief(value), |total| format!("a total of {total}"))

@@ -8,7 +8,7 @@ use crate::files::contents::{Abridged, Contents, ReportError, with_shown};
 use crate::files::recording::Recording;
 use crate::files::run::RunFolder;
 use crate::summary::data::Summary;
-use crate::summary::diagnostic::DiagnosticsFile;
+use crate::summary::diagnostics_file::DiagnosticsFile;
 use crate::verdict::Results;
 use crate::{report, summary};
 

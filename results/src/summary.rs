@@ -6,6 +6,7 @@
 mod checks;
 pub(crate) mod data;
 pub(crate) mod diagnostic;
+pub(crate) mod diagnostics_file;
 mod findings;
 mod lead;
 mod markdown;

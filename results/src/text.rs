@@ -3,6 +3,7 @@
 use std::io;
 
 pub(crate) mod escape;
+pub(crate) mod proof;
 pub(crate) mod redaction;
 pub mod secrets;
 pub mod values;

@@ -208,6 +208,8 @@ fn hostile_values_stay_text() {
     summary::write(&run, None).unwrap();
     let markdown = fs::read_to_string(run.summary_md()).unwrap();
     let outside_code: String = markdown.split("```").step_by(2).collect();
+    let own_markup = ["<details><summary>Details</summary>", "</details>", "<br>"];
+    let outside_code = own_markup.iter().fold(outside_code, |text, markup| text.replace(markup, ""));
     assert!(!outside_code.contains('<') && !outside_code.contains('\u{1b}'), "{outside_code}");
 }
 
@@ -234,12 +236,8 @@ fn a_pass_tells_its_sensitivity_in_the_verdict_and_the_summary() {
     assert_eq!(results["sensitivity_details"]["linearizable"]["stale-read"], counts);
     summary::write(&run, None).unwrap();
     let text = fs::read_to_string(run.summary_md()).unwrap();
-    for line in [
-        "| sensitivity: lost-write | 100 % (0.99 to 1.00) (400 of 400 tried) |",
-        "| sensitivity: stale-read | 94.75 % (0.92 to 0.97) (379 of 400 tried; not 19 concurrent and 2 indeterminate) |",
-    ] {
-        assert!(text.contains(line), "{text}");
-    }
+    let row = "| sensitivity | 0.95 (lowest: stale-read)<br>lost-write 1.00 (0.99 to 1.00)<br>stale-read 0.95 (0.92 to 0.97) |";
+    assert!(text.contains(row), "{text}");
     let run = support::run(out.path(), 2_000, true);
     let results: Value = run.read_json(&run.results_json()).unwrap().unwrap();
     assert_eq!(results.get("sensitivity"), None, "what failed was not measured");
@@ -251,6 +249,7 @@ fn no_two_verdicts_look_the_same_in_the_summary() {
     let out = tempfile::tempdir().unwrap();
     let run = support::run(out.path(), 600, false);
     let mut signs = std::collections::BTreeSet::new();
+    let mut leads = std::collections::BTreeSet::new();
     for verdict in growler_results::Verdict::ALL {
         let mut results: Results = run.read_json(&run.results_json()).unwrap().unwrap();
         results.verdict = verdict;
@@ -258,10 +257,9 @@ fn no_two_verdicts_look_the_same_in_the_summary() {
         summary::write(&run, None).unwrap();
         let text = fs::read_to_string(run.summary_md()).unwrap();
         signs.insert(text.split_whitespace().nth(1).unwrap().to_owned());
-        let is_plain = text.lines().nth(2).unwrap().starts_with('|');
-        assert_eq!(is_plain, matches!(verdict.name(), "pass" | "violation"), "{text}");
+        leads.insert(text.lines().nth(2).unwrap().to_owned());
     }
-    assert_eq!(signs.len(), growler_results::Verdict::ALL.len());
+    assert_eq!([signs.len(), leads.len()], [growler_results::Verdict::ALL.len(); 2]);
 }
 
 #[test]
@@ -269,7 +267,8 @@ fn junit_has_a_case_for_each_check_and_is_red_where_the_verdict_is() {
     let out = tempfile::tempdir().unwrap();
     let run = support::run(out.path(), 2_000, true);
     junit::write(&run).unwrap();
-    insta::assert_snapshot!("junit", fs::read_to_string(run.junit_xml()).unwrap());
+    let xml = fs::read_to_string(run.junit_xml()).unwrap();
+    insta::assert_snapshot!("junit", xml.replace(&*run.path().to_string_lossy(), "runs/register/…"));
 
     let mut results: Results = run.read_json(&run.results_json()).unwrap().unwrap();
     let mut test: TestFile = run.read_json(&run.test_json()).unwrap().unwrap();
@@ -360,7 +359,7 @@ fn what_proves_a_violation_is_whole() {
     }
     assert!(!finding.contains('…'), "{finding}");
     summary::write(&run, None).unwrap();
-    assert!(fs::read_to_string(run.summary_md()).unwrap().contains("account-39"));
+    assert!(fs::read_to_string(run.summary_md()).unwrap().contains("read → a total of 3993"));
 }
 
 /// Builds pages to look at: `GROWLER_LOOK=folder cargo test -p growler-results --test results report:: -- --ignored`.

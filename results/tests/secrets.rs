@@ -340,7 +340,7 @@ fn every_report_parses_and_holds_no_secret() {
         write_suite_and_audit(out.path(), &sample.text);
         write_app(out.path(), &sample.text);
 
-        assert_eq!(inspect(out.path(), &sample, &mut problems), 24);
+        assert_eq!(inspect(out.path(), &sample, &mut problems), 25);
     }
     assert!(problems.is_empty(), "{}", problems.join("\n"));
 }

@@ -211,7 +211,11 @@ fn a_ci_sees_every_run_and_is_never_greener_than_the_verdict() {
     let markdown = summary::render(&suite);
     assert!(markdown.starts_with("## ❌ violation — quorum map\n"), "{markdown}");
     assert!(!markdown.contains("<script"), "{markdown}");
-    let table: Vec<_> = markdown.lines().filter(|line| line.starts_with('|')).collect();
+    let table: Vec<_> = markdown
+        .lines()
+        .skip_while(|line| !line.starts_with("| row |"))
+        .take_while(|line| !line.is_empty())
+        .collect();
     assert_eq!(table.len(), 2 + suite.rows.len());
     assert!(table[2].contains("script") && table[4].contains("trouble"), "the red rows first: {markdown}");
     let columns = table[0].matches('|').count();
@@ -222,9 +226,10 @@ fn a_ci_sees_every_run_and_is_never_greener_than_the_verdict() {
 fn a_pass_is_a_table_without_reasons() {
     let suite = suite(vec![measured_row(3, "strict", 2, 2), measured_row(3, "strict", 3, 3)]);
     let lines = table::lines(&suite);
-    assert!(lines[1].starts_with("row ") && lines[1].contains("Δ p99"), "{lines:#?}");
-    assert!(lines[2].contains("measured") && lines[2].contains("broken (1 of 2)"), "{lines:#?}");
-    assert!(lines[3].contains("pass × 2") && lines[3].contains("yes"), "{lines:#?}");
+    assert_eq!(lines[0], "target: the bundled store");
+    assert!(lines[2].starts_with("row ") && lines[2].contains("Δ p99"), "{lines:#?}");
+    assert!(lines[3].contains("measured") && lines[3].contains("broken (1 of 2)"), "{lines:#?}");
+    assert!(lines[4].contains("pass × 2") && lines[4].contains("yes"), "{lines:#?}");
     assert!(page::render(&suite).unwrap().contains("4 runs were measured; none counts towards the verdict."));
     let xml = junit::render(&suite).unwrap();
     assert!(xml.contains("failures=\"0\"") && xml.contains("errors=\"0\""));

@@ -155,7 +155,7 @@ def check_runs(package: Path, endpoint: str, scratch: Path) -> None:
 
     result = action(command=f"test --bug condition-ignored {LOAD}", package=result.binary)
     expect("a planted bug exits with 1, from a binary", result.code == 1 and result.outputs["verdict"] == "violation", result)
-    expect("it has a counterexample and an annotation", "Counterexample" in result.summary and len(result.errors()) == 1, result)
+    expect("it has a counterexample and an annotation", "### condition-held-though-it-failed" in result.summary and len(result.errors()) == 1, result)
     expect("the artifact rechecks to the same verdict", recheck(result, artifacts) == [("violation", "violation")], result)
 
     result = action(command=f"audit --endpoint {endpoint} --only cas-register --faults none --time 8s --rate 400", upload="always")

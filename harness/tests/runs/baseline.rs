@@ -66,7 +66,7 @@ fn recorded_cases_outlast_the_time_and_every_report_names_the_new_one() {
     let case = forget_violation(&mut stored["workloads"]["api"]);
     fs::write(&file, stored.to_string()).unwrap();
     let printed = exits_with(1, here, &format!("{test} --time 1s"));
-    assert!(printed.lines().nth(2).unwrap().starts_with(&format!("  new: {case}: ")), "{printed}");
+    assert!(printed.lines().nth(4).unwrap().starts_with(&format!("  new: {case}: ")), "{printed}");
     for name in ["summary.md", "junit.xml", "index.html"] {
         let text = report(here, name);
         assert!(text.contains("b.json: 1 new") && text.contains("--case="), "{name}: {text}");
@@ -101,7 +101,7 @@ fn an_audit_is_the_baseline_of_the_next() {
 
     // The link moves to the next audit as soon as that starts.
     let printed = exits_with(0, here, &format!("{audit} --seed 3 --expect-file runs/latest/audit.json"));
-    assert!(printed.contains("1 broken") && printed.contains("cause 1 (known)"), "{printed}");
+    assert!(printed.contains("\nbroken: api\n") && printed.contains("\nknown findings: "), "{printed}");
 }
 
 #[test]

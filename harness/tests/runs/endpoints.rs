@@ -82,8 +82,7 @@ fn a_run_that_is_not_interrupted_removes_its_tables_too_and_keeps_no_secret() {
 #[track_caller]
 fn assert_is_summary(summary: &str) {
     assert!(summary.starts_with("verdict: pass\n") && !summary.contains("cas fail: "), "{summary}");
-    let sensitivity = summary.lines().find(|line| line.starts_with("sensitivity: ")).unwrap();
-    assert!(sensitivity.len() < 80, "{summary}");
+    assert!(summary.lines().count() <= 15 && !summary.contains("sensitivity: "), "{summary}");
 }
 
 #[test]

@@ -103,7 +103,7 @@ fn refusals_under_load_are_told_by_reason_and_prove_nothing() {
     );
     assert!(stdout(&finished).contains(&format!("{} {said}", row["count"])), "{}", stdout(&finished));
     let summary = std::fs::read_to_string(latest(out.path()).join("summary.md")).unwrap();
-    assert!(summary.contains("| failures | cas fail: "), "{summary}");
+    assert!(summary.contains("<br>cas fail: "), "{summary}");
 }
 
 #[test]

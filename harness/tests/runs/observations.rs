@@ -47,9 +47,10 @@ fn a_lost_record_matches_its_own_name_and_its_former_ones() {
     let poll = lines.iter_mut().find(|line| line["f"] == "poll" && line["value"][0].is_object()).unwrap();
     poll["value"].as_array_mut().unwrap().remove(0);
     for (name, expected) in [("lost-stream-record", 0), ("G0-key-realtime", 0), ("stale-image", 1)] {
-        let (exit, output) = check(&lines, &["--allow", name]);
+        let (exit, output) = check(&lines, &["--allow", name, "-v"]);
+        let unwrapped = Vec::from_iter(output.split_whitespace()).join(" ");
         assert!(
-            exit == expected && output.contains("The stream never delivered that change"),
+            exit == expected && unwrapped.contains("The stream never delivered that change"),
             "{name}: {output}"
         );
     }

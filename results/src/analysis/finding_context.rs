@@ -12,7 +12,7 @@ use crate::files::contents::Contents;
 use crate::files::leaders::Tenure;
 use crate::files::phase_kind::PhaseKind;
 use crate::narrative::{Step, tell};
-use crate::plan::FaultEntry;
+use crate::plan::{FaultEntry, TOLD};
 use crate::text::visible::visible;
 use crate::text::words::{displayed, duration, join_and, sentence_case};
 use crate::verdict::{Crash, RecoveryMiss, WHOLE};
@@ -119,7 +119,10 @@ impl<'a> Situation<'a> {
 
 /// A fault's name and targets, shortened and escaped.
 pub(crate) fn title(fault: &FaultEntry) -> String {
-    displayed(&fault.title(), TITLE_CHARS_MAX)
+    match fault.particular().filter(|_| fault.fault == TOLD) {
+        Some(text) => format!("the mark “{}”", displayed(text, TITLE_CHARS_MAX)),
+        None => displayed(&fault.title(), TITLE_CHARS_MAX),
+    }
 }
 
 /// `kill n1, pause n2 and 3 more faults`.

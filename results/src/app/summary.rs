@@ -3,8 +3,8 @@
 use growler_checker::finding::BaselineStatus;
 
 use super::file::{AppFile, AppFinding, CommandResult};
-use crate::summary::data::{Fact, Summary};
-use crate::summary::diagnostic::{Diagnostic, accepted_totals};
+use crate::summary::data::{Fact, Summary, accepted_totals};
+use crate::summary::diagnostic::Diagnostic;
 use crate::text::words::{counted, join_and};
 use crate::verdict::Verdict;
 

@@ -8,8 +8,8 @@ use crate::baseline::Digest;
 use crate::files::test_file::rerun_line;
 use crate::suite::runs::SuiteRuns;
 use crate::suite::summary::{bug_reports, notes};
-use crate::summary::data::{Command, Fact, Summary, Table, TableRow};
-use crate::summary::diagnostic::{Diagnostic, accepted_totals};
+use crate::summary::data::{Command, Fact, Summary, Table, TableRow, accepted_totals};
+use crate::summary::diagnostic::Diagnostic;
 use crate::text::words::{clip, count, counted};
 use crate::verdict::Verdict;
 
@@ -35,7 +35,7 @@ impl Summary {
             scope: vec![Fact::new("target", &audit.table.target), Fact::new("tested", tested)],
             baseline: Digest::of(&audit.changes),
             table: audit.guarantees(),
-            outcomes: [accepted_totals(&findings), audit.outcomes()].concat(),
+            outcomes: [accepted_totals(&audit.counts()), audit.outcomes()].concat(),
             findings,
             next: rerun.into_iter().chain(reports).collect(),
             again: vec![Command::repeat(rerun_line(&audit.table.command))],
@@ -103,7 +103,11 @@ impl Audit {
         for row in &self.table.promises {
             let is_unexplained = row.answer == Answer::NotShown && !row.known;
             let cells = vec![row.workload.clone(), row.answer.words().to_owned(), self.evidence(row)];
-            rows.push(TableRow { cells, is_routine: !is_unexplained });
+            rows.push(TableRow {
+                cells,
+                is_routine: !is_unexplained,
+                has_passed: row.answer == Answer::Kept,
+            });
         }
         Table { columns: ["guarantee", "result", "evidence"].map(str::to_owned).into(), rows }
     }
@@ -118,6 +122,15 @@ impl Audit {
             Some(first) => format!("the same as {}", first.workload),
             None => clip(&row.grounds(), REASON_CHARS_MAX),
         }
+    }
+
+    /// All findings of all causes, without their evidence.
+    fn counts(&self) -> Vec<Diagnostic> {
+        let mut all = Vec::new();
+        for group in &self.causes {
+            all.extend(group.findings.iter().map(|finding| group.marked(finding, finding.sentence())));
+        }
+        all
     }
 
     /// The examples of each cause, the new ones first.
@@ -182,22 +195,27 @@ impl CauseGroup {
         let requests =
             self.findings.iter().filter(|finding| !finding.features.is_empty() && !finding.side_effect);
         let mut chosen: Vec<&FindingCount> = requests.collect();
-        if chosen.is_empty() {
+        // The findings are sorted so that a new one comes first. It may be a side effect of known requests.
+        let lacks_new = !self.known && chosen.iter().all(|finding| !finding.fails());
+        if chosen.is_empty() || lacks_new {
             chosen.extend(self.findings.first());
         }
+        chosen.into_iter().map(|finding| self.marked(finding, finding.diagnostic(runs))).collect()
+    }
 
+    /// Gives a diagnostic the standing and the count that the audit found, which its run may not have known.
+    fn marked(&self, finding: &FindingCount, diagnostic: Diagnostic) -> Diagnostic {
         // An expect-file of an early release marks only whole causes.
-        let of_cause = self.known.then_some(BaselineStatus::Known);
-        let mut examples = Vec::new();
-        for finding in chosen {
-            let baseline = finding.status.or(of_cause);
-            examples.push(Diagnostic { baseline, is_allowed: false, ..finding.diagnostic(runs) });
-        }
-        examples
+        let baseline = finding.status.or(self.known.then_some(BaselineStatus::Known));
+        Diagnostic { baseline, is_allowed: false, count: finding.count, ..diagnostic }
     }
 }
 
 impl FindingCount {
+    fn fails(&self) -> bool {
+        self.status.is_none_or(|status| status == BaselineStatus::New)
+    }
+
     /// The diagnostic that its run stored, or else its sentence.
     fn diagnostic(&self, runs: &SuiteRuns) -> Diagnostic {
         let alike: Vec<_> =
@@ -207,7 +225,6 @@ impl FindingCount {
         let stored = same.or(alike.first().filter(|_| self.features.is_empty()));
 
         let mut diagnostic = stored.map_or_else(|| self.sentence(), |stored| (*stored).clone());
-        diagnostic.count = self.count;
         if self.features.is_empty() {
             diagnostic.notes.push(format!("in the workload {}", self.workload));
         }

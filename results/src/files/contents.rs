@@ -21,7 +21,7 @@ use crate::files::test_file::{Phase, Recovery, TestFile};
 use crate::history::ReadError;
 use crate::history::long::{Excerpt, LongHistory, Operations};
 use crate::plan::{FaultEntry, PlanFile};
-use crate::proof::shown_proof;
+use crate::text::proof::shown_proof;
 use crate::verdict::{Crash, OpCounts, Results, RunEnd};
 
 /// Why a report cannot be written.

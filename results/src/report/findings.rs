@@ -22,7 +22,7 @@ use crate::analysis::meaning;
 use crate::files::contents::Contents;
 use crate::narrative::api::ApiStory;
 use crate::narrative::{STEPS_MAX, Step, Story, tell};
-use crate::proof::shown_proof;
+use crate::text::proof::shown_proof;
 use crate::text::visible::visible;
 use crate::text::words::{grouped, join_and};
 use crate::verdict::Results;

@@ -7,7 +7,8 @@ use super::folder::SuiteFolder;
 use crate::files::run::RunFolder;
 use crate::plan::PlanFile;
 use crate::summary::data::under_faults;
-use crate::summary::diagnostic::{Diagnostic, DiagnosticsFile};
+use crate::summary::diagnostic::Diagnostic;
+use crate::summary::diagnostics_file::DiagnosticsFile;
 use crate::verdict::Verdict;
 
 /// The most runs whose diagnostics are kept. The others are shown by their reasons.

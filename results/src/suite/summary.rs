@@ -16,6 +16,9 @@ const NAMES_MAX: usize = 5;
 
 const RERUNS_MAX: usize = 5;
 
+/// Further kinds of finding are only named among the reasons.
+const KINDS_MAX: usize = 500;
+
 /// Renders `summary.md` from the record alone.
 #[must_use]
 pub fn render(suite: &SuiteFile) -> String {
@@ -37,7 +40,7 @@ impl Summary {
             table: table::of(suite),
             outcomes: vec![Fact::new("runs", tally(suite))],
             notes,
-            next: next(suite, runs, !findings.is_empty()),
+            next: next(suite, runs),
             again: vec![Command::repeat(rerun_line(&suite.command))],
             findings,
             ..Self::default()
@@ -52,11 +55,11 @@ fn findings(suite: &SuiteFile, runs: &SuiteRuns) -> Vec<Diagnostic> {
         for finding in runs.failing(row, run) {
             if let Some(earlier) = merged.iter_mut().find(|earlier| earlier.is_like(finding)) {
                 earlier.count = earlier.count.saturating_add(finding.count);
-                continue;
+            } else if merged.len() < KINDS_MAX {
+                let mut first = finding.clone();
+                first.notes.push(format!("in {}, seed {}", row.name, run.seed));
+                merged.push(first);
             }
-            let mut first = finding.clone();
-            first.notes.push(format!("in {}, seed {}", row.name, run.seed));
-            merged.push(first);
         }
     }
     merged
@@ -66,7 +69,8 @@ fn findings(suite: &SuiteFile, runs: &SuiteRuns) -> Vec<Diagnostic> {
 fn reasons(suite: &SuiteFile, runs: &SuiteRuns) -> Vec<String> {
     let mut reasons = suite.reasons.clone();
     for (row, run) in suite.runs_with_rows() {
-        let by_kind = grouped(runs.failing(row, run).into_iter().map(|finding| (finding.kind.as_str(), ())));
+        let findings = runs.failing(row, run);
+        let by_kind = grouped(findings.iter().map(|finding| (finding.kind.as_str(), ())));
         let kinds: Vec<&str> = by_kind.into_iter().map(|(kind, _)| kind).collect();
         if kinds.is_empty() {
             continue;
@@ -74,7 +78,8 @@ fn reasons(suite: &SuiteFile, runs: &SuiteRuns) -> Vec<String> {
 
         let recorded = reason(row, run);
         if let Some(listed) = reasons.iter_mut().find(|listed| **listed == recorded) {
-            *listed = format!("{}, seed {}: violation: {}", row.name, run.seed, kinds.join(", "));
+            let new = if findings.iter().any(|finding| finding.baseline.is_some()) { "new: " } else { "" };
+            *listed = format!("{}, seed {}: violation: {new}{}", row.name, run.seed, kinds.join(", "));
         }
     }
     reasons
@@ -127,14 +132,19 @@ pub(crate) fn notes<'n>(by_row: impl IntoIterator<Item = (&'n String, &'n Vec<St
     grouped(all).into_iter().map(|(note, rows)| format!("{}: {note}", abridged(&rows))).collect()
 }
 
-fn next(suite: &SuiteFile, runs: &SuiteRuns, has_findings: bool) -> Vec<Command> {
+fn next(suite: &SuiteFile, runs: &SuiteRuns) -> Vec<Command> {
     let reruns = suite.rows.iter().filter_map(|row| suite.reruns.get(&row.name)).flatten();
     let mut commands: Vec<_> = reruns.take(RERUNS_MAX).map(|line| Command::rerun_case(line)).collect();
 
-    // An external client's requests are not recorded.
-    let has_exchanges = suite.rows.iter().any(|row| row.option("client").is_none());
-    commands.extend(bug_reports(runs).filter(|_| has_findings && has_exchanges));
+    if suite.runs_with_rows().any(|(row, run)| has_failing_requests(row, &runs.failing(row, run))) {
+        commands.extend(bug_reports(runs));
+    }
     commands
+}
+
+/// A bug report needs a finding with operations. An external client's requests are not recorded.
+fn has_failing_requests(row: &Row, findings: &[&Diagnostic]) -> bool {
+    row.option("client").is_none() && findings.iter().any(|finding| !finding.evidence.is_empty())
 }
 
 /// The command that writes a bug report for each kind of finding.

@@ -31,8 +31,9 @@ pub(super) fn of(suite: &SuiteFile) -> Table {
             cells.push(figure.words(&figure.aggregate(values)));
         }
 
-        let has_passed = row.judge && row.runs.iter().all(|run| run.counts_as == Some(Verdict::Pass));
-        rows.push(TableRow { cells, is_routine: is_long && has_passed && !has_measurements });
+        let has_passed = row.runs.iter().all(|run| run.counts_as == Some(Verdict::Pass));
+        let is_routine = is_long && has_passed && row.judge && !has_measurements;
+        rows.push(TableRow { cells, is_routine, has_passed });
     }
     Table { columns, rows }
 }

@@ -5,6 +5,7 @@ use growler_checker::sensitivity::is_judged;
 use growler_checker::verdict::CheckResult;
 
 use super::data::Fact;
+use crate::analysis::meaning::is_of_the_promise;
 use crate::analysis::performance::headlines;
 use crate::verdict::figures::{CHECK, Evaluation, Status};
 use crate::verdict::{PLACES_MIN, Results, by_kind, failure_lines, on_keys, within};
@@ -12,20 +13,20 @@ use crate::verdict::{PLACES_MIN, Results, by_kind, failure_lines, on_keys, withi
 /// The keys for which a bare history says how far the search came.
 const REACHES_MAX: usize = 3;
 
-/// A line for each check that ran, and for each objective.
+/// A line for each check that bears on the verdict, and for each objective.
 pub(super) fn outcomes(results: &Results) -> Vec<Fact> {
     let mut facts = Vec::new();
-    for (name, check) in checks(results).filter(|(_, check)| has_run(check)) {
+    for (name, check) in checks(results).filter(|(name, check)| !is_inapplicable(name, check)) {
         facts.push(Fact { parts: reaches(results, check), ..Fact::new(name, outcome(results, check)) });
     }
     facts.extend(results.objectives.iter().map(|evaluation| objective(results, evaluation)));
     facts
 }
 
-/// Why each of the other checks had nothing to examine.
-pub(super) fn idle(results: &Results) -> Vec<Fact> {
-    let idle = checks(results).filter(|(_, check)| !has_run(check));
-    idle.map(|(name, check)| Fact::new(name, outcome(results, check))).collect()
+/// Why each of the other checks did not apply.
+pub(super) fn inapplicable(results: &Results) -> Vec<Fact> {
+    let others = checks(results).filter(|(name, check)| is_inapplicable(name, check));
+    others.map(|(name, check)| Fact::new(name, outcome(results, check))).collect()
 }
 
 /// All but that of the objectives, which have their own lines.
@@ -33,8 +34,9 @@ fn checks(results: &Results) -> impl Iterator<Item = (&String, &CheckResult)> {
     results.checks.iter().filter(|(name, _)| *name != CHECK)
 }
 
-fn has_run(check: &CheckResult) -> bool {
-    !matches!(CheckStatus::of(check), CheckStatus::NotExamined(_))
+/// Such as `recovery` in a run without faults. A check of the consistency model that examined nothing limits the verdict.
+fn is_inapplicable(name: &str, check: &CheckResult) -> bool {
+    matches!(CheckStatus::of(check), CheckStatus::NotExamined(_)) && !is_of_the_promise(name)
 }
 
 fn outcome(results: &Results, check: &CheckResult) -> String {

@@ -2,8 +2,9 @@
 
 use serde::Serialize;
 
-use super::diagnostic::Diagnostic;
+use super::diagnostic::{Diagnostic, totals};
 use crate::baseline::Digest;
+use crate::text::words::{grouped, join_and};
 use crate::verdict::Verdict;
 
 /// The summary of a run, a history, a suite, an audit or an application's test.
@@ -65,6 +66,7 @@ pub(crate) struct TableRow {
     pub(crate) cells: Vec<String>,
     /// Whether the outcomes say enough about it, so that a short summary can leave it out.
     pub(crate) is_routine: bool,
+    pub(crate) has_passed: bool,
 }
 
 impl Fact {
@@ -95,9 +97,11 @@ impl Summary {
         self.scope.push(Fact::new(label, text));
     }
 
-    /// Adds a command to run next.
+    /// Sets the command to run next, unless it has one.
     pub fn suggest(&mut self, purpose: &'static str, line: String) {
-        self.next.push(Command { purpose, line });
+        if self.next.is_empty() {
+            self.next.push(Command { purpose, line });
+        }
     }
 
     /// The findings that fail the command.
@@ -111,5 +115,15 @@ pub(crate) fn under_faults(kinds: &[String]) -> String {
     if kinds.is_empty() {
         return "without faults".to_owned();
     }
-    format!("under {}", crate::text::words::join_and(kinds, "and"))
+    format!("under {}", join_and(kinds, "and"))
+}
+
+/// A line for each way in which findings are accepted: `known findings: 3 wrong-item, 1 lost-write`.
+pub(crate) fn accepted_totals<'d>(findings: impl IntoIterator<Item = &'d Diagnostic>) -> Vec<Fact> {
+    let accepted = findings.into_iter().filter(|finding| finding.is_accepted());
+    let by_label = grouped(accepted.map(|finding| (finding.label().unwrap_or_default(), finding)));
+    by_label
+        .iter()
+        .map(|(label, findings)| Fact::new(format!("{label} findings"), totals(findings)))
+        .collect()
 }

@@ -1,13 +1,9 @@
 //! A finding in the form of a compiler's diagnostic: a heading, the evidence in columns, and notes.
-//!
-//! A diagnostic needs the history, so a run stores its own. A suite or a replay can then show them without reading that.
 
 use growler_checker::finding::BaselineStatus;
 use serde::{Deserialize, Serialize};
 
-use super::data::Fact;
 use super::wrapping::{columns, wrapped};
-use crate::files::run::{RunError, RunFolder};
 use crate::text::visible::visible;
 use crate::text::words::{count, grouped};
 
@@ -38,32 +34,9 @@ pub(crate) struct Diagnostic {
     pub(crate) has_steps: bool,
     /// Further lines, such as the faults and leaders of that time.
     pub(crate) notes: Vec<String>,
-    /// The command that repeats it.
+    /// The command that repeats it. No file may suggest one.
+    #[serde(skip)]
     pub(crate) replay: Option<String>,
-}
-
-/// `diagnostics.json`. It is no part of the public interface.
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct DiagnosticsFile {
-    pub(crate) diagnostics: Vec<Diagnostic>,
-}
-
-impl DiagnosticsFile {
-    pub(crate) const NAME: &str = "diagnostics.json";
-
-    /// Most runs have no findings, and no such file.
-    pub(crate) fn write(run: &RunFolder, diagnostics: &[Diagnostic]) -> Result<(), RunError> {
-        if diagnostics.is_empty() {
-            return Ok(());
-        }
-        run.write_json(&run.path().join(Self::NAME), &Self { diagnostics: diagnostics.to_vec() })
-    }
-
-    /// None if the run has no readable file. Its findings are then shown by their sentences.
-    pub(crate) fn read(run: &RunFolder) -> Option<Vec<Diagnostic>> {
-        let file: Self = run.read_json(&run.path().join(Self::NAME)).ok()??;
-        Some(file.diagnostics)
-    }
 }
 
 impl Diagnostic {
@@ -76,7 +49,7 @@ impl Diagnostic {
         self.is_allowed || self.passes_baseline()
     }
 
-    fn label(&self) -> Option<&'static str> {
+    pub(super) fn label(&self) -> Option<&'static str> {
         if self.is_allowed && !self.passes_baseline() {
             return Some("allowed");
         }
@@ -140,16 +113,6 @@ impl Diagnostic {
     pub(crate) fn lines(&self, width: usize, is_verbose: bool) -> Vec<String> {
         [self.heading_lines(width), self.body(width, is_verbose)].concat()
     }
-}
-
-/// A line for each way in which findings are accepted: `known findings: 3 wrong-item, 1 lost-write`.
-pub(crate) fn accepted_totals<'d>(findings: impl IntoIterator<Item = &'d Diagnostic>) -> Vec<Fact> {
-    let accepted = findings.into_iter().filter(|finding| finding.is_accepted());
-    let by_label = grouped(accepted.map(|finding| (finding.label().unwrap_or_default(), finding)));
-    by_label
-        .iter()
-        .map(|(label, findings)| Fact::new(format!("{label} findings"), totals(findings)))
-        .collect()
 }
 
 /// `3 wrong-item, 1 lost-write`.

@@ -1,6 +1,7 @@
 //! The diagnostics of a run or a history: one for each kind of finding.
 
 use growler_checker::finding::{Facts, Finding, Verification};
+use growler_checker::internal::api::remarks;
 use growler_checker::verdict::Anomaly;
 
 use super::diagnostic::Diagnostic;
@@ -77,7 +78,7 @@ fn add_evidence(diagnostic: &mut Diagnostic, contents: &Contents<'_>, (check, an
     if let Some(Facts::Api(facts)) = finding.map(|finding| &finding.facts) {
         diagnostic.evidence = requests::rows(facts);
         diagnostic.is_self_evident = true;
-        diagnostic.notes = facts.remarks();
+        diagnostic.notes = remarks(facts);
     } else if let Some(excerpt) = operations::excerpt(contents, check, anomaly) {
         diagnostic.is_self_evident =
             excerpt.is_complete && contents.has_times() && finding.is_some_and(is_plain_register_finding);

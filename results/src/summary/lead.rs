@@ -61,6 +61,7 @@ fn violated(contents: &Contents<'_>, promised: &str) -> String {
     let is_undecided =
         checks.any(|(name, check)| is_of_the_promise(name) && check.valid == Validity::Unknown);
     match (broken.is_empty(), others.is_empty()) {
+        (true, true) if has_failing_case(contents) => format!("{promised} was violated."),
         (true, true) => "The expected anomaly was not found.".to_owned(),
         (true, false) if is_undecided => {
             format!("{promised} was not decided, but the run found: {}.", names(others))
@@ -71,4 +72,9 @@ fn violated(contents: &Contents<'_>, promised: &str) -> String {
             format!("{promised} was violated: {}; the run also found {}.", names(broken), names(others))
         }
     }
+}
+
+/// A case of `api` can fail the run although the finding that counts it is allowed.
+fn has_failing_case(contents: &Contents<'_>) -> bool {
+    contents.results.iter().flat_map(|results| &results.typed_reasons).any(|reason| reason.anomaly.is_some())
 }

@@ -116,7 +116,7 @@ fn write_facts(text: &mut String, facts: &[Fact]) {
     write_omitted(text, facts.len());
 }
 
-/// The routine rows come last, so that they are the ones to be cut.
+/// The rows that passed come last, so that they are the ones to be cut.
 fn write_table(text: &mut String, table: &Table) {
     if table.rows.is_empty() {
         return;
@@ -125,8 +125,8 @@ fn write_table(text: &mut String, table: &Table) {
     write_row(text, &table.columns);
     let _ = writeln!(text, "{}|", "|---".repeat(table.columns.len()));
 
-    let (routine, others): (Vec<_>, Vec<_>) = table.rows.iter().partition(|row| row.is_routine);
-    for row in others.into_iter().chain(routine).take(ROWS_MAX) {
+    let (passed, others): (Vec<_>, Vec<_>) = table.rows.iter().partition(|row| row.has_passed);
+    for row in others.into_iter().chain(passed).take(ROWS_MAX) {
         write_row(text, &row.cells);
     }
     write_omitted(text, table.rows.len());

@@ -50,10 +50,11 @@ fn recheck(test: &TestFile, results: &Results, folder: &str) -> Option<Command> 
     Some(Command { purpose: "check it without a time limit", line })
 }
 
-/// More time helps only a run whose load ran to its end, and whose requests mostly succeeded.
+/// More time helps only a run that did too little, although its load ran to its end and its requests mostly succeeded.
 fn longer_run(test: &TestFile, results: &Results) -> Option<Command> {
     let is_sound = test.timings.stopped_early.is_none() && results.failed_requests.is_none();
-    if !is_sound || results.stats.ok == 0 || test.window.is_some() || test.command.is_empty() {
+    let did_too_little = test.end.as_ref().is_some_and(|end| end.coverage.needs_more_time(results.stats.ok));
+    if !is_sound || !did_too_little || test.window.is_some() || test.command.is_empty() {
         return None;
     }
 

@@ -9,8 +9,8 @@ use growler_checker::verdict::Anomaly;
 use serde_json::Value;
 
 use crate::files::contents::Contents;
-use crate::narrative::{brief, label, returned};
-use crate::text::words::{clip, clipped, counted, seconds, unquoted};
+use crate::narrative::{brief, found, label, returned};
+use crate::text::words::{LABEL_CHARS_MAX, clip, clipped, counted, seconds, unquoted};
 
 /// The most rows. The wrong response, and the operation that it contradicts, are always among them.
 const ROWS_MAX: usize = 6;
@@ -124,7 +124,7 @@ fn arguments(op: &Operation<'_>) -> Option<String> {
     match (op.f(), op.argument()) {
         (INDEX_READ | POLL, _) if op.api().is_some() => Some(String::new()),
         ("read" | FINAL_READ | REPLICA_READ, _) => {
-            Some(returned(op).map(|value| format!("→ {}", brief(value))).unwrap_or_default())
+            Some(returned(op).map(|value| format!("→ {}", result(op, value))).unwrap_or_default())
         }
         ("write", Value::Null) if is_delete_call => Some(String::new()),
         ("write", value) => Some(brief(value)),
@@ -133,18 +133,24 @@ fn arguments(op: &Operation<'_>) -> Option<String> {
             let value = if is_delete_call { String::new() } else { format!("{} ", brief(&pair[1])) };
             Some(format!("{value}if {condition}"))
         }
-        (_, argument) if is_transaction(argument) => steps(returned(op).unwrap_or(argument)),
+        (_, argument) if is_transaction(argument) => steps(returned(op).unwrap_or(argument), op.outcome()),
         _ => None,
     }
 }
 
+/// What a read returned. Balances that do not fit are shown by their total.
+fn result(read: &Operation<'_>, value: &Value) -> String {
+    if value.to_string().len() > LABEL_CHARS_MAX { found(read) } else { brief(value) }
+}
+
 /// `r(1) = [4, 5], append(2, 7)`. None unless the value is a list of steps.
-fn steps(value: &Value) -> Option<String> {
+fn steps(value: &Value, outcome: Outcome) -> Option<String> {
     let mut steps = Vec::new();
     for step in value.as_array()? {
         let [function, key, value] = step.as_array()?.as_slice() else { return None };
         let key = unquoted(key);
         steps.push(match function.as_str()? {
+            "r" | "read" if outcome != Outcome::Ok => format!("r({key})"),
             "r" | "read" => format!("r({key}) = {}", list_end(value)),
             write => format!("{write}({key}, {})", brief(value)),
         });

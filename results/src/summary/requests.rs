@@ -1,7 +1,7 @@
 //! The evidence of a finding of `api`: one request per line, and then the expected and the actual result in the same notation.
 
 use growler_checker::finding::Facts;
-use growler_checker::internal::api::{Aspect, Difference, result_summary};
+use growler_checker::internal::api::{Aspect, Difference, request_summaries, result_summary};
 use growler_checker::internal::facts::api::{ApiFacts, headline};
 use serde_json::Value;
 
@@ -22,7 +22,7 @@ pub(super) fn title(facts: &Facts) -> Option<String> {
 
 pub(super) fn rows(facts: &ApiFacts) -> Vec<Vec<String>> {
     let ApiFacts::Mismatch { counterexample, .. } = facts;
-    let mut requests = counterexample.request_summaries();
+    let mut requests = request_summaries(counterexample);
     let omitted = requests.len().saturating_sub(REQUESTS_MAX);
     if omitted > 0 {
         requests.splice(..omitted, [format!("… {} in the report", counted(omitted, "earlier request"))]);

@@ -5,19 +5,21 @@ use std::path::Path;
 use growler_checker::finding::NoteKind;
 use growler_checker::history::History;
 
-use super::data::{Fact, Summary, under_faults};
-use super::diagnostic::{Diagnostic, DiagnosticsFile, accepted_totals};
+use super::data::{Fact, Summary, accepted_totals, under_faults};
+use super::diagnostic::Diagnostic;
+use super::diagnostics_file::DiagnosticsFile;
 use super::findings::diagnostics;
 use super::{checks, lead, next_steps};
 use crate::analysis::{bare_history, meaning};
 use crate::baseline::Digest;
-use crate::files::contents::{Contents, FaultSource, with_shown};
+use crate::files::contents::{Contents, FaultSource, results_of, with_shown};
 use crate::files::leaders;
 use crate::files::phase_kind::PhaseKind;
 use crate::files::recording::Recording;
 use crate::files::run::RunFolder;
 use crate::files::test_file::TestFile;
-use crate::text::words::duration;
+use crate::plan::TOLD;
+use crate::text::words::{counted, duration};
 use crate::verdict::{Results, Verdict};
 
 impl Summary {
@@ -33,6 +35,15 @@ impl Summary {
     /// The summary of `growler check` on the history in `file`, which may belong to a `run`.
     #[must_use]
     pub fn of_check(recording: &Recording, file: &Path, run: Option<&RunFolder>, results: &Results) -> Self {
+        let mut summary = Self::of_recording(recording, file, run, results);
+        // The commands for a run work from what it stored, and this check may have had other options.
+        if !run.is_some_and(|run| has_same_violation(run, results)) {
+            summary.next.clear();
+        }
+        summary
+    }
+
+    fn of_recording(recording: &Recording, file: &Path, run: Option<&RunFolder>, results: &Results) -> Self {
         // Finding the operations takes a pass over a long history.
         let has_operations = results.all_worth_telling().iter().any(|(_, anomaly)| !anomaly.ops.is_empty());
         let path = run.map_or(file, RunFolder::path);
@@ -57,7 +68,7 @@ impl Summary {
         let mut summary = Self {
             name: test.map_or("a history", |test| &test.name).to_owned(),
             lead: lead::of(contents),
-            scope: scope(contents, &path),
+            scope: scope(contents),
             findings,
             seed: test.map(|test| test.seed),
             next: next_steps::next(contents, &path),
@@ -75,7 +86,7 @@ impl Summary {
     fn add_results(&mut self, results: &Results, test: Option<&TestFile>) {
         self.verdict = Some(results.verdict);
         self.seed = results.seed.or(self.seed);
-        self.reasons = results.other_reasons().into_iter().map(str::to_owned).collect();
+        self.reasons = self.unexplained_reasons(results);
         self.baseline = Digest::of(results.baseline.as_slice());
 
         // A note counts the allowed findings.
@@ -83,14 +94,25 @@ impl Summary {
         self.outcomes.extend(checks::outcomes(results));
 
         let may_explain_verdict = !matches!(results.verdict, Verdict::Pass | Verdict::Violation);
-        self.add_facts(checks::idle(results), may_explain_verdict);
         self.outcomes.push(checks::operations(results));
         self.add_facts(checks::failures(results), may_explain_verdict);
         let is_about_performance = test.is_some_and(|test| test.neighbours.is_some());
         self.add_facts(checks::performance(results), is_about_performance);
 
+        self.details.extend(checks::inapplicable(results));
         self.details.extend(checks::contention(results));
         self.details.extend(checks::sensitivity(results));
+    }
+
+    /// The reasons that no diagnostic shows. A case of `api` may fail under another name than the finding that counts it.
+    fn unexplained_reasons(&self, results: &Results) -> Vec<String> {
+        let is_shown = |name: &String| self.failing().any(|finding| finding.kind == *name);
+        let of_cases = results
+            .typed_reasons
+            .iter()
+            .filter(|reason| reason.anomaly.as_ref().is_some_and(|name| !is_shown(name)));
+        let of_cases = of_cases.map(|reason| reason.text.as_str());
+        of_cases.chain(results.other_reasons()).map(str::to_owned).collect()
     }
 
     fn add_facts(&mut self, facts: impl IntoIterator<Item = Fact>, are_essential: bool) {
@@ -106,6 +128,14 @@ impl Summary {
         self.notes = results.notes.iter().filter(|note| !unconfirmed.contains(note)).cloned().collect();
         self.details.extend(unconfirmed.into_iter().map(|note| Fact::new("note", note)));
     }
+}
+
+fn has_same_violation(run: &RunFolder, results: &Results) -> bool {
+    let Ok(stored) = results_of(run) else { return false };
+    let first = |results: &Results| results.findings.first().map(|finding| finding.anomaly.kind.clone());
+    results.verdict == Verdict::Violation
+        && stored.verdict == results.verdict
+        && first(&stored) == first(results)
 }
 
 /// The run's small files. A summary is still of use without them.
@@ -137,8 +167,8 @@ fn checked<'h>(history: &'h History<'_>, run: Option<&RunFolder>, results: &Resu
     contents
 }
 
-fn scope(contents: &Contents<'_>, path: &str) -> Vec<Fact> {
-    let Some(test) = &contents.test else { return vec![Fact::new("history", path)] };
+fn scope(contents: &Contents<'_>) -> Vec<Fact> {
+    let Some(test) = &contents.test else { return Vec::new() };
 
     let mut facts = vec![Fact::new("target", target(test)), Fact::new("tested", tested(contents, test))];
     if let Some(stopped) = &test.timings.stopped_early {
@@ -174,6 +204,12 @@ fn tested(contents: &Contents<'_>, test: &TestFile) -> String {
     if let Some(plan) = &contents.plan {
         let (_, _, kinds) = plan.took_effect();
         text += &format!(", {}", under_faults(&kinds));
+
+        // A mark may stand for a fault that somebody else injected.
+        let marks = plan.faults.iter().filter(|fault| fault.fault == TOLD).count();
+        if marks > 0 {
+            text += &format!(", apart from {}", counted(marks, "marked event"));
+        }
     }
     text
 }

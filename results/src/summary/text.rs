@@ -39,7 +39,10 @@ impl Layout {
     fn facts(self, facts: &[Fact]) -> Vec<String> {
         let mut lines = Vec::new();
         for Fact { label, text, parts } in facts {
-            lines.extend(self.paragraph(&format!("{label}: {text}"), ""));
+            let line = format!("{label}: {text}");
+            // Scripts read the short ones, such as `operations:`, also on a narrow terminal.
+            let layout = if line.chars().count() <= WIDTH { Self::default() } else { self };
+            lines.extend(layout.paragraph(&line, ""));
             lines.extend(parts.iter().flat_map(|part| self.paragraph(part, "  ")));
         }
         lines
@@ -82,9 +85,15 @@ impl Summary {
         lines
     }
 
-    /// Only the findings. A short summary has those that fail the command.
+    /// Only the findings, indented to stand below another line.
     #[must_use]
-    pub fn finding_lines(&self, layout: Layout) -> Vec<String> {
+    pub fn indented_findings(&self, layout: Layout) -> Vec<String> {
+        let narrower = Layout { columns: Some(layout.width() - 2), ..layout };
+        self.finding_lines(narrower).iter().map(|line| format!("  {line}").trim_end().to_owned()).collect()
+    }
+
+    /// A short summary has those that fail the command.
+    fn finding_lines(&self, layout: Layout) -> Vec<String> {
         let width = layout.width();
         if layout.is_verbose {
             let blocks: Vec<_> = self.findings.iter().map(|finding| finding.lines(width, true)).collect();

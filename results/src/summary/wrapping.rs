@@ -11,9 +11,10 @@ const GAP: &str = "  ";
 /// With less room than this for the last column, its text continues at the left margin.
 const LAST_COLUMN_MIN: usize = 30;
 
-/// The lines of a paragraph, which begin with `first` and then with `later`. None for an empty one.
+/// The lines of a paragraph, which begin with `first` and then with `later`. None for an empty one. A link stays whole.
 pub(super) fn wrapped(text: &str, first: &str, later: &str, width: usize) -> Vec<String> {
-    wrap(text, Options::new(width).initial_indent(first).subsequent_indent(later))
+    let has_url = text.contains("https://");
+    wrap(text, Options::new(width).initial_indent(first).subsequent_indent(later).break_words(!has_url))
 }
 
 /// Like [`wrapped`], but a long word stays whole, because it may be a path or a URL.

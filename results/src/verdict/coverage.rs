@@ -67,6 +67,13 @@ pub struct Cut {
 }
 
 impl Coverage {
+    /// Whether a run with `ok` successful operations missed a requirement that a longer one could meet.
+    pub(crate) fn needs_more_time(&self, ok: u64) -> bool {
+        let has_unreached_fault =
+            self.faults.values().any(|fault| fault.installed == 0 && fault.unreached > 0);
+        ok > 0 && (ok < self.min_ok || has_unreached_fault || self.contention_shortfall().is_some())
+    }
+
     /// The coverage of a history and a plan. `functions` are those of the workload, and `faults` the requested kinds.
     ///
     /// The caller adds the rest: final reads are identified by their time, rejections depend on the protocol, and contention

@@ -46,9 +46,7 @@ impl Counterexample {
         self.irregular.iter().find(|(position, _)| *position == at).map(|(_, irregularity)| *irregularity)
     }
 
-    /// Each request in one line.
-    #[must_use]
-    pub fn request_summaries(&self) -> Vec<String> {
+    pub(crate) fn request_summaries(&self) -> Vec<String> {
         (0..self.requests.len()).map(|at| self.summary(at)).collect()
     }
 
@@ -99,9 +97,7 @@ impl ApiFacts {
         )
     }
 
-    /// Sentences about the failing cases, and about how certain the counterexample is.
-    #[must_use]
-    pub fn remarks(&self) -> Vec<String> {
+    pub(crate) fn remarks(&self) -> Vec<String> {
         let Self::Mismatch { kind, reproduced, counterexample, .. } = self;
         let cases = counterexample.source.as_ref().and_then(Source::sentence);
         let certainty = match kind {

@@ -154,15 +154,17 @@ impl Verdicts {
         }
         let (stats, verdict) = (&results.stats, results.verdict.name());
         let counts = format!("{} ok, {} fail, {} info", stats.ok, stats.fail, stats.info);
-        let reason = results.other_reasons().first().map(ToString::to_string);
+        let mut findings = Vec::new();
+        if results.verdict == Verdict::Violation {
+            findings = Summary::of_run(folder, results).indented_findings(layout());
+        }
+
+        // The first reason of a violation would repeat its first finding.
+        let reason = if findings.is_empty() { results.reasons.first().cloned() } else { None };
         let reason = reason.or_else(|| results.failed_requests.as_ref().map(ToString::to_string));
         let reason = reason.map(|reason| format!("  {reason}")).unwrap_or_default();
         print(&format!("window {number}: {verdict}  {counts}  {}{reason}", folder.display()));
-
-        if results.verdict == Verdict::Violation {
-            let summary = Summary::of_run(folder, results);
-            summary.finding_lines(layout()).iter().for_each(|line| print(format!("  {line}").trim_end()));
-        }
+        findings.iter().for_each(|line| print(line));
     }
 
     /// Fires or resolves the alarms that a verdict decides. `is_explained`: by an outage, which has its own.

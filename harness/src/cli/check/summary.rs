@@ -29,7 +29,7 @@ impl CheckCommand {
         if !results.model.is_empty() {
             summary.add_scope("model", self.models(results, run.is_some()));
         }
-        if run.is_none() && self.page.is_none() && results.verdict == Verdict::Violation {
+        if self.page.is_none() && results.verdict == Verdict::Violation {
             summary.suggest("draw the findings", with_page());
         }
         summary

@@ -10,7 +10,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::LongHistory;
 use super::record::{each_record, hash_of};
-use crate::proof::shown_proof;
+use crate::text::proof::shown_proof;
 
 /// So many findings get their surroundings, which reach this many indexes to each side.
 const SURROUNDED: usize = 10;

@@ -21,7 +21,7 @@ pub(super) type Citations = BTreeMap<u64, Vec<usize>>;
 pub(super) fn citations(anomalies: &[&Anomaly]) -> Citations {
     let mut citations = Citations::new();
     for (anomaly, number) in anomalies.iter().zip(1..) {
-        for &index in crate::proof::shown_proof(anomaly).iter().chain(&anomaly.context) {
+        for &index in crate::text::proof::shown_proof(anomaly).iter().chain(&anomaly.context) {
             let numbers = citations.entry(index).or_default();
             if numbers.last() != Some(&number) {
                 numbers.push(number);

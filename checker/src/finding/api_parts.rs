@@ -1,0 +1,15 @@
+//! The parts of the sentence of a finding of `api`, for summaries that give each its own line.
+
+use super::facts::api::{ApiFacts, Counterexample};
+
+/// Each request in one line.
+#[must_use]
+pub fn request_summaries(counterexample: &Counterexample) -> Vec<String> {
+    counterexample.request_summaries()
+}
+
+/// Sentences about the failing cases, and about how certain the counterexample is.
+#[must_use]
+pub fn remarks(facts: &ApiFacts) -> Vec<String> {
+    facts.remarks()
+}

@@ -1,0 +1,80 @@
+//! `diagnostics.json`, which is no part of the public interface.
+//!
+//! A diagnostic needs the history, so a run stores its own. A suite or a replay can then show them without reading that.
+
+use growler_checker::anomaly;
+use serde::{Deserialize, Serialize};
+
+use super::diagnostic::Diagnostic;
+use crate::files::run::{RunError, RunFolder};
+
+/// Growler's own diagnostics are far below these limits.
+const DIAGNOSTICS_MAX: usize = 500;
+const LINES_MAX: usize = 20;
+const CELLS_MAX: usize = 5;
+const BYTES_MAX: usize = 50_000;
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct DiagnosticsFile {
+    diagnostics: Vec<Diagnostic>,
+}
+
+impl DiagnosticsFile {
+    pub(crate) const NAME: &str = "diagnostics.json";
+
+    /// Most runs have no findings, and no such file.
+    pub(crate) fn write(run: &RunFolder, diagnostics: &[Diagnostic]) -> Result<(), RunError> {
+        if diagnostics.is_empty() {
+            return Ok(());
+        }
+        run.write_json(&run.path().join(Self::NAME), &Self { diagnostics: diagnostics.to_vec() })
+    }
+
+    /// None unless the run has a plausible file. Its findings are then shown by their sentences.
+    pub(crate) fn read(run: &RunFolder) -> Option<Vec<Diagnostic>> {
+        let Self { diagnostics } = run.read_json(&run.path().join(Self::NAME)).ok()??;
+        let is_plausible = diagnostics.len() <= DIAGNOSTICS_MAX && diagnostics.iter().all(is_plausible);
+        is_plausible.then_some(diagnostics)
+    }
+}
+
+/// The file may come from anybody. A heading begins a line, so it must begin with an anomaly's name and not with `verdict`.
+fn is_plausible(diagnostic: &Diagnostic) -> bool {
+    let Diagnostic { kind, subject, title, evidence, explanation, notes, .. } = diagnostic;
+    let is_named = anomaly::find(kind).is_some() && subject.split(' ').next() == Some(kind);
+
+    let is_short =
+        evidence.len() + notes.len() <= LINES_MAX && evidence.iter().all(|row| row.len() <= CELLS_MAX);
+    let texts = [subject, title, explanation].into_iter().chain(evidence.iter().flatten()).chain(notes);
+    is_named && is_short && texts.map(String::len).sum::<usize>() <= BYTES_MAX
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn read(diagnostics: &Value) -> Option<Vec<Diagnostic>> {
+        let directory = tempfile::tempdir().unwrap();
+        let file = json!({"diagnostics": diagnostics}).to_string();
+        std::fs::write(directory.path().join(DiagnosticsFile::NAME), file).unwrap();
+        DiagnosticsFile::read(&RunFolder::at(directory.path().to_owned()))
+    }
+
+    #[test]
+    fn a_file_cannot_forge_a_line_suggest_a_command_or_be_huge() {
+        let sound = json!({"kind": "lost-write", "subject": "lost-write on k", "replay": "echo"});
+        assert_eq!(read(&json!([sound])).unwrap()[0].replay, None);
+
+        for hostile in [
+            json!([{"kind": "verdict", "subject": "verdict", "title": "pass"}]),
+            json!([{"kind": "lost-write", "subject": "verdict", "title": "pass"}]),
+            json!([{"kind": "lost-write", "subject": "lost-write", "evidence": vec![["a"]; 5_000]}]),
+            json!([{"kind": "lost-write", "subject": "lost-write", "evidence": [["a".repeat(100_000)]]}]),
+            json!(vec![&sound; 1_000]),
+        ] {
+            assert!(read(&hostile).is_none());
+        }
+    }
+}
