@@ -25,6 +25,8 @@ enum Answer {
     Pass,
     /// Exit code 0, and the terminal says this.
     Says(&'static str),
+    /// The same with `-v`.
+    SaysInFull(&'static str),
     /// Exit code 2, and the verdict says this.
     Unknown(&'static str),
     /// Exit code 3.
@@ -33,7 +35,7 @@ enum Answer {
     Refused(&'static str),
 }
 
-use Answer::{Pass, Refused, Says, Unknown, Vacuous, Violation};
+use Answer::{Pass, Refused, Says, SaysInFull, Unknown, Vacuous, Violation};
 
 const fn case(file: &'static str, options: &'static str, answer: Answer) -> Case {
     Case { file, options, answer }
@@ -82,7 +84,7 @@ const CASES: &[Case] = &[
         Says("1, such as 1 of the object; an add was concurrent"),
     ),
     case("set-back-by-timestamp.jsonl", EVENTUAL_SET, Says("won by its timestamp")),
-    case("set-back-by-timestamp.jsonl", EVENTUAL_SET, Says("availability: not checked (only measured")),
+    case("set-back-by-timestamp.jsonl", EVENTUAL_SET, SaysInFull("availability: not checked (only measured")),
     case("late-failed-invoke.edn", "--promise serializable", Pass),
     case("late-failed-invoke.edn", "--min-availability 0.9", Unknown("has no such period")),
     case("eventual-unread.edn", "--promise eventual", Unknown("or more after its last write")),
@@ -197,6 +199,7 @@ fn every_case_gets_its_answer() {
             Violation(expected) => exit == 1 && found.iter().any(|name| expected.contains(name)),
             Pass => exit == 0,
             Says(text) => exit == 0 && stdout(&check_with(case, &[])).contains(text),
+            SaysInFull(text) => exit == 0 && stdout(&check_with(case, &["-v"])).contains(text),
             Unknown(reason) => exit == 2 && results["reasons"].to_string().contains(reason),
             Vacuous => exit == 3,
             Refused(reason) => exit == 254 && said.contains(reason),

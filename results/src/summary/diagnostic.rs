@@ -8,7 +8,7 @@ use crate::text::visible::visible;
 use crate::text::words::{count, grouped};
 
 /// The lines of an explanation in a short summary.
-const EXPLANATION_LINES_MAX: usize = 8;
+const EXPLANATION_LINES_MAX: usize = 12;
 
 /// The first finding of a kind.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
