@@ -40,7 +40,7 @@ use growler_results::Results;
 use growler_results::suite::{Row, Run, Shard, SuiteFile};
 
 pub(crate) use dry_run::outlook;
-pub(crate) use file::Seeds;
+pub(crate) use file::{RESERVED, Seeds};
 pub(crate) use merge::merge;
 pub(crate) use reports::Reports;
 pub(crate) use run::run;

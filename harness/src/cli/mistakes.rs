@@ -7,6 +7,7 @@ use clap::builder::StyledStr;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Arg, Command};
 
+use crate::campaign::suite::RESERVED;
 use crate::spec::hint::{self, FileKind, Topic};
 use crate::spec::{TestOptions, What};
 
@@ -189,6 +190,9 @@ impl Mistake<'_> {
         let [name] = hint::suggestions(Topic::OptionOf("test"), word, &names)[..] else { return None };
         match self.command.get_name() {
             _ if offers(self.command, name) => None,
+            "suite" if let Some((_, instead)) = RESERVED.iter().find(|(reserved, _)| *reserved == name) => {
+                Some((*instead).to_owned())
+            }
             "suite" => Some(format!(
                 "options of `growler test` go in the suite file: write `{name} = ...` under [defaults]"
             )),
@@ -228,15 +232,15 @@ impl Mistake<'_> {
         if is_address(word) && offers(self.command, "endpoint") {
             return Some("a server's address needs an option: `--endpoint URL`".to_owned());
         }
-        if let Some(list) = self.list_before(word) {
-            return Some(format!("separate the values of `--{list}` with commas, not spaces"));
-        }
         let path = Path::new(word);
         if let Some(kind) = FileKind::of_file(path) {
             return Some(kind.advice(word));
         }
         if self.command.get_name() == "test" && path.is_file() {
             return Some("check a recorded history with `growler check HISTORY`".to_owned());
+        }
+        if let Some(list) = self.list_before(word) {
+            return Some(format!("separate the values of `--{list}` with commas, not spaces"));
         }
         let option = What::containing(word).map(What::option).find(|option| offers(self.command, option))?;
         Some(format!("did you mean `--{option} {word}`?"))
@@ -245,7 +249,7 @@ impl Mistake<'_> {
     /// The option with a comma-separated list whose value this word follows.
     fn list_before(&self, word: &str) -> Option<&str> {
         let three = self.words.windows(3).find(|three| three[2] == word && !three[1].starts_with('-'))?;
-        let name = three[0].strip_prefix("--")?;
+        let name = three[0].strip_prefix("--").filter(|_| may_share_a_list(&three[1], word))?;
         let mut lists = self.command.get_arguments().filter(|option| option.get_value_delimiter().is_some());
         lists.any(|option| option.get_long() == Some(name)).then_some(name)
     }
@@ -267,4 +271,11 @@ impl Mistake<'_> {
             _ => Some(format!("{operand}: {}", operand.get_help()?)),
         }
     }
+}
+
+/// False if the word names something of another kind than the list's last value.
+fn may_share_a_list(list: &str, word: &str) -> bool {
+    let last = list.rsplit(',').next().unwrap_or_default();
+    let catalogues: Vec<What> = What::containing(word).collect();
+    catalogues.is_empty() || What::containing(last).any(|catalogue| catalogues.contains(&catalogue))
 }

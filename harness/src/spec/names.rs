@@ -124,12 +124,17 @@ impl What {
         Some(advice.to_owned())
     }
 
-    /// For a name that another option takes. No command has both `--workload` and `--model`.
+    /// For a name that another option of the same command takes.
     fn advice_on_other_catalogue(self, name: &str) -> Option<String> {
-        let other = Self::containing(name).find(|other| {
-            !matches!((self, other), (Self::Workloads, Self::Models) | (Self::Models, Self::Workloads))
-        })?;
+        let other = Self::containing(name).find(|other| self.shares_a_command_with(*other))?;
         Some(format!("it is one of the {}, for --{}", other.plural(), other.option()))
+    }
+
+    fn shares_a_command_with(self, other: Self) -> bool {
+        use What::{Anomalies, Bugs, Faults, Formats, Models, Promises, Recipes, Settings, Workloads};
+        let of_test = [Workloads, Faults, Recipes, Bugs, Settings, Promises, Anomalies];
+        let of_check = [Models, Formats, Promises, Anomalies];
+        [&of_test[..], &of_check].iter().any(|all| all.contains(&self) && all.contains(&other))
     }
 }
 

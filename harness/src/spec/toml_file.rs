@@ -43,7 +43,9 @@ fn with_hint<T: Document>(message: &str) -> Option<String> {
 
 /// The advice for a key of the top level that follows a section's header, and so became part of that section.
 pub(crate) fn place_at_top<T: Document>(key: &str) -> Option<String> {
-    keys_of::<T>().contains(&key).then(|| "it belongs at the top of the file, before any section".to_owned())
+    keys_of::<T>()
+        .contains(&key)
+        .then(|| "it belongs at the top level of the file, outside any other section".to_owned())
 }
 
 /// The keys of a struct that derives `Deserialize`.

@@ -17,8 +17,8 @@ use growler_checker::verdict::Anomaly;
 use serde::Serialize;
 
 use super::axis::{TimeTick, rounded};
+use crate::analysis::finding_context::title;
 use crate::narrative::{Step, Story};
-use crate::text::visible::visible;
 use contradiction::Contradiction;
 use upright::Upright;
 
@@ -188,7 +188,7 @@ fn lay_out(story: &Story<'_>, contradiction: Option<&Contradiction>, run_end_ns:
     let bands = story.faults.iter().enumerate().map(|(i, fault)| {
         let x = x_of(Mark::FaultStart(i)).unwrap_or(GUTTER);
         let right = x_of(Mark::FaultEnd(i)).unwrap_or(GUTTER + end);
-        let label = visible(&fault.title()).into_owned();
+        let label = title(fault);
         Band { x, width: rounded((right - x).max(2.0)), y: BAND_ROW * i as f64, label }
     });
     let callout =

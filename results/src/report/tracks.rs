@@ -128,7 +128,7 @@ fn marks(windows: &[((u64, u64), &FaultEntry)], axis: Axis) -> Value {
     let mark = |&((from, to), fault): &((u64, u64), &FaultEntry)| {
         let label = visible(fault.particular().unwrap_or_default());
         let until = if to > from { format!(" to {}", seconds(to)) } else { String::new() };
-        let about = format!("{label}: {}{until}", seconds(from));
+        let about = format!("mark {label}: {}{until}", seconds(from));
         context! { place => Serde(axis.interval(from, to)), label, about }
     };
     windows.iter().filter(|(_, fault)| fault.fault == TOLD).map(mark).collect()

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::file::{Row, Run, SuiteFile};
 use super::folder::SuiteFolder;
 use crate::files::run::RunFolder;
+use crate::files::test_file::TestFile;
 use crate::plan::PlanFile;
 use crate::summary::data::under_faults;
 use crate::summary::diagnostic::Diagnostic;
@@ -21,6 +22,8 @@ pub struct SuiteRuns {
     pub(crate) directory: Option<String>,
     /// By the name of the row, and the seed.
     diagnostics: BTreeMap<(String, u64), Vec<Diagnostic>>,
+    /// Whether `growler repro` has a finding to work on.
+    pub(super) has_reproducible_finding: bool,
     /// The kinds of fault that took effect in any run. None if no run has a plan.
     faults: Option<BTreeSet<String>>,
 }
@@ -54,6 +57,14 @@ impl SuiteRuns {
             && let Some(diagnostics) = DiagnosticsFile::read(&directory)
         {
             self.diagnostics.insert((row.name.clone(), run.seed), diagnostics);
+        }
+
+        // A bug report needs operations, and the requests that only growler's own client records.
+        if self.failing(row, run).iter().any(|finding| !finding.evidence.is_empty())
+            && has("test.json")
+            && let Ok(Some(test)) = directory.read_json::<TestFile>(&directory.test_json())
+        {
+            self.has_reproducible_finding |= !test.has_external_client();
         }
     }
 

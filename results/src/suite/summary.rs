@@ -136,15 +136,8 @@ fn next(suite: &SuiteFile, runs: &SuiteRuns) -> Vec<Command> {
     let reruns = suite.rows.iter().filter_map(|row| suite.reruns.get(&row.name)).flatten();
     let mut commands: Vec<_> = reruns.take(RERUNS_MAX).map(|line| Command::rerun_case(line)).collect();
 
-    if suite.runs_with_rows().any(|(row, run)| has_failing_requests(row, &runs.failing(row, run))) {
-        commands.extend(bug_reports(runs));
-    }
+    commands.extend(bug_reports(runs).filter(|_| runs.has_reproducible_finding));
     commands
-}
-
-/// A bug report needs a finding with operations. An external client's requests are not recorded.
-fn has_failing_requests(row: &Row, findings: &[&Diagnostic]) -> bool {
-    row.option("client").is_none() && findings.iter().any(|finding| !finding.evidence.is_empty())
 }
 
 /// The command that writes a bug report for each kind of finding.

@@ -76,7 +76,7 @@ impl Diagnostic {
         heading
     }
 
-    /// The lines below the heading, indented and at most `width` wide. Only a command can be wider.
+    /// The lines below the heading, indented and at most `width` wide. Only a command, or text with a link, can be wider.
     pub(crate) fn body(&self, width: usize, is_verbose: bool) -> Vec<String> {
         let mut lines = columns(&self.evidence, "  ", width);
         let mut explanation = self.explanation_lines(width);

@@ -48,5 +48,5 @@ fn has(results: &Results, allowed: &str) -> bool {
     let mut names = anomalies
         .map(|anomaly| anomaly.kind.as_str())
         .chain(results.findings.iter().flat_map(Finding::names));
-    names.any(|name| name == allowed || admits(allowed, name))
+    names.any(|name| admits(allowed, name))
 }

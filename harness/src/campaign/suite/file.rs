@@ -18,7 +18,7 @@ use crate::spec::toml_file::{self, Document, keys_of, line_of};
 const SEEDS_MAX: u64 = 10_000;
 
 /// The options that the suite sets itself, and what to do instead.
-pub(super) const RESERVED: [(&str, &str); 3] = [
+pub(crate) const RESERVED: [(&str, &str); 3] = [
     ("seed", "set seeds at the top of the suite file: seeds = [1, 2, 3]"),
     ("out", "runs are stored in the suite's directory: pass --out to `growler suite`"),
     ("json", "runs in a suite always print JSON"),
@@ -103,6 +103,11 @@ impl Document for File {
 
 /// Where a key belongs that is the suite's own, and no option of a test.
 pub(super) fn place_outside_options(key: &str) -> Option<String> {
+    if key == "options" {
+        return Some(
+            "it belongs directly under [[test]], and options for all tests go under [defaults]".to_owned(),
+        );
+    }
     let in_test = keys_of::<Test>().contains(&key).then(|| "it belongs directly under [[test]]".to_owned());
     in_test.or_else(|| toml_file::place_at_top::<File>(key))
 }

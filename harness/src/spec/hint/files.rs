@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use anyhow::anyhow;
+use growler_results::test_file::command_line;
 use toml::de::{DeTable, DeValue};
 
 /// A larger file is not read for a hint.
@@ -49,12 +50,12 @@ impl FileKind {
 
     /// Says what the file is, and which command takes it.
     pub(crate) fn advice(self, name: &str) -> String {
-        match self {
-            Self::Suite => format!("{name} is a suite file: run it with `growler suite {name}`"),
-            Self::Cluster => {
-                format!("{name} is a cluster file: test it with `growler test --cluster {name}`")
-            }
-        }
+        let (kind, verb, command): (_, _, &[&str]) = match self {
+            Self::Suite => ("suite", "run", &["suite", name]),
+            Self::Cluster => ("cluster", "test", &["test", "--cluster", name]),
+        };
+        let arguments: Vec<String> = command.iter().map(ToString::to_string).collect();
+        format!("{name} is a {kind} file: {verb} it with `{}`", command_line(&arguments))
     }
 }
 

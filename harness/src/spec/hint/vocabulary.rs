@@ -42,7 +42,6 @@ const OPTIONS: &[Entry] = &[
     (&["consistency", "consistency-model", "consistency-models", "isolation", "guarantee"], &["promise"]),
     (&["expected-consistency-model", "isolation-level", "checker"], &["promise"]),
     (&["url", "endpoint-url", "host", "hosts", "server", "target", "address", "port"], &["endpoint"]),
-    (&["node"], &["endpoint", "nodes"]),
     (&["nodes-file", "inventory", "config"], &["cluster"]),
     (&["clients", "threads", "workers", "connections", "users", "vus"], &["concurrency"]),
     (&["jobs"], &["parallel"]),

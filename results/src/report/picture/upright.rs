@@ -6,8 +6,8 @@
 use serde::Serialize;
 
 use super::Mark;
+use crate::analysis::finding_context::title;
 use crate::narrative::Story;
-use crate::text::visible::visible;
 
 #[derive(Debug, Serialize)]
 pub(super) struct Upright {
@@ -50,9 +50,7 @@ pub(super) fn lay_out(story: &Story<'_>, marks: &[(Mark, u64)]) -> Upright {
     for (&(mark, start_ns), first_row) in rows.iter().zip(1..) {
         let (subject, end) = match mark {
             Mark::Start(i) => (Subject::Bar(i), Mark::End(i)),
-            Mark::FaultStart(i) => {
-                (Subject::Fault(visible(&story.faults[i].title()).into_owned()), Mark::FaultEnd(i))
-            }
+            Mark::FaultStart(i) => (Subject::Fault(title(story.faults[i])), Mark::FaultEnd(i)),
             Mark::End(_) | Mark::FaultEnd(_) => continue,
         };
         let end = rows.iter().position(|(mark, _)| *mark == end);

@@ -11,6 +11,7 @@ use serde::Serialize;
 
 use super::cells::ReplicaValue;
 use super::missing::Missing;
+use crate::analysis::finding_context::title;
 use crate::narrative::{fault_sentence, label};
 use crate::plan::FaultEntry;
 use crate::report::axis::{TimeTick, round_times, rounded};
@@ -241,7 +242,7 @@ fn bands(faults: &[&FaultEntry], scale: Scale, run_ns: u64) -> (Vec<Band>, usize
             kinds.push(&fault.fault);
         }
         let (x, right) = (scale.x(from), scale.x(to));
-        let name = fault.title();
+        let name = title(fault);
         let fits = |name: &&str| name.chars().count() as f64 * LETTER * 0.92 + 10.0 <= right - x;
         bands.push(Band {
             x,
