@@ -86,6 +86,7 @@ impl Summary {
             started => words::moment(&audit.table.started),
             exercised => audit.exercised(),
             features => Value::from(Serde(Vec::from_iter(audit.features.clone()))),
+            omissions => audit.omissions(),
             limits => audit.limits.clone(),
             causes => audit.causes.iter().map(|group| audit.cause_view(group, runs)).collect::<Vec<_>>(),
             rows => audit.table.promises.iter().map(|row| audit.row_view(row)).collect::<Vec<_>>(),
@@ -139,6 +140,6 @@ mod tests {
         assert!(
             page.contains("torn-read (3)") && page.contains("&lt;b&gt;this") && !page.contains("<b>this")
         );
-        assert!(page.contains("index.html\">bank") && page.contains("1 of 2 guarantees broken"));
+        assert!(page.contains("index.html\">bank") && page.contains("1 of 2 offered guarantees broken"));
     }
 }

@@ -4,7 +4,7 @@ use growler_checker::finding::BaselineStatus;
 
 use super::{Answer, Asked, Audit, CauseGroup, FindingCount};
 use crate::analysis::meaning;
-use crate::baseline::Digest;
+use crate::baseline::{Changes, Digest};
 use crate::files::test_file::rerun_line;
 use crate::suite::runs::SuiteRuns;
 use crate::suite::summary::{bug_reports, notes};
@@ -31,7 +31,7 @@ impl Summary {
             verdict: Some(audit.table.verdict),
             name: "audit".to_owned(),
             lead: audit.lead(),
-            reasons: audit.preamble(),
+            reasons: audit.reasons.clone(),
             scope: vec![Fact::new("target", &audit.table.target), Fact::new("tested", tested)],
             baseline: Digest::of(&audit.changes),
             table: audit.guarantees(),
@@ -47,7 +47,7 @@ impl Summary {
 
     /// What was not tested or was left behind is a note. The many other remarks of the runs are details.
     fn add_audit_notes(&mut self, audit: &Audit) {
-        self.notes = [notes(&audit.not_tested), notes(&audit.left_behind)].concat();
+        self.notes = [audit.omissions(), notes(&audit.not_tested), notes(&audit.left_behind)].concat();
 
         let mut others = notes(&audit.notes);
         others.retain(|note| !self.notes.contains(note));
@@ -70,8 +70,11 @@ impl Audit {
     }
 
     fn lead(&self) -> String {
-        let [kept, broken, not_shown, _] = ANSWERS.map(|answer| self.with_answer(answer).len());
-        let offered = counted(kept + broken + not_shown, "guarantee");
+        let [kept, broken, not_shown, not_offered] = ANSWERS.map(|answer| self.with_answer(answer).len());
+        let offered = counted(
+            kept + broken + not_shown,
+            if not_offered > 0 { "offered guarantee" } else { "guarantee" },
+        );
         let tally = match broken {
             0 => format!("{kept} of {offered} kept"),
             _ => format!("{broken} of {offered} broken"),
@@ -79,6 +82,8 @@ impl Audit {
 
         if self.table.verdict == Verdict::Pass && !self.changes.is_empty() {
             format!("No worse than the baseline: {tally}.")
+        } else if self.changes.iter().any(Changes::is_worse) {
+            format!("The audit found failures that the baseline does not have: {tally}.")
         } else if broken == 0 && !self.causes.is_empty() {
             format!("Anomalies were found, with {tally}.")
         } else {
@@ -138,8 +143,8 @@ impl Audit {
         let mut all = Vec::new();
         for group in &self.causes {
             let mut examples = group.examples(runs);
-            if let Some(first) = examples.first_mut() {
-                first.notes.push(format!("cause: {}; breaks {}", group.summary, group.broken()));
+            for example in &mut examples {
+                example.notes.push(format!("cause: {}; breaks {}", group.summary, group.broken()));
             }
             all.extend(examples);
         }
@@ -168,9 +173,9 @@ impl Audit {
         (all > 0).then(|| format!("api exercised {} of {all} features{except}", all - missed.len()))
     }
 
-    /// The lines below the verdict in every report.
-    fn preamble(&self) -> Vec<String> {
-        let mut lines = self.reasons.clone();
+    /// The guarantees that did not run, or do not count.
+    pub(super) fn omissions(&self) -> Vec<String> {
+        let mut lines = Vec::new();
         let (unasked, asked): (Vec<_>, Vec<_>) =
             self.skipped.iter().map(String::as_str).partition(|name| self.left_out.contains_key(*name));
         let unlisted = self.unlisted.iter().map(String::as_str).collect();

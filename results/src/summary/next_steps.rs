@@ -15,8 +15,10 @@ pub(super) fn next(contents: &Contents<'_>, folder: &str) -> Vec<Command> {
         Verdict::Violation => bug_report(test, results, folder),
         Verdict::Unknown => recheck(test, results, folder),
         Verdict::Vacuous => longer_run(test, results),
-        Verdict::Environment => doctor(test, results),
-        Verdict::Pass | Verdict::Interrupted | Verdict::Usage | Verdict::Internal => None,
+        // Their reasons have the remedy.
+        Verdict::Pass | Verdict::Environment | Verdict::Interrupted | Verdict::Usage | Verdict::Internal => {
+            None
+        }
     };
     let rerun = results.rerun.as_deref().map(Command::rerun_case);
     rerun.into_iter().chain(step).collect()
@@ -75,11 +77,4 @@ fn without_time(arguments: &[String]) -> Vec<String> {
         }
     }
     kept
-}
-
-/// A cluster that could not be set up. Other failures of the environment have their remedy in their reason.
-fn doctor(test: &TestFile, results: &Results) -> Option<Command> {
-    let file = test.values_of("cluster").pop().filter(|_| results.stats.ops == 0)?;
-    let line = command_line(&["doctor".to_owned(), "--cluster".to_owned(), file]);
-    Some(Command { purpose: "check the cluster's set-up", line })
 }

@@ -102,7 +102,9 @@ fn place(op: &Operation<'_>) -> String {
 
 /// `PutItem 2427`, `GetItem → 2347`. Without a recorded API call, the function stands in its place.
 fn call(op: &Operation<'_>, anomaly: &Anomaly) -> String {
-    let other_key = op.key().filter(|key| Some(*key) != anomaly.key.as_ref());
+    // A call for several items is one operation for each, so `Query → nothing` would mislead.
+    let is_one_of_many = matches!(op.api(), Some("Query" | "Scan" | "BatchGetItem" | "BatchWriteItem"));
+    let other_key = op.key().filter(|key| is_one_of_many || Some(*key) != anomaly.key.as_ref());
     let key = other_key.map(|key| format!(" {}", clipped(&key.to_string()))).unwrap_or_default();
     let name = op.api().unwrap_or(op.f());
 
@@ -200,6 +202,9 @@ fn remark(op: &Operation<'_>, shown: &[&Operation<'_>], roles: &Roles) -> Option
     let contradicted = others.find(|write| roles.contradicted == Some(write.index));
     Some(match (rival, contradicted) {
         (Some(write), _) if is_acknowledged_write(op) => format!("← so did {}", write_name(write)),
+        (Some(write), _) if seen(op).is_some_and(Value::is_null) => {
+            format!("← contradicts {}", write_name(write))
+        }
         (Some(write), _) => format!("← {} had replaced that", write_name(write)),
         (None, Some(write)) if seen(op).is_some() => format!("← contradicts {}", write_name(write)),
         (None, _) => "← here".to_owned(),

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use growler_checker::finding::NoteKind;
+use growler_checker::finding::{Note, NoteKind};
 use growler_checker::history::History;
 
 use super::data::{Fact, Summary, accepted_totals, under_faults};
@@ -94,12 +94,14 @@ impl Summary {
         self.outcomes.extend(checks::outcomes(results));
 
         let may_explain_verdict = !matches!(results.verdict, Verdict::Pass | Verdict::Violation);
+        // The owner of a cluster expects that crashes and recovery are checked.
+        let is_cluster = test.is_some_and(|test| !test.values_of("cluster").is_empty());
+        self.add_facts(checks::inapplicable(results), is_cluster);
         self.outcomes.push(checks::operations(results));
         self.add_facts(checks::failures(results), may_explain_verdict);
         let is_about_performance = test.is_some_and(|test| test.neighbours.is_some());
         self.add_facts(checks::performance(results), is_about_performance);
 
-        self.details.extend(checks::inapplicable(results));
         self.details.extend(checks::contention(results));
         self.details.extend(checks::sensitivity(results));
     }
@@ -120,13 +122,22 @@ impl Summary {
         list.extend(facts);
     }
 
-    /// A violation stands whether or not a verifier saw it, so the notes about that are details.
     fn add_notes(&mut self, results: &Results) {
-        let unconfirmed = results.typed_notes.iter().filter(|note| note.kind == NoteKind::NotConfirmed);
-        let unconfirmed: Vec<String> = unconfirmed.map(ToString::to_string).collect();
+        let minor = results.typed_notes.iter().filter(|note| is_minor(note, results));
+        let minor: Vec<String> = minor.map(ToString::to_string).collect();
 
-        self.notes = results.notes.iter().filter(|note| !unconfirmed.contains(note)).cloned().collect();
-        self.details.extend(unconfirmed.into_iter().map(|note| Fact::new("note", note)));
+        self.notes = results.notes.iter().filter(|note| !minor.contains(note)).cloned().collect();
+        self.details.extend(minor.into_iter().map(|note| Fact::new("note", note)));
+    }
+}
+
+/// A violation stands whether or not a verifier saw it. A baseline tracks the warnings of `api`, and reports what changes.
+fn is_minor(note: &Note, results: &Results) -> bool {
+    let tracked = results.checks.get("api").filter(|_| results.baseline.is_some());
+    match note.kind {
+        NoteKind::NotConfirmed => true,
+        NoteKind::Remark => tracked.is_some_and(|check| check.warnings().any(|warning| warning == note.text)),
+        _ => false,
     }
 }
 
@@ -179,12 +190,16 @@ fn scope(contents: &Contents<'_>) -> Vec<Fact> {
     facts
 }
 
-/// A run that could not start has no description of its system.
 fn target(test: &TestFile) -> String {
-    if !test.system.description.is_empty() {
-        return test.system.description.clone();
+    let mut target = test.system.description.clone();
+    // A run that could not start has no description of its system.
+    if target.is_empty() {
+        target = [test.values_of("endpoint"), test.values_of("cluster")].concat().join(", ");
     }
-    [test.values_of("endpoint"), test.values_of("cluster")].concat().join(", ")
+    if test.has_external_client() && !target.is_empty() {
+        target += ", through an external client";
+    }
+    target
 }
 
 /// `register against linearizable for 30.0 s, under kill and partition`.

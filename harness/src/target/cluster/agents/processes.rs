@@ -49,6 +49,14 @@ impl AgentNode {
         format!("{kill} # on the host of {}", self.endpoint)
     }
 
+    /// The same if `pid` did not find what `start` began, so that a command that uses it would stop nothing.
+    fn manual_stop_without_pid(&self) -> String {
+        if self.config.spec.kill.is_some() {
+            return self.manual_stop();
+        }
+        format!("kill PID # of the server at {}, on its host", self.endpoint)
+    }
+
     /// Tests that a kill or pause has silenced the endpoint. Waiting for that would make the fault's recorded start late.
     fn probe_outage(&self) {
         self.record.lock().probe = Some((Instant::now(), tokio::spawn(self.responds())));
@@ -159,7 +167,7 @@ impl Agents {
         if is_first && listens != Ok(true) {
             let why =
                 if listens.is_ok() { "it exited before it listened" } else { "its endpoint does not listen" };
-            return Err(why.to_owned());
+            return Err(format!("{why}; see nodes/{}/node.log in the run's directory", place.own.node));
         }
 
         // The founders were checked before the first fault.
@@ -183,9 +191,11 @@ impl Agents {
 
         let started = node.remote.start().await;
         // Not if the command failed, or a supervisor was faster.
-        if node.remote.take_stayed_down() || node.remote.was_started() {
+        let has_no_pid = node.remote.take_stayed_down();
+        if has_no_pid || node.remote.was_started() {
             let name = &node.config.spec.name;
-            runner.journal.record_start(name, &node.manual_stop());
+            let stop = if has_no_pid { node.manual_stop_without_pid() } else { node.manual_stop() };
+            runner.journal.record_start(name, &stop);
             if !self.file.nodes[name].is_spare {
                 tracing::warn!("{name} was down, so growler started it, and stops it at the end");
             }
