@@ -46,7 +46,8 @@ pub fn lines(suite: &SuiteFile) -> Vec<String> {
 impl Audit {
     /// `summary.md`, given the suite that this audit evaluates.
     #[must_use]
-    pub fn summary(&self, _suite: &SuiteFile) -> String {
+    #[expect(unused_variables, reason = "the signature is released")]
+    pub fn summary(&self, suite: &SuiteFile) -> String {
         Summary::of_audit(self, &SuiteRuns::default()).markdown()
     }
 

@@ -167,7 +167,10 @@ impl Agents {
         if is_first && listens != Ok(true) {
             let why =
                 if listens.is_ok() { "it exited before it listened" } else { "its endpoint does not listen" };
-            return Err(format!("{why}; see nodes/{}/node.log in the run's directory", place.own.node));
+            return Err(format!(
+                "{why}; if it has `logs`, see nodes/{}/node.log in the run's directory",
+                place.own.node
+            ));
         }
 
         // The founders were checked before the first fault.
