@@ -160,7 +160,7 @@ mod tests {
     #[test]
     fn results_are_written_like_requests() {
         let item = json!({"n": {"N": "1"}, "pk": {"S": "1"}, "S": {"SS": ["a"]}});
-        assert_eq!(result_summary(&json!([item])), r#"[{S: <<"a">>, n: 1, pk: "1"}]"#);
+        assert_eq!(result_summary(&json!([item])), r#"[{"S": <<"a">>, n: 1, pk: "1"}]"#);
 
         let record = json!({"Keys": {"pk": {"S": "a"}}, "OldImage": null, "eventName": "INSERT"});
         assert_eq!(result_summary(&record), r#"{Keys: {pk: "a"}, OldImage: none, eventName: INSERT}"#);

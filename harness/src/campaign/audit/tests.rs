@@ -319,8 +319,13 @@ fn reports_show_causes_by_severity_and_what_was_left_out() {
     for text in ["not tested: local indexes", "3 entries vanished", "another defect", "money-lost (1)"] {
         assert!(page.contains(text), "{text}");
     }
-    for text in ["another defect", "money-lost (1)", "cause 2: Writes return", "only in the report: 2 notes"]
-    {
+    for text in [
+        "another defect",
+        "\nmoney-lost: ",
+        "cause: Writes return",
+        "not tested: local indexes",
+        "1 more note",
+    ] {
         assert!(screen.contains(text), "{text}: {screen}");
     }
     assert!(!page.contains('\u{1b}') && !screen.contains('\u{1b}'));
@@ -352,7 +357,7 @@ fn the_text_fits_one_screen_and_blames_no_option_that_was_not_given() {
     GUARANTEES.iter().for_each(|row| runs.run(row.workload).reasons.push(long.clone()));
     runs.selection.skip = names(&["restore"]);
     let mut audit = runs.audit(None);
-    assert!(audit.lines().contains(&"  left out by --only or --skip: restore".to_owned()));
+    assert!(audit.lines().contains(&"note: left out by --only or --skip: restore".to_owned()));
     audit.left_out.insert("restore".to_owned(), "it needs more load".to_owned());
     let screen = audit.lines().join("\n");
     assert!(screen.lines().count() < 30 && screen.len() < 2_000, "{screen}");
@@ -385,7 +390,7 @@ fn a_row_that_the_expect_file_lacks_is_reported_and_does_not_fail() {
         (audit.table.verdict, rows(&audit, Broken), &audit.unlisted),
         (Pass, vec!["api"], &names(&["api"]))
     );
-    assert!(audit.lines()[0].contains("not in --expect-file"));
+    assert!(audit.lines().iter().any(|line| line.starts_with("note: not in --expect-file")));
     assert_eq!(Runs::new().ended("api", Vacuous, &[]).verdict(&earlier), Pass);
     assert_eq!(Runs::new().ended("api", Internal, &[]).verdict(&earlier), Internal);
     for required in ["api", "all"] {
