@@ -1,26 +1,14 @@
 //! Recognises a file that was given to the wrong command or option, and names the right one.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::anyhow;
+use growler_results::internal::ResultDirectory;
 use growler_results::test_file::command_line;
 use toml::de::{DeTable, DeValue};
 
 /// A larger file is not read for a hint.
 const BYTES_MAX: u64 = 1 << 20;
-
-/// The files beside a history that are easily taken for it.
-const RESULT_FILES: [&str; 9] = [
-    "index.html",
-    "audit.html",
-    "summary.md",
-    "junit.xml",
-    "results.json",
-    "test.json",
-    "plan.json",
-    "suite.json",
-    "audit.json",
-];
 
 /// The TOML files that users write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -72,11 +60,9 @@ pub(crate) fn with_advice_on_history(path: &Path, error: impl Into<anyhow::Error
 }
 
 /// The directory of the run or suite that wrote this file beside its histories.
-fn result_directory(path: &Path) -> Option<&Path> {
-    let is_result = path.is_file() && RESULT_FILES.iter().any(|name| path.ends_with(name));
-    let has_record = ["test.json", "suite.json"].iter().any(|name| path.with_file_name(name).is_file());
-    // A history of another tool may itself be called test.json.
-    let has_page = path.with_file_name("index.html").is_file();
-    let parent = path.parent().filter(|_| is_result && has_record && has_page)?;
-    Some(if parent.as_os_str().is_empty() { Path::new(".") } else { parent })
+fn result_directory(path: &Path) -> Option<PathBuf> {
+    let is_history = path.file_name()?.to_string_lossy().starts_with("history.jsonl");
+    // A history of another tool may itself be called test.json, so the name is not enough.
+    let is_other_result = path.is_file() && !is_history && ResultDirectory::owns(path);
+    ResultDirectory::named(path).filter(|_| is_other_result).map(|directory| directory.path)
 }
