@@ -15,7 +15,7 @@ concurrency:
 jobs:
   gate:
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v6
       # A newer clippy may have new lints.
@@ -27,7 +27,7 @@ jobs:
   # The README's first command. The gate builds only the tests' profile.
   first-run:
     runs-on: ubuntu-latest
-    timeout-minutes: 20
+    timeout-minutes: 30
     steps:
       - uses: actions/checkout@v6
       - run: .ci/toolchain

@@ -12,7 +12,7 @@ jobs:
   # Fills the cache, so that the shards do not each build growler. Not needed with the input `package`.
   build:
     runs-on: ubuntu-latest
-    timeout-minutes: 30
+    timeout-minutes: 60
     steps:
       - uses: OWNER/growler@REF
         with:
@@ -41,7 +41,7 @@ jobs:
     # Also after a failure or cancellation: GitHub counts a skipped job as a passing check.
     if: always()
     runs-on: ubuntu-latest
-    timeout-minutes: 30
+    timeout-minutes: 60
     steps:
       - uses: actions/download-artifact@v8
         with:
