@@ -53,7 +53,9 @@ fn recorded_cases_outlast_the_time_and_every_report_names_the_new_one() {
     let store = defective_store();
     let test = format!("test --endpoint {} --workload api --baseline b.json {FLOORS}", store.url());
 
-    exits_with(0, here, &format!("{test} --time 5m --max-requests 1200 --baseline-update"));
+    let updated = exits_with(0, here, &format!("{test} --time 5m --max-requests 1200 --baseline-update"));
+    assert!(updated.contains(" added, ") && !updated.contains("added: "), "{updated}");
+    assert!(report(here, "summary.md").contains("added: "));
     let mut stored = json(&file);
     let schema = json(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/schemas/baseline.schema.json"));
     assert_eq!(Schema { root: schema }.fault(&stored), None);

@@ -36,6 +36,8 @@ struct List {
     meaning: &'static str,
     /// Whether it keeps the gate from passing.
     is_urgent: bool,
+    /// Whether its total says enough, so that a short summary can leave its entries out.
+    is_routine: bool,
     entries: Vec<String>,
 }
 
@@ -59,23 +61,16 @@ impl Digest {
     }
 
     /// The lines below the headline.
+    pub(crate) fn details(&self) -> Vec<String> {
+        let entries = self.lists.iter().flat_map(List::lines);
+        entries.chain(self.notes.iter().cloned()).collect()
+    }
+
+    /// Those of the details that a short summary shows.
     #[must_use]
-    pub fn details(&self) -> Vec<String> {
-        let mut lines = Vec::new();
-        for List { label, is_urgent, entries, .. } in &self.lists {
-            let shown = if *is_urgent { URGENT_MAX } else { OTHERS_MAX };
-            lines.extend(
-                entries.iter().take(shown).map(|one| format!("{label}: {}", clip(one, ENTRY_CHARS_MAX))),
-            );
-            if entries.len() > shown {
-                lines.push(format!(
-                    "{label}: … and {} more in the report",
-                    count((entries.len() - shown) as u64)
-                ));
-            }
-        }
-        lines.extend_from_slice(&self.notes);
-        lines
+    pub fn essentials(&self) -> Vec<String> {
+        let entries = self.lists.iter().filter(|list| !list.is_routine).flat_map(List::lines);
+        entries.chain(self.notes.iter().cloned()).collect()
     }
 
     /// The headline, and the indented details.
@@ -90,6 +85,20 @@ impl List {
     fn total(&self) -> String {
         format!("{} {}", count(self.entries.len() as u64), self.label)
     }
+
+    /// Its first entries, and the number of the others.
+    fn lines(&self) -> Vec<String> {
+        let Self { label, is_urgent, entries, .. } = self;
+        let most = if *is_urgent { URGENT_MAX } else { OTHERS_MAX };
+        let (shown, others) = entries.split_at(entries.len().min(most));
+
+        let mut lines: Vec<_> =
+            shown.iter().map(|entry| format!("{label}: {}", clip(entry, ENTRY_CHARS_MAX))).collect();
+        if !others.is_empty() {
+            lines.push(format!("{label}: … and {} more in the report", count(others.len() as u64)));
+        }
+        lines
+    }
 }
 
 fn lists(runs: &[Changes], is_update: bool) -> Vec<List> {
@@ -102,36 +111,42 @@ fn lists(runs: &[Changes], is_update: bool) -> Vec<List> {
             label: "new",
             meaning: "failures that differ from the baseline",
             is_urgent: !is_update,
+            is_routine: false,
             entries: entries(runs, |run| &run.new).into_iter().chain(lost).collect(),
         },
         List {
             label: "undecided",
             meaning: "recorded cases that did not finish",
             is_urgent: true,
+            is_routine: false,
             entries: entries(runs, |run| &run.undecided),
         },
         List {
             label: "unrecorded",
             meaning: "failures of random cases, and of cases that the baseline lacks",
             is_urgent: is_strict,
+            is_routine: !is_strict,
             entries: entries(runs, |run| &run.unrecorded),
         },
         List {
             label: "added",
             meaning: "failures of cases that the baseline lacked",
             is_urgent: false,
+            is_routine: true,
             entries: entries(runs, |run| &run.added),
         },
         List {
             label: "fixed",
             meaning: "cases that now pass",
             is_urgent: false,
+            is_routine: false,
             entries: entries(runs, |run| &run.fixed),
         },
         List {
             label: "not seen",
             meaning: "recorded anomalies that did not show, and may still be there",
             is_urgent: false,
+            is_routine: false,
             entries: entries(runs, |run| &run.not_seen),
         },
     ]
@@ -180,7 +195,7 @@ fn notes_on_cases(run: &Changes) -> Vec<String> {
     }
     if run.lacking > 0 {
         notes.push(format!(
-            "the baseline lacks {} of the sweep's {}; an update adds those that it reaches within --time and the caps",
+            "the baseline lacks {} of {}; an update adds as many as --time and the caps allow",
             count(run.lacking as u64),
             counted(run.sweep, "case")
         ));

@@ -58,7 +58,8 @@ impl Summary {
         lines.extend(layout.facts(&self.scope));
         if let Some(digest) = &self.baseline {
             lines.extend(layout.paragraph(&digest.headline, ""));
-            lines.extend(digest.details().iter().flat_map(|line| layout.paragraph(line, "  ")));
+            let details = if layout.is_verbose { digest.details() } else { digest.essentials() };
+            lines.extend(details.iter().flat_map(|line| layout.paragraph(line, "  ")));
         }
 
         let findings = self.finding_lines(layout);

@@ -331,7 +331,7 @@ fn notes_of(results: &Results) -> Vec<String> {
     let mut notes = Vec::new();
     if let Some(digest) = digest_of(results) {
         notes.push(digest.headline.clone());
-        notes.extend(digest.details());
+        notes.extend(digest.essentials());
     }
     notes.extend_from_slice(&results.notes);
     notes
