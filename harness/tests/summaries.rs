@@ -123,6 +123,17 @@ fn a_suite_names_its_target_everywhere_and_shows_the_findings_of_its_runs() {
 }
 
 #[test]
+fn a_finding_on_the_page_of_a_suite_links_to_its_run() {
+    let directory = tempfile::tempdir().unwrap();
+    let (suite, runs) = suite_of(directory.path(), &[("conditions", "cas-register+condition-ignored")]);
+    let page = Summary::of_suite(&suite, &runs).suite_page(&suite).unwrap().replace("&#x2f;", "/");
+    assert!(
+        page.contains(r#""runs/cas-register+condition-ignored/index.html">Report of that run"#),
+        "{page}"
+    );
+}
+
+#[test]
 fn an_audit_puts_new_findings_first_and_shows_requests_on_its_page() {
     let directory = tempfile::tempdir().unwrap();
     let rows = [("api", "api+filter-before-limit"), ("cas-register", "cas-register+condition-ignored")];
@@ -161,6 +172,22 @@ fn an_application_has_the_same_summary() {
     let project = unpack("7994766", "app");
     let (_, file) = AppFolder::open(&project.path().join("results")).unwrap().unwrap();
     insta::assert_snapshot!("app", terminal(&Summary::of_app(&file), project.path()));
+}
+
+#[test]
+fn a_recorded_finding_of_an_application_has_one_label_everywhere() {
+    let project = unpack("7994766", "app");
+    let (folder, mut file) = AppFolder::open(&project.path().join("results")).unwrap().unwrap();
+    file.findings[0].allowed = true;
+    file.findings[0].recorded = true;
+    assert!(folder.publish(&file, None).is_empty());
+
+    let printed = Summary::of_app(&file).lines(Layout { is_verbose: true, ..TERMINAL }).join("\n");
+    let reports =
+        ["index.html", "junit.xml"].map(|name| std::fs::read_to_string(folder.path().join(name)).unwrap());
+    for text in reports.iter().chain([&printed]) {
+        assert!(text.contains("(recorded)") && !text.contains("(accepted)"), "{text}");
+    }
 }
 
 #[test]

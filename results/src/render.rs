@@ -44,8 +44,13 @@ fn write_all(
     };
 
     let summary = Summary::of_contents(&contents, run.path());
+    let junit = match (&contents.results, &contents.test) {
+        (Some(results), Some(test)) => junit::write_from(run, results, test, &summary),
+        // It reports the file that is missing or damaged.
+        _ => junit::write(run),
+    };
     let written = [
-        junit::write_from(run, &summary),
+        junit,
         summary::write_from(&summary, run, step_summary),
         DiagnosticsFile::write(run, &summary.findings).map_err(ReportError::from),
         report::build_from(&contents, &summary, run).map(drop),

@@ -19,6 +19,7 @@ mod placement;
 mod reasons;
 mod results;
 mod sensitivity;
+mod standing;
 mod violation_notes;
 
 use std::fmt;
@@ -40,6 +41,7 @@ pub(crate) use results::counts_by_name;
 pub use results::{Limitation, Results, on_keys};
 #[doc(hidden)]
 pub use sensitivity::{PLACES_MIN, by_kind, within};
+pub(crate) use standing::Standing;
 
 pub use crate::compat::{Judgement, judge, outranked};
 

@@ -23,7 +23,8 @@ pub(crate) fn when(operation: &Operation<'_>, timed: bool) -> String {
 }
 
 /// The client or process that invoked an operation.
-pub(crate) fn who(operation: &Operation<'_>) -> String {
+#[must_use]
+pub fn who(operation: &Operation<'_>) -> String {
     match (operation.invocation.client, operation.session()) {
         (Some(client), _) => format!("client {client}"),
         (None, Some(process)) => format!("process {process}"),

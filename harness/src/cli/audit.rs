@@ -156,7 +156,7 @@ impl AuditCommand {
             super::suite::warn_of_notes(&reports.suite);
             super::print_json(&Versioned::new(&audit)).internal()?;
         } else {
-            super::results::print_with_directory(&reports.summary(), reports.folder.path());
+            super::results::print_with_directory(&reports.summary, reports.folder.path());
         }
         Ok(verdict)
     }

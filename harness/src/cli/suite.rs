@@ -101,7 +101,7 @@ pub(crate) fn publish(mut reports: Reports, json: bool) -> Result<Verdict, Comma
         warn_of_notes(&reports.suite);
         super::print_json(&Versioned::new(&reports.suite)).internal()?;
     } else {
-        super::results::print_with_directory(&reports.summary(), reports.folder.path());
+        super::results::print_with_directory(&reports.summary, reports.folder.path());
     }
     Ok(verdict)
 }

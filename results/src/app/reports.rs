@@ -71,29 +71,34 @@ impl AppFolder {
     /// # Errors
     /// When it cannot be written.
     pub fn write_page(&self, file: &AppFile) -> Result<PathBuf, ReportError> {
+        self.write_page_from(file, &Summary::of_app(file))
+    }
+
+    fn write_page_from(&self, file: &AppFile, summary: &Summary) -> Result<PathBuf, ReportError> {
         let path = self.0.join("index.html");
-        replace_file(&path, page(file)?.as_bytes())?;
+        replace_file(&path, page(file, summary)?.as_bytes())?;
         Ok(path)
     }
 
     /// Writes `app.json` and all reports, and appends the summary to `step_summary`. Returns the errors.
     #[must_use]
     pub fn publish(&self, file: &AppFile, step_summary: Option<&Path>) -> Vec<ReportError> {
-        let summary = Summary::of_app(file).markdown();
+        let summary = Summary::of_app(file);
+        let markdown = summary.markdown();
         let write = |name: &str, text: &str| Ok(replace_file(&self.0.join(name), text.as_bytes())?);
         let results = [
             self.write(file).map_err(ReportError::from),
-            self.write_page(file).map(drop),
-            junit_xml(file).and_then(|xml| write("junit.xml", &xml)),
-            write("summary.md", &summary),
-            append_to(step_summary, &summary).map_err(ReportError::from),
+            self.write_page_from(file, &summary).map(drop),
+            junit_xml(file, &summary).and_then(|xml| write("junit.xml", &xml)),
+            write("summary.md", &markdown),
+            append_to(step_summary, &markdown).map_err(ReportError::from),
         ];
         results.into_iter().filter_map(Result::err).collect()
     }
 }
 
 /// A case for each finding, for each kind without one, and for the test as a whole.
-fn junit_xml(file: &AppFile) -> Result<String, ReportError> {
+fn junit_xml(file: &AppFile, summary: &Summary) -> Result<String, ReportError> {
     let mut suite = TestSuite::new("app");
     let mut add = |name: &str, status: TestCaseStatus, output: &[String]| {
         let mut case = TestCase::new(visible(name).as_ref(), status);
@@ -124,7 +129,7 @@ fn junit_xml(file: &AppFile) -> Result<String, ReportError> {
     let verdict = file.verdict.filter(|&verdict| verdict != Verdict::Violation).unwrap_or(Verdict::Pass);
     add("run", verdict_status(verdict, &[file.reasons.clone(), output].concat()), &file.notes);
     suite.set_time(Duration::from_millis(file.took_ms));
-    junit::xml("growler", suite, &Summary::of_app(file))
+    junit::xml("growler", suite, summary)
 }
 
 fn result_context(result: &CommandResult) -> Value {
@@ -136,7 +141,7 @@ fn result_context(result: &CommandResult) -> Value {
     }
 }
 
-fn page(file: &AppFile) -> Result<String, ReportError> {
+fn page(file: &AppFile, summary: &Summary) -> Result<String, ReportError> {
     let deviation = |record: &DeviationRecord| {
         let exchanges = record
             .exchanges
@@ -171,5 +176,5 @@ fn page(file: &AppFile) -> Result<String, ReportError> {
         findings => (1..).zip(&file.findings).map(finding).collect::<Vec<_>>(),
         coverage => coverage.collect::<Vec<_>>(),
     };
-    render_page(&TEMPLATES, &Summary::of_app(file), page)
+    render_page(&TEMPLATES, summary, page)
 }

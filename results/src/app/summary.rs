@@ -1,7 +1,5 @@
 //! The summary of an application's test.
 
-use growler_checker::finding::BaselineStatus;
-
 use super::file::{AppFile, AppFinding, CommandResult};
 use crate::summary::data::{Fact, Summary, accepted_totals};
 use crate::summary::diagnostic::Diagnostic;
@@ -62,9 +60,8 @@ fn scope(file: &AppFile) -> Vec<Fact> {
 
 /// Why the command failed, or sent nothing, without any deviation.
 fn clean_run(result: &CommandResult) -> Fact {
-    let lines = result.lines().into_iter().map(|line| line.strip_prefix("  ").unwrap_or(&line).to_owned());
     Fact {
-        parts: lines.collect(),
+        parts: result.unindented_lines(),
         ..Fact::new("without deviations", format!("the command {}", result.ending))
     }
 }
@@ -74,13 +71,8 @@ fn coverage(file: &AppFile) -> (Vec<Fact>, Vec<Fact>) {
     let mut untested = Vec::new();
     let mut details = Vec::new();
     for kind in &file.coverage {
-        let parts = kind
-            .untested_lines()
-            .iter()
-            .map(|line| line.strip_prefix("  ").unwrap_or(line).to_owned())
-            .collect();
         let list = if kind.untested.is_empty() { &mut details } else { &mut untested };
-        list.push(Fact { parts, ..Fact::new(&kind.kind, kind.describe()) });
+        list.push(Fact { parts: kind.untested_lines(), ..Fact::new(&kind.kind, kind.describe()) });
     }
 
     let impossible = file.coverage.iter().filter(|kind| kind.possible == 0);
@@ -98,8 +90,7 @@ pub(super) fn diagnostics(file: &AppFile) -> Vec<Diagnostic> {
             kind: finding.deviations.last().map_or("violation", |deviation| &deviation.kind).to_owned(),
             subject: format!("{number}. {}", finding.cause()),
             title: new_tests(finding),
-            baseline: standing(finding),
-            is_allowed: finding.allowed,
+            standing: finding.standing(),
             count: 1,
             evidence: evidence.collect(),
             replay: file.replay(number),
@@ -114,8 +105,4 @@ fn new_tests(finding: &AppFinding) -> String {
         return String::new();
     }
     format!("known, but with {}", counted(finding.new_tests.len(), "new failing test"))
-}
-
-fn standing(finding: &AppFinding) -> Option<BaselineStatus> {
-    finding.recorded.then_some(BaselineStatus::Accepted)
 }

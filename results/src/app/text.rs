@@ -6,6 +6,7 @@ use super::file::{
 };
 use crate::files::test_file::command_line;
 use crate::text::words::{clip, counted, duration, join_and};
+use crate::verdict::Standing;
 
 /// What the terminal shows of a body, in characters, and of the command's output, in lines.
 const BODY_CHARS: usize = 240;
@@ -141,6 +142,10 @@ impl CommandResult {
     /// The failed tests with their messages and frames, or the end of the output.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
+        indented(&self.unindented_lines())
+    }
+
+    pub(super) fn unindented_lines(&self) -> Vec<String> {
         aligned(self.facts())
     }
 }
@@ -172,7 +177,11 @@ fn without_repeated_labels(mut facts: Vec<Fact>) -> Vec<Fact> {
 }
 
 fn aligned(facts: Vec<Fact>) -> Vec<String> {
-    without_repeated_labels(facts).iter().map(|(label, text)| format!("  {label:<10} {text}")).collect()
+    without_repeated_labels(facts).iter().map(|(label, text)| format!("{label:<10} {text}")).collect()
+}
+
+fn indented(lines: &[String]) -> Vec<String> {
+    lines.iter().map(|line| format!("  {line}")).collect()
 }
 
 impl AppFinding {
@@ -202,13 +211,14 @@ impl AppFinding {
     /// A line that names it.
     #[must_use]
     pub fn title(&self) -> String {
-        let acceptance = match (self.recorded, self.allowed) {
-            (true, _) => " (recorded)",
-            (false, true) => " (allowed)",
-            (false, false) if !self.new_tests.is_empty() => " (known, but new tests fail)",
-            (false, false) => "",
-        };
-        self.cause() + acceptance
+        let has_new_tests = !self.new_tests.is_empty();
+        let label = self.standing().label().or(has_new_tests.then_some("known, but new tests fail"));
+        let cause = self.cause();
+        label.map_or_else(|| cause.clone(), |label| format!("{cause} ({label})"))
+    }
+
+    pub(super) fn standing(&self) -> Standing {
+        if self.recorded { Standing::Recorded } else { Standing::of(None, self.allowed) }
     }
 
     /// How the command ended, and how often.
@@ -230,7 +240,7 @@ impl AppFinding {
     /// What was done, what followed, and what to do.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
-        aligned(self.rows())
+        indented(&aligned(self.rows()))
     }
 
     pub(super) fn rows(&self) -> Vec<Fact> {

@@ -11,7 +11,7 @@ use crate::suite::summary::{bug_reports, notes};
 use crate::summary::data::{Command, Fact, Summary, Table, TableRow, accepted_totals};
 use crate::summary::diagnostic::Diagnostic;
 use crate::text::words::{clip, count, counted};
-use crate::verdict::Verdict;
+use crate::verdict::{Standing, Verdict};
 
 /// The characters of the reason why a guarantee was not shown. The report has all of it.
 const REASON_CHARS_MAX: usize = 236;
@@ -212,7 +212,7 @@ impl CauseGroup {
     fn marked(&self, finding: &FindingCount, diagnostic: Diagnostic) -> Diagnostic {
         // An expect-file of an early release marks only whole causes.
         let baseline = finding.status.or(self.known.then_some(BaselineStatus::Known));
-        Diagnostic { baseline, is_allowed: false, count: finding.count, ..diagnostic }
+        Diagnostic { standing: Standing::of(baseline, false), count: finding.count, ..diagnostic }
     }
 }
 

@@ -33,14 +33,19 @@ const DETAILED_MAX: usize = 10;
 /// # Errors
 /// [`ReportError`] when there is no verdict, or a file cannot be read or written.
 pub fn write(run: &RunFolder) -> Result<(), ReportError> {
-    write_from(run, &Summary::of_run(run.path(), &results_of(run)?))
-}
-
-/// Like [`write()`], for a summary that was already built.
-pub(crate) fn write_from(run: &RunFolder, summary: &Summary) -> Result<(), ReportError> {
     let results = results_of(run)?;
     let test = run.read_json(&run.test_json())?.unwrap_or_default();
-    let xml = render_from(&results, &test, summary)?;
+    write_from(run, &results, &test, &Summary::of_run(run.path(), &results))
+}
+
+/// Like [`write()`], for files that were already read.
+pub(crate) fn write_from(
+    run: &RunFolder,
+    results: &Results,
+    test: &TestFile,
+    summary: &Summary,
+) -> Result<(), ReportError> {
+    let xml = render_from(results, test, summary)?;
     Ok(run.write_bytes(&run.junit_xml(), xml.as_bytes())?)
 }
 

@@ -259,6 +259,11 @@ impl SuiteFile {
 }
 
 impl Run {
+    /// The path of its page, relative to the suite's directory.
+    pub(super) fn report(&self) -> Option<String> {
+        self.run.as_ref().map(|folder| format!("{folder}/index.html"))
+    }
+
     /// Whether it has ended, and does not count as a pass.
     pub(super) fn fails(&self) -> bool {
         self.counts_as.is_some_and(|verdict| verdict != Verdict::Pass)

@@ -171,14 +171,13 @@ fn run_view(run: &Run) -> RunView {
 
 /// A link to the run's report, or else to its log.
 fn link(run: &Run) -> Option<String> {
-    let report = run.run.as_ref().map(|folder| format!("{folder}/index.html"));
-    report.or_else(|| run.verdict.and(run.log.clone()))
+    run.report().or_else(|| run.verdict.and(run.log.clone()))
 }
 
 fn finding(run: &Run) -> Option<Finding> {
     let mut words = run.reasons.clone();
     let mut links: Vec<(String, String)> = Vec::new();
-    links.extend(run.run.iter().map(|folder| ("report".to_owned(), format!("{folder}/index.html"))));
+    links.extend(run.report().map(|report| ("report".to_owned(), report)));
     links.extend(run.log.iter().map(|log| ("log".to_owned(), log.clone())));
     for (promise, measured) in &run.measured {
         if measured.valid != Validity::Valid {

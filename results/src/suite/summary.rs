@@ -58,6 +58,7 @@ fn findings(suite: &SuiteFile, runs: &SuiteRuns) -> Vec<Diagnostic> {
             } else if merged.len() < KINDS_MAX {
                 let mut first = finding.clone();
                 first.notes.push(format!("in {}, seed {}", row.name, run.seed));
+                first.report = run.report();
                 merged.push(first);
             }
         }
@@ -78,7 +79,8 @@ fn reasons(suite: &SuiteFile, runs: &SuiteRuns) -> Vec<String> {
 
         let recorded = reason(row, run);
         if let Some(listed) = reasons.iter_mut().find(|listed| **listed == recorded) {
-            let new = if findings.iter().any(|finding| finding.baseline.is_some()) { "new: " } else { "" };
+            let is_new = findings.iter().any(|finding| finding.standing.is_from_baseline());
+            let new = if is_new { "new: " } else { "" };
             *listed = format!("{}, seed {}: violation: {new}{}", row.name, run.seed, kinds.join(", "));
         }
     }

@@ -121,7 +121,7 @@ pub(crate) fn under_faults(kinds: &[String]) -> String {
 /// A line for each way in which findings are accepted: `known findings: 3 wrong-item, 1 lost-write`.
 pub(crate) fn accepted_totals<'d>(findings: impl IntoIterator<Item = &'d Diagnostic>) -> Vec<Fact> {
     let accepted = findings.into_iter().filter(|finding| finding.is_accepted());
-    let by_label = grouped(accepted.map(|finding| (finding.label().unwrap_or_default(), finding)));
+    let by_label = grouped(accepted.map(|finding| (finding.standing.label().unwrap_or_default(), finding)));
     by_label
         .iter()
         .map(|(label, findings)| Fact::new(format!("{label} findings"), totals(findings)))

@@ -1,11 +1,11 @@
 //! A finding in the form of a compiler's diagnostic: a heading, the evidence in columns, and notes.
 
-use growler_checker::finding::BaselineStatus;
 use serde::{Deserialize, Serialize};
 
 use super::wrapping::{columns, wrapped};
 use crate::text::visible::visible;
 use crate::text::words::{count, grouped};
+use crate::verdict::Standing;
 
 /// The lines of an explanation in a short summary.
 const EXPLANATION_LINES_MAX: usize = 12;
@@ -20,9 +20,7 @@ pub(crate) struct Diagnostic {
     pub(crate) subject: String,
     /// What the name means, in a few words.
     pub(crate) title: String,
-    pub(crate) baseline: Option<BaselineStatus>,
-    /// Whether it was allowed or expected.
-    pub(crate) is_allowed: bool,
+    pub(crate) standing: Standing,
     /// The number of findings that it stands for, with itself.
     pub(crate) count: u64,
     /// The operations or requests that show it.
@@ -37,34 +35,25 @@ pub(crate) struct Diagnostic {
     /// The command that repeats it. No file may suggest one.
     #[serde(skip)]
     pub(crate) replay: Option<String>,
+    /// The report of its run, relative to the page of a suite.
+    #[serde(skip)]
+    pub(crate) report: Option<String>,
 }
 
 impl Diagnostic {
-    fn passes_baseline(&self) -> bool {
-        self.baseline.is_some_and(|status| status != BaselineStatus::New)
-    }
-
-    /// Whether it leaves the verdict alone.
     pub(crate) fn is_accepted(&self) -> bool {
-        self.is_allowed || self.passes_baseline()
-    }
-
-    pub(super) fn label(&self) -> Option<&'static str> {
-        if self.is_allowed && !self.passes_baseline() {
-            return Some("allowed");
-        }
-        self.baseline.map(BaselineStatus::name)
+        self.standing.is_accepted()
     }
 
     /// Whether one of the two can stand for both.
     pub(crate) fn is_like(&self, other: &Self) -> bool {
-        self.kind == other.kind && self.title == other.title && self.label() == other.label()
+        self.kind == other.kind && self.title == other.title && self.standing == other.standing
     }
 
     /// `lost-write on k6 (new): an acknowledged write disappeared (4 like it)`.
     pub(crate) fn heading(&self) -> String {
         let mut heading = self.subject.clone();
-        if let Some(label) = self.label() {
+        if let Some(label) = self.standing.label() {
             heading += &format!(" ({label})");
         }
         if !self.title.is_empty() {
@@ -132,12 +121,18 @@ pub(crate) struct DiagnosticView {
     heading: String,
     evidence: Vec<Vec<String>>,
     lines: Vec<String>,
+    report: Option<String>,
 }
 
 impl From<&Diagnostic> for DiagnosticView {
     fn from(finding: &Diagnostic) -> Self {
         let explanation = Some(&finding.explanation).filter(|_| !finding.is_self_evident);
         let lines = explanation.into_iter().chain(&finding.notes).cloned().collect();
-        Self { heading: finding.heading(), evidence: finding.evidence.clone(), lines }
+        Self {
+            heading: finding.heading(),
+            evidence: finding.evidence.clone(),
+            lines,
+            report: finding.report.clone(),
+        }
     }
 }

@@ -10,7 +10,7 @@ use crate::analysis::finding_context::Situation;
 use crate::analysis::meaning;
 use crate::files::contents::Contents;
 use crate::text::words::{clip, clipped, grouped, join_and};
-use crate::verdict::Results;
+use crate::verdict::{Results, Standing};
 
 /// Later diagnostics have no evidence, which keeps a server with hundreds of defects from filling a file with them.
 const WITH_EVIDENCE_MAX: usize = 100;
@@ -49,9 +49,9 @@ fn group_of<'c>(
     contents: &Contents<'_>,
     results: &Results,
     (check, anomaly): Found<'c>,
-) -> (&'c str, Option<&'static str>, Option<String>) {
+) -> (&'c str, Standing, Option<String>) {
     let headline = contents.finding(check, anomaly).and_then(|finding| requests::title(&finding.facts));
-    (&anomaly.kind, results.label(anomaly), headline)
+    (&anomaly.kind, results.standing(anomaly), headline)
 }
 
 fn without_evidence(contents: &Contents<'_>, results: &Results, (check, anomaly): Found<'_>) -> Diagnostic {
@@ -65,8 +65,7 @@ fn without_evidence(contents: &Contents<'_>, results: &Results, (check, anomaly)
         kind: anomaly.kind.clone(),
         subject: format!("{}{}", anomaly.kind, place.unwrap_or_default()),
         title: headline.unwrap_or_else(|| meaning::title(&anomaly.kind).to_owned()),
-        baseline: finding.and_then(|finding| finding.baseline),
-        is_allowed: results.allowed.contains(&anomaly.kind),
+        standing: results.standing(anomaly),
         has_steps: !anomaly.dependencies.is_empty(),
         explanation: clip(&anomaly.explanation, EXPLANATION_CHARS_MAX),
         ..Diagnostic::default()
@@ -90,9 +89,14 @@ fn add_evidence(diagnostic: &mut Diagnostic, contents: &Contents<'_>, (check, an
         .notes
         .extend(also_fits.map(|names| format!("the history also fits {}", join_and(names, "or"))));
 
-    let had_faults = contents.faults().next().is_some();
-    let situation = Situation::of(contents, anomaly, None).filter(|_| had_faults);
-    diagnostic.notes.extend(situation.map(|situation| situation.clauses()).filter(|text| !text.is_empty()));
+    diagnostic.notes.extend(circumstances(contents, anomaly));
+}
+
+/// The faults and leaders at the time of a finding. A run without faults has nothing to tell.
+fn circumstances(contents: &Contents<'_>, anomaly: &Anomaly) -> Option<String> {
+    contents.faults().next()?;
+    let clauses = Situation::of(contents, anomaly, None)?.clauses();
+    (!clauses.is_empty()).then_some(clauses)
 }
 
 /// Whether its sentence tells only what the operations did: it has no diagnosis, no caveat and nothing to add up.

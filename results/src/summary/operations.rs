@@ -4,7 +4,7 @@ use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::finding::Facts;
 use growler_checker::history::{INDEX_READ, Operation, Outcome, POLL, REPLICA_READ, is_transaction};
 use growler_checker::internal::facts::register::RegisterFacts;
-use growler_checker::internal::{CustomCall, IndexSort};
+use growler_checker::internal::{CustomCall, IndexSort, who};
 use growler_checker::verdict::Anomaly;
 use serde_json::Value;
 
@@ -53,7 +53,7 @@ pub(super) fn excerpt(contents: &Contents<'_>, check: &str, anomaly: &Anomaly) -
 
     let mut rows = Vec::new();
     for op in &shown {
-        let mut cells = vec![start(op, contents.has_times()), client(op), place(op), call(op, anomaly)];
+        let mut cells = vec![start(op, contents.has_times()), who(op), place(op), call(op, anomaly)];
         let notes: Vec<_> = outcome(op).into_iter().chain(remark(op, &shown, &roles)).collect();
         cells.push(notes.join("  "));
         rows.push(cells);
@@ -85,12 +85,6 @@ fn selected<'h>(contents: &Contents<'h>, anomaly: &Anomaly, roles: &Roles) -> Ve
 
 fn start(op: &Operation<'_>, has_times: bool) -> String {
     if has_times { seconds(op.start_ns()) } else { format!("event {}", op.index) }
-}
-
-/// The name that the finding's sentence uses.
-fn client(op: &Operation<'_>) -> String {
-    let noun = if op.invocation.client.is_some() { "client" } else { "process" };
-    op.session().map(|number| format!("{noun} {number}")).unwrap_or_default()
 }
 
 /// The node, after its region if it has one.

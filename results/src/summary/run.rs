@@ -90,7 +90,8 @@ impl Summary {
         self.baseline = Digest::of(results.baseline.as_slice());
 
         // A note counts the allowed findings.
-        self.outcomes = accepted_totals(self.findings.iter().filter(|finding| finding.baseline.is_some()));
+        let compared = self.findings.iter().filter(|finding| finding.standing.is_from_baseline());
+        self.outcomes = accepted_totals(compared);
         self.outcomes.extend(checks::outcomes(results));
 
         let may_explain_verdict = !matches!(results.verdict, Verdict::Pass | Verdict::Violation);

@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 use super::expectations::Admits;
 use super::reasons::reasons;
 use super::{
-    Exposure, FailedRequests, FailureReason, OpCounts, Reason, Verdict, VerdictInput, by_kind, findings,
-    violation_notes,
+    Exposure, FailedRequests, FailureReason, OpCounts, Reason, Standing, Verdict, VerdictInput, by_kind,
+    findings, violation_notes,
 };
 use crate::baseline::{Changes, Record};
 use crate::text::words::grouped;
@@ -253,9 +253,12 @@ impl Results {
     /// What reports call an anomaly beside its name: `allowed`, or how it compares with the baseline.
     #[must_use]
     pub fn label(&self, anomaly: &Anomaly) -> Option<&'static str> {
-        let is_allowed = self.allowed.contains(&anomaly.kind);
-        let marked = self.stored(anomaly).filter(|finding| finding.passes_baseline() || !is_allowed);
-        marked.and_then(|finding| Some(finding.baseline?.name())).or(is_allowed.then_some("allowed"))
+        self.standing(anomaly).label()
+    }
+
+    pub(crate) fn standing(&self, anomaly: &Anomaly) -> Standing {
+        let baseline = self.stored(anomaly).and_then(|finding| finding.baseline);
+        Standing::of(baseline, self.allowed.contains(&anomaly.kind))
     }
 
     /// The anomalies of all checks, each with its check's name, in the same order.

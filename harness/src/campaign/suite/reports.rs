@@ -14,8 +14,8 @@ pub(crate) struct Reports {
     /// The audit that evaluates the suite, if it is one.
     pub(crate) audit: Option<Audit>,
     pub(crate) folder: SuiteFolder,
-    /// Read when the reports are published.
-    runs: SuiteRuns,
+    /// That of the published files.
+    pub(crate) summary: Summary,
     /// Keeps `--resume` out of the directory until the last file is written.
     pub(super) lock: Option<File>,
     /// The files that could not be written, as sentences.
@@ -24,7 +24,7 @@ pub(crate) struct Reports {
 
 impl Reports {
     pub(super) fn new(suite: SuiteFile, folder: SuiteFolder) -> Self {
-        Self { suite, audit: None, folder, runs: SuiteRuns::default(), lock: None, errors: Vec::new() }
+        Self { suite, audit: None, folder, summary: Summary::default(), lock: None, errors: Vec::new() }
     }
 
     /// Writes the record and the page as they are now.
@@ -36,22 +36,21 @@ impl Reports {
     /// Writes every file and the GitHub step summary, and returns the final verdict. A write error never hides a
     /// violation, but it turns a pass into an environment error.
     pub(crate) fn publish(&mut self) -> Verdict {
-        self.runs = SuiteRuns::read(&self.folder, &self.suite);
+        let runs = SuiteRuns::read(&self.folder, &self.suite);
         // What an audit's rows allow is not the user's choice.
         if self.audit.is_none() {
             super::allowances::note_unused(&mut self.suite, &self.folder);
         }
-        self.write_all();
+        self.write_all(&runs);
         if self.count_errors() {
-            self.write_all();
+            self.write_all(&runs);
         }
         // It cannot be rewritten, so it comes last.
         let step_summary = std::env::var_os("GITHUB_STEP_SUMMARY").map(PathBuf::from);
-        let appended =
-            growler_results::summary::append_to(step_summary.as_deref(), &self.summary().markdown());
+        let appended = growler_results::summary::append_to(step_summary.as_deref(), &self.summary.markdown());
         self.errors.extend(appended.err().map(|e| e.to_string()));
         if self.count_errors() {
-            self.write_all();
+            self.write_all(&runs);
         }
         self.verdict()
     }
@@ -60,23 +59,19 @@ impl Reports {
         self.suite.verdict.unwrap_or(Verdict::Internal)
     }
 
-    pub(crate) fn summary(&self) -> Summary {
-        match &self.audit {
-            Some(audit) => Summary::of_audit(audit, &self.runs),
-            None => Summary::of_suite(&self.suite, &self.runs),
-        }
-    }
-
-    fn write_all(&mut self) {
-        let summary = self.summary();
+    fn write_all(&mut self, runs: &SuiteRuns) {
+        self.summary = match &self.audit {
+            Some(audit) => Summary::of_audit(audit, runs),
+            None => Summary::of_suite(&self.suite, runs),
+        };
         self.write(&self.folder.suite_json(), self.suite.to_json());
-        self.write(&self.folder.junit_xml(), summary.suite_junit(&self.suite, &self.runs));
-        self.write_text(&self.folder.summary_md(), &summary.markdown());
+        self.write(&self.folder.junit_xml(), self.summary.suite_junit(&self.suite, runs));
+        self.write_text(&self.folder.summary_md(), &self.summary.markdown());
 
         let Some(audit) = &self.audit else {
-            return self.write(&self.folder.index_html(), summary.suite_page(&self.suite));
+            return self.write(&self.folder.index_html(), self.summary.suite_page(&self.suite));
         };
-        let page = summary.audit_page(audit, &self.runs).map_err(|error| error.to_string());
+        let page = self.summary.audit_page(audit, runs).map_err(|error| error.to_string());
         self.write(&self.folder.path().join("audit.json"), json_file(&Versioned::new(audit)));
         // Releases called the page audit.html, and programs link to it.
         for path in [self.folder.index_html(), self.folder.path().join("audit.html")] {
