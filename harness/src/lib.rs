@@ -151,25 +151,20 @@ fn start_logging(verbose: u8, quiet: bool, has_status_file: bool) {
             .with_ansi(false)
             .log_internal_errors(false)
     };
-    let bare = || lines().without_time().with_level(false).with_target(false);
-
-    // Reports show a node's events, where the module's name would only take room.
-    let events = lines().with_target(false).with_filter(filter_fn(is_store_event));
-    let warnings = bare().with_writer(|| terminal::Warning).with_filter(filter_fn(is_warning_for_user));
-    let others = lines().with_filter(filter_fn(|line| !is_store_event(line) && !is_warning_for_user(line)));
-    let is_reported = filter_fn(move |line| has_status_file && *line.level() <= tracing::Level::WARN);
-    let reported = bare().with_writer(|| terminal::StatusFile).with_filter(is_reported);
-
-    let layers = events.and_then(warnings).and_then(others).and_then(reported);
-    tracing_subscriber::registry().with(layers.with_filter(filter)).init();
+    let plain = lines().with_target(false).with_filter(filter_fn(is_for_users));
+    let others = lines().with_filter(filter_fn(|line| !is_for_users(line)));
+    let warnings =
+        lines().with_writer(|| terminal::Warnings).without_time().with_level(false).with_target(false);
+    let warnings =
+        warnings.with_filter(filter_fn(move |line| has_status_file && *line.level() <= tracing::Level::WARN));
+    tracing_subscriber::registry().with(plain.and_then(others).and_then(warnings).with_filter(filter)).init();
 }
 
-fn is_store_event(line: &tracing::Metadata<'_>) -> bool {
-    *line.level() == tracing::Level::INFO && line.target().starts_with("growler_store")
-}
-
-/// The warnings of a store node and of its libraries go to its log, where they need their time.
-fn is_warning_for_user(line: &tracing::Metadata<'_>) -> bool {
-    let source = line.target().split("::").next();
-    *line.level() == tracing::Level::WARN && matches!(source, Some("growler" | "growler_nemesis"))
+/// Whether a line is a store node's event or a warning of the harness. The name of its module would only take room.
+fn is_for_users(line: &tracing::Metadata<'_>) -> bool {
+    match line.target().split("::").next() {
+        Some("growler_store") => *line.level() == tracing::Level::INFO,
+        Some("growler" | "growler_nemesis") => *line.level() == tracing::Level::WARN,
+        _ => false,
+    }
 }

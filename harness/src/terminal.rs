@@ -19,7 +19,7 @@ use growler_results::verdict::Verdict;
 use growler_results::visible::{self, visible};
 use serde::Serialize;
 
-pub(crate) use self::LogWriter::{Log, StatusFile, Warning};
+pub(crate) use self::LogWriter::{Log, Warnings};
 use crate::status_file::{self, Record};
 
 /// Set by `--quiet`.
@@ -111,12 +111,8 @@ pub(crate) fn warn(line: &str) {
 
 /// A warning that a suite, a replay or a search passes on from its runs.
 pub(crate) fn warning(message: &str) {
-    print_warning(message);
-    report_warning(message);
-}
-
-fn print_warning(message: &str) {
     warn(&format!("growler: warning: {message}"));
+    report_warning(message);
 }
 
 fn report_warning(message: &str) {
@@ -145,10 +141,8 @@ fn shortened(line: &str) -> Cow<'_, str> {
 pub(crate) enum LogWriter {
     /// Standard error.
     Log,
-    /// Standard error, in the form of growler's other warnings.
-    Warning,
     /// The status file.
-    StatusFile,
+    Warnings,
 }
 
 impl Write for LogWriter {
@@ -156,8 +150,7 @@ impl Write for LogWriter {
         let text = String::from_utf8_lossy(event);
         match self {
             Log => warn(text.trim_end_matches('\n')),
-            Warning => print_warning(text.trim()),
-            StatusFile => report_warning(text.trim()),
+            Warnings => report_warning(text.trim()),
         }
         Ok(event.len())
     }

@@ -228,7 +228,7 @@ fn a_suite_passes_on_the_warnings_of_its_runs() {
     assert!(notes.contains("\"warning: cannot inject custom: "), "{notes}\n{}", stderr(&output));
     let log = json(&latest(&out).join("suite.json"))["rows"][0]["runs"][0]["log"].clone();
     let log = fs::read_to_string(latest(&out).join(log.as_str().unwrap())).unwrap();
-    assert!(log.contains("\ngrowler: warning: cannot inject custom: ") && !log.contains(" WARN "), "{log}");
+    assert!(log.contains(" WARN cannot inject custom: "), "{log}");
     let command = &json(&latest(&latest(&out).join("runs")).join("test.json"))["command"];
     assert_eq!(command[0], "test", "the status file is no part of {command}");
 }
