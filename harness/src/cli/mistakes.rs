@@ -119,6 +119,12 @@ fn is_option(word: &str, reported: &str) -> bool {
     }
 }
 
+fn advice(command: &str, option: &str) -> Option<&'static str> {
+    let entry =
+        ADVICE.iter().find(|(commands, options, _)| commands.contains(&command) && options.contains(&option));
+    entry.map(|(.., advice)| *advice)
+}
+
 fn similar_value(word: &str, values: &[String]) -> Option<String> {
     let values: Vec<_> = values.iter().map(String::as_str).collect();
     hint::question("", &hint::suggestions(Topic::Value, word, &values))
@@ -170,10 +176,8 @@ impl Mistake<'_> {
         let typed = self.words.iter().find(|word| is_option(word, reported)).map_or(reported, String::as_str);
         let name = typed.split('=').next().unwrap_or_default().trim_start_matches('-');
         let command = self.command.get_name();
-        let advice =
-            ADVICE.iter().find(|(commands, names, _)| commands.contains(&command) && names.contains(&name));
-        if let Some((.., advice)) = advice {
-            return Some((*advice).to_owned());
+        if let Some(advice) = advice(command, name) {
+            return Some(advice.to_owned());
         }
 
         let own = hint::suggestions(Topic::OptionOf(command), name, &options_of(self.command));
@@ -190,6 +194,7 @@ impl Mistake<'_> {
         let [name] = hint::suggestions(Topic::OptionOf("test"), word, &names)[..] else { return None };
         match self.command.get_name() {
             _ if offers(self.command, name) => None,
+            command if let Some(advice) = advice(command, name) => Some(advice.to_owned()),
             "suite" if let Some((_, instead)) = RESERVED.iter().find(|(reserved, _)| *reserved == name) => {
                 Some((*instead).to_owned())
             }

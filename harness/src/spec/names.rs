@@ -96,7 +96,7 @@ impl What {
         let advice = self
             .advice_on_several(name, &names)
             .or_else(|| hint::question("", &hint::suggestions(Topic::Value, name, &names)))
-            .or_else(|| self.advice_on_other_catalogue(name))
+            .or_else(|| Self::advice_on_other_catalogue(name))
             .unwrap_or_else(|| hint::available(Topic::Value, &names));
         let then = if advice.ends_with('?') { "" } else { ";" };
         Err(anyhow!(
@@ -124,17 +124,24 @@ impl What {
         Some(advice.to_owned())
     }
 
-    /// For a name that another option of the same command takes.
-    fn advice_on_other_catalogue(self, name: &str) -> Option<String> {
-        let other = Self::containing(name).find(|other| self.shares_a_command_with(*other))?;
-        Some(format!("it is one of the {}, for --{}", other.plural(), other.option()))
+    /// For a name that another option takes. The command that was typed may lack that option, so the advice names one.
+    fn advice_on_other_catalogue(name: &str) -> Option<String> {
+        let other = Self::containing(name).next()?;
+        Some(format!(
+            "it is one of the {}, for `growler {} --{}`",
+            other.plural(),
+            other.command(),
+            other.option()
+        ))
     }
 
-    fn shares_a_command_with(self, other: Self) -> bool {
-        use What::{Anomalies, Bugs, Faults, Formats, Models, Promises, Recipes, Settings, Workloads};
-        let of_test = [Workloads, Faults, Recipes, Bugs, Settings, Promises, Anomalies];
-        let of_check = [Models, Formats, Promises, Anomalies];
-        [&of_test[..], &of_check].iter().any(|all| all.contains(&self) && all.contains(&other))
+    /// The main command among those that have its option.
+    fn command(self) -> &'static str {
+        match self {
+            Self::Models | Self::Formats => "check",
+            Self::Deviations => "app",
+            _ => "test",
+        }
     }
 }
 
