@@ -134,6 +134,25 @@ fn a_finding_on_the_page_of_a_suite_links_to_its_run() {
 }
 
 #[test]
+fn what_did_not_run_is_not_called_tested() {
+    let run = json!({"seed": 1, "verdict": "environment"});
+    let row = json!({"name": "a", "test": "a", "options": {}, "judge": true, "runs": [run]});
+    let suite: SuiteFile = serde_json::from_value(json!({"seeds": [1], "rows": [row]})).unwrap();
+    let lines = Summary::of_suite(&suite, &SuiteRuns::default()).lines(TERMINAL);
+    assert!(lines.contains(&"tested: nothing".to_owned()), "{lines:#?}");
+
+    let project = unpack("7994766", "app");
+    let (_, mut file) = AppFolder::open(&project.path().join("results")).unwrap().unwrap();
+    let mut related = file.coverage[0].clone();
+    related.kind = "throttled-transaction".to_owned();
+    related.passed = 0;
+    related.set_aside = 1;
+    file.coverage.push(related);
+    let lines = Summary::of_app(&file).lines(TERMINAL);
+    assert!(lines.contains(&"tested: ambiguous-write".to_owned()), "{lines:#?}");
+}
+
+#[test]
 fn an_audit_puts_new_findings_first_and_shows_requests_on_its_page() {
     let directory = tempfile::tempdir().unwrap();
     let rows = [("api", "api+filter-before-limit"), ("cas-register", "cas-register+condition-ignored")];

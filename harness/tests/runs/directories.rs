@@ -54,6 +54,27 @@ fn a_suite_and_an_audit_are_checked_run_by_run() {
 }
 
 #[test]
+fn the_check_of_a_suite_has_its_own_notes_and_names_another_model() {
+    let directory = tempfile::tempdir().unwrap();
+    let home = directory.path();
+    write_suite(home, "violation", "violation");
+    let add_notes = |file: &str, notes: Value| {
+        let mut document = crate::support::json(&home.join(file));
+        document["notes"] = notes;
+        fs::write(home.join(file), document.to_string()).unwrap();
+    };
+    add_notes(&format!("suite/runs/{RUN}/results.json"), json!(["of the first check"]));
+    add_notes("suite/suite.json", json!({"counter": ["of the first check", "of the suite"]}));
+
+    let printed = expect(home, "check suite --allow lost-increment", 0);
+    assert!(printed.contains("note: counter: allowed or expected: 26 lost-increment"), "{printed}");
+    assert!(printed.contains("of the suite") && !printed.contains("of the first check"), "{printed}");
+
+    let printed = expect(home, "check suite --promise eventual", 2);
+    assert!(printed.contains("note: counter: checked as eventual, not as linearizable"), "{printed}");
+}
+
+#[test]
 fn no_output_replaces_a_file_of_any_kind_of_directory() {
     let directory = unpack("7994766", "app");
     let home = directory.path();

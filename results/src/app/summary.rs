@@ -1,6 +1,6 @@
 //! The summary of an application's test.
 
-use super::file::{AppFile, AppFinding, CommandResult};
+use super::file::{AppFile, AppFinding, CommandResult, Coverage};
 use crate::summary::data::{Fact, Summary, accepted_totals};
 use crate::summary::diagnostic::Diagnostic;
 use crate::text::words::{counted, join_and};
@@ -52,10 +52,16 @@ fn lead(file: &AppFile) -> &'static str {
 
 fn scope(file: &AppFile) -> Vec<Fact> {
     let set_up = file.set_up.as_ref().map(|script| format!(", after {script}")).unwrap_or_default();
-    let tried = file.coverage.iter().filter(|kind| kind.passed + kind.set_aside > 0);
+    let tried = file.coverage.iter().filter(|kind| was_tried(kind, file));
     let tried: Vec<&str> = tried.map(|kind| kind.kind.as_str()).collect();
     let tested = if tried.is_empty() { "no deviation".to_owned() } else { join_and(&tried, "and") };
     vec![Fact::new("target", file.command_line() + &set_up), Fact::new("tested", tested)]
+}
+
+/// A kind may be set aside without a run, after a finding of a related kind.
+fn was_tried(kind: &Coverage, file: &AppFile) -> bool {
+    let mut found = file.findings.iter().flat_map(|finding| &finding.deviations);
+    kind.passed > 0 || found.any(|deviation| deviation.kind == kind.kind)
 }
 
 /// Why the command failed, or sent nothing, without any deviation.

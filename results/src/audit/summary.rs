@@ -25,7 +25,7 @@ impl Summary {
         let findings = audit.diagnostics(runs);
         let rerun = audit.rerun.as_deref().map(Command::rerun_case);
         let reports = bug_reports(runs).filter(|_| findings.iter().any(|finding| !finding.is_accepted()));
-        let tested = counted(audit.table.promises.len(), "guarantee") + &runs.under_faults();
+        let tested = audit.tested() + &runs.under_faults();
 
         let mut summary = Self {
             verdict: Some(audit.table.verdict),
@@ -67,6 +67,13 @@ impl Audit {
             .filter(|row| row.answer == answer)
             .map(|row| row.workload.as_str())
             .collect()
+    }
+
+    /// `3 guarantees`, or `1 of 3 guarantees` if the others were not shown or not offered.
+    fn tested(&self) -> String {
+        let all = counted(self.table.promises.len(), "guarantee");
+        let decided = self.with_answer(Answer::Kept).len() + self.with_answer(Answer::Broken).len();
+        if decided == self.table.promises.len() { all } else { format!("{decided} of {all}") }
     }
 
     fn lead(&self) -> String {

@@ -61,14 +61,14 @@ impl Digest {
     }
 
     /// The lines below the headline.
-    pub(crate) fn details(&self) -> Vec<String> {
+    #[must_use]
+    pub fn details(&self) -> Vec<String> {
         let entries = self.lists.iter().flat_map(List::lines);
         entries.chain(self.notes.iter().cloned()).collect()
     }
 
     /// Those of the details that a short summary shows.
-    #[must_use]
-    pub fn essentials(&self) -> Vec<String> {
+    pub(crate) fn essentials(&self) -> Vec<String> {
         let entries = self.lists.iter().filter(|list| !list.is_routine).flat_map(List::lines);
         entries.chain(self.notes.iter().cloned()).collect()
     }

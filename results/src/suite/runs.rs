@@ -86,3 +86,10 @@ impl SuiteRuns {
         format!(", {}", under_faults(&Vec::from_iter(kinds.iter().cloned())))
     }
 }
+
+/// Whether a run ended before its first operation, because of its options or its environment.
+#[must_use]
+pub fn could_not_start(run: &Run) -> bool {
+    let has_operations = run.stats.is_some_and(|stats| stats.ops > 0);
+    !has_operations && matches!(run.verdict, Some(Verdict::Usage | Verdict::Environment))
+}

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use super::file::{Row, SuiteFile, reason};
-use super::runs::SuiteRuns;
+use super::file::{Row, Run, SuiteFile, reason};
+use super::runs::{SuiteRuns, could_not_start};
 use super::table;
 use crate::files::test_file::{command_line, rerun_line};
 use crate::summary::data::{Command, Fact, Summary};
@@ -102,15 +102,24 @@ fn target_of(row: &Row) -> String {
 
 /// `items and bank in 4 rows with 3 seeds, under kill`.
 fn tested(suite: &SuiteFile, runs: &SuiteRuns) -> String {
-    let by_test = grouped(suite.own_rows().map(|row| (row.test.clone(), ())));
+    let started: Vec<&Row> = suite.rows.iter().filter(|row| row.runs.iter().any(has_tested)).collect();
+    if started.is_empty() {
+        return "nothing".to_owned();
+    }
+
+    let by_test = grouped(started.iter().map(|row| (row.test.clone(), ())));
     let tests: Vec<String> = by_test.into_iter().map(|(test, _)| test).collect();
-    let rows = counted(suite.own_rows().count(), "row");
+    let rows = counted(started.len(), "row");
     format!(
         "{} in {rows} with {}{}",
         abridged(&tests),
         counted(suite.seeds.len(), "seed"),
         runs.under_faults()
     )
+}
+
+fn has_tested(run: &Run) -> bool {
+    run.verdict.is_some() && !could_not_start(run)
 }
 
 /// `a, b and c`, or the first names and the number of the others.
@@ -138,13 +147,14 @@ fn next(suite: &SuiteFile, runs: &SuiteRuns) -> Vec<Command> {
     let reruns = suite.rows.iter().filter_map(|row| suite.reruns.get(&row.name)).flatten();
     let mut commands: Vec<_> = reruns.take(RERUNS_MAX).map(|line| Command::rerun_case(line)).collect();
 
-    commands.extend(bug_reports(runs).filter(|_| runs.has_reproducible_finding));
+    commands.extend(bug_reports(runs));
     commands
 }
 
 /// The command that writes a bug report for each kind of finding.
 pub(crate) fn bug_reports(runs: &SuiteRuns) -> Option<Command> {
-    let line = command_line(&["repro".to_owned(), runs.directory.clone()?]);
+    let directory = runs.directory.clone().filter(|_| runs.has_reproducible_finding)?;
+    let line = command_line(&["repro".to_owned(), directory]);
     Some(Command { purpose: "write bug reports", line })
 }
 

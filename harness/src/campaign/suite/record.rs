@@ -100,7 +100,7 @@ pub(super) fn stem(suite: &SuiteFile, row: usize, seed: u64) -> String {
 }
 
 /// Adds a note to a row, unless it has it already: its seeds often repeat them.
-pub(super) fn add_note(suite: &mut SuiteFile, row: usize, note: String) {
+pub(crate) fn add_note(suite: &mut SuiteFile, row: usize, note: String) {
     add_once(suite.notes.entry(suite.rows[row].name.clone()).or_default(), note);
 }
 

@@ -327,11 +327,11 @@ fn digest_of(results: &Results) -> Option<Digest> {
 }
 
 /// A run's notes, after what differs from its baseline.
-fn notes_of(results: &Results) -> Vec<String> {
+pub(crate) fn notes_of(results: &Results) -> Vec<String> {
     let mut notes = Vec::new();
     if let Some(digest) = digest_of(results) {
         notes.push(digest.headline.clone());
-        notes.extend(digest.essentials());
+        notes.extend(digest.details());
     }
     notes.extend_from_slice(&results.notes);
     notes

@@ -8,12 +8,13 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use anyhow::Context;
-use growler_results::internal::{SuiteRuns, Summary};
+use growler_results::internal::{SuiteRuns, Summary, could_not_start};
 use growler_results::run::read_json;
 use growler_results::schema::Versioned;
-use growler_results::suite::{Run, SuiteFolder};
+use growler_results::suite::{Run, SuiteFile, SuiteFolder};
 use growler_results::verdict::{Results, Verdict};
 
+use crate::campaign::suite::{add_note, notes_of};
 use crate::cli::results::print_summary;
 use crate::error::{Blame, CommandError};
 use crate::terminal::{print_json, say};
@@ -26,6 +27,13 @@ struct Revision {
     reasons: Vec<String>,
 }
 
+/// The notes of a row's runs, as they were recorded and as they are now.
+#[derive(Default)]
+struct Notes {
+    recorded: Vec<String>,
+    current: Vec<String>,
+}
+
 /// Checks the suite in `directory`, which the command line names as `given`.
 pub(super) fn check(directory: &Path, given: &Path, json: bool) -> Result<Verdict, CommandError> {
     let folder = SuiteFolder::at(directory);
@@ -36,19 +44,7 @@ pub(super) fn check(directory: &Path, given: &Path, json: bool) -> Result<Verdic
 
     let mut is_revised = false;
     for row in 0..suite.rows.len() {
-        let name = suite.rows[row].name.clone();
-        for at in 0..suite.rows[row].runs.len() {
-            let run = &mut suite.rows[row].runs[at];
-            say(&format!("checking {name}, seed {}", run.seed));
-            // A result that stands also counts as it did: an audit's expect-file is not among its files.
-            let Some(revision) = revise(run, &folder, given).environment()? else { continue };
-
-            run.verdict = Some(revision.verdict);
-            run.also.extend(revision.also);
-            run.reasons = revision.reasons;
-            suite.note_end(row, at);
-            is_revised = true;
-        }
+        is_revised |= check_row(&mut suite, row, &folder, given).environment()?;
     }
     if is_revised || suite.verdict.is_none() {
         suite.conclude();
@@ -64,11 +60,42 @@ pub(super) fn check(directory: &Path, given: &Path, json: bool) -> Result<Verdic
     Ok(suite.verdict.unwrap_or(Verdict::Internal))
 }
 
-/// Checks a run again. None if its recorded result stands.
-fn revise(run: &Run, folder: &SuiteFolder, given: &Path) -> anyhow::Result<Option<Revision>> {
-    let has_operations = run.stats.as_ref().is_some_and(|stats| stats.ops > 0);
-    let never_began = !has_operations && matches!(run.verdict, Some(Verdict::Usage | Verdict::Environment));
-    let Some(relative) = run.run.as_ref().filter(|_| !never_began) else { return Ok(None) };
+/// Checks the runs of a row again, and returns whether any has another result.
+fn check_row(suite: &mut SuiteFile, row: usize, folder: &SuiteFolder, given: &Path) -> anyhow::Result<bool> {
+    let name = suite.rows[row].name.clone();
+    let mut notes = Notes::default();
+    let mut is_revised = false;
+    for at in 0..suite.rows[row].runs.len() {
+        let run = &mut suite.rows[row].runs[at];
+        say(&format!("checking {name}, seed {}", run.seed));
+        // A result that stands also counts as it did: an audit's expect-file is not among its files.
+        let Some(revision) = revise(run, folder, given, &mut notes)? else { continue };
+
+        run.verdict = Some(revision.verdict);
+        run.also.extend(revision.also);
+        run.reasons = revision.reasons;
+        suite.note_end(row, at);
+        is_revised = true;
+    }
+
+    // The others are the suite's own, such as a run's warnings.
+    if let Some(listed) = suite.notes.get_mut(&name) {
+        listed.retain(|note| !notes.recorded.contains(note) || notes.current.contains(note));
+    }
+    for note in notes.current {
+        add_note(suite, row, note);
+    }
+    Ok(is_revised)
+}
+
+/// Checks a run again, and adds its notes. None if its recorded result stands.
+fn revise(
+    run: &Run,
+    folder: &SuiteFolder,
+    given: &Path,
+    notes: &mut Notes,
+) -> anyhow::Result<Option<Revision>> {
+    let Some(relative) = run.run.as_ref().filter(|_| !could_not_start(run)) else { return Ok(None) };
     let Some(directory) = folder.directory(relative) else {
         return Ok(Some(unchecked(run, Verdict::Environment, format!("{relative} is missing"))));
     };
@@ -84,7 +111,12 @@ fn revise(run: &Run, folder: &SuiteFolder, given: &Path) -> anyhow::Result<Optio
     };
 
     let recorded: Option<Results> = read_json(&directory.join("results.json")).unwrap_or_default();
-    let has_same_findings = recorded.is_some_and(|recorded| names(&recorded) == names(&results));
+    let other_model = recorded.as_ref().and_then(|recorded| other_model(recorded, &results));
+    notes.recorded.extend(recorded.iter().flat_map(notes_of));
+    notes.current.extend(other_model.iter().cloned().chain(notes_of(&results)));
+
+    let has_same_names = recorded.is_some_and(|recorded| names(&recorded) == names(&results));
+    let has_same_findings = has_same_names && other_model.is_none();
     let also: Vec<Verdict> = results.also.into_iter().filter(|verdict| !run.also.contains(verdict)).collect();
     let has_new_failure =
         also.iter().any(|verdict| matches!(verdict, Verdict::Internal | Verdict::Environment));
@@ -97,6 +129,14 @@ fn unchecked(run: &Run, verdict: Verdict, why: String) -> Revision {
     let has_failed = run.verdict == Some(Verdict::Violation) && run.counts_as == run.verdict;
     let verdict = if has_failed { Verdict::Violation } else { verdict };
     Revision { verdict, also: Vec::new(), reasons: [vec![why], run.reasons.clone()].concat() }
+}
+
+/// A note, if the check had another data model or consistency model than the run.
+fn other_model(recorded: &Results, results: &Results) -> Option<String> {
+    let pairs = [(&recorded.model, &results.model), (&recorded.promise, &results.promise)];
+    // Early releases recorded neither.
+    let (before, now) = pairs.into_iter().find(|(before, now)| !before.is_empty() && before != now)?;
+    Some(format!("checked as {now}, not as {before}"))
 }
 
 fn names(results: &Results) -> BTreeSet<&str> {
