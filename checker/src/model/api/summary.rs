@@ -152,7 +152,7 @@ impl Summary {
 
     pub(super) fn report(mut self) -> Report {
         for (title, entries) in self.warnings {
-            let entries: Vec<_> = entries.iter().map(|(entry, count)| format!("{entry} ({count})")).collect();
+            let entries: Vec<_> = entries.iter().map(|(entry, count)| with_others(entry, *count)).collect();
             self.findings.warning(format!("{title}: {}", entries.join("; ")));
         }
 
@@ -161,6 +161,11 @@ impl Summary {
         self.findings.stat("shrinking_requests", self.shrinking_requests);
         Report { usage: Some(self.usage), ..self.findings.report() }
     }
+}
+
+/// A warning is named after one request, and also counts the others that failed alike.
+fn with_others(entry: &str, count: u64) -> String {
+    if count > 1 { format!("{entry} ({} like it)", count - 1) } else { entry.to_owned() }
 }
 
 /// If the last request reads a stream: the records that the requests must cause in it.
