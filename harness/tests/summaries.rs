@@ -93,9 +93,8 @@ fn suite_of(directory: &Path, rows: &[(&str, &str)]) -> (SuiteFile, SuiteRuns) {
     std::fs::create_dir(&runs).unwrap();
     let row = |(name, recorded): &(&str, &str)| {
         unpack_into(&runs, "7994766", "runs", &format!("./{recorded}"));
-        let Results { verdict, reasons, .. } = publish(&runs.join(recorded));
-        let run =
-            json!({"seed": 1, "verdict": verdict, "reasons": reasons, "run": format!("runs/{recorded}")});
+        let Results { verdict, reasons, stats, .. } = publish(&runs.join(recorded));
+        let run = json!({"seed": 1, "verdict": verdict, "reasons": reasons, "stats": stats, "run": format!("runs/{recorded}")});
         json!({"name": name, "test": name, "options": {}, "judge": true, "runs": [run]})
     };
     let rows: Vec<Value> = rows.iter().map(row).collect();

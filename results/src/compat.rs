@@ -150,8 +150,7 @@ impl From<&Judgement> for VerdictInput {
             expectations: judgement.expectations.clone(),
             run: judgement.run.clone(),
             run_notes: judgement.run.iter().flat_map(RunEnd::released_notes).collect(),
-            inconclusive: Vec::new(),
-            baseline: None,
+            ..Self::default()
         }
     }
 }

@@ -91,7 +91,7 @@ pub mod internal {
     pub use crate::history::long::{LongHistory, Operations};
     pub use crate::history::writer::hold_for_session;
     pub use crate::repro::suite::SuiteRepro;
-    pub use crate::suite::runs::{SuiteRuns, could_not_start};
+    pub use crate::suite::runs::SuiteRuns;
     pub use crate::summary::data::Summary;
     pub use crate::summary::text::Layout;
     pub use crate::text::escape::{json_file, json_line};

@@ -13,7 +13,7 @@ mod markdown;
 mod next_steps;
 mod operations;
 mod requests;
-mod run;
+pub(crate) mod run;
 pub(crate) mod text;
 pub(crate) mod wrapping;
 

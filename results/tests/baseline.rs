@@ -118,6 +118,47 @@ fn a_gate_fails_only_if_a_case_got_worse() {
     }
 }
 
+/// A clean run that probed these features. The server lacks those that begin with `-`.
+fn probed(names: &str) -> VerdictInput {
+    let support = |name: &str| (name.trim_start_matches('-').to_owned(), !name.starts_with('-'));
+    VerdictInput { features: names.split_whitespace().map(support).collect(), ..races("") }
+}
+
+#[test]
+fn a_feature_fails_the_gate_only_if_the_server_had_it_and_lacks_it() {
+    for (before, now, verdict, expected) in [
+        ("a", "a", Pass, "0 new, 0 known"),
+        ("-a", "-a", Pass, "0 new, 0 known"),
+        ("a", "-a", Violation, "1 new, 0 known"),
+        ("-a b", "-a -b", Violation, "1 new, 0 known"),
+        // `b` is probed only once the server has `a`.
+        ("-a", "a -b", Pass, "0 new, 0 known"),
+        // One of the runs had other options, and probed nothing.
+        ("", "-a", Pass, "0 new, 0 known"),
+        ("a", "", Pass, "0 new, 0 known"),
+    ] {
+        let results = gate(&probed(before), probed(now), &[]);
+        assert_eq!((results.verdict, totals(&results).as_str()), (verdict, expected), "{before} → {now}");
+
+        let xml = junit::render(&results, &TestFile::default()).unwrap();
+        assert_eq!(xml.contains("<failure"), verdict == Violation, "{xml}");
+    }
+}
+
+#[test]
+fn an_update_replaces_the_features_that_it_probed() {
+    let mut updated = record(&probed("a b -c"));
+    updated.absorb(&record(&probed("-b c")));
+    assert_eq!(json!(updated), json!({"features": {"a": true, "b": false, "c": true}}));
+}
+
+#[test]
+fn several_runs_of_a_workload_count_each_difference_once() {
+    let runs = ["G0 lost-write", "G1a lost-write"].map(|now| gate(&races("G0 G1a"), races(now), &[]));
+    let digest = Digest::of(&runs.map(|results| results.baseline.unwrap())).unwrap();
+    assert_eq!(digest.lines(), ["baseline b.json: 1 new, 2 known", "  new: w: lost-write"]);
+}
+
 #[test]
 fn a_new_case_leads_even_if_it_is_grouped_with_known_ones() {
     let results = gate(&cases("a=1 b c=1"), cases("a=1 b=1 c=1"), &SWEEP);

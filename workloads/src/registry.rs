@@ -14,6 +14,7 @@ use crate::audit::{Cause, Guarantee};
 use crate::builtin::WORKLOADS;
 use crate::descriptor::{Audited, Binding, Descriptor, PrepareError, TableKind};
 use crate::dynamodb::Client;
+use crate::set_up::features::FeatureSupport;
 use crate::workload::{
     Completion, Deadline, Description, Generator, Invocation, Journal, Options, Service, SetUpError, Shape,
     Workload,
@@ -134,6 +135,12 @@ impl DynamoDbWorkload {
         journal: &dyn Journal,
     ) -> Result<Vec<Note>, PrepareError> {
         self.binding.probe(client, journal).await
+    }
+
+    /// Whether the server has each optional feature that was probed.
+    #[must_use]
+    pub fn feature_support(&self) -> FeatureSupport {
+        self.binding.feature_support()
     }
 }
 

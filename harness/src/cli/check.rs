@@ -228,6 +228,7 @@ impl CheckCommand {
             input.add_check(name, check);
         }
         input.run_notes = run.notes();
+        input.features.clone_from(&run.test.features);
 
         // A baseline records what was found under the run's own models.
         if self.model.is_none() && self.promise.is_none() {

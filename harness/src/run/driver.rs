@@ -9,6 +9,7 @@ mod external;
 pub(crate) mod fault_target;
 pub(crate) mod probing;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -35,6 +36,8 @@ pub(crate) struct Prepared {
     pub(crate) before: Vec<Event>,
     /// What the system lacks and the workload does without.
     pub(crate) notes: Vec<Note>,
+    /// Whether the system has each optional feature that was probed.
+    pub(crate) features: BTreeMap<String, bool>,
 }
 
 /// Why a set-up failed.

@@ -63,6 +63,7 @@ pub(crate) async fn finish(mut run: Run) -> Finished {
         run_notes: take_notes(&mut run),
         inconclusive: baseline::unfinished_case(&run.test, &evaluation).into_iter().collect(),
         baseline: run.test.baseline.clone(),
+        features: run.test.features.clone(),
         evaluation,
     };
     gaps.into_iter().zip(&mut input.run).for_each(|(gap, end)| store(gap, end));

@@ -95,9 +95,10 @@ impl Run {
                 let why = self.with_advice_if_gone(system, why).await;
                 self.notes.environment.push(why);
             }
-            Some(Ok(Prepared { keys, services, before, notes })) if !self.interrupt.requested() => {
+            Some(Ok(Prepared { keys, services, before, notes, features })) if !self.interrupt.requested() => {
                 self.end_phase(PhaseKind::SetUp, began);
                 self.notes.typed.extend(notes);
+                self.test.features = features;
                 let probes = Probes {
                     driver: Arc::clone(&driver),
                     keys,

@@ -103,7 +103,10 @@ fn an_audit_is_the_baseline_of_the_next() {
 
     // The link moves to the next audit as soon as that starts.
     let printed = exits_with(0, here, &format!("{audit} --seed 3 --expect-file runs/latest/audit.json"));
-    assert!(printed.contains("\nbroken: api\n") && printed.contains("\nknown findings: "), "{printed}");
+    assert!(
+        printed.contains("\nbroken: api (known)\n") && printed.contains("\nknown findings: "),
+        "{printed}"
+    );
 }
 
 #[test]
@@ -123,7 +126,8 @@ fn parallel_rows_update_one_file_except_those_that_must_fail() {
         .unwrap();
 
     let printed = exits_with(1, here, "suite s.toml --baseline b.json");
-    assert!(printed.contains("violation: new: ") && printed.contains("not seen: G0"), "{printed}");
+    assert!(printed.contains("violation: new: ") && printed.contains("not seen: counter: G0"), "{printed}");
+    assert!(printed.contains("\nbaseline b.json: ") && !printed.contains(": baseline b.json"), "{printed}");
 
     exits_with(0, here, "suite s.toml --baseline b.json --baseline-update");
     let workloads = &json(&here.join("b.json"))["workloads"];

@@ -1,5 +1,6 @@
 //! `growler store` behind the test proxy (`tools/proxy`), which behaves as DynamoDB or Alternator may.
 
+mod baseline;
 mod combinations;
 mod control_plane;
 mod healthy;

@@ -7,7 +7,7 @@ use crate::analysis::meaning;
 use crate::baseline::{Changes, Digest};
 use crate::files::test_file::rerun_line;
 use crate::suite::runs::SuiteRuns;
-use crate::suite::summary::{bug_reports, notes};
+use crate::suite::summary::{abridged, bug_reports, notes};
 use crate::summary::data::{Command, Fact, Summary, Table, TableRow, accepted_totals};
 use crate::summary::diagnostic::Diagnostic;
 use crate::text::words::{clip, count, counted};
@@ -23,7 +23,6 @@ impl Summary {
     #[must_use]
     pub fn of_audit(audit: &Audit, runs: &SuiteRuns) -> Self {
         let findings = audit.diagnostics(runs);
-        let rerun = audit.rerun.as_deref().map(Command::rerun_case);
         let reports = bug_reports(runs).filter(|_| findings.iter().any(|finding| !finding.is_accepted()));
         let tested = audit.tested() + &runs.under_faults();
 
@@ -37,10 +36,13 @@ impl Summary {
             table: audit.guarantees(),
             outcomes: [accepted_totals(&audit.counts()), audit.outcomes()].concat(),
             findings,
-            next: rerun.into_iter().chain(reports).collect(),
+            next: Vec::from_iter(reports),
             again: vec![Command::repeat(rerun_line(&audit.table.command))],
             ..Self::default()
         };
+        summary.add_reruns(audit.rerun.iter());
+        // A note says so if that is not the whole sweep.
+        summary.details.extend(audit.exercised().map(|line| Fact::new("coverage", line)));
         summary.add_audit_notes(audit);
         summary
     }
@@ -52,10 +54,10 @@ impl Summary {
         let mut others = notes(&audit.notes);
         others.retain(|note| !self.notes.contains(note));
         if !others.is_empty() {
-            self.notes
-                .push(format!("-v and the report show {} of the runs", counted(others.len(), "more note")));
+            let more = counted(others.len(), "more note");
+            self.notes.push(format!("the runs have {more}, which only -v and the report show"));
         }
-        self.details = others.into_iter().map(|note| Fact::new("note", note)).collect();
+        self.details.extend(others.into_iter().map(|note| Fact::new("note", note)));
     }
 }
 
@@ -102,10 +104,10 @@ impl Audit {
     fn outcomes(&self) -> Vec<Fact> {
         let mut facts = Vec::new();
         for answer in ANSWERS {
-            let names = self.with_answer(answer);
+            let rows = self.table.promises.iter().filter(|row| row.answer == answer);
+            let names: Vec<_> = rows.map(name_with_standing).collect();
             facts.extend((!names.is_empty()).then(|| Fact::new(answer.words(), names.join(", "))));
         }
-        facts.extend(self.exercised().map(|line| Fact::new("coverage", line)));
         facts
     }
 
@@ -182,19 +184,24 @@ impl Audit {
 
     /// The guarantees that did not run, or do not count.
     pub(super) fn omissions(&self) -> Vec<String> {
-        let mut lines = Vec::new();
         let (unasked, asked): (Vec<_>, Vec<_>) =
-            self.skipped.iter().map(String::as_str).partition(|name| self.left_out.contains_key(*name));
-        let unlisted = self.unlisted.iter().map(String::as_str).collect();
+            self.skipped.iter().cloned().partition(|name| self.left_out.contains_key(name));
+
+        let mut lines = Vec::new();
         for (label, names) in [
-            ("not in --expect-file, so reported without failing the audit", unlisted),
-            ("left out by --only or --skip", asked),
-            ("optional, and not run", unasked),
+            ("not in --expect-file, so reported without failing the audit", self.unlisted.join(", ")),
+            ("left out by --only or --skip", abridged(&asked)),
+            ("optional, and not run", unasked.join(", ")),
         ] {
-            lines.extend((!names.is_empty()).then(|| format!("{label}: {}", names.join(", "))));
+            lines.extend((!names.is_empty()).then(|| format!("{label}: {names}")));
         }
         lines
     }
+}
+
+/// `api (known)`, if its findings do not fail the audit.
+fn name_with_standing(row: &Asked) -> String {
+    if row.known { format!("{} (known)", row.workload) } else { row.workload.clone() }
 }
 
 impl CauseGroup {

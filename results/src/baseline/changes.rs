@@ -16,6 +16,8 @@ pub struct Changes {
     pub new: Vec<Change>,
     /// Recorded cases that need a feature that the server has lost. They count as new.
     pub unsupported: Vec<String>,
+    /// Features that the server had in the baseline, and now lacks. They count as new.
+    pub lost_features: Vec<String>,
     /// Recorded cases that the run did not decide.
     pub undecided: Vec<String>,
     /// Failures of random cases, and of cases that the baseline lacks. Violations come first.
@@ -74,7 +76,7 @@ pub struct Change {
 impl Changes {
     /// Whether something fails the gate.
     pub(crate) fn is_worse(&self) -> bool {
-        let has_new = !self.new.is_empty() || !self.unsupported.is_empty();
+        let has_new = !self.new.is_empty() || !self.unsupported.is_empty() || !self.lost_features.is_empty();
         (has_new && !self.update) || self.failing_cases().next().is_some()
     }
 

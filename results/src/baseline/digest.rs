@@ -1,5 +1,6 @@
 //! The changes of one or more runs in words, with which every report begins.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
 use growler_checker::anomaly::dynamodb::SERVER_CRASH;
@@ -14,7 +15,10 @@ pub(crate) const TEMPLATE: (&str, &str) = ("baseline.html", include_str!("baseli
 /// The entries that plain text shows of a list that fails the gate, and of another.
 const URGENT_MAX: usize = 5;
 const OTHERS_MAX: usize = 2;
+
+/// In a short summary an entry has one line. The findings below show its results in a clearer form.
 const ENTRY_CHARS_MAX: usize = 236;
+const SHORT_ENTRY_CHARS_MAX: usize = 92;
 
 /// The note with the command that reruns one case.
 pub(crate) fn rerun_note(command: &str) -> String {
@@ -47,12 +51,11 @@ impl Digest {
     pub fn of(runs: &[Changes]) -> Option<Self> {
         let first = runs.first()?;
         let mut lists = lists(runs, first.update);
-        let known: usize = runs.iter().map(|run| run.known.len() + run.known_cases).sum();
 
         // "0 new" is worth saying.
         let others = lists.iter().skip(1).filter(|list| !list.entries.is_empty());
         let mut totals: Vec<String> = lists.iter().take(1).chain(others).map(List::total).collect();
-        totals.push(format!("{} known", count(known as u64)));
+        totals.push(format!("{} known", count(known(runs) as u64)));
         lists.retain(|list| !list.entries.is_empty());
 
         let updated = if runs.iter().any(|run| run.written) { " updated" } else { "" };
@@ -63,13 +66,14 @@ impl Digest {
     /// The lines below the headline.
     #[must_use]
     pub fn details(&self) -> Vec<String> {
-        let entries = self.lists.iter().flat_map(List::lines);
+        let entries = self.lists.iter().flat_map(|list| list.lines(ENTRY_CHARS_MAX));
         entries.chain(self.notes.iter().cloned()).collect()
     }
 
     /// Those of the details that a short summary shows.
     pub(crate) fn essentials(&self) -> Vec<String> {
-        let entries = self.lists.iter().filter(|list| !list.is_routine).flat_map(List::lines);
+        let lists = self.lists.iter().filter(|list| !list.is_routine);
+        let entries = lists.flat_map(|list| list.lines(SHORT_ENTRY_CHARS_MAX));
         entries.chain(self.notes.iter().cloned()).collect()
     }
 
@@ -87,13 +91,13 @@ impl List {
     }
 
     /// Its first entries, and the number of the others.
-    fn lines(&self) -> Vec<String> {
+    fn lines(&self, chars_max: usize) -> Vec<String> {
         let Self { label, is_urgent, entries, .. } = self;
         let most = if *is_urgent { URGENT_MAX } else { OTHERS_MAX };
         let (shown, others) = entries.split_at(entries.len().min(most));
 
         let mut lines: Vec<_> =
-            shown.iter().map(|entry| format!("{label}: {}", clip(entry, ENTRY_CHARS_MAX))).collect();
+            shown.iter().map(|entry| format!("{label}: {}", clip(entry, chars_max))).collect();
         if !others.is_empty() {
             lines.push(format!("{label}: … and {} more in the report", count(others.len() as u64)));
         }
@@ -103,8 +107,13 @@ impl List {
 
 fn lists(runs: &[Changes], is_update: bool) -> Vec<List> {
     let is_strict = runs.iter().any(|run| run.strict && run.unrecorded.iter().any(|one| !one.is_warning()));
-    let lost =
-        entries(runs, |run| &run.unsupported).into_iter().map(|id| format!("{id}: no longer supported"));
+    let lost = [entries(runs, |run| &run.unsupported), entries(runs, |run| &run.lost_features)].concat();
+    let lost = lost.into_iter().map(|name| format!("{name}: no longer supported"));
+
+    // Another run of the workload may have shown it.
+    let seen = entries(runs, |run| &run.known);
+    let mut not_seen = entries(runs, |run| &run.not_seen);
+    not_seen.retain(|entry| !seen.contains(entry));
 
     vec![
         List {
@@ -147,7 +156,7 @@ fn lists(runs: &[Changes], is_update: bool) -> Vec<List> {
             meaning: "recorded anomalies that did not show, and may still be there",
             is_urgent: false,
             is_routine: false,
-            entries: entries(runs, |run| &run.not_seen),
+            entries: not_seen,
         },
     ]
 }
@@ -159,14 +168,31 @@ fn entries<T: Display>(runs: &[Changes], list: fn(&Changes) -> &Vec<T>) -> Vec<S
         let prefix = if runs.len() > 1 { format!("{}: ", run.workload) } else { String::new() };
         entries.extend(list(run).iter().map(|entry| format!("{prefix}{entry}")));
     }
-    entries
+    distinct(entries)
+}
+
+/// A suite may run a workload several times.
+fn distinct(mut lines: Vec<String>) -> Vec<String> {
+    let mut seen = BTreeSet::new();
+    lines.retain(|line| seen.insert(line.clone()));
+    lines
+}
+
+/// The number of anomalies and cases that failed as recorded. Each counts once, however many runs showed it.
+fn known(runs: &[Changes]) -> usize {
+    let mut cases: BTreeMap<&str, usize> = BTreeMap::new();
+    for run in runs {
+        let most = cases.entry(&run.workload).or_default();
+        *most = run.known_cases.max(*most);
+    }
+    entries(runs, |run| &run.known).len() + cases.values().sum::<usize>()
 }
 
 fn notes(runs: &[Changes]) -> Vec<String> {
-    let mut notes: Vec<String> = runs.iter().flat_map(notes_on_cases).collect();
+    let mut notes = distinct(runs.iter().flat_map(notes_on_cases).collect());
 
     let unwritten = runs.iter().filter(|run| run.update && !run.written);
-    let unwritten: Vec<&str> = unwritten.map(|run| run.workload.as_str()).collect();
+    let unwritten = distinct(unwritten.map(|run| unwritten_part(&run.workload, runs)).collect());
     if !unwritten.is_empty() {
         notes.push(format!(
             "not updated for {}: only a run that otherwise passes is recorded, apart from crashes and their suspects",
@@ -174,6 +200,12 @@ fn notes(runs: &[Changes]) -> Vec<String> {
         ));
     }
     notes
+}
+
+/// `counter`, or `some runs of counter` if others were recorded.
+fn unwritten_part(workload: &str, runs: &[Changes]) -> String {
+    let is_partly_written = runs.iter().any(|run| run.workload == workload && run.written);
+    if is_partly_written { format!("some runs of {workload}") } else { workload.to_owned() }
 }
 
 fn notes_on_cases(run: &Changes) -> Vec<String> {

@@ -72,6 +72,7 @@ impl Gate {
     ) -> Changes {
         let mut changes = self.coverage(observed);
         self.compare_anomalies(observed, &mut changes);
+        changes.lost_features = self.lost_features(observed);
         changes.new.retain(|change| !is_permitted_anomaly(&change.name, evaluation, permits));
 
         for case in case_outcomes(evaluation) {
@@ -175,6 +176,13 @@ impl Gate {
             .extend(now.difference(before).map(|name| Change { name: name.clone(), ..Change::default() }));
         changes.known.extend(now.intersection(before).cloned());
         changes.not_seen.extend(before.difference(now).cloned());
+    }
+
+    /// A feature that only one of the runs has probed is not compared.
+    fn lost_features(&self, observed: &Record) -> Vec<String> {
+        let missing = observed.features.iter().filter(|(_, is_supported)| !**is_supported);
+        let lost = missing.filter(|(name, _)| self.record.features.get(*name) == Some(&true));
+        lost.map(|(name, _)| name.clone()).collect()
     }
 
     fn compare_case(&self, case: &CaseOutcome, changes: &mut Changes) {

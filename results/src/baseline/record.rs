@@ -23,6 +23,9 @@ pub struct Record {
     /// The names of the anomalies that belong to no case.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub anomalies: BTreeSet<String>,
+    /// Whether the server has each optional feature that the workload probed.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub features: BTreeMap<String, bool>,
     /// The cases that failed.
     #[serde(with = "failures", skip_serializing_if = "BTreeMap::is_empty")]
     #[cfg_attr(feature = "schema", schemars(with = "Vec<failures::FailedCases>"))]
@@ -47,8 +50,9 @@ pub struct Record {
 
 impl Record {
     /// What one run found.
-    pub(crate) fn of(evaluation: &Evaluation) -> Self {
-        let mut record = Self { anomalies: anomalies(evaluation), ..Self::default() };
+    pub(crate) fn of(evaluation: &Evaluation, features: &BTreeMap<String, bool>) -> Self {
+        let mut record =
+            Self { anomalies: anomalies(evaluation), features: features.clone(), ..Self::default() };
         for CaseOutcome { id, status, .. } in case_outcomes(evaluation).filter(|case| !case.is_random) {
             match status {
                 CaseStatus::Passed => _ = record.recorded.insert(id.clone()),
@@ -76,11 +80,13 @@ impl Record {
         *self == Self::default()
     }
 
-    /// Adds a later run. Its cases replace their earlier outcomes. Anomalies accumulate, because a race need not show.
+    /// Adds a later run. Its cases and features replace their earlier outcomes. Anomalies accumulate, because a race need
+    /// not show.
     pub fn absorb(&mut self, later: &Self) {
         self.retain_outcomes(|id| !later.recorded.contains(id) && !later.unsupported.contains(id));
 
         self.anomalies.extend(later.anomalies.iter().cloned());
+        self.features.extend(later.features.clone());
         self.failures.extend(later.failures.clone());
         self.recorded.extend(later.recorded.iter().cloned());
         self.unsupported.extend(later.unsupported.iter().cloned());

@@ -69,6 +69,9 @@ pub struct TestFile {
     /// The notes of `end`, each with its kind.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub typed_notes: Vec<Note>,
+    /// Whether the server has each optional feature that the workload probed.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub features: BTreeMap<String, bool>,
     /// Growler's own delays and unsent arrivals in the main phase.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pacing: Option<Pacing>,

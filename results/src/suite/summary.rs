@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::file::{Row, Run, SuiteFile, reason};
-use super::runs::{SuiteRuns, could_not_start};
+use super::runs::SuiteRuns;
 use super::table;
 use crate::files::test_file::{command_line, rerun_line};
 use crate::summary::data::{Command, Fact, Summary};
@@ -29,22 +29,36 @@ impl Summary {
     /// The summary of a suite with these runs.
     #[must_use]
     pub fn of_suite(suite: &SuiteFile, runs: &SuiteRuns) -> Self {
-        let findings = findings(suite, runs);
-        let notes = notes(suite.rows.iter().filter_map(|row| suite.notes.get_key_value(&row.name)));
-        Self {
+        let mut summary = Self {
             verdict: suite.verdict,
             name: suite.title(),
             lead: lead(suite),
             reasons: suite.partial_note().into_iter().chain(reasons(suite, runs)).collect(),
             scope: vec![Fact::new("target", target(suite)), Fact::new("tested", tested(suite, runs))],
+            baseline: runs.digest(),
+            findings: findings(suite, runs),
             table: table::of(suite),
             outcomes: vec![Fact::new("runs", tally(suite))],
-            notes,
-            next: next(suite, runs),
+            next: Vec::from_iter(bug_reports(runs)),
             again: vec![Command::repeat(rerun_line(&suite.command))],
-            findings,
             ..Self::default()
-        }
+        };
+        summary.add_suite_notes(suite, runs);
+
+        let reruns = suite.rows.iter().filter_map(|row| suite.reruns.get(&row.name)).flatten();
+        summary.add_reruns(reruns.take(RERUNS_MAX));
+        summary
+    }
+
+    /// As in a run's own summary, the minor notes are details.
+    fn add_suite_notes(&mut self, suite: &SuiteFile, runs: &SuiteRuns) {
+        let repeated = if self.baseline.is_some() { runs.digest_notes() } else { BTreeSet::new() };
+        let by_row = suite.rows.iter().filter_map(|row| suite.notes.get_key_value(&row.name));
+        let all = each_note(by_row).filter(|(_, note)| !repeated.contains(*note));
+        let (minor, others): (Vec<_>, Vec<_>) = all.partition(|(row, note)| runs.is_minor(row, note));
+
+        self.notes = merged_notes(others);
+        self.details = merged_notes(minor).into_iter().map(|note| Fact::new("note", note)).collect();
     }
 }
 
@@ -118,12 +132,14 @@ fn tested(suite: &SuiteFile, runs: &SuiteRuns) -> String {
     )
 }
 
+/// The only operations of a workload that the server cannot run are its probes.
 fn has_tested(run: &Run) -> bool {
-    run.verdict.is_some() && !could_not_start(run)
+    let has_operations = run.stats.is_some_and(|stats| stats.ops > 0);
+    has_operations && run.verdict != Some(Verdict::Usage)
 }
 
 /// `a, b and c`, or the first names and the number of the others.
-fn abridged(names: &[String]) -> String {
+pub(crate) fn abridged(names: &[String]) -> String {
     let mut listed: Vec<String> = names.iter().take(NAMES_MAX).cloned().collect();
     listed.extend((names.len() > NAMES_MAX).then(|| format!("{} more", names.len() - NAMES_MAX)));
     join_and(&listed, "and")
@@ -139,16 +155,21 @@ fn tally(suite: &SuiteFile) -> String {
 
 /// Each note once, after the names of the rows that have it.
 pub(crate) fn notes<'n>(by_row: impl IntoIterator<Item = (&'n String, &'n Vec<String>)>) -> Vec<String> {
-    let all = by_row.into_iter().flat_map(|(row, notes)| notes.iter().map(move |note| (note, row.clone())));
-    grouped(all).into_iter().map(|(note, rows)| format!("{}: {note}", abridged(&rows))).collect()
+    merged_notes(each_note(by_row))
 }
 
-fn next(suite: &SuiteFile, runs: &SuiteRuns) -> Vec<Command> {
-    let reruns = suite.rows.iter().filter_map(|row| suite.reruns.get(&row.name)).flatten();
-    let mut commands: Vec<_> = reruns.take(RERUNS_MAX).map(|line| Command::rerun_case(line)).collect();
+/// The name of a row, and one of its notes.
+type RowNote<'n> = (&'n String, &'n String);
 
-    commands.extend(bug_reports(runs));
-    commands
+fn each_note<'n>(
+    by_row: impl IntoIterator<Item = (&'n String, &'n Vec<String>)>,
+) -> impl Iterator<Item = RowNote<'n>> {
+    by_row.into_iter().flat_map(|(row, notes)| notes.iter().map(move |note| (row, note)))
+}
+
+fn merged_notes<'n>(notes: impl IntoIterator<Item = RowNote<'n>>) -> Vec<String> {
+    let by_note = grouped(notes.into_iter().map(|(row, note)| (note, row.clone())));
+    by_note.into_iter().map(|(note, rows)| format!("{}: {note}", abridged(&rows))).collect()
 }
 
 /// The command that writes a bug report for each kind of finding.

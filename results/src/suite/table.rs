@@ -10,7 +10,7 @@ use crate::verdict::Verdict;
 #[allow(deprecated)]
 pub use crate::compat::{lines, text};
 
-/// With more rows, a short summary leaves out those that simply passed.
+/// With more rows, or if all runs passed, a short summary leaves out the rows that simply passed.
 const ALL_SHOWN_MAX: usize = 6;
 
 pub(super) fn of(suite: &SuiteFile) -> Table {
@@ -21,6 +21,7 @@ pub(super) fn of(suite: &SuiteFile) -> Table {
     columns.extend(figures.iter().map(|figure| figure.label.clone()));
 
     let is_long = suite.own_rows().count() > ALL_SHOWN_MAX;
+    let is_green = suite.runs().all(|run| run.verdict == Some(Verdict::Pass) && !run.fails());
     let has_measurements = !promises.is_empty() || !figures.is_empty();
     let mut rows = Vec::new();
     for row in suite.own_rows() {
@@ -32,7 +33,7 @@ pub(super) fn of(suite: &SuiteFile) -> Table {
         }
 
         let has_passed = row.runs.iter().all(|run| run.counts_as == Some(Verdict::Pass));
-        let is_routine = is_long && has_passed && row.judge && !has_measurements;
+        let is_routine = (is_long || is_green) && has_passed && row.judge && !has_measurements;
         rows.push(TableRow { cells, is_routine, has_passed });
     }
     Table { columns, rows }

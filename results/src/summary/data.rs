@@ -76,10 +76,6 @@ impl Fact {
 }
 
 impl Command {
-    pub(crate) fn rerun_case(line: &str) -> Self {
-        Self { purpose: "rerun one case", line: line.to_owned() }
-    }
-
     pub(crate) fn repeat(line: String) -> Self {
         Self { purpose: "run it again", line }
     }
@@ -101,6 +97,16 @@ impl Summary {
     pub fn suggest(&mut self, purpose: &'static str, line: String) {
         if self.next.is_empty() {
             self.next.push(Command { purpose, line });
+        }
+    }
+
+    /// Adds commands that each rerun a failing case. They come first, unless the command passed in spite of those cases.
+    pub(crate) fn add_reruns<'l>(&mut self, lines: impl Iterator<Item = &'l String>) {
+        let commands = lines.map(|line| Command { purpose: "rerun one case", line: line.clone() });
+        if self.verdict == Some(Verdict::Pass) {
+            self.again.extend(commands);
+        } else {
+            self.next.splice(..0, commands);
         }
     }
 

@@ -77,7 +77,7 @@ impl Diagnostic {
             lines.extend(explanation);
         }
 
-        for note in &self.notes {
+        for note in self.notes.iter().filter(|note| !is_verbose || !self.explanation.contains(*note)) {
             lines.extend(wrapped(note, "  ", "    ", width));
         }
         lines.extend(self.replay.iter().map(|command| format!("  to repeat it: {command}")));

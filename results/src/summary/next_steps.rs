@@ -20,8 +20,7 @@ pub(super) fn next(contents: &Contents<'_>, folder: &str) -> Vec<Command> {
             None
         }
     };
-    let rerun = results.rerun.as_deref().map(Command::rerun_case);
-    rerun.into_iter().chain(step).collect()
+    Vec::from_iter(step)
 }
 
 /// The commands that repeat the run, and its check.

@@ -78,6 +78,7 @@ impl Summary {
         if let Some(results) = &contents.results {
             summary.add_results(results, test);
             summary.add_notes(results);
+            summary.add_reruns(results.rerun.iter());
         }
         summary.details.extend(fault_counts(contents));
         summary
@@ -124,12 +125,17 @@ impl Summary {
     }
 
     fn add_notes(&mut self, results: &Results) {
-        let minor = results.typed_notes.iter().filter(|note| is_minor(note, results));
-        let minor: Vec<String> = minor.map(ToString::to_string).collect();
+        let minor = minor_notes(results);
 
         self.notes = results.notes.iter().filter(|note| !minor.contains(note)).cloned().collect();
         self.details.extend(minor.into_iter().map(|note| Fact::new("note", note)));
     }
+}
+
+/// The notes that do not limit the verdict.
+pub(crate) fn minor_notes(results: &Results) -> Vec<String> {
+    let minor = results.typed_notes.iter().filter(|note| is_minor(note, results));
+    minor.map(ToString::to_string).collect()
 }
 
 /// A violation stands whether or not a verifier saw it. A baseline tracks the warnings of `api`, and reports what changes.

@@ -33,6 +33,8 @@ pub struct VerdictInput {
     pub run: Option<RunEnd>,
     /// The run's notes. `RunEnd::notes` holds only their text, and is not read.
     pub run_notes: Vec<Note>,
+    /// Whether the server has each optional feature that the run probed.
+    pub features: BTreeMap<String, bool>,
     /// Why measurements of the run prove too little, whatever the checks found.
     pub inconclusive: Vec<String>,
 }

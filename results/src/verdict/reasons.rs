@@ -103,7 +103,7 @@ pub(super) fn reasons(
     reasons
 }
 
-/// The cases that got worse. They fail the gate however their findings are grouped.
+/// The cases that got worse, and the features that were lost. They fail the gate however their findings are grouped.
 fn regressions(changes: &Changes) -> Vec<Reason> {
     let mut reasons = Vec::new();
     let mut failing = changes.failing_cases();
@@ -118,6 +118,10 @@ fn regressions(changes: &Changes) -> Vec<Reason> {
     if let Some(first) = changes.unsupported.first().filter(|_| !changes.update) {
         let cases = counted(changes.unsupported.len(), "recorded case");
         let text = format!("new: the server no longer supports {cases}, such as {first}");
+        reasons.push(Reason::new(Verdict::Violation, text));
+    }
+    if !changes.lost_features.is_empty() && !changes.update {
+        let text = format!("new: the server no longer supports {}", changes.lost_features.join(", "));
         reasons.push(Reason::new(Verdict::Violation, text));
     }
     reasons

@@ -20,7 +20,7 @@ use crate::dynamodb::Text;
 use crate::dynamodb::request::{Query, Scan};
 use crate::pages::{self, Options, Pages};
 use crate::set_up::error::rejects_shape;
-use crate::set_up::features::{self, Feature};
+use crate::set_up::features::{self, Feature, FeatureSupport};
 use crate::tables::{IndexedBy, add_index, describe};
 use generator::IndexGenerator;
 
@@ -42,7 +42,7 @@ pub(crate) static INDEX: Descriptor = Descriptor {
         let is_skipped = !adds_index(options.is_remote, options.duration.as_secs_f64());
         let why =
             || format!("AWS needs up to 17 minutes for it; use --time {REMOTE_BACKFILL_MINUTES}m or more");
-        items.features.leave_out(Feature::AddedIndex, is_skipped.then(why));
+        items.features.record(Feature::AddedIndex, is_skipped.then(why));
         Box::new(Indexes(items))
     },
     tables: TableKind::Indexed,
@@ -214,7 +214,7 @@ impl Binding for Indexes {
         for (indexes, missing) in [(&[GLOBAL], Feature::LocalIndex), (&[LOCAL], Feature::GlobalIndex)] {
             self.0.table.set_indexes(indexes);
             if self.0.set_up(client).await.is_ok() {
-                self.0.features.leave_out(missing, Some(reason));
+                self.0.features.record(missing, Some(reason));
                 return Ok(());
             }
         }
@@ -243,7 +243,7 @@ impl Binding for Indexes {
             if needs.iter().all(|needed| self.0.features.has(*needed)) {
                 let send = || self.send(client, client.home(), read, Options::PLAIN.with(feature));
                 let rejection = features::rejection(client, name, feature, send).await?;
-                self.0.features.leave_out(feature, rejection);
+                self.0.features.record(feature, rejection);
             }
         }
         let notes = self.0.features.notes();
@@ -253,6 +253,10 @@ impl Binding for Indexes {
             return Err(PrepareError::unsupported(client, name, why));
         }
         Ok(notes)
+    }
+
+    fn feature_support(&self) -> FeatureSupport {
+        self.0.feature_support()
     }
 
     fn generator(&self, shape: &Shape, deadline: Deadline) -> Box<dyn Generator> {

@@ -33,7 +33,7 @@ use crate::generator::invocation;
 use crate::operations::old_images::Replaced;
 use crate::operations::request_tokens::RequestTokens;
 use crate::pages::Options;
-use crate::set_up::features::Features;
+use crate::set_up::features::{FeatureSupport, Features};
 use crate::tables::{ItemKey, Table};
 use crate::workload::{Completion, Deadline, Description, Generator, Invocation, Journal, Shape};
 use create::CreateGenerator;
@@ -198,6 +198,10 @@ impl Binding for Items {
         self.probe_requests(client, journal).await?;
         let costs = if self.mix.removes { Vec::new() } else { self.odd_costs(client, journal).await };
         Ok(costs.into_iter().map(Note::remark).chain(self.features.notes()).collect())
+    }
+
+    fn feature_support(&self) -> FeatureSupport {
+        self.features.support()
     }
 
     fn generator(&self, shape: &Shape, _deadline: Deadline) -> Box<dyn Generator> {

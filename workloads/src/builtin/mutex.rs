@@ -12,7 +12,7 @@ use crate::generator::invocation;
 use crate::operations::creation::ItemCreation;
 use crate::operations::expiry::{self, MONTH, in_seconds};
 use crate::operations::removal;
-use crate::set_up::features::{Feature, Features};
+use crate::set_up::features::{Feature, FeatureSupport, Features};
 use leases::LeaseGenerator;
 
 pub(crate) static MUTEX: Descriptor = Descriptor {
@@ -117,8 +117,12 @@ impl Binding for Locks {
         self.creation.probe(client, journal, &self.table, &self.acquisition("", &values), op).await;
         let release = invocation("release", 0.into()).on("probe");
         let defect = removal::defect(client, journal, MUTEX.name(), &self.table, release).await?;
-        self.features.leave_out(Feature::Remove, defect);
+        self.features.record(Feature::Remove, defect);
         Ok(self.features.notes())
+    }
+
+    fn feature_support(&self) -> FeatureSupport {
+        self.features.support()
     }
 
     fn generator(&self, shape: &Shape, _deadline: Deadline) -> Box<dyn Generator> {

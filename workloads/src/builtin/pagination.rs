@@ -10,7 +10,7 @@ use crate::descriptor::prelude::*;
 use crate::generator::together;
 use crate::pages::Options;
 use crate::set_up::error::concerns_access;
-use crate::set_up::features::Feature;
+use crate::set_up::features::{Feature, FeatureSupport};
 
 pub(crate) static SCAN_PAGES: Descriptor = Descriptor {
     description: Description {
@@ -105,8 +105,12 @@ impl Binding for Pagination {
     async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
         self.0.probe_requests(client, journal).await?;
         let obstacle = self.read_large_pages(client, journal).await?;
-        self.0.features.leave_out(Feature::LargePages, obstacle);
+        self.0.features.record(Feature::LargePages, obstacle);
         Ok(self.0.features.notes())
+    }
+
+    fn feature_support(&self) -> FeatureSupport {
+        self.0.feature_support()
     }
 
     fn generator(&self, shape: &Shape, deadline: Deadline) -> Box<dyn Generator> {

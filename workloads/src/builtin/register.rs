@@ -24,6 +24,7 @@ use crate::dynamodb::request::{
 use crate::generator::{REPLICA_READ, Through};
 use crate::operations::old_images::WriteCall;
 use crate::operations::replicas::{self, Tokens};
+use crate::set_up::features::FeatureSupport;
 use crate::tables::Register;
 use crate::workload::Mode;
 use eventual::{EventualGenerator, Mix};
@@ -337,6 +338,10 @@ impl Binding for Registers {
 
     async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
         if self.is_eventual() { Ok(Vec::new()) } else { self.probe_writes(client, journal).await }
+    }
+
+    fn feature_support(&self) -> FeatureSupport {
+        if self.is_eventual() { FeatureSupport::new() } else { self.images.support() }
     }
 
     fn generator(&self, shape: &Shape, _deadline: Deadline) -> Box<dyn Generator> {

@@ -18,7 +18,7 @@ use crate::dynamodb::request::{DeleteItem, Expressions, TransactWriteItems};
 use crate::generator::invocation;
 use crate::operations::request_tokens::RequestTokens;
 use crate::set_up::error::rejects_shape;
-use crate::set_up::features::{Feature, Features, rejection};
+use crate::set_up::features::{Feature, FeatureSupport, Features, rejection};
 use crate::tables::{Copies, IndexedBy, enable_recovery};
 use crate::workload::Options;
 use generator::RestoreGenerator;
@@ -199,14 +199,18 @@ impl Binding for Restores {
         self.has_recovery.store(true, Ordering::Relaxed);
         let read = || scan(client, client.home(), self.table.name(), Some(INDEX.name));
         let rejected = rejection(client, RESTORE.name(), Feature::IndexScan, read).await?;
-        self.features.leave_out(Feature::IndexScan, rejected);
+        self.features.record(Feature::IndexScan, rejected);
         Ok(())
     }
 
     async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
         let rejected = self.probe_transactions(client, journal).await?;
-        self.features.leave_out(TRANSACTIONS, rejected);
+        self.features.record(TRANSACTIONS, rejected);
         Ok(self.features.notes())
+    }
+
+    fn feature_support(&self) -> FeatureSupport {
+        self.features.support()
     }
 
     fn generator(&self, shape: &Shape, _deadline: Deadline) -> Box<dyn Generator> {

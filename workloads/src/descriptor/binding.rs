@@ -5,6 +5,7 @@ use growler_checker::finding::Note;
 
 use crate::dynamodb::Client;
 use crate::set_up::error::PrepareError;
+use crate::set_up::features::FeatureSupport;
 use crate::tables::Table;
 use crate::workload::{Completion, Deadline, Generator, Invocation, Journal, Service, SetUpError, Shape};
 
@@ -21,6 +22,11 @@ pub(crate) trait Binding: Send + Sync {
 
     async fn probe(&mut self, _client: &Client, _journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
         Ok(Vec::new())
+    }
+
+    /// What the set-up and the probes found out about optional features.
+    fn feature_support(&self) -> FeatureSupport {
+        FeatureSupport::new()
     }
 
     fn generator(&self, shape: &Shape, deadline: Deadline) -> Box<dyn Generator>;

@@ -1,6 +1,6 @@
 //! Optional request shapes. One that the server rejects is left out, and the rest is still tested.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::finding::{Note, NoteKind};
 
@@ -28,6 +28,7 @@ pub(crate) enum Feature {
 }
 
 impl Feature {
+    /// Baselines store it, so it must not change.
     fn name(self) -> &'static str {
         match self {
             Self::DescendingQuery => "descending queries",
@@ -46,28 +47,46 @@ impl Feature {
             Self::Call(api) => api,
         }
     }
+
+    /// Whether only the server can cause it to be left out. A short run adds no index, and large pages may time out.
+    fn depends_only_on_server(self) -> bool {
+        !matches!(self, Self::AddedIndex | Self::LargePages)
+    }
 }
 
-/// The features that are left out, each with the reason.
+/// Whether the server has each feature that was probed, by the feature's name.
+pub(crate) type FeatureSupport = BTreeMap<String, bool>;
+
+/// What the probes found.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Features(BTreeMap<Feature, String>);
+pub(crate) struct Features {
+    /// Each with the reason.
+    left_out: BTreeMap<Feature, String>,
+    probed: BTreeSet<Feature>,
+}
 
 impl Features {
     pub(crate) fn has(&self, feature: Feature) -> bool {
-        !self.0.contains_key(&feature)
+        !self.left_out.contains_key(&feature)
     }
 
-    /// Leaves a feature out if there is a reason to.
-    pub(crate) fn leave_out(&mut self, feature: Feature, reason: Option<String>) {
-        self.0.extend(reason.map(|reason| (feature, reason)));
+    /// Records the result of a probe. The feature is left out if there is a reason to.
+    pub(crate) fn record(&mut self, feature: Feature, reason: Option<String>) {
+        self.probed.insert(feature);
+        self.left_out.extend(reason.map(|reason| (feature, reason)));
     }
 
     /// One note for each that is left out.
     pub(crate) fn notes(&self) -> Vec<Note> {
-        self.0
+        self.left_out
             .iter()
             .map(|(feature, reason)| Note::new(NoteKind::NotTested, format!("{} ({reason})", feature.name())))
             .collect()
+    }
+
+    pub(crate) fn support(&self) -> FeatureSupport {
+        let certain = self.probed.iter().filter(|feature| feature.depends_only_on_server());
+        certain.map(|feature| (feature.name().to_owned(), self.has(*feature))).collect()
     }
 }
 

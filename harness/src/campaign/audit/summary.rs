@@ -78,7 +78,7 @@ pub(super) fn reasons(rows: &[Asked], counts_as: impl Fn(&Asked) -> Verdict) -> 
                 _ if names.is_empty() => continue,
                 (Verdict::Violation, Answer::Broken) => String::new(),
                 (Verdict::Violation, Answer::NotOffered) => ", but required".to_owned(),
-                (Verdict::Violation, _) => ", with anomalies in the run".to_owned(),
+                (Verdict::Violation, _) => ", with a violation in the run".to_owned(),
                 _ => format!(", with the verdict {verdict}"),
             };
             reasons.push(format!("{}{why}: {}", answer.words(), names.join(", ")));

@@ -344,7 +344,7 @@ fn the_reasons_agree_with_the_table() {
     let expected = [
         "broken: register",
         "not offered, but required: bank",
-        "not shown, with anomalies in the run: item",
+        "not shown, with a violation in the run: item",
         "not shown, with the verdict vacuous: set",
     ];
     assert_eq!(reasons, expected);

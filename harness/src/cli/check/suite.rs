@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use anyhow::Context;
-use growler_results::internal::{SuiteRuns, Summary, could_not_start};
+use growler_results::internal::{SuiteRuns, Summary};
 use growler_results::run::read_json;
 use growler_results::schema::Versioned;
 use growler_results::suite::{Run, SuiteFile, SuiteFolder};
@@ -42,6 +42,7 @@ pub(super) fn check(directory: &Path, given: &Path, json: bool) -> Result<Verdic
     let mut suite =
         suite.with_context(|| format!("{} lists no runs", folder.suite_json().display())).usage()?;
 
+    let recorded_notes = suite.notes.clone();
     let mut is_revised = false;
     for row in 0..suite.rows.len() {
         is_revised |= check_row(&mut suite, row, &folder, given).environment()?;
@@ -54,7 +55,8 @@ pub(super) fn check(directory: &Path, given: &Path, json: bool) -> Result<Verdic
         print_json(&Versioned::new(&suite)).internal()?;
     } else {
         // What the runs stored describes their recorded results.
-        let runs = if is_revised { SuiteRuns::default() } else { SuiteRuns::read(&folder, &suite) };
+        let is_as_recorded = !is_revised && suite.notes == recorded_notes;
+        let runs = if is_as_recorded { SuiteRuns::read(&folder, &suite) } else { SuiteRuns::default() };
         print_summary(&Summary::of_suite(&suite, &runs));
     }
     Ok(suite.verdict.unwrap_or(Verdict::Internal))
@@ -95,7 +97,9 @@ fn revise(
     given: &Path,
     notes: &mut Notes,
 ) -> anyhow::Result<Option<Revision>> {
-    let Some(relative) = run.run.as_ref().filter(|_| !could_not_start(run)) else { return Ok(None) };
+    let has_operations = run.stats.as_ref().is_some_and(|stats| stats.ops > 0);
+    let never_began = !has_operations && matches!(run.verdict, Some(Verdict::Usage | Verdict::Environment));
+    let Some(relative) = run.run.as_ref().filter(|_| !never_began) else { return Ok(None) };
     let Some(directory) = folder.directory(relative) else {
         return Ok(Some(unchecked(run, Verdict::Environment, format!("{relative} is missing"))));
     };

@@ -165,7 +165,14 @@ impl Driver for DynamoDb {
             let keys = canary.find_keys(client, client.nodes()).await?;
             let notes = workload.probe_features(client, &*journal).await?;
             exchanges.record_set_up(exchange::take());
-            Ok(Prepared { keys, services: workload.services(), before: journal.take_events(), notes })
+            let features = workload.feature_support();
+            Ok(Prepared {
+                keys,
+                services: workload.services(),
+                before: journal.take_events(),
+                notes,
+                features,
+            })
         });
         tracker.track(set_up).await.map_err(failure)
     }

@@ -14,7 +14,7 @@ mod process;
 mod request_faults;
 mod session;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -243,7 +243,7 @@ impl Driver for External {
         }
         *self.started.get_mut() = workers;
         let keys = vec![(PROBE.to_owned(), WHOLE.to_owned())];
-        Ok(Prepared { keys, services, before: Vec::new(), notes: Vec::new() })
+        Ok(Prepared { keys, services, before: Vec::new(), notes: Vec::new(), features: BTreeMap::new() })
     }
 
     fn executor(&self, node: usize) -> anyhow::Result<Box<dyn Executor>> {

@@ -35,6 +35,14 @@ fn api(op: &Invocation) -> &'static str {
     }
 }
 
+/// The old images that an operation requests if the server returns them, in the order in which they are given up.
+fn images_of(op: &Invocation) -> Vec<Feature> {
+    let is_single_write = ["PutItem", "UpdateItem", "DeleteItem"].contains(&api(op));
+    let on_failure = (op.f == "cas").then_some(Feature::FailureImages);
+    let on_success = is_single_write.then_some(Feature::OldImages);
+    on_failure.into_iter().chain(on_success).collect()
+}
+
 impl Items {
     /// Tries every request of the workload, and leaves out those that the server rejects.
     ///
@@ -87,7 +95,7 @@ impl Items {
         let defect = removal::defect(client, journal, self.description.name, &self.table, update).await?;
         if let Some(defect) = defect {
             self.offered.writes.retain(|(via, _)| *via != UPDATE);
-            self.features.leave_out(Feature::Call("UpdateItem"), Some(format!("it needs REMOVE: {defect}")));
+            self.features.record(Feature::Call("UpdateItem"), Some(format!("it needs REMOVE: {defect}")));
         }
         Ok(())
     }
@@ -98,9 +106,11 @@ impl Items {
         let of_queries = [DescendingQuery, Projection].map(|feature| (QUERY, feature));
         let of_scans = [Projection, ParallelScan, ScanFilter].map(|feature| (SCAN, feature));
         for (via, feature) in of_queries.into_iter().chain(of_scans) {
+            if !self.reads_by(via) {
+                continue;
+            }
             let options = Options::PLAIN.with(feature);
             let rejection = match via {
-                _ if !self.reads_by(via) => None,
                 QUERY => {
                     let partition = self.table.partition("g0");
                     let query = || self.query(client, node, None, &partition, options);
@@ -108,7 +118,7 @@ impl Items {
                 }
                 _ => features::rejection(client, name, feature, || self.scan(client, node, options)).await?,
             };
-            self.features.leave_out(feature, rejection);
+            self.features.record(feature, rejection);
         }
         Ok(())
     }
@@ -123,15 +133,20 @@ impl Items {
         is_needed: bool,
     ) -> Result<bool, PrepareError> {
         let op = op.on(key.clone());
-        let Some(failure) = self.rejection(client, journal, &op).await? else { return Ok(true) };
+        let images = images_of(&op);
+        let Some(failure) = self.rejection(client, journal, &op).await? else {
+            for feature in images.into_iter().chain([Feature::Call(api(&op))]) {
+                self.features.record(feature, None);
+            }
+            return Ok(true);
+        };
+
         let before = self.features.clone();
-        let is_single_write = ["PutItem", "UpdateItem", "DeleteItem"].contains(&api(&op));
-        for (feature, is_used) in
-            [(Feature::FailureImages, op.f == "cas"), (Feature::OldImages, is_single_write)]
-        {
-            if is_used && self.features.has(feature) && rejects_shape(&failure) {
-                self.features.leave_out(feature, Some(failure.to_string()));
+        for feature in images {
+            if self.features.has(feature) && rejects_shape(&failure) {
+                self.features.record(feature, Some(failure.to_string()));
                 if self.rejection(client, journal, &op).await?.is_none() {
+                    self.features.record(Feature::Call(api(&op)), None);
                     return Ok(true);
                 }
             }
@@ -140,7 +155,7 @@ impl Items {
             return Err(PrepareError::rejected(client, self.description.name, api(&op), "", &failure));
         }
         self.features = before;
-        self.features.leave_out(Feature::Call(api(&op)), Some(failure.to_string()));
+        self.features.record(Feature::Call(api(&op)), Some(failure.to_string()));
         Ok(false)
     }
 

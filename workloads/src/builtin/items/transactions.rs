@@ -15,6 +15,7 @@ use super::{BATCH, CHECK, GET, Items, Mix, PUT, Pattern, QUERY, TXN, write};
 use crate::descriptor::Unrecorded;
 use crate::descriptor::prelude::*;
 use crate::generator::{TransactionGenerator, invocation, together};
+use crate::set_up::features::FeatureSupport;
 
 pub(crate) static RW_REGISTER: Descriptor = Descriptor {
     description: Description {
@@ -160,6 +161,10 @@ impl Binding for Transactions {
         let put = write(PUT, 0.into()).on(PROBE);
         self.0.rejection(client, &Unrecorded, &put).await?;
         Ok(missing)
+    }
+
+    fn feature_support(&self) -> FeatureSupport {
+        self.0.feature_support()
     }
 
     fn generator(&self, shape: &Shape, deadline: Deadline) -> Box<dyn Generator> {

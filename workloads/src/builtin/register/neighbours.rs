@@ -10,6 +10,7 @@ use rand::{RngExt, SeedableRng};
 use super::{Pattern, Registers, register_cost};
 use crate::descriptor::prelude::*;
 use crate::generator::{FinalPhase, KeyPool, invocation};
+use crate::set_up::features::FeatureSupport;
 use crate::workload::{Context, Next, Popularity};
 
 /// The workload's name.
@@ -97,6 +98,10 @@ impl Binding for Neighbours {
         let notes = self.quiet.probe(client, journal).await?;
         self.noisy.images = self.quiet.images;
         Ok(notes)
+    }
+
+    fn feature_support(&self) -> FeatureSupport {
+        self.quiet.feature_support()
     }
 
     fn generator(&self, shape: &Shape, deadline: Deadline) -> Box<dyn Generator> {

@@ -22,8 +22,12 @@ use crate::dynamodb::{Client, Failure, Item};
 use crate::generator::invocation;
 use crate::operations::old_images::WriteCall;
 use crate::set_up::error::rejects_shape;
+use crate::set_up::features::FeatureSupport;
 use crate::set_up::retry::Retrier;
 use crate::workload::{Invocation, Journal};
+
+/// A server that loses a write returns no image for it either, so one silence does not show that it lacks the feature.
+const SCRIPT_RUNS_MAX: usize = 3;
 
 impl WriteCall {
     const ALL: [Self; 3] = [Self::Put, Self::Update, Self::Delete];
@@ -58,6 +62,18 @@ pub(super) enum Old {
     Replaced,
     /// The one that failed a condition.
     Met,
+}
+
+impl Old {
+    const ALL: [Self; 2] = [Self::Replaced, Self::Met];
+
+    /// What requests it.
+    fn parameter(self) -> &'static str {
+        match self {
+            Self::Replaced => "ReturnValues ALL_OLD",
+            Self::Met => "ReturnValuesOnConditionCheckFailure",
+        }
+    }
 }
 
 /// What is known of an old image.
@@ -128,18 +144,33 @@ impl OldImages {
 
     /// A note for each kind of image that the server does not return.
     fn missing(&self) -> Vec<Note> {
-        let note = |(parameter, old): (&str, Old)| {
+        let note = |old: Old| {
             let missing =
                 WriteCall::ALL.into_iter().filter(|by| !self.asks(*by, old)).map(WriteCall::operation);
             let calls = missing.collect::<Vec<_>>().join(", ");
             (!calls.is_empty()).then(|| {
                 let why = "which the server does not support; the run issues extra reads instead";
-                Note::new(NoteKind::NotTested, format!("{parameter} ({calls}), {why}"))
+                Note::new(NoteKind::NotTested, format!("{} ({calls}), {why}", old.parameter()))
             })
         };
-        let images =
-            [("ReturnValues ALL_OLD", Old::Replaced), ("ReturnValuesOnConditionCheckFailure", Old::Met)];
-        images.into_iter().filter_map(note).collect()
+        Old::ALL.into_iter().filter_map(note).collect()
+    }
+
+    /// Whether each call returns each image, as far as the probes have shown. Baselines store these names.
+    pub(super) fn support(&self) -> FeatureSupport {
+        let mut support = FeatureSupport::new();
+        for by in WriteCall::ALL {
+            for old in Old::ALL {
+                if self.0[by as usize][old as usize] != Image::Sought {
+                    support.insert(format!("{} in {}", old.parameter(), by.operation()), self.asks(by, old));
+                }
+            }
+        }
+        support
+    }
+
+    fn is_silent(&self, by: WriteCall) -> bool {
+        self.0[by as usize].contains(&Image::Silent)
     }
 
     /// Whether any image is not offered.
@@ -200,25 +231,41 @@ impl Registers {
         journal: &dyn Journal,
     ) -> Result<Vec<Note>, PrepareError> {
         for by in WriteCall::ALL {
-            // Patience counts from the first failure on: a slow server may take its time for a script.
-            let (mut retrier, mut attempt) = (None, 1);
-            while let Err(failed) = self.perform(client, journal, by, attempt).await {
-                let FailedProbe { op, failure, .. } = &failed;
-                let retrier = retrier.get_or_insert_with(|| Retrier::new(client, self.name));
-                let is_shape = rejects_shape(failure);
-                if retrier.is_settling(failure) || !(is_shape || failure.is_refusal()) {
-                    retrier.give_up_or_wait(client.home(), operation(op), failed.failure).await?;
-                } else if !is_shape
-                    || op.f == "read"
-                    || !self.images.give_up(WriteCall::of(op), op.f == "cas")
-                {
-                    return Err(self.refused(client, &failed));
+            let mut attempt = 0;
+            for _ in 0..SCRIPT_RUNS_MAX {
+                self.complete_script(client, journal, by, &mut attempt).await?;
+                if !self.images.is_silent(by) {
+                    break;
                 }
-                attempt += 1;
             }
         }
         self.images.settle();
         Ok(self.images.missing())
+    }
+
+    /// Repeats a script until all of it is served. Each attempt has its own key, so `attempt` counts on.
+    async fn complete_script(
+        &mut self,
+        client: &Client,
+        journal: &dyn Journal,
+        by: WriteCall,
+        attempt: &mut u32,
+    ) -> Result<(), PrepareError> {
+        // Patience counts from the first failure on: a slow server may take its time for a script.
+        let mut retrier = None;
+        loop {
+            *attempt += 1;
+            let Err(failed) = self.perform(client, journal, by, *attempt).await else { return Ok(()) };
+
+            let FailedProbe { op, failure, .. } = &failed;
+            let retrier = retrier.get_or_insert_with(|| Retrier::new(client, self.name));
+            let is_shape = rejects_shape(failure);
+            if retrier.is_settling(failure) || !(is_shape || failure.is_refusal()) {
+                retrier.give_up_or_wait(client.home(), operation(op), failed.failure).await?;
+            } else if !is_shape || op.f == "read" || !self.images.give_up(WriteCall::of(op), op.f == "cas") {
+                return Err(self.refused(client, &failed));
+            }
+        }
     }
 
     /// Runs one script until an operation is not served.

@@ -5,6 +5,7 @@ use growler_checker::history::Event;
 use super::{Pattern, Registers, conditional_cost};
 use crate::descriptor::prelude::*;
 use crate::generator::Regions;
+use crate::set_up::features::FeatureSupport;
 use crate::tables::Replicated;
 use crate::workload::{Context, Next};
 
@@ -78,6 +79,10 @@ impl Binding for StrongRegisters {
 
     async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
         self.registers.probe(client, journal).await
+    }
+
+    fn feature_support(&self) -> FeatureSupport {
+        self.registers.feature_support()
     }
 
     fn generator(&self, shape: &Shape, deadline: Deadline) -> Box<dyn Generator> {

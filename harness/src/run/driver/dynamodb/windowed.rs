@@ -66,7 +66,14 @@ impl Windowed {
             let mut notes = workload.probe_features(client, &*journal).await?;
             notes.extend(note.map(Note::remark));
             exchanges.record_set_up(exchange::take());
-            Ok(Prepared { keys, services: workload.services(), before: journal.take_events(), notes })
+            let features = workload.feature_support();
+            Ok(Prepared {
+                keys,
+                services: workload.services(),
+                before: journal.take_events(),
+                notes,
+                features,
+            })
         });
         self.tenancy.probed(client, tracker.track(set_up)).await
     }
