@@ -41,10 +41,15 @@ impl Summary {
             ..Self::default()
         };
         summary.add_reruns(audit.rerun.iter());
-        // A note says so if that is not the whole sweep.
-        summary.details.extend(audit.exercised().map(|line| Fact::new("coverage", line)));
+        summary.add_coverage(audit);
         summary.add_audit_notes(audit);
         summary
+    }
+
+    /// A note tells of a partial sweep. An earlier release counted no cases, so only this line shows what `api` missed.
+    fn add_coverage(&mut self, audit: &Audit) {
+        let list = if audit.cases.is_empty() { &mut self.outcomes } else { &mut self.details };
+        list.extend(audit.exercised().map(|line| Fact::new("coverage", line)));
     }
 
     /// What was not tested or was left behind is a note. The many other remarks of the runs are details.
