@@ -153,6 +153,22 @@ fn failure(error: PrepareError) -> SetUpFailure {
     failure(error.released().to_string())
 }
 
+/// What a workload's set-up and probes have found and recorded.
+fn prepared(
+    workload: &DynamoDbWorkload,
+    journal: &Probing,
+    keys: Vec<(String, String)>,
+    notes: Vec<Note>,
+) -> Prepared {
+    Prepared {
+        keys,
+        services: workload.services(),
+        before: journal.take_events(),
+        notes,
+        features: workload.feature_support(),
+    }
+}
+
 #[async_trait]
 impl Driver for DynamoDb {
     async fn set_up(&mut self) -> Result<Prepared, SetUpFailure> {
@@ -165,14 +181,7 @@ impl Driver for DynamoDb {
             let keys = canary.find_keys(client, client.nodes()).await?;
             let notes = workload.probe_features(client, &*journal).await?;
             exchanges.record_set_up(exchange::take());
-            let features = workload.feature_support();
-            Ok(Prepared {
-                keys,
-                services: workload.services(),
-                before: journal.take_events(),
-                notes,
-                features,
-            })
+            Ok(prepared(workload, journal, keys, notes))
         });
         tracker.track(set_up).await.map_err(failure)
     }

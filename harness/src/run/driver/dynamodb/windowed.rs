@@ -14,13 +14,13 @@ use growler_workloads::dynamodb::outcome::CAP_REACHED;
 use growler_workloads::dynamodb::{Answer, CapReached, Outcome, exchange};
 use growler_workloads::internal::PrepareError;
 use growler_workloads::workload::{
-    Completion, Executor, Generator, Invocation, Journal, Sender, Service, SetUpError, Workload,
+    Completion, Executor, Generator, Invocation, Journal, Sender, Service, SetUpError,
 };
 use serde_json::Value;
 
-use super::DynamoDb;
 use super::tear_down::TEAR_DOWN;
 use super::tenancy::Tenancy;
+use super::{DynamoDb, prepared};
 use crate::run::Run;
 use crate::run::driver::adaptation;
 use crate::run::driver::carried_registers::{self, Carrying, is_carried};
@@ -66,14 +66,7 @@ impl Windowed {
             let mut notes = workload.probe_features(client, &*journal).await?;
             notes.extend(note.map(Note::remark));
             exchanges.record_set_up(exchange::take());
-            let features = workload.feature_support();
-            Ok(Prepared {
-                keys,
-                services: workload.services(),
-                before: journal.take_events(),
-                notes,
-                features,
-            })
+            Ok(prepared(workload, journal, keys, notes))
         });
         self.tenancy.probed(client, tracker.track(set_up)).await
     }
