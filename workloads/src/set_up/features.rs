@@ -1,6 +1,6 @@
 //! Optional request shapes. One that the server rejects is left out, and the rest is still tested.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use growler_checker::finding::{Note, NoteKind};
 
@@ -57,36 +57,32 @@ impl Feature {
 /// Whether the server has each feature that was probed, by the feature's name.
 pub(crate) type FeatureSupport = BTreeMap<String, bool>;
 
-/// What the probes found.
+/// The features that were probed, each with the reason to leave it out, if there is one.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Features {
-    /// Each with the reason.
-    left_out: BTreeMap<Feature, String>,
-    probed: BTreeSet<Feature>,
-}
+pub(crate) struct Features(BTreeMap<Feature, Option<String>>);
 
 impl Features {
     pub(crate) fn has(&self, feature: Feature) -> bool {
-        !self.left_out.contains_key(&feature)
+        self.0.get(&feature).is_none_or(Option::is_none)
     }
 
-    /// Records the result of a probe. The feature is left out if there is a reason to.
+    /// Records the result of a probe. A feature that is left out stays so.
     pub(crate) fn record(&mut self, feature: Feature, reason: Option<String>) {
-        self.probed.insert(feature);
-        self.left_out.extend(reason.map(|reason| (feature, reason)));
+        let known = self.0.entry(feature).or_default();
+        if reason.is_some() {
+            *known = reason;
+        }
     }
 
     /// One note for each that is left out.
     pub(crate) fn notes(&self) -> Vec<Note> {
-        self.left_out
-            .iter()
-            .map(|(feature, reason)| Note::new(NoteKind::NotTested, format!("{} ({reason})", feature.name())))
-            .collect()
+        let left_out = self.0.iter().filter_map(|(feature, reason)| Some((feature.name(), reason.as_ref()?)));
+        left_out.map(|(name, reason)| Note::new(NoteKind::NotTested, format!("{name} ({reason})"))).collect()
     }
 
     pub(crate) fn support(&self) -> FeatureSupport {
-        let certain = self.probed.iter().filter(|feature| feature.depends_only_on_server());
-        certain.map(|feature| (feature.name().to_owned(), self.has(*feature))).collect()
+        let certain = self.0.iter().filter(|(feature, _)| feature.depends_only_on_server());
+        certain.map(|(feature, reason)| (feature.name().to_owned(), reason.is_none())).collect()
     }
 }
 
