@@ -1,13 +1,13 @@
 //! The changes of one or more runs in words, with which every report begins.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt::Display;
 
 use growler_checker::anomaly::dynamodb::SERVER_CRASH;
 use serde::Serialize;
 
 use super::changes::Changes;
-use crate::text::words::{clip, count, counted};
+use crate::text::words::{clip, count, counted, distinct};
 
 /// Draws the [`Digest`] of the variable `summary`.
 pub(crate) const TEMPLATE: (&str, &str) = ("baseline.html", include_str!("baseline.html"));
@@ -15,9 +15,9 @@ pub(crate) const TEMPLATE: (&str, &str) = ("baseline.html", include_str!("baseli
 /// The entries that plain text shows of a list that fails the gate, and of another.
 const URGENT_MAX: usize = 5;
 const OTHERS_MAX: usize = 2;
-
-/// In a short summary an entry has one line. The findings below show its results in a clearer form.
 const ENTRY_CHARS_MAX: usize = 236;
+
+/// In a short summary an entry has about one line. The findings below show its results in a clearer form.
 const SHORT_ENTRY_CHARS_MAX: usize = 92;
 
 /// The note with the command that reruns one case.
@@ -168,14 +168,8 @@ fn entries<T: Display>(runs: &[Changes], list: fn(&Changes) -> &Vec<T>) -> Vec<S
         let prefix = if runs.len() > 1 { format!("{}: ", run.workload) } else { String::new() };
         entries.extend(list(run).iter().map(|entry| format!("{prefix}{entry}")));
     }
-    distinct(entries)
-}
-
-/// A suite may run a workload several times.
-fn distinct(mut lines: Vec<String>) -> Vec<String> {
-    let mut seen = BTreeSet::new();
-    lines.retain(|line| seen.insert(line.clone()));
-    lines
+    // A suite may run a workload several times.
+    distinct(entries.iter())
 }
 
 /// The number of anomalies and cases that failed as recorded. Each counts once, however many runs showed it.
@@ -189,10 +183,12 @@ fn known(runs: &[Changes]) -> usize {
 }
 
 fn notes(runs: &[Changes]) -> Vec<String> {
-    let mut notes = distinct(runs.iter().flat_map(notes_on_cases).collect());
+    let of_runs: Vec<String> = runs.iter().flat_map(notes_on_cases).collect();
+    let mut notes = distinct(of_runs.iter());
 
     let unwritten = runs.iter().filter(|run| run.update && !run.written);
-    let unwritten = distinct(unwritten.map(|run| unwritten_part(&run.workload, runs)).collect());
+    let unwritten: Vec<String> = unwritten.map(|run| unwritten_part(&run.workload, runs)).collect();
+    let unwritten = distinct(unwritten.iter());
     if !unwritten.is_empty() {
         notes.push(format!(
             "not updated for {}: only a run that otherwise passes is recorded, apart from crashes and their suspects",

@@ -4,13 +4,12 @@
 //! number. Runs that share a cell (seeds, and options that are neither axis nor panel) are aggregated as the figure
 //! specifies.
 
-use std::collections::BTreeSet;
-
 use growler_checker::internal::IndexSort;
 use serde::Serialize;
 
 use super::figure::{Aggregate, Better, Figure, Unit};
 use super::file::{Map, Row, SuiteFile};
+use crate::text::words::distinct;
 
 /// The number of shades from the best value to the worst.
 const SHADES: usize = 6;
@@ -161,12 +160,6 @@ impl Coordinates {
         let panel = map.panels.iter().map(|name| row.option(name).unwrap_or_else(|| "default".to_owned()));
         Some(Self { panel: panel.collect(), x: row.option(&map.x)?, y: row.option(&map.y)? })
     }
-}
-
-/// The distinct values, in order of first appearance.
-fn distinct<'a, T: Clone + Ord + 'a>(values: impl Iterator<Item = &'a T>) -> Vec<T> {
-    let mut seen = BTreeSet::new();
-    values.filter(|value| seen.insert(*value)).cloned().collect()
 }
 
 /// The distinct values of an axis, sorted if they are all numbers.

@@ -1,5 +1,7 @@
 //! Formats numbers, lists and values for reasons, summaries and reports.
 
+use std::collections::BTreeSet;
+
 use serde_json::Value;
 
 use super::redaction::known::masked;
@@ -129,6 +131,12 @@ pub(crate) fn grouped<K: PartialEq, V>(pairs: impl IntoIterator<Item = (K, V)>) 
         }
     }
     groups
+}
+
+/// The distinct values, in order of first appearance.
+pub(crate) fn distinct<'a, T: Clone + Ord + 'a>(values: impl Iterator<Item = &'a T>) -> Vec<T> {
+    let mut seen = BTreeSet::new();
+    values.filter(|value| seen.insert(*value)).cloned().collect()
 }
 
 /// `1 page`, `2 pages`.
