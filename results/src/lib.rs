@@ -91,8 +91,10 @@ pub mod internal {
     pub use crate::history::long::{LongHistory, Operations};
     pub use crate::history::writer::hold_for_session;
     pub use crate::repro::suite::SuiteRepro;
+    pub use crate::suite::baselines::SuiteBaselines;
     pub use crate::suite::runs::SuiteRuns;
     pub use crate::summary::data::Summary;
+    pub use crate::summary::run::minor_notes;
     pub use crate::summary::text::Layout;
     pub use crate::text::escape::{json_file, json_line};
     pub use crate::text::redaction::known::{SecretSet, masked, masked_field, masked_json, masked_output};

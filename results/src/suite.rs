@@ -9,6 +9,7 @@
 //! One function, `count`, decides how a run counts. The suite's verdict is the most severe of those, by
 //! [`Verdict::combine`](crate::Verdict::combine). This module starts no runs.
 
+pub(crate) mod baselines;
 mod count;
 mod figure;
 mod file;

@@ -209,7 +209,7 @@ fn suite_of(text: &str) -> SuiteFile {
     let row = json!({"name": text, "test": text, "options": {"client": text}, "judge": true, "runs": [run]});
     let file = json!({
         "name": text, "reasons": [text], "command": [text], "seeds": [0], "rows": [row], "notes": {text: [text]},
-        "reruns": {text: [text]},
+        "baselines": {text: [{"changes": {"file": text}, "rerun": text}]},
     });
     from_value(file).unwrap()
 }

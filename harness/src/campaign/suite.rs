@@ -42,9 +42,9 @@ use growler_results::suite::{Row, Run, Shard, SuiteFile};
 pub(crate) use dry_run::outlook;
 pub(crate) use file::{RESERVED, Seeds};
 pub(crate) use merge::merge;
-pub(crate) use record::add_note;
+pub(crate) use record::{add_note, add_results};
 pub(crate) use reports::Reports;
-pub(crate) use run::{notes_of, run};
+pub(crate) use run::run;
 
 use self::matrix::FlatOptions;
 use crate::spec::{Arguments, BaselineOptions, TestSpec};

@@ -129,6 +129,16 @@ fn parallel_rows_update_one_file_except_those_that_must_fail() {
     assert!(printed.contains("violation: new: ") && printed.contains("not seen: counter: G0"), "{printed}");
     assert!(printed.contains("\nbaseline b.json: ") && !printed.contains(": baseline b.json"), "{printed}");
 
+    for shard in [1, 2] {
+        let line = format!("suite s.toml --baseline b.json --shard {shard}/2 --out shards/{shard}");
+        growler(&Vec::from_iter(line.split(' '))).current_dir(here).output().unwrap();
+    }
+    for line in ["merge shards/1 shards/2 --out merged", "check merged/latest"] {
+        let printed = exits_with(1, here, line);
+        assert!(printed.contains("\nbaseline b.json: "), "{printed}");
+        assert!(printed.contains("not seen: counter: G0"), "{printed}");
+    }
+
     exits_with(0, here, "suite s.toml --baseline b.json --baseline-update");
     let workloads = &json(&here.join("b.json"))["workloads"];
     assert!(

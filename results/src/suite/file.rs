@@ -11,6 +11,7 @@ use growler_checker::verdict::Validity;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::baselines::SuiteBaselines;
 use super::count::{Ending, count};
 use super::figure::Figure;
 use crate::baseline::rerun_note;
@@ -59,9 +60,12 @@ pub struct SuiteFile {
     /// The notes and warnings of each row's runs, by the row's name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub notes: BTreeMap<String, Vec<String>>,
-    /// Commands that each rerun one case that differs from the baseline, by the row's name.
+    /// Those of the notes that do not limit the verdict.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub reruns: BTreeMap<String, Vec<String>>,
+    pub minor_notes: BTreeMap<String, Vec<String>>,
+    /// How the runs differ from their baselines.
+    #[serde(skip_serializing_if = "SuiteBaselines::is_empty")]
+    pub baselines: SuiteBaselines,
 }
 
 /// How rows are drawn as a map: two options are its axes, and others select its panels.
@@ -242,11 +246,12 @@ impl SuiteFile {
         lines.into_iter()
     }
 
-    /// A row's notes and then its commands, as plain text.
+    /// What differs from a row's baseline, its notes, and its commands, as plain text.
     pub(super) fn notes_of(&self, row: &Row) -> Vec<String> {
-        let notes = self.notes.get(&row.name).into_iter().flatten().cloned();
-        let reruns = self.reruns.get(&row.name).into_iter().flatten();
-        notes.chain(reruns.map(|command| rerun_note(command))).collect()
+        let mut notes = self.baselines.notes(&row.name);
+        notes.extend(self.notes.get(&row.name).into_iter().flatten().cloned());
+        notes.extend(self.baselines.reruns(&row.name).iter().map(|command| rerun_note(command)));
+        notes
     }
 
     /// The file's contents: indented JSON and a newline.

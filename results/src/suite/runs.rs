@@ -1,18 +1,16 @@
-//! What the reports of a suite take from the directories of its runs: their diagnostics, faults and baselines.
+//! What the reports of a suite take from the directories of its runs: their diagnostics and faults.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::file::{Row, Run, SuiteFile};
 use super::folder::SuiteFolder;
-use crate::baseline::{Changes, Digest};
-use crate::files::run::{RunFolder, read_json};
+use crate::files::run::RunFolder;
 use crate::files::test_file::TestFile;
 use crate::plan::PlanFile;
 use crate::summary::data::under_faults;
 use crate::summary::diagnostic::Diagnostic;
 use crate::summary::diagnostics_file::DiagnosticsFile;
-use crate::summary::run::minor_notes;
-use crate::verdict::{Results, Verdict};
+use crate::verdict::Verdict;
 
 /// The most runs whose diagnostics are kept. The others are shown by their reasons.
 const WITH_DIAGNOSTICS_MAX: usize = 100;
@@ -28,10 +26,6 @@ pub struct SuiteRuns {
     pub(super) has_reproducible_finding: bool,
     /// The kinds of fault that took effect in any run. None if no run has a plan.
     faults: Option<BTreeSet<String>>,
-    /// How each run differs from its baseline.
-    changes: Vec<Changes>,
-    /// The notes that do not limit the verdict, by the name of the row.
-    minor_notes: BTreeSet<(String, String)>,
 }
 
 impl SuiteRuns {
@@ -43,10 +37,6 @@ impl SuiteRuns {
         let (failing, others): (Vec<_>, Vec<_>) = all.partition(|(_, run)| run.fails());
         for (row, run) in failing.into_iter().chain(others) {
             known.add(folder, row, run);
-            // A run with a baseline always has a note.
-            if suite.notes.contains_key(&row.name) {
-                known.add_results(folder, row, run);
-            }
         }
         known
     }
@@ -76,30 +66,6 @@ impl SuiteRuns {
         {
             self.has_reproducible_finding |= !test.has_external_client();
         }
-    }
-
-    fn add_results(&mut self, folder: &SuiteFolder, row: &Row, run: &Run) {
-        let file = run.run.as_ref().and_then(|relative| folder.file(&format!("{relative}/results.json")));
-        let Some(Ok(Some(results))) = file.map(|file| read_json::<Results>(&file)) else { return };
-
-        self.minor_notes.extend(minor_notes(&results).into_iter().map(|note| (row.name.clone(), note)));
-        self.changes.extend(results.baseline.filter(|_| results.limitation.is_none()));
-    }
-
-    pub(super) fn is_minor(&self, row: &str, note: &str) -> bool {
-        self.minor_notes.contains(&(row.to_owned(), note.to_owned()))
-    }
-
-    /// How the runs differ from their baseline. None unless they all have the same one.
-    pub(super) fn digest(&self) -> Option<Digest> {
-        let is_shared = self.changes.windows(2).all(|pair| pair[0].file == pair[1].file);
-        Digest::of(&self.changes).filter(|_| is_shared)
-    }
-
-    /// The notes that say the same as [`Self::digest`], run by run.
-    pub(super) fn digest_notes(&self) -> BTreeSet<String> {
-        let digests = self.changes.chunks(1).filter_map(Digest::of);
-        digests.flat_map(|digest| [digest.details(), vec![digest.headline]].concat()).collect()
     }
 
     /// The diagnostics of all runs of a row.

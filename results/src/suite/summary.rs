@@ -35,7 +35,7 @@ impl Summary {
             lead: lead(suite),
             reasons: suite.partial_note().into_iter().chain(reasons(suite, runs)).collect(),
             scope: vec![Fact::new("target", target(suite)), Fact::new("tested", tested(suite, runs))],
-            baseline: runs.digest(),
+            baseline: suite.baselines.digest(suite.rows.iter().map(|row| row.name.as_str())),
             findings: findings(suite, runs),
             table: table::of(suite),
             outcomes: vec![Fact::new("runs", tally(suite))],
@@ -43,21 +43,30 @@ impl Summary {
             again: vec![Command::repeat(rerun_line(&suite.command))],
             ..Self::default()
         };
-        summary.add_suite_notes(suite, runs);
+        summary.add_suite_notes(suite);
 
-        let reruns = suite.rows.iter().filter_map(|row| suite.reruns.get(&row.name)).flatten();
-        summary.add_reruns(reruns.take(RERUNS_MAX));
+        let reruns = suite.rows.iter().flat_map(|row| suite.baselines.reruns(&row.name));
+        let reruns: Vec<String> = reruns.take(RERUNS_MAX).collect();
+        summary.add_reruns(reruns.iter());
         summary
     }
 
-    /// As in a run's own summary, the minor notes are details.
-    fn add_suite_notes(&mut self, suite: &SuiteFile, runs: &SuiteRuns) {
-        let repeated = if self.baseline.is_some() { runs.digest_notes() } else { BTreeSet::new() };
-        let by_row = suite.rows.iter().filter_map(|row| suite.notes.get_key_value(&row.name));
-        let all = each_note(by_row).filter(|(_, note)| !repeated.contains(*note));
-        let (minor, others): (Vec<_>, Vec<_>) = all.partition(|(row, note)| runs.is_minor(row, note));
+    /// As in a run's own summary, the minor notes are details. Rows with different baselines each have their digest here.
+    fn add_suite_notes(&mut self, suite: &SuiteFile) {
+        let mut limiting = Vec::new();
+        let mut minor = Vec::new();
+        for Row { name, .. } in &suite.rows {
+            if self.baseline.is_none() {
+                limiting.extend(suite.baselines.notes(name).into_iter().map(|note| (name, note)));
+            }
+            for note in suite.notes.get(name).into_iter().flatten() {
+                let is_minor = suite.minor_notes.get(name).is_some_and(|notes| notes.contains(note));
+                let list = if is_minor { &mut minor } else { &mut limiting };
+                list.push((name, note.clone()));
+            }
+        }
 
-        self.notes = merged_notes(others);
+        self.notes = merged_notes(limiting);
         self.details = merged_notes(minor).into_iter().map(|note| Fact::new("note", note)).collect();
     }
 }
@@ -155,19 +164,13 @@ fn tally(suite: &SuiteFile) -> String {
 
 /// Each note once, after the names of the rows that have it.
 pub(crate) fn notes<'n>(by_row: impl IntoIterator<Item = (&'n String, &'n Vec<String>)>) -> Vec<String> {
-    merged_notes(each_note(by_row))
+    merged_notes(
+        by_row.into_iter().flat_map(|(row, notes)| notes.iter().map(move |note| (row, note.clone()))),
+    )
 }
 
-/// The name of a row, and one of its notes.
-type RowNote<'n> = (&'n String, &'n String);
-
-fn each_note<'n>(
-    by_row: impl IntoIterator<Item = (&'n String, &'n Vec<String>)>,
-) -> impl Iterator<Item = RowNote<'n>> {
-    by_row.into_iter().flat_map(|(row, notes)| notes.iter().map(move |note| (row, note)))
-}
-
-fn merged_notes<'n>(notes: impl IntoIterator<Item = RowNote<'n>>) -> Vec<String> {
+/// The same for pairs of a row's name and a note.
+fn merged_notes<'n>(notes: impl IntoIterator<Item = (&'n String, String)>) -> Vec<String> {
     let by_note = grouped(notes.into_iter().map(|(row, note)| (note, row.clone())));
     by_note.into_iter().map(|(note, rows)| format!("{}: {note}", abridged(&rows))).collect()
 }

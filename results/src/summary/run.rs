@@ -133,7 +133,8 @@ impl Summary {
 }
 
 /// The notes that do not limit the verdict.
-pub(crate) fn minor_notes(results: &Results) -> Vec<String> {
+#[must_use]
+pub fn minor_notes(results: &Results) -> Vec<String> {
     let minor = results.typed_notes.iter().filter(|note| is_minor(note, results));
     minor.map(ToString::to_string).collect()
 }

@@ -91,11 +91,12 @@ impl Merger {
     async fn add_row(&mut self, row: usize, all: &[StoredShard]) {
         let mut by_seed: BTreeMap<u64, Vec<Attempt<'_>>> = BTreeMap::new();
         for found in all {
-            for note in found.suite.notes.get(&found.suite.rows[row].name).into_iter().flatten() {
+            let name = &found.suite.rows[row].name;
+            for note in found.suite.notes.get(name).into_iter().flatten() {
                 record::add_note(&mut self.suite, row, note.clone());
             }
-            for command in found.suite.reruns.get(&found.suite.rows[row].name).into_iter().flatten() {
-                record::add_rerun(&mut self.suite, row, command.clone());
+            for note in found.suite.minor_notes.get(name).into_iter().flatten() {
+                record::mark_minor(&mut self.suite, row, note.clone());
             }
             for run in &found.suite.rows[row].runs {
                 let recorded = || Attempt { found, run: run.clone(), salvaged: None };
@@ -204,9 +205,13 @@ impl Merger {
         {
             record::add_note(&mut self.suite, row, format!("seed {} has no report: {e:#}", run.seed));
         }
+        let seed = run.seed;
         self.suite.rows[row].runs[at] = run;
-        if salvaged.is_some() {
+        if let Some(outcome) = salvaged {
+            record::add_results(&mut self.suite, row, seed, outcome.results.as_ref());
             self.suite.note_end(row, at);
+        } else {
+            self.suite.baselines.copy(&self.suite.rows[row].name, seed, &found.suite.baselines);
         }
     }
 

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use growler_results::internal::minor_notes;
 use growler_results::suite::{Ending, Row, Run, Shard, SuiteFile, count};
-use growler_results::verdict::Verdict;
+use growler_results::verdict::{Results, Verdict};
 use serde_json::Value;
 
 use crate::run::BUILD;
@@ -104,9 +105,21 @@ pub(crate) fn add_note(suite: &mut SuiteFile, row: usize, note: String) {
     add_once(suite.notes.entry(suite.rows[row].name.clone()).or_default(), note);
 }
 
-/// The same for a command that reruns one case.
-pub(super) fn add_rerun(suite: &mut SuiteFile, row: usize, command: String) {
-    add_once(suite.reruns.entry(suite.rows[row].name.clone()).or_default(), command);
+/// Records the notes of a run, and how it differs from its baseline.
+pub(crate) fn add_results(suite: &mut SuiteFile, row: usize, seed: u64, results: Option<&Results>) {
+    suite.baselines.record(&suite.rows[row].name, seed, results);
+    let Some(results) = results else { return };
+    for note in &results.notes {
+        add_note(suite, row, note.clone());
+    }
+    for note in minor_notes(results) {
+        mark_minor(suite, row, note);
+    }
+}
+
+/// Marks a note of a row as one that does not limit the verdict.
+pub(super) fn mark_minor(suite: &mut SuiteFile, row: usize, note: String) {
+    add_once(suite.minor_notes.entry(suite.rows[row].name.clone()).or_default(), note);
 }
 
 fn add_once(known: &mut Vec<String>, text: String) {

@@ -12,7 +12,6 @@ use std::time::Instant;
 use futures_util::future::join_all;
 use growler_checker::verdict::Validity;
 use growler_results::Results;
-use growler_results::internal::Digest;
 use growler_results::suite::{Measured, Row, Run, SuiteFile, SuiteFolder};
 use growler_results::verdict::Verdict;
 use nix::sys::signal::Signal;
@@ -238,13 +237,15 @@ impl Runner {
     /// The record of a run that has ended, with its measurements and figures.
     async fn recorded(&self, job: &Job, outcome: Outcome, directory: Option<PathBuf>) -> Run {
         let log = salvage::log_of(&self.folder, &job.stem);
-        let notes = outcome.results.iter().flat_map(notes_of);
-        self.add_notes(job.row, notes.chain(child::warnings(&log)));
+        record::add_results(
+            &mut self.reports.borrow_mut().suite,
+            job.row,
+            job.seed,
+            outcome.results.as_ref(),
+        );
+        self.add_notes(job.row, child::warnings(&log));
         let mut run = Run { log: Some(self.folder.relative(&log)), ..outcome.to_run(job.seed) };
         let Outcome { results: Some(results), mut document, .. } = outcome else { return run };
-        if let Some(command) = results.rerun.clone().filter(|_| digest_of(&results).is_some()) {
-            record::add_rerun(&mut self.reports.borrow_mut().suite, job.row, command);
-        }
 
         run.run = directory.as_ref().map(|directory| self.folder.relative(directory));
         let was_checked = matches!(
@@ -319,22 +320,6 @@ impl Runner {
         reports.suite.conclude();
         reports
     }
-}
-
-/// What differs from a run's baseline, if it has one and could be tested.
-fn digest_of(results: &Results) -> Option<Digest> {
-    Digest::of(results.baseline.as_slice()).filter(|_| results.limitation.is_none())
-}
-
-/// A run's notes, after what differs from its baseline.
-pub(crate) fn notes_of(results: &Results) -> Vec<String> {
-    let mut notes = Vec::new();
-    if let Some(digest) = digest_of(results) {
-        notes.push(digest.headline.clone());
-        notes.extend(digest.details());
-    }
-    notes.extend_from_slice(&results.notes);
-    notes
 }
 
 /// Records a failed measurement, which counts whatever the run's own verdict is.

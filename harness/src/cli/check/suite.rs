@@ -14,7 +14,7 @@ use growler_results::schema::Versioned;
 use growler_results::suite::{Run, SuiteFile, SuiteFolder};
 use growler_results::verdict::{Results, Verdict};
 
-use crate::campaign::suite::{add_note, notes_of};
+use crate::campaign::suite::{add_note, add_results};
 use crate::cli::results::print_summary;
 use crate::error::{Blame, CommandError};
 use crate::terminal::{print_json, say};
@@ -27,11 +27,15 @@ struct Revision {
     reasons: Vec<String>,
 }
 
-/// The notes of a row's runs, as they were recorded and as they are now.
-#[derive(Default)]
-struct Notes {
-    recorded: Vec<String>,
-    current: Vec<String>,
+/// How the attempt to check a run again ended.
+enum Recheck {
+    /// The run never began.
+    Needless,
+    Failed(Revision),
+    Done {
+        results: Box<Results>,
+        recorded: Option<Box<Results>>,
+    },
 }
 
 /// Checks the suite in `directory`, which the command line names as `given`.
@@ -42,7 +46,7 @@ pub(super) fn check(directory: &Path, given: &Path, json: bool) -> Result<Verdic
     let mut suite =
         suite.with_context(|| format!("{} lists no runs", folder.suite_json().display())).usage()?;
 
-    let recorded_notes = suite.notes.clone();
+    let recorded = suite.clone();
     let mut is_revised = false;
     for row in 0..suite.rows.len() {
         is_revised |= check_row(&mut suite, row, &folder, given).environment()?;
@@ -55,7 +59,8 @@ pub(super) fn check(directory: &Path, given: &Path, json: bool) -> Result<Verdic
         print_json(&Versioned::new(&suite)).internal()?;
     } else {
         // What the runs stored describes their recorded results.
-        let is_as_recorded = !is_revised && suite.notes == recorded_notes;
+        let is_as_recorded =
+            !is_revised && suite.notes == recorded.notes && suite.baselines == recorded.baselines;
         let runs = if is_as_recorded { SuiteRuns::read(&folder, &suite) } else { SuiteRuns::default() };
         print_summary(&Summary::of_suite(&suite, &runs));
     }
@@ -65,14 +70,29 @@ pub(super) fn check(directory: &Path, given: &Path, json: bool) -> Result<Verdic
 /// Checks the runs of a row again, and returns whether any has another result.
 fn check_row(suite: &mut SuiteFile, row: usize, folder: &SuiteFolder, given: &Path) -> anyhow::Result<bool> {
     let name = suite.rows[row].name.clone();
-    let mut notes = Notes::default();
+    let mut recorded_notes = BTreeSet::new();
+    let mut current_notes = BTreeSet::new();
     let mut is_revised = false;
     for at in 0..suite.rows[row].runs.len() {
-        let run = &mut suite.rows[row].runs[at];
+        let run = suite.rows[row].runs[at].clone();
         say(&format!("checking {name}, seed {}", run.seed));
+        let revision = match recheck(&run, folder, given)? {
+            Recheck::Needless => None,
+            Recheck::Failed(revision) => Some(revision),
+            Recheck::Done { results, recorded } => {
+                if let Some(note) = recorded.as_ref().and_then(|recorded| other_model(recorded, &results)) {
+                    add_note(suite, row, note);
+                }
+                add_results(suite, row, run.seed, Some(&results));
+                recorded_notes.extend(recorded.iter().flat_map(|recorded| recorded.notes.clone()));
+                current_notes.extend(results.notes.clone());
+                revision(&run, *results, recorded.as_deref())
+            }
+        };
         // A result that stands also counts as it did: an audit's expect-file is not among its files.
-        let Some(revision) = revise(run, folder, given, &mut notes)? else { continue };
+        let Some(revision) = revision else { continue };
 
+        let run = &mut suite.rows[row].runs[at];
         run.verdict = Some(revision.verdict);
         run.also.extend(revision.also);
         run.reasons = revision.reasons;
@@ -82,26 +102,17 @@ fn check_row(suite: &mut SuiteFile, row: usize, folder: &SuiteFolder, given: &Pa
 
     // The others are the suite's own, such as a run's warnings.
     if let Some(listed) = suite.notes.get_mut(&name) {
-        listed.retain(|note| !notes.recorded.contains(note) || notes.current.contains(note));
-    }
-    for note in notes.current {
-        add_note(suite, row, note);
+        listed.retain(|note| !recorded_notes.contains(note) || current_notes.contains(note));
     }
     Ok(is_revised)
 }
 
-/// Checks a run again, and adds its notes. None if its recorded result stands.
-fn revise(
-    run: &Run,
-    folder: &SuiteFolder,
-    given: &Path,
-    notes: &mut Notes,
-) -> anyhow::Result<Option<Revision>> {
+fn recheck(run: &Run, folder: &SuiteFolder, given: &Path) -> anyhow::Result<Recheck> {
     let has_operations = run.stats.as_ref().is_some_and(|stats| stats.ops > 0);
     let never_began = !has_operations && matches!(run.verdict, Some(Verdict::Usage | Verdict::Environment));
-    let Some(relative) = run.run.as_ref().filter(|_| !never_began) else { return Ok(None) };
+    let Some(relative) = run.run.as_ref().filter(|_| !never_began) else { return Ok(Recheck::Needless) };
     let Some(directory) = folder.directory(relative) else {
-        return Ok(Some(unchecked(run, Verdict::Environment, format!("{relative} is missing"))));
+        return Ok(Recheck::Failed(unchecked(run, Verdict::Environment, format!("{relative} is missing"))));
     };
 
     let mut command = Command::new(std::env::current_exe()?);
@@ -111,21 +122,27 @@ fn revise(
         let mut failures = [Verdict::Usage, Verdict::Internal].into_iter();
         let verdict = failures.find(|verdict| output.status.code() == Some(verdict.exit_code().into()));
         let verdict = verdict.unwrap_or(Verdict::Environment);
-        return Ok(Some(unchecked(run, verdict, format!("{relative} was not checked ({})", output.status))));
+        return Ok(Recheck::Failed(unchecked(
+            run,
+            verdict,
+            format!("{relative} was not checked ({})", output.status),
+        )));
     };
 
-    let recorded: Option<Results> = read_json(&directory.join("results.json")).unwrap_or_default();
-    let other_model = recorded.as_ref().and_then(|recorded| other_model(recorded, &results));
-    notes.recorded.extend(recorded.iter().flat_map(notes_of));
-    notes.current.extend(other_model.iter().cloned().chain(notes_of(&results)));
+    let recorded = read_json(&directory.join("results.json")).unwrap_or_default();
+    Ok(Recheck::Done { results: Box::new(results), recorded })
+}
 
-    let has_same_names = recorded.is_some_and(|recorded| names(&recorded) == names(&results));
-    let has_same_findings = has_same_names && other_model.is_none();
+/// None if the recorded result stands.
+fn revision(run: &Run, results: Results, recorded: Option<&Results>) -> Option<Revision> {
+    let has_same_findings = recorded.is_some_and(|recorded| {
+        names(recorded) == names(&results) && other_model(recorded, &results).is_none()
+    });
     let also: Vec<Verdict> = results.also.into_iter().filter(|verdict| !run.also.contains(verdict)).collect();
     let has_new_failure =
         also.iter().any(|verdict| matches!(verdict, Verdict::Internal | Verdict::Environment));
     let stands = has_same_findings && !has_new_failure && run.verdict == Some(results.verdict);
-    Ok((!stands).then_some(Revision { verdict: results.verdict, also, reasons: results.reasons }))
+    (!stands).then_some(Revision { verdict: results.verdict, also, reasons: results.reasons })
 }
 
 /// A run that cannot be checked does not pass, and a violation that failed the suite stays one.
