@@ -69,6 +69,11 @@ pub mod internal {
         };
         pub use crate::history::binary::{decode, encode, footprint};
     }
+    /// The optional features of a server.
+    pub mod features {
+        pub use crate::dynamodb::indexes::backfill::{ADDED_INDEX, REJECTED, REQUESTED};
+        pub use crate::verdict::features::{FeatureStatus, FeatureSupport, REJECTIONS_MIN};
+    }
     pub use crate::accounting::checks::RuleSource;
     pub use crate::accounting::final_coverage::{FinalCoverage, RunCoverage};
     pub use crate::accounting::impossible_values::without_impossible_values;

@@ -7,6 +7,7 @@ mod annotations;
 pub(crate) mod cases;
 pub(crate) mod collector;
 mod facets;
+pub(crate) mod features;
 pub(crate) mod interim;
 mod reach;
 mod report;

@@ -6,7 +6,9 @@ mod causes;
 use growler_checker::checks_for;
 use growler_checker::dynamodb::indexes::Indexes;
 use growler_checker::dynamodb::item::index_key;
-use growler_checker::history::{Consistency, Event, EventType, Process};
+use growler_checker::history::{Consistency, Event, EventType, History, Process};
+use growler_checker::internal::features::ADDED_INDEX;
+use growler_checker::internal::features::FeatureStatus::{Missing, Supported, Undecided};
 use growler_checker::verdict::{Budget, Check, Validity};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
@@ -146,6 +148,37 @@ fn a_global_index_that_lags_at_the_deadline_is_a_violation_only_with_a_bound() {
     assert_eq!(check(json!(["deadline"]), true, 3).valid, Validity::Invalid);
     // The run ended before the deadline.
     assert_eq!(check(json!([]), true, 1).warnings().count(), 1);
+}
+
+#[test]
+fn an_added_index_is_missing_only_if_the_server_kept_rejecting_it() {
+    for (statuses, expected, note) in [
+        ("requested CREATING ACTIVE", Supported, None),
+        ("rejected requested CREATING fail", Supported, Some("(CREATING)")),
+        ("rejected fail rejected rejected", Missing, Some("(rejected: no)")),
+        ("rejected rejected", Undecided, Some("(rejected: no)")),
+        // The first request may have added it.
+        ("info rejected rejected rejected", Undecided, Some("(rejected: no)")),
+        ("requested requested", Undecided, Some("(requested)")),
+        ("fail info", Undecided, Some("(its requests failed")),
+    ] {
+        let op = |(status, at): (&str, u64)| {
+            let (outcome, value) = match status {
+                "fail" => (EventType::Fail, Value::Null),
+                "info" => (EventType::Info, Value::Null),
+                "rejected" => (EventType::Ok, json!({"rejected": "no"})),
+                _ => (EventType::Ok, json!(status)),
+            };
+            Op { f: "index-status", value, outcome, start: 2 * at, end: 2 * at + 1 }
+        };
+        let events = events("added", &Vec::from_iter(statuses.split(' ').zip(0..).map(op)));
+        let report = Indexes::new(false).examine(&History::new(&events).unwrap(), &Budget::default());
+
+        assert_eq!(report.features[ADDED_INDEX], expected, "{statuses}");
+        let notes = Vec::from_iter(report.notes.iter().map(|note| note.text.as_str()));
+        assert_eq!(notes.len(), usize::from(note.is_some()), "{statuses}: {notes:?}");
+        assert!(note.is_none_or(|part| notes[0].contains(part)), "{statuses}: {notes:?}");
+    }
 }
 
 /// Whether the index may show `entry`: the item after some prefix of an execution that has every write acknowledged

@@ -6,6 +6,7 @@ use std::fs;
 use growler_checker::anomaly::admits;
 use growler_checker::finding::{BaselineStatus, Facts, Finding};
 use growler_checker::internal::api::{CaseFailure, CaseOutcome, CaseStatus, Cases};
+use growler_checker::internal::features::FeatureStatus;
 use growler_checker::internal::{Finished, Progress, Report};
 use growler_checker::verdict::{Anomaly, Validity};
 use growler_results::Verdict::{Pass, Unknown, Vacuous, Violation};
@@ -118,9 +119,13 @@ fn a_gate_fails_only_if_a_case_got_worse() {
     }
 }
 
-/// A clean run that probed these features. The server lacks those that begin with `-`.
+/// A clean run that probed these features. The server lacks those that begin with `-`, and `?` is undecided.
 fn probed(names: &str) -> VerdictInput {
-    let support = |name: &str| (name.trim_start_matches('-').to_owned(), !name.starts_with('-'));
+    let support = |name: &str| match name.split_at(1) {
+        ("-", name) => (name.to_owned(), FeatureStatus::Missing),
+        ("?", name) => (name.to_owned(), FeatureStatus::Undecided),
+        _ => (name.to_owned(), FeatureStatus::Supported),
+    };
     VerdictInput { features: names.split_whitespace().map(support).collect(), ..races("") }
 }
 
@@ -146,9 +151,18 @@ fn a_feature_fails_the_gate_only_if_the_server_had_it_and_lacks_it() {
 }
 
 #[test]
-fn an_update_replaces_the_features_that_it_probed() {
+fn a_feature_whose_requests_fail_is_undecided_only_if_the_server_had_it() {
+    let results = gate(&probed("a"), probed("?a"), &[]);
+    assert_eq!((results.verdict, totals(&results).as_str()), (Unknown, "0 new, 1 undecided, 0 known"));
+    for (before, now) in [("-a", "?a"), ("", "?a"), ("?a", "-a")] {
+        assert_eq!(gate(&probed(before), probed(now), &[]).verdict, Pass, "{before} → {now}");
+    }
+}
+
+#[test]
+fn an_update_replaces_the_features_that_it_decided() {
     let mut updated = record(&probed("a b -c"));
-    updated.absorb(&record(&probed("-b c")));
+    updated.absorb(&record(&probed("?a -b c")));
     assert_eq!(json!(updated), json!({"features": {"a": true, "b": false, "c": true}}));
 }
 

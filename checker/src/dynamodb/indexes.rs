@@ -4,6 +4,7 @@
 //! one. That is weaker than linearizability: the table may show a write before the index does. A global index may lag, but
 //! shows only what was written, and must match the table once the writes have stopped.
 
+pub(crate) mod backfill;
 mod cursor;
 mod entries;
 mod lag;
@@ -20,7 +21,7 @@ use crate::finding::facts::dynamodb::DynamodbFacts;
 use crate::finding::facts::dynamodb::index::{IndexFacts, IndexRule};
 use crate::finding::wording::{listed, shown, when};
 use crate::finding::{Finding, Narrator};
-use crate::history::{History, INDEX_READ, INDEX_STATUS, Operation};
+use crate::history::{History, INDEX_READ, Operation};
 use crate::sensitivity::{AMID_WRITES, CONCURRENT, Sampled, Sensitivity, SensitivityPlan, tallies};
 use crate::verdict::collector::Findings;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
@@ -245,15 +246,6 @@ fn check_convergence<'h>(history: &History<'h>, table: &Table<'h>, findings: &mu
             }
         }
     }
-    let status =
-        operations.iter().filter(|op| op.f() == INDEX_STATUS).filter_map(Operation::result).next_back();
-    let obstacle = status.and_then(|status| match status.get("rejected").and_then(Value::as_str) {
-        Some(error) => Some(format!("rejected: {error}")),
-        None => status.as_str().filter(|status| !status.eq_ignore_ascii_case("ACTIVE")).map(str::to_owned),
-    });
-    if let Some(obstacle) = obstacle {
-        findings.not_tested(format!("a global index that is added under load ({obstacle})"));
-    }
     skipping
 }
 
@@ -265,7 +257,9 @@ impl Check for Indexes {
     judge_by_examining!();
 
     fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
-        self.find(history, Findings::new())
+        let mut report = self.find(history, Findings::new());
+        backfill::report(history, &mut report);
+        report
     }
 
     /// Drops an entry of the local index, or replaces it with the version before.

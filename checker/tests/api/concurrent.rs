@@ -1,12 +1,13 @@
 //! `api-concurrent` against an oracle that tries every order, and has its own idea of what each request does.
 
+use growler_checker::internal::features::FeatureStatus::{Missing, Supported, Undecided};
 use growler_checker::verdict::Validity;
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::json;
 
 use super::evaluated;
-use super::notation::{history, operation};
+use super::notation::{history, operation, sequential};
 use crate::oracle_scale::times;
 
 const HISTORIES: u64 = 1500;
@@ -152,4 +153,24 @@ fn the_check_agrees_with_an_enumeration_of_orders() {
         invalid += u64::from(expected == Validity::Invalid);
     }
     assert!((histories / 10..histories * 9 / 10).contains(&invalid), "{invalid}");
+}
+
+#[test]
+fn an_operation_is_missing_only_after_several_rejections_and_no_success() {
+    for (results, expected) in [
+        ("invalid invalid invalid", Some(Missing)),
+        ("invalid invalid invalid ok", Some(Supported)),
+        ("fail fail invalid", Some(Undecided)),
+        ("invalid fail", None),
+    ] {
+        let steps: Vec<_> =
+            results.split(' ').map(|result| format!(r#"{{"delete": 1}} => {result}"#)).collect();
+        let events = sequential(&Vec::from_iter(steps.iter().map(String::as_str)));
+        let evaluation = evaluated(&events, "api-concurrent", "linearizable");
+
+        let report = &evaluation.reports["linearizable"];
+        assert_eq!(report.features.get("DeleteItem").copied(), expected, "{results}");
+        let has_note = report.notes.iter().any(|note| note.text.starts_with("DeleteItem, which"));
+        assert_eq!(has_note, matches!(expected, Some(Missing | Undecided)), "{results}");
+    }
 }

@@ -9,12 +9,12 @@ mod external;
 pub(crate) mod fault_target;
 pub(crate) mod probing;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use growler_checker::finding::Note;
 use growler_checker::history::Event;
+use growler_checker::internal::features::FeatureSupport;
 use growler_checker::verdict::Check;
 use growler_nemesis::cluster::Cluster;
 use growler_results::test_file::Recovery;
@@ -37,7 +37,7 @@ pub(crate) struct Prepared {
     /// What the system lacks and the workload does without.
     pub(crate) notes: Vec<Note>,
     /// Whether the system has each optional feature that was probed.
-    pub(crate) features: BTreeMap<String, bool>,
+    pub(crate) features: FeatureSupport,
 }
 
 /// Why a set-up failed.

@@ -125,10 +125,11 @@ fn lists(runs: &[Changes], is_update: bool) -> Vec<List> {
         },
         List {
             label: "undecided",
-            meaning: "recorded cases that did not finish",
+            meaning: "recorded cases and features whose requests did not finish",
             is_urgent: true,
             is_routine: false,
-            entries: entries(runs, |run| &run.undecided),
+            entries: [entries(runs, |run| &run.undecided), entries(runs, |run| &run.undecided_features)]
+                .concat(),
         },
         List {
             label: "unrecorded",

@@ -6,6 +6,7 @@ use growler_checker::Evaluation;
 use growler_checker::anomaly::dynamodb::SERVER_CRASH;
 use growler_checker::finding::{BaselineStatus, Finding};
 use growler_checker::internal::api::{CaseFailure, CaseOutcome, CaseStatus, cases_of};
+use growler_checker::internal::features::{FeatureStatus, FeatureSupport};
 use growler_checker::internal::{IndexSort, Report};
 use serde::{Deserialize, Serialize};
 
@@ -68,11 +69,13 @@ impl Gate {
         &self,
         evaluation: &mut Evaluation,
         observed: &Record,
+        features: &FeatureSupport,
         permits: &dyn Fn(&str) -> bool,
     ) -> Changes {
         let mut changes = self.coverage(observed);
         self.compare_anomalies(observed, &mut changes);
-        changes.lost_features = self.lost_features(observed);
+        changes.lost_features = self.recorded_features(features, FeatureStatus::Missing);
+        changes.undecided_features = self.recorded_features(features, FeatureStatus::Undecided);
         changes.new.retain(|change| !is_permitted_anomaly(&change.name, evaluation, permits));
 
         for case in case_outcomes(evaluation) {
@@ -178,11 +181,12 @@ impl Gate {
         changes.not_seen.extend(before.difference(now).cloned());
     }
 
-    /// A feature that only one of the runs has probed is not compared.
-    fn lost_features(&self, observed: &Record) -> Vec<String> {
-        let missing = observed.features.iter().filter(|(_, is_supported)| !**is_supported);
-        let lost = missing.filter(|(name, _)| self.record.features.get(*name) == Some(&true));
-        lost.map(|(name, _)| name.clone()).collect()
+    /// The features that the server had in the baseline, and that now have this status. One that the run's options left
+    /// out has none.
+    fn recorded_features(&self, features: &FeatureSupport, status: FeatureStatus) -> Vec<String> {
+        let supported = self.record.features.iter().filter(|(_, was_supported)| **was_supported);
+        let changed = supported.filter(|(name, _)| features.get(*name) == Some(&status));
+        changed.map(|(name, _)| name.clone()).collect()
     }
 
     fn compare_case(&self, case: &CaseOutcome, changes: &mut Changes) {

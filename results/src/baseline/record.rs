@@ -7,6 +7,7 @@ use growler_checker::anomaly::dynamodb::SERVER_CRASH;
 use growler_checker::anomaly::{NODE_CRASHED, SLO_MISSED};
 use growler_checker::finding::{Finding, Verification};
 use growler_checker::internal::api::{CaseFailure, CaseOutcome, CaseStatus, cases_of};
+use growler_checker::internal::features::{FeatureStatus, FeatureSupport};
 use serde::{Deserialize, Serialize};
 
 use super::case_set;
@@ -23,7 +24,7 @@ pub struct Record {
     /// The names of the anomalies that belong to no case.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub anomalies: BTreeSet<String>,
-    /// Whether the server has each optional feature that the workload probed.
+    /// Whether the server has each optional feature that the workload tried.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub features: BTreeMap<String, bool>,
     /// The cases that failed.
@@ -50,9 +51,9 @@ pub struct Record {
 
 impl Record {
     /// What one run found.
-    pub(crate) fn of(evaluation: &Evaluation, features: &BTreeMap<String, bool>) -> Self {
+    pub(crate) fn of(evaluation: &Evaluation, features: &FeatureSupport) -> Self {
         let mut record =
-            Self { anomalies: anomalies(evaluation), features: features.clone(), ..Self::default() };
+            Self { anomalies: anomalies(evaluation), features: decided(features), ..Self::default() };
         for CaseOutcome { id, status, .. } in case_outcomes(evaluation).filter(|case| !case.is_random) {
             match status {
                 CaseStatus::Passed => _ = record.recorded.insert(id.clone()),
@@ -110,6 +111,11 @@ impl Record {
     pub(super) fn has_violation(&self) -> bool {
         !self.anomalies.is_empty() || self.failures.values().any(|failure| !failure.warning)
     }
+}
+
+fn decided(features: &FeatureSupport) -> BTreeMap<String, bool> {
+    let decided = features.iter().filter(|(_, status)| **status != FeatureStatus::Undecided);
+    decided.map(|(name, status)| (name.clone(), *status == FeatureStatus::Supported)).collect()
 }
 
 /// The outcome of each case of a run.

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use growler_checker::finding::Note;
 use growler_checker::history::Operation;
 use growler_checker::internal::ModelKind;
+use growler_checker::internal::features::FeatureSupport;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -69,9 +70,9 @@ pub struct TestFile {
     /// The notes of `end`, each with its kind.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub typed_notes: Vec<Note>,
-    /// Whether the server has each optional feature that the workload probed.
+    /// Whether the server has each optional feature that the workload probed before its load.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub features: BTreeMap<String, bool>,
+    pub features: FeatureSupport,
     /// Growler's own delays and unsent arrivals in the main phase.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pacing: Option<Pacing>,

@@ -6,6 +6,7 @@ use growler_checker::Evaluation;
 use growler_checker::anomaly::{NODE_CRASHED, NOT_RECOVERED};
 use growler_checker::finding::{Finding, Note, NoteKind};
 use growler_checker::internal::facts::run::RunFacts;
+use growler_checker::internal::features::FeatureSupport;
 use growler_checker::internal::{FinalCoverage, Report, with_run};
 use growler_checker::verdict::{Anomaly, Validity};
 
@@ -33,13 +34,22 @@ pub struct VerdictInput {
     pub run: Option<RunEnd>,
     /// The run's notes. `RunEnd::notes` holds only their text, and is not read.
     pub run_notes: Vec<Note>,
-    /// Whether the server has each optional feature that the run probed.
-    pub features: BTreeMap<String, bool>,
+    /// Whether the server has each optional feature that the run probed before its load.
+    pub features: FeatureSupport,
     /// Why measurements of the run prove too little, whatever the checks found.
     pub inconclusive: Vec<String>,
 }
 
 impl VerdictInput {
+    /// What the probes and the load showed about optional features.
+    pub(super) fn feature_support(&self) -> FeatureSupport {
+        let mut support = self.features.clone();
+        for report in self.evaluation.reports.values() {
+            support.extend(report.features.clone());
+        }
+        support
+    }
+
     /// Adds the result of a check that looks at the run, not at its history.
     pub fn add_check(&mut self, name: &str, report: Report) {
         self.evaluation.reports.insert(name.to_owned(), named(name, report));

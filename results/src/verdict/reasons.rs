@@ -94,6 +94,7 @@ pub(super) fn reasons(
     if !refuted && !in_vain {
         let has_known = found.iter().any(|finding| finding.passes_baseline());
         reasons.extend(changes.and_then(gap_of_baseline));
+        reasons.extend(changes.and_then(undecided_features));
         gaps.extend(
             gaps_of_run(input, has_known, admits).into_iter().map(|why| Reason::new(Verdict::Vacuous, why)),
         );
@@ -141,6 +142,15 @@ fn gap_of_baseline(changes: &Changes) -> Option<Reason> {
         Verdict::Unknown,
         format!("a cap or failed requests left {cases} undecided, such as {first}"),
     ))
+}
+
+fn undecided_features(changes: &Changes) -> Option<Reason> {
+    if changes.undecided_features.is_empty() {
+        return None;
+    }
+    let features = changes.undecided_features.join(", ");
+    let text = format!("failed requests left it undecided whether the server still supports {features}");
+    Some(Reason::new(Verdict::Unknown, text))
 }
 
 /// An obstacle in words. None for a finding: those are grouped by [`violations`].

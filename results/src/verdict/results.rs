@@ -147,10 +147,12 @@ impl Results {
     pub fn decide(input: &VerdictInput, admits: Admits<'_>) -> Self {
         let mut evaluation = input.whole_evaluation();
         let permits = |name: &str| input.expectations.permit(name, admits);
+        let features = input.feature_support();
         let observed =
-            if input.run.is_some() { Record::of(&evaluation, &input.features) } else { Record::default() };
+            if input.run.is_some() { Record::of(&evaluation, &features) } else { Record::default() };
         evaluation.reports.values_mut().for_each(findings::shorten);
-        let changes = input.baseline.as_ref().map(|gate| gate.compare(&mut evaluation, &observed, &permits));
+        let changes =
+            input.baseline.as_ref().map(|gate| gate.compare(&mut evaluation, &observed, &features, &permits));
 
         let reports = &evaluation.reports;
 

@@ -13,14 +13,21 @@ pub(crate) struct Injector {
     upstream: Upstream,
     lie: Option<&'static Lie>,
     one_in: u64,
+    rejections: u64,
     attempts: AtomicU64,
     lied: AtomicU64,
 }
 
 impl Injector {
-    pub(crate) fn new(upstream: Upstream, breaks: &str, one_in: u64) -> anyhow::Result<Self> {
+    pub(crate) fn new(
+        upstream: Upstream,
+        breaks: &str,
+        one_in: u64,
+        rejections: Option<u64>,
+    ) -> anyhow::Result<Self> {
         let lie = if breaks == "nothing" { None } else { Some(find(breaks)?) };
-        Ok(Self { upstream, lie, one_in: one_in.max(1), attempts: 0.into(), lied: 0.into() })
+        let rejections = rejections.unwrap_or(u64::MAX);
+        Ok(Self { upstream, lie, one_in: one_in.max(1), rejections, attempts: 0.into(), lied: 0.into() })
     }
 
     pub(crate) async fn answer(&self, call: Request) -> anyhow::Result<Answer> {
@@ -39,8 +46,7 @@ impl Injector {
                 }
                 Ok(answer)
             }
-            Some(How::Reject) => {
-                self.attempts.fetch_add(1, Ordering::Relaxed);
+            Some(How::Reject) if self.attempts.fetch_add(1, Ordering::Relaxed) < self.rejections => {
                 let error = "com.amazon.coral.validate#ValidationException";
                 let message = format!("a parameter of this {} request is not supported", call.operation);
                 Ok((400, json!({"__type": error, "message": message})))

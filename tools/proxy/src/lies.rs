@@ -24,7 +24,7 @@ pub(super) enum How {
     Afterwards(fn(&mut Answer)),
     /// Each element of this list in the right answer is an attempt, and is changed at its place.
     Each(&'static str, fn(&mut Vec<Value>, usize)),
-    /// The server lacks a feature: every such request is rejected, whatever the rate.
+    /// The server lacks a feature: such requests are rejected, whatever the rate.
     Reject,
 }
 
@@ -35,6 +35,8 @@ pub(super) fn find(name: &str) -> anyhow::Result<&'static Lie> {
         .find(|lie| lie.name == name)
         .ok_or_else(|| anyhow!("no lie is called {name}; there are: {}", known.join(", ")))
 }
+
+const LARGE_BYTES: usize = 100_000;
 
 static LIES: &[Lie] = &[
     lie(
@@ -176,6 +178,10 @@ static LIES: &[Lie] = &[
     ),
     reject("no-local-indexes", |r| r.has("LocalSecondaryIndexes")),
     reject("no-index-scan", |r| r.is("Scan") && r.has("IndexName")),
+    reject("no-added-index", |r| r.has("GlobalSecondaryIndexUpdates")),
+    reject("no-streams", |r| r.has("StreamSpecification")),
+    reject("no-partiql", |r| r.is("ExecuteStatement")),
+    reject("no-large-items", |r| r.is("PutItem") && r.body.to_string().len() > LARGE_BYTES),
     reject("no-failure-values", |r| r.body.to_string().contains("\"ReturnValuesOnConditionCheckFailure\"")),
 ];
 

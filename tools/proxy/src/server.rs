@@ -37,6 +37,9 @@ pub struct Options {
     /// How many requests of the kind are answered rightly for each that is not
     #[arg(long, default_value_t = 1000)]
     one_in: u64,
+    /// Stop rejecting after so many requests, if --breaks names a missing feature
+    #[arg(long)]
+    rejections: Option<u64>,
     /// Comma-separated legal behaviours; the first is nearest to the client
     #[arg(long, value_name = "NAME[=VALUE]", value_delimiter = ',')]
     mode: Vec<String>,
@@ -58,7 +61,12 @@ impl Proxy {
         let implied = options.streams_port.map(|_| "streams-elsewhere");
         let chosen = implied.into_iter().chain(options.mode.iter().map(String::as_str));
         let modes = chosen.map(modes::parse).collect::<anyhow::Result<_>>()?;
-        let injector = Injector::new(Upstream::new(&options.upstream)?, &options.breaks, options.one_in)?;
+        let injector = Injector::new(
+            Upstream::new(&options.upstream)?,
+            &options.breaks,
+            options.one_in,
+            options.rejections,
+        )?;
         let service = Arc::new(Service { modes, injector });
         // First, so that both are ready once the main port accepts connections.
         let streams_url = match options.streams_port {

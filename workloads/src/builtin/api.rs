@@ -16,13 +16,11 @@ mod simplify;
 mod sweep;
 mod tables;
 
-use std::collections::BTreeSet;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures_util::future::join_all;
-use growler_checker::finding::NoteKind;
 use growler_checker::internal::api::{Call, Recorded, Role, Schema, Text};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -35,6 +33,7 @@ use self::selection::Selection;
 use self::tables::{HASH, PLAIN, STRINGS};
 use crate::case_plan::CasePlan;
 use crate::descriptor::prelude::*;
+use crate::set_up::features::{FeatureSupport, Features};
 use crate::tables::Tracker;
 use crate::workload::Options;
 
@@ -161,8 +160,8 @@ struct Generated {
     live: LiveTables,
     /// That of the set-up. It also follows the tables that workers create.
     tracker: Option<Tracker>,
-    /// What the server's tables lack.
-    missing: BTreeSet<String>,
+    /// What the server's tables have and lack.
+    features: Features,
     /// The last idempotency token. They start at a number that is unique to the run.
     token: AtomicU64,
 }
@@ -191,7 +190,7 @@ impl Generated {
             },
             live: LiveTables::new(workload, &shape.tables),
             tracker: None,
-            missing: BTreeSet::new(),
+            features: Features::default(),
             token: BuildHasherDefault::<DefaultHasher>::default().hash_one(&shape.tables.prefix).into(),
         }
     }
@@ -254,11 +253,9 @@ impl Binding for Generated {
 
         self.tracker = Tracker::current();
         self.settings.has_unit_caps = client.has_caps();
-        for missing in
-            join_all(self.settings.tables.iter_mut().map(|(_, schema)| self.live.set_up(client, schema)))
-                .await
-        {
-            self.missing.extend(missing?);
+        let creations = self.settings.tables.iter_mut().map(|(_, schema)| self.live.set_up(client, schema));
+        for features in join_all(creations).await {
+            self.features.extend(features?);
         }
         Ok(())
     }
@@ -277,7 +274,11 @@ impl Binding for Generated {
             journal.begin(&op);
             journal.end(&Answer::from(Outcome::Ok(json!({}))).completion(&op));
         }
-        Ok(self.missing.iter().map(|what| Note::new(NoteKind::NotTested, what)).collect())
+        Ok(self.features.notes())
+    }
+
+    fn feature_support(&self) -> FeatureSupport {
+        self.features.support()
     }
 
     fn generator(&self, shape: &Shape, deadline: Deadline) -> Box<dyn Generator> {

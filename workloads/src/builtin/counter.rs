@@ -5,11 +5,14 @@
 
 mod increments;
 
+use growler_checker::internal::features::REJECTIONS_MIN;
+
 use crate::descriptor::prelude::*;
 use crate::dynamodb::AttributeValue;
 use crate::dynamodb::request::{ALL_OLD, Expressions, UpdateItem, WriteOutput};
 use crate::generator::invocation;
 use crate::operations::creation::ItemCreation;
+use crate::set_up::features::{Feature, FeatureSupport, Features};
 use increments::CounterGenerator;
 
 pub(crate) static COUNTER: Descriptor = Descriptor {
@@ -53,15 +56,14 @@ const BY_SET: &str = "set";
 
 pub(crate) struct Counters {
     table: Table,
-    /// Whether the server returns the old image of an increment.
-    returns_images: bool,
+    features: Features,
     creation: ItemCreation,
 }
 
 impl Counters {
     pub(crate) fn new(shape: &Shape) -> Self {
         let table = shape.tables.table(COUNTER.name(), false, Some(Layout::Counter));
-        Self { table, returns_images: false, creation: ItemCreation::default() }
+        Self { table, features: Features::default(), creation: ItemCreation::default() }
     }
 
     fn addition<'a>(
@@ -80,6 +82,25 @@ impl Counters {
             return_values: Some(ALL_OLD),
         }
     }
+
+    /// Tries both kinds of increment, and returns whether the server showed an old image.
+    async fn returns_images(&self, client: &Client) -> Result<bool, PrepareError> {
+        let place = self.table.partition("probe");
+        let values = [(":d", Number(1)), (":none", Number(0))];
+        let retrier = Retrier::new(client, COUNTER.name());
+
+        let first = self.addition(&place, None, &values);
+        self.creation.set_up(client, &retrier, &self.table, &first, false).await?;
+        // A server that loses an increment has no image for the next, so one silence proves nothing.
+        let later = self.addition(&place, Some(BY_SET), &values);
+        for _ in 0..REJECTIONS_MIN {
+            let written = self.creation.set_up(client, &retrier, &self.table, &later, true).await?;
+            if written.attributes.is_some_and(|item| item.0.contains_key("n")) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
 }
 
 /// The value of a counter: 0 if the item or its number is absent.
@@ -95,15 +116,9 @@ impl Binding for Counters {
 
     async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         self.table.create(client).await?;
-        let place = self.table.partition("probe").into_owned();
-        let values = [(":d", Number(1)), (":none", Number(0))];
-        let retrier = Retrier::new(client, COUNTER.name());
-        for via in [None, Some(BY_SET)] {
-            let update = self.addition(&place, via, &values);
-            // Only the second increment has an old image.
-            let written = self.creation.set_up(client, &retrier, &self.table, &update, via.is_some()).await?;
-            self.returns_images = written.attributes.is_some_and(|item| item.0.contains_key("n"));
-        }
+        let returns_images = self.returns_images(client).await?;
+        let why = (!returns_images).then(|| "the server returns no old item for an increment".to_owned());
+        self.features.record(Feature::OldImages, why);
         Ok(())
     }
 
@@ -111,7 +126,11 @@ impl Binding for Counters {
         let values = [(":d", Number(1)), (":none", Number(0))];
         let (update, op) = (self.addition("", None, &values), invocation("add", 1.into()));
         self.creation.probe(client, journal, &self.table, &update, op).await;
-        Ok(Vec::new())
+        Ok(self.features.notes())
+    }
+
+    fn feature_support(&self) -> FeatureSupport {
+        self.features.support()
     }
 
     fn generator(&self, shape: &Shape, _deadline: Deadline) -> Box<dyn Generator> {
@@ -132,7 +151,7 @@ impl Binding for Counters {
         let mut observed = None;
         let answer = client.send(node, &self.addition(&place, op.via.as_deref(), &values)).await;
         let answer = answer.map(|written: WriteOutput| {
-            observed = self.returns_images.then(|| sum(written.attributes.as_ref()));
+            observed = self.features.has(Feature::OldImages).then(|| sum(written.attributes.as_ref()));
             op.value.clone()
         });
         Completion { observed, ..answer.completion(op) }

@@ -11,6 +11,7 @@ use growler_checker::dynamodb::indexes::{self, LOCAL_INDEX, WithIndexEntries};
 use growler_checker::dynamodb::item::{INDEX_KEY, INDEX_KEYS};
 use growler_checker::dynamodb::projection::index_entry;
 use growler_checker::history::{INDEX_READ, INDEX_STATUS};
+use growler_checker::internal::features::{REJECTED, REQUESTED};
 use growler_checker::verdict::Check;
 use serde_json::json;
 
@@ -20,7 +21,7 @@ use crate::dynamodb::Text;
 use crate::dynamodb::request::{Query, Scan};
 use crate::pages::{self, Options, Pages};
 use crate::set_up::error::rejects_shape;
-use crate::set_up::features::{self, Feature, FeatureSupport};
+use crate::set_up::features::{self, Feature, FeatureSupport, Obstacle};
 use crate::tables::{IndexedBy, add_index, describe};
 use generator::IndexGenerator;
 
@@ -39,10 +40,11 @@ pub(crate) static INDEX: Descriptor = Descriptor {
     promised: promised::ITEMS,
     dynamodb: |shape, options| {
         let mut items = Items::new(&INDEX.description, &MIX, shape);
-        let is_skipped = !adds_index(options.is_remote, options.duration.as_secs_f64());
-        let why =
-            || format!("AWS needs up to 17 minutes for it; use --time {REMOTE_BACKFILL_MINUTES}m or more");
-        items.features.record(Feature::AddedIndex, is_skipped.then(why));
+        if !adds_index(options.is_remote, options.duration.as_secs_f64()) {
+            let why =
+                format!("AWS needs up to 17 minutes for it; use --time {REMOTE_BACKFILL_MINUTES}m or more");
+            items.features.record_obstacle(Feature::AddedIndex, Some(Obstacle::Skipped(why)));
+        }
         Box::new(Indexes(items))
     },
     tables: TableKind::Indexed,
@@ -95,9 +97,6 @@ fn checks(description: &Description, shape: &Shape, promise: &str) -> Vec<Box<dy
 const LOCAL: IndexedBy = IndexedBy { name: LOCAL_INDEX, partition_key: "pk", sort_key: INDEX_KEY };
 const GLOBAL: IndexedBy = IndexedBy { name: "gsi", partition_key: INDEX_KEY, sort_key: "pk" };
 const ADDED: IndexedBy = IndexedBy { name: "gsi-added-live", ..GLOBAL };
-
-/// The status of an index that the server will not add is an object with the error in this field.
-const REJECTED: &str = "rejected";
 
 pub(crate) struct Indexes(Items);
 
@@ -189,7 +188,7 @@ impl Indexes {
             Outcome::Fail(failure) | Outcome::Info(failure) if rejects_shape(&failure) => {
                 Outcome::Ok(json!({ REJECTED: failure.to_string() }))
             }
-            outcome => outcome.map(|()| "requested".into()),
+            outcome => outcome.map(|()| REQUESTED.into()),
         }
     }
 }

@@ -4,13 +4,15 @@
 //! page by itself.
 
 use growler_checker::dynamodb::item::LARGE;
+use growler_checker::internal::features::REJECTIONS_MIN;
 
 use crate::builtin::items::{GET, Items, Mix, PUT, QUERY, SCAN, UPDATE, read, write};
 use crate::descriptor::prelude::*;
 use crate::generator::together;
 use crate::pages::Options;
-use crate::set_up::error::concerns_access;
-use crate::set_up::features::{Feature, FeatureSupport};
+use crate::set_up::error::{concerns_access, is_rejection};
+use crate::set_up::features::{Feature, FeatureSupport, Obstacle};
+use crate::set_up::retry::PAUSE_AFTER_REJECTION;
 
 pub(crate) static SCAN_PAGES: Descriptor = Descriptor {
     description: Description {
@@ -54,46 +56,95 @@ const LARGE_ITEMS: i64 = 5;
 pub(crate) struct Pagination(Items);
 
 impl Pagination {
-    /// Writes large items, reads them in both directions and by Scan, and deletes them. Returns why that was not possible.
-    async fn read_large_pages(
+    /// Writes large items, reads them, and deletes them. Returns why that was not possible.
+    async fn probe_large_pages(
         &self,
         client: &Client,
         journal: &dyn Journal,
-    ) -> Result<Option<String>, PrepareError> {
-        let items = &self.0;
-        if client.has_caps() || !items.table.is_own() {
-            return Ok(Some(
-                "they cost 3,000 write units, so a run with caps or --table skips them".to_owned(),
-            ));
+    ) -> Result<Option<Obstacle>, PrepareError> {
+        if client.has_caps() || !self.0.table.is_own() {
+            let why = "they cost 3,000 write units, so a run with caps or --table skips them";
+            return Ok(Some(Obstacle::Skipped(why.to_owned())));
         }
-        let on = |item: i64, op: Invocation| op.on(format!("large/{item:02}"));
-        let (mut written, mut failure) = (0, None);
-        while written < LARGE_ITEMS && failure.is_none() {
-            let put = on(written, write(PUT, (LARGE - written).into()));
-            failure = items.attempt(client, journal, &put).await.err();
+
+        let mut written = 0;
+        let mut outcome = Ok(());
+        while written < LARGE_ITEMS && outcome.is_ok() {
+            outcome = try_repeatedly(|| self.write_large_item(client, journal, written)).await;
             written += 1;
         }
-        let descending =
-            Options { descending: items.features.has(Feature::DescendingQuery), ..Options::PLAIN };
-        for (via, options) in [(QUERY, Options::PLAIN), (QUERY, descending), (SCAN, Options::PLAIN)] {
-            if failure.is_none() && items.reads_by(via) {
-                let op = together((0..LARGE_ITEMS).map(|item| on(item, read(via))).collect());
-                journal.begin(&op);
-                let completion = items.read(client, client.home(), &op, options).await;
-                journal.end(&completion);
-                failure = completion.error.as_ref().map(Failure::read_back);
-            }
+        if outcome.is_ok() {
+            outcome = self.read_large_items(client, journal).await;
         }
         for item in 0..written {
-            items.rejection(client, journal, &on(item, write(PUT, Value::Null))).await?;
+            self.0.rejection(client, journal, &on_large_item(item, write(PUT, Value::Null))).await?;
         }
-        match failure {
-            Some(failure) if concerns_access(&failure) => {
-                Err(PrepareError::rejected(client, SCAN_PAGES.name(), "large items", "", &failure))
-            }
-            other => Ok(other.map(|failure| failure.to_string())),
+
+        let Err(failures) = outcome else { return Ok(None) };
+        let last = failures.last().expect("a request is sent at least once");
+        if concerns_access(last) {
+            return Err(PrepareError::rejected(client, SCAN_PAGES.name(), "large items", "", last));
         }
+        let obstacle = if failures.iter().all(is_rejection) { Obstacle::Missing } else { Obstacle::Failed };
+        Ok(Some(obstacle(last.to_string())))
     }
+
+    /// Each attempt writes a new value.
+    async fn write_large_item(
+        &self,
+        client: &Client,
+        journal: &dyn Journal,
+        item: i64,
+    ) -> Result<(), Failure> {
+        let value = LARGE - i64::from(self.0.turn());
+        self.0.attempt(client, journal, &on_large_item(item, write(PUT, value.into()))).await
+    }
+
+    /// Reads them in both directions and by Scan.
+    async fn read_large_items(&self, client: &Client, journal: &dyn Journal) -> Result<(), Vec<Failure>> {
+        let descending =
+            Options { descending: self.0.features.has(Feature::DescendingQuery), ..Options::PLAIN };
+        for (via, options) in [(QUERY, Options::PLAIN), (QUERY, descending), (SCAN, Options::PLAIN)] {
+            if self.0.reads_by(via) {
+                let op = together((0..LARGE_ITEMS).map(|item| on_large_item(item, read(via))).collect());
+                try_repeatedly(|| self.record_read(client, journal, &op, options)).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn record_read(
+        &self,
+        client: &Client,
+        journal: &dyn Journal,
+        op: &Invocation,
+        options: Options,
+    ) -> Result<(), Failure> {
+        journal.begin(op);
+        let completion = self.0.read(client, client.home(), op, options).await;
+        journal.end(&completion);
+        completion.error.as_ref().map(Failure::read_back).map_or(Ok(()), Err)
+    }
+}
+
+fn on_large_item(item: i64, op: Invocation) -> Invocation {
+    op.on(format!("large/{item:02}"))
+}
+
+/// Sends a request until it succeeds, or returns its failures. Large requests are slow and costly, so unlike other probes
+/// they get only a few attempts, and the run goes on without them.
+async fn try_repeatedly<F: Future<Output = Result<(), Failure>>>(
+    send: impl Fn() -> F,
+) -> Result<(), Vec<Failure>> {
+    let mut failures = Vec::new();
+    while let Err(failure) = send().await {
+        failures.push(failure);
+        if failures.len() == REJECTIONS_MIN {
+            return Err(failures);
+        }
+        tokio::time::sleep(PAUSE_AFTER_REJECTION).await;
+    }
+    Ok(())
 }
 
 #[async_trait]
@@ -104,8 +155,8 @@ impl Binding for Pagination {
 
     async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
         self.0.probe_requests(client, journal).await?;
-        let obstacle = self.read_large_pages(client, journal).await?;
-        self.0.features.record(Feature::LargePages, obstacle);
+        let obstacle = self.probe_large_pages(client, journal).await?;
+        self.0.features.record_obstacle(Feature::LargePages, obstacle);
         Ok(self.0.features.notes())
     }
 

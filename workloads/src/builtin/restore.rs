@@ -173,6 +173,9 @@ impl Restores {
                 return Ok(None);
             }
             let failure = Failure::read_back(&completion.error.unwrap_or_default());
+            if retrier.repeats_rejected(&failure).await {
+                continue;
+            }
             if rejects_shape(&failure) {
                 return Ok(Some(failure.to_string()));
             }

@@ -193,6 +193,11 @@ pub(crate) fn rejects_shape(failure: &Failure) -> bool {
     is_unsupported(failure) || (failure.is_refusal() && INVALID.contains(&failure.error.as_str()))
 }
 
+/// Whether the server rejects a request for what it asks, whatever the error's name.
+pub(crate) fn is_rejection(failure: &Failure) -> bool {
+    is_unsupported(failure) || (failure.is_refusal() && !concerns_access(failure))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

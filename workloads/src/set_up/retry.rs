@@ -3,15 +3,17 @@
 //! These requests are idempotent and not recorded, so only they may be repeated. An unreachable server is abandoned soon;
 //! one that responds but is not ready gets more time.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use growler_checker::internal::ErrorClass;
+use growler_checker::internal::features::REJECTIONS_MIN;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::dynamodb::outcome::Seen;
 use crate::dynamodb::{Client, Failure, Request};
-use crate::set_up::error::{PrepareError, SetUpError, is_unsupported};
+use crate::set_up::error::{PrepareError, SetUpError, is_rejection, is_unsupported};
 
 /// How long a responsive server may take. A table that reports being busy gets longer.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -28,6 +30,9 @@ const SILENT_FOR: Duration = Duration::from_secs(10);
 /// Between two attempts.
 const PAUSE: Duration = Duration::from_millis(50);
 
+/// Before a rejected request is repeated.
+pub(crate) const PAUSE_AFTER_REJECTION: Duration = Duration::from_millis(250);
+
 /// Sends requests of set-up and tear-down until they are answered.
 pub(crate) struct Retrier<'a> {
     client: &'a Client,
@@ -35,11 +40,13 @@ pub(crate) struct Retrier<'a> {
     began: Instant,
     /// Since when obstacles count.
     renewed: Mutex<Instant>,
+    rejections: AtomicUsize,
 }
 
 impl<'a> Retrier<'a> {
     pub(crate) fn new(client: &'a Client, workload: &'static str) -> Self {
-        Self { client, workload, began: Instant::now(), renewed: Mutex::new(Instant::now()) }
+        let began = Instant::now();
+        Self { client, workload, began, renewed: Mutex::new(began), rejections: AtomicUsize::new(0) }
     }
 
     /// The system has shown that it is at work, so the next obstacle gets its full time.
@@ -54,6 +61,20 @@ impl<'a> Retrier<'a> {
     /// Whether a table that was just made may still be unknown to the server.
     pub(crate) fn is_settling(&self, failure: &Failure) -> bool {
         failure.error == "ResourceNotFoundException" && self.waited() < SETTLES_WITHIN
+    }
+
+    /// Whether this is a rejection that is not yet final. If so it pauses, and the caller must repeat the request. After a
+    /// final rejection the count restarts, for a simpler request.
+    pub(crate) async fn repeats_rejected(&self, failure: &Failure) -> bool {
+        if !is_rejection(failure) {
+            return false;
+        }
+        let rejections = self.rejections.fetch_add(1, Ordering::Relaxed) + 1;
+        let is_final = rejections.is_multiple_of(REJECTIONS_MIN);
+        if !is_final {
+            tokio::time::sleep(PAUSE_AFTER_REJECTION).await;
+        }
+        !is_final
     }
 
     /// Sends `request` to one node after the other, until it succeeds, is rejected for good, or the time is up.

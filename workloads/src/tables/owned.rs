@@ -96,6 +96,9 @@ impl Own {
         let retrier = Retrier::new(client, self.owner);
         let mut node = client.home();
         while let Some(failure) = self.ask_for(client, node).await {
+            if retrier.repeats_rejected(&failure).await {
+                continue;
+            }
             retrier.give_up_or_wait(node, CreateTable::OPERATION, failure).await?;
             node += 1;
         }

@@ -4,15 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{outcome, request};
-use crate::api::{
-    Call, Feature, Features, Item, Outcome, Request, Response, Schema, Support, Text, Transition, transition,
-};
+use crate::api::{Call, Item, Outcome, Request, Response, Schema, Text, Transition, transition};
 use crate::finding::{Note, NoteKind};
 use crate::history::{History, Operation};
 use crate::linearizability::modelled::{
     Modelled, Names, Said, Translated, Vocabulary, VocabularyError, Weak,
 };
 use crate::specification::Model;
+use crate::verdict::features::{Attempts, FeatureStatus, REJECTIONS_MIN};
 use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, Report, Validity, judge_by_examining};
 
@@ -56,34 +55,52 @@ impl Check for Concurrent {
                 }
             };
         }
-        note_rejections(history, &mut report);
+        report_operations(history, &mut report);
         report
     }
 }
 
-/// Rejected requests constrain nothing, so an operation that is always rejected was not tested.
-fn note_rejections(history: &History<'_>, report: &mut Report) {
-    let mut support = Support::default();
-    for operation in history.operations() {
-        if let (Ok(recorded), Ok(Outcome::Response(response))) =
-            (request(operation, MODEL), outcome(operation.completion))
-        {
-            support.count(Features::of(&recorded.request), response.is_served());
+/// Rejected requests constrain nothing, so an operation that is never served was not tested.
+fn report_operations(history: &History<'_>, report: &mut Report) {
+    let mut rejected = Vec::new();
+    let mut failed = Vec::new();
+    for (name, attempts) in attempts_by_operation(history) {
+        let status = attempts.status();
+        match status {
+            FeatureStatus::Supported => {}
+            FeatureStatus::Missing => rejected.push(name),
+            // A rare operation may have had bad luck.
+            FeatureStatus::Undecided if attempts.rejected + attempts.failed < REJECTIONS_MIN => continue,
+            FeatureStatus::Undecided => failed.push(name),
         }
+        report.features.insert(name.to_owned(), status);
     }
-    // Races may make every request with some rare feature invalid, so only whole operations count.
-    let whole = support.failing().filter(|(features, _)| features.iter().count() == 1);
-    let failing: Vec<_> = whole.flat_map(|(features, _)| features.iter()).collect();
-    if failing.iter().any(|feature| matches!(feature, Feature::UpdateItem | Feature::GetItem)) {
+
+    if rejected.iter().any(|name| matches!(*name, "UpdateItem" | "GetItem")) {
         report.valid = report.valid.max(Validity::Unknown);
         report.unknown.push("the server rejected every UpdateItem or every GetItem".to_owned());
-    } else if !failing.is_empty() {
-        let names: Vec<_> = failing.iter().map(|feature| feature.name()).collect();
-        report.notes.push(Note::new(
-            NoteKind::NotTested,
-            format!("{}, which the server always rejected", names.join(", ")),
-        ));
+        return;
     }
+    for (names, why) in [(rejected, "which the server always rejected"), (failed, "which always failed")] {
+        if !names.is_empty() {
+            report.notes.push(Note::new(NoteKind::NotTested, format!("{}, {why}", names.join(", "))));
+        }
+    }
+}
+
+/// Races may make every request with some rare feature invalid, so only whole operations count.
+fn attempts_by_operation(history: &History<'_>) -> BTreeMap<&'static str, Attempts> {
+    let mut all = BTreeMap::<_, Attempts>::new();
+    for operation in history.operations().iter().filter(|operation| operation.f() != "CreateTable") {
+        let Ok(recorded) = request(operation, MODEL) else { continue };
+        let attempts = all.entry(recorded.request.operation()).or_default();
+        match outcome(operation.completion) {
+            Ok(Outcome::Response(response)) if response.is_served() => attempts.served += 1,
+            Ok(Outcome::Response(_)) => attempts.rejected += 1,
+            _ => attempts.failed += 1,
+        }
+    }
+    all
 }
 
 struct Items<'s> {

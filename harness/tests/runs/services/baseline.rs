@@ -3,27 +3,79 @@
 use super::Service;
 use crate::support::{growler, latest, stdout};
 
-#[test]
-fn a_lost_feature_fails_the_gate_until_an_update_accepts_it() {
+/// Records a baseline on a healthy server, and returns the options of the gate.
+fn recorded_gate(healthy: &Service, test: &str) -> String {
+    let gate = format!("{test} --baseline {}", healthy.out.path().join("b.json").display());
+    healthy.assert_ended(&healthy.test(&format!("{gate} --baseline-update")), 0);
+    gate
+}
+
+fn assert_loss_fails_the_gate(test: &str, breaks: &str, feature: &str) {
     let healthy = Service::start("");
-    let reduced = Service::start("--breaks no-failure-values");
-    let file = healthy.out.path().join("b.json");
+    let gate = recorded_gate(&healthy, test);
 
-    for workload in ["cas-register", "upsert"] {
-        let gate = format!("--workload {workload} --baseline {}", file.display());
-        let update = format!("{gate} --baseline-update");
-        healthy.assert_ended(&healthy.test(&update), 0);
+    let reduced = Service::start(&format!("--breaks {breaks}"));
+    let output = reduced.test(&gate);
+    reduced.assert_ended(&output, 1);
+    let printed = stdout(&output);
+    assert!(printed.contains(&format!("no longer supports {feature}")), "{printed}");
 
-        let output = reduced.test(&gate);
-        reduced.assert_ended(&output, 1);
-        let printed = stdout(&output);
-        assert!(printed.contains("no longer supports ReturnValuesOnConditionCheckFailure"), "{printed}");
+    let run = latest(reduced.out.path());
+    let recheck = growler(&["check", run.to_str().unwrap()]).output().unwrap();
+    reduced.assert_ended(&recheck, 1);
 
-        let run = latest(reduced.out.path());
-        let recheck = growler(&["check", run.to_str().unwrap()]).output().unwrap();
-        reduced.assert_ended(&recheck, 1);
+    reduced.assert_ended(&reduced.test(&format!("{gate} --baseline-update")), 0);
+    reduced.assert_ended(&reduced.test(&gate), 0);
+}
 
-        reduced.assert_ended(&reduced.test(&update), 0);
-        reduced.assert_ended(&reduced.test(&gate), 0);
+#[test]
+fn a_lost_parameter_fails_the_gate_until_an_update_accepts_it() {
+    for test in ["--workload cas-register", "--workload upsert"] {
+        assert_loss_fails_the_gate(test, "no-failure-values", "ReturnValuesOnConditionCheckFailure");
+    }
+}
+
+#[test]
+fn a_server_that_no_longer_adds_an_index_fails_the_gate() {
+    assert_loss_fails_the_gate(
+        "--workload index --time 10s",
+        "no-added-index",
+        "a global index that is added",
+    );
+}
+
+#[test]
+fn a_server_that_no_longer_stores_large_items_fails_the_gate() {
+    assert_loss_fails_the_gate("--workload scan", "no-large-items", "pages cut at 1 MB");
+}
+
+#[test]
+fn a_lost_operation_fails_the_gate_of_api_concurrent() {
+    let test = "--workload api-concurrent --time 5s --ops-per-key 10";
+    assert_loss_fails_the_gate(test, "no-partiql", "ExecuteStatement");
+}
+
+#[test]
+fn lost_streams_fail_the_gate_of_api_whichever_cases_are_recorded() {
+    assert_loss_fails_the_gate("--workload api", "no-streams", "streams");
+}
+
+#[test]
+fn a_rejection_that_passes_is_no_lost_feature() {
+    for (test, breaks) in [
+        ("--workload index", "no-local-indexes"),
+        ("--workload index", "no-index-scan"),
+        ("--workload index --time 10s", "no-added-index"),
+        ("--workload scan", "no-large-items"),
+        ("--workload cas-register", "no-failure-values"),
+        ("--workload upsert", "no-failure-values"),
+    ] {
+        let healthy = Service::start("");
+        let gate = recorded_gate(&healthy, test);
+
+        let unsteady = Service::start(&format!("--breaks {breaks} --rejections 2"));
+        let output = unsteady.test(&gate);
+        unsteady.assert_ended(&output, 0);
+        assert!(!stdout(&output).contains("is not supported"), "{breaks}: {}", stdout(&output));
     }
 }

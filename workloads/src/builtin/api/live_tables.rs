@@ -9,7 +9,8 @@ use parking_lot::Mutex;
 
 use crate::builtin::stream::consumer::Consumer;
 use crate::descriptor::prelude::*;
-use crate::set_up::error::concerns_access;
+use crate::set_up::error;
+use crate::set_up::features::{Feature, Features};
 use crate::tables::{Tables, describe};
 
 type SharedConsumer = Arc<tokio::sync::Mutex<Consumer>>;
@@ -37,27 +38,31 @@ impl LiveTables {
         table.create(client).await
     }
 
-    /// Creates a table, without the stream or the indexes if the server rejects them. Returns what it lacks.
+    /// Creates a table, without the stream or the indexes if the server rejects them.
     pub(super) async fn set_up(
         &self,
         client: &Client,
         schema: &mut Schema,
-    ) -> Result<Vec<String>, PrepareError> {
+    ) -> Result<Features, PrepareError> {
         let mut fallbacks = fallbacks(schema).into_iter();
-        let mut missing = None;
+        let mut rejected: &[Feature] = &[];
         while let Err(error) = self.create(client, schema).await {
-            let Some((simpler, features)) = fallbacks.next().filter(|_| is_rejection(&error)) else {
-                return Err(error);
-            };
-            *schema = simpler;
-            missing = Some(format!("{features}, because the server rejects tables with them"));
+            let Some(fallback) = fallbacks.next().filter(|_| is_rejection(&error)) else { return Err(error) };
+            (*schema, rejected) = fallback;
         }
 
-        let unreadable = self.open_stream(client, schema).await?;
-        if unreadable.is_some() {
-            schema.stream = None;
+        let mut features = Features::default();
+        for feature in rejected {
+            features.record(*feature, Some("the server rejects tables with them".to_owned()));
         }
-        Ok(missing.into_iter().chain(unreadable).collect())
+        for feature in features_of(schema) {
+            features.record(feature, None);
+        }
+        if let Some(why) = self.open_stream(client, schema).await? {
+            schema.stream = None;
+            features.record(Feature::Streams, Some(why));
+        }
+        Ok(features)
     }
 
     /// Returns why its stream cannot be read, if it cannot.
@@ -71,12 +76,15 @@ impl LiveTables {
             .repeat("DescribeTable", client.home(), |node| describe(client, node, &schema.name))
             .await?;
         let Some(mut consumer) = description.latest_stream_arn.map(Consumer::verbatim) else {
-            return Ok(Some("streams, because the server's tables have none".to_owned()));
+            return Ok(Some("the server's tables have none".to_owned()));
         };
 
         while let Err(failure) = consumer.probe(client).await {
-            if failure.is_refusal() && !concerns_access(&failure) {
-                return Ok(Some(format!("streams, because reading one failed with {}", failure.error)));
+            if retrier.repeats_rejected(&failure).await {
+                continue;
+            }
+            if error::is_rejection(&failure) {
+                return Ok(Some(format!("reading one failed with {}", failure.error)));
             }
             retrier.give_up_or_wait(client.home(), "DescribeStream", failure).await?;
         }
@@ -105,7 +113,7 @@ impl LiveTables {
         self.open_stream(client, schema)
             .await
             .map_err(|error| error.released().to_string())?
-            .map_or(Ok(()), Err)
+            .map_or(Ok(()), |why| Err(format!("it has no stream ({why})")))
     }
 
     pub(super) async fn delete(
@@ -127,20 +135,31 @@ fn is_rejection(error: &PrepareError) -> bool {
     )
 }
 
+/// The optional features that a table uses.
+fn features_of(schema: &Schema) -> impl Iterator<Item = Feature> {
+    let uses = [
+        (Feature::Streams, schema.stream.is_some()),
+        (Feature::Indexes, !schema.indexes.is_empty()),
+        (Feature::LocalIndex, schema.indexes.iter().any(|index| !index.is_global)),
+        (Feature::CompositeIndexKeys, schema.indexes.iter().any(|index| index.key.is_composite())),
+    ];
+    uses.into_iter().filter(|(_, is_used)| *is_used).map(|(feature, _)| feature)
+}
+
 /// Simpler tables to try in turn, each with what it lacks.
-fn fallbacks(whole: &Schema) -> Vec<(Schema, &'static str)> {
+fn fallbacks(whole: &Schema) -> Vec<(Schema, &'static [Feature])> {
     let without = |has_stream: bool, keeps: fn(&Index) -> bool| Schema {
         stream: whole.stream.filter(|_| has_stream),
         indexes: whole.indexes.iter().filter(|index| keeps(index)).cloned().collect(),
         ..whole.clone()
     };
 
-    let mut all = vec![
-        (without(true, |index| !index.key.is_composite()), "index keys of several attributes"),
-        (without(false, |_| true), "streams"),
-        (without(true, |index| index.is_global), "local indexes"),
-        (without(true, |_| false), "indexes"),
-        (without(false, |_| false), "streams and indexes"),
+    let mut all: Vec<(Schema, &[Feature])> = vec![
+        (without(true, |index| !index.key.is_composite()), &[Feature::CompositeIndexKeys]),
+        (without(false, |_| true), &[Feature::Streams]),
+        (without(true, |index| index.is_global), &[Feature::LocalIndex]),
+        (without(true, |_| false), &[Feature::Indexes]),
+        (without(false, |_| false), &[Feature::Streams, Feature::Indexes]),
     ];
     all.retain(|(schema, _)| schema != whole);
     all

@@ -7,8 +7,9 @@ use std::time::Duration;
 use growler_checker::dynamodb::deadline;
 use growler_checker::dynamodb::item::index_key;
 use growler_checker::history::{Consistency, INDEX_READ, INDEX_STATUS};
+use growler_checker::internal::features::{REJECTED, REJECTIONS_MIN};
 
-use super::{ADDED, GLOBAL, LOCAL, MIX, REJECTED};
+use super::{ADDED, GLOBAL, LOCAL, MIX};
 use crate::generator::prelude::*;
 use crate::generator::{CatchUp, Turn};
 use crate::set_up::features::{Feature, Features};
@@ -49,6 +50,8 @@ pub(super) struct IndexGenerator {
     backfill: Backfill,
     /// Whether an UpdateTable may have been accepted, so that a rejection may only mean that the index exists.
     may_be_added: bool,
+    /// The rejections of UpdateTable before that.
+    rejections: usize,
     deadline: Deadline,
     phase: Phase,
     open: usize,
@@ -80,6 +83,7 @@ impl IndexGenerator {
             globals: Vec::from_iter(has_global.then(|| (GLOBAL.name, CatchUp::new(deadline.wait, false)))),
             backfill: if adds_index { Backfill::Unscheduled } else { Backfill::Over },
             may_be_added: false,
+            rejections: 0,
             deadline,
             phase: Phase::Load,
             open: 0,
@@ -131,12 +135,16 @@ impl IndexGenerator {
         let status = event.value.as_str().unwrap_or_default();
         let is_active = status.eq_ignore_ascii_case("ACTIVE");
         self.globals.extend(is_active.then(|| (ADDED.name, CatchUp::new(self.deadline.wait, false))));
-        self.backfill = if is_active || (event.value.get(REJECTED).is_some() && !self.may_be_added) {
+        if event.value.get(REJECTED).is_none() {
+            self.may_be_added |= event.kind != EventType::Fail;
+        } else if !self.may_be_added {
+            self.rejections += 1;
+        }
+        self.backfill = if is_active || self.rejections >= REJECTIONS_MIN {
             Backfill::Over
         } else {
             Backfill::StatusDue(Duration::from_nanos(event.time) + STATUS_EVERY)
         };
-        self.may_be_added |= event.kind != EventType::Fail;
     }
 
     fn update_convergence(&mut self, event: &Event) {

@@ -159,7 +159,7 @@ impl Items {
         Ok(false)
     }
 
-    /// Repeats an operation until it is served or rejected, and returns the rejection. Each attempt writes a new value.
+    /// Repeats an operation until it is served or rejected for good, and returns the rejection. Each attempt writes a new value.
     pub(crate) async fn rejection(
         &self,
         client: &Client,
@@ -172,15 +172,17 @@ impl Items {
             if written.is_number() {
                 *written = (-1 - i64::from(self.turn())).into();
             }
-            match self.attempt(client, journal, &op).await {
-                Ok(()) => return Ok(None),
-                Err(failure) if failure.error == UNPROCESSED => return Ok(None),
-                Err(failure) if is_unsupported(&failure) => return Ok(Some(failure)),
-                Err(failure) if failure.is_refusal() && !retrier.is_settling(&failure) => {
-                    return Ok(Some(failure));
-                }
-                Err(failure) => retrier.give_up_or_wait(client.home(), api(&op), failure).await?,
+            let Err(failure) = self.attempt(client, journal, &op).await else { return Ok(None) };
+            if failure.error == UNPROCESSED {
+                return Ok(None);
             }
+            if retrier.repeats_rejected(&failure).await {
+                continue;
+            }
+            if is_unsupported(&failure) || (failure.is_refusal() && !retrier.is_settling(&failure)) {
+                return Ok(Some(failure));
+            }
+            retrier.give_up_or_wait(client.home(), api(&op), failure).await?;
         }
     }
 

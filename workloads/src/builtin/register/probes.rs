@@ -10,7 +10,7 @@
 //!   "no item", so the load does not request it, and a note says so.
 //! - The call itself is rejected. The workload cannot run, and the error quotes the server.
 //!
-//! After any other failure, such as a table that is not ready, the script restarts on another key.
+//! After any other failure, such as a table that is not ready or a first rejection, the script restarts on another key.
 
 use growler_checker::finding::{Note, NoteKind};
 use growler_checker::history::{EventType, Key};
@@ -22,7 +22,7 @@ use crate::dynamodb::{Client, Failure, Item};
 use crate::generator::invocation;
 use crate::operations::old_images::WriteCall;
 use crate::set_up::error::rejects_shape;
-use crate::set_up::features::FeatureSupport;
+use crate::set_up::features::{self, FeatureSupport};
 use crate::set_up::retry::Retrier;
 use crate::workload::{Invocation, Journal};
 
@@ -162,7 +162,8 @@ impl OldImages {
         for by in WriteCall::ALL {
             for old in Old::ALL {
                 if self.0[by as usize][old as usize] != Image::Sought {
-                    support.insert(format!("{} in {}", old.parameter(), by.operation()), self.asks(by, old));
+                    let name = format!("{} in {}", old.parameter(), by.operation());
+                    support.insert(name, features::status(self.asks(by, old)));
                 }
             }
         }
@@ -259,6 +260,9 @@ impl Registers {
 
             let FailedProbe { op, failure, .. } = &failed;
             let retrier = retrier.get_or_insert_with(|| Retrier::new(client, self.name));
+            if retrier.repeats_rejected(failure).await {
+                continue;
+            }
             let is_shape = rejects_shape(failure);
             if retrier.is_settling(failure) || !(is_shape || failure.is_refusal()) {
                 retrier.give_up_or_wait(client.home(), operation(op), failed.failure).await?;

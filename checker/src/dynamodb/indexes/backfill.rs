@@ -1,0 +1,56 @@
+//! What became of the global index that a run adds under load.
+
+use serde_json::Value;
+
+use crate::finding::wording::shown;
+use crate::finding::{Note, NoteKind};
+use crate::history::{History, INDEX_STATUS, Operation, Outcome};
+use crate::verdict::Report;
+use crate::verdict::features::Attempts;
+
+/// The name of the feature.
+pub const ADDED_INDEX: &str = "a global index that is added under load";
+
+/// The status of an index that the server will not add is an object with the error in this field.
+pub const REJECTED: &str = "rejected";
+
+/// The status of an index that the node did not show, and then agreed to add.
+pub const REQUESTED: &str = "requested";
+
+/// Adds the feature's status to the report, and a note unless the index became active.
+pub(super) fn report(history: &History<'_>, report: &mut Report) {
+    let requests: Vec<_> = history.operations().iter().filter(|op| op.f() == INDEX_STATUS).collect();
+    let Some(last) = requests.last() else { return };
+    report.features.insert(ADDED_INDEX.to_owned(), attempts(&requests).status());
+
+    let latest_status = requests.iter().rev().find_map(|request| status(request));
+    let obstacle = match latest_status {
+        Some(Value::String(status)) if status.eq_ignore_ascii_case("ACTIVE") => return,
+        Some(Value::String(status)) => status.clone(),
+        Some(status) => format!("rejected: {}", status[REJECTED].as_str().unwrap_or_default()),
+        None => format!("its requests failed: {}", shown(last.error())),
+    };
+    report.notes.push(Note::new(NoteKind::NotTested, format!("{ADDED_INDEX} ({obstacle})")));
+}
+
+fn status<'h>(request: &Operation<'h>) -> Option<&'h Value> {
+    request.result().filter(|_| request.outcome() == Outcome::Ok)
+}
+
+/// The server has served the request once it shows the index, however long the backfill takes.
+fn attempts(requests: &[&Operation<'_>]) -> Attempts {
+    let mut attempts = Attempts::default();
+    // From then on, a rejection may only mean that the index exists.
+    let mut may_be_added = false;
+    for request in requests {
+        match status(request) {
+            Some(Value::String(status)) if status != REQUESTED => attempts.served += 1,
+            Some(Value::Object(_)) if !may_be_added => attempts.rejected += 1,
+            _ => {
+                attempts.failed += 1;
+                may_be_added |= request.outcome() != Outcome::Fail;
+            }
+        }
+    }
+    attempts
+}

@@ -1,0 +1,45 @@
+//! Whether a server has the optional features that a run tried. A baseline compares them.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+/// The rejections that show that a server lacks a feature. One is too few: a node may not yet know of a new index.
+pub const REJECTIONS_MIN: usize = 3;
+
+/// What a run found out about an optional feature.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum FeatureStatus {
+    /// The server has it.
+    Supported,
+    /// The server rejects or ignores it.
+    Missing,
+    /// Its requests failed for another reason, such as a timeout.
+    Undecided,
+}
+
+/// The status of each feature that was tried. Baselines store the names, so those must not change.
+pub type FeatureSupport = BTreeMap<String, FeatureStatus>;
+
+/// How the requests for one feature ended in a history.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Attempts {
+    pub(crate) served: usize,
+    pub(crate) rejected: usize,
+    /// Those that ended in any other way.
+    pub(crate) failed: usize,
+}
+
+impl Attempts {
+    pub(crate) fn status(self) -> FeatureStatus {
+        if self.served > 0 {
+            FeatureStatus::Supported
+        } else if self.rejected >= REJECTIONS_MIN {
+            FeatureStatus::Missing
+        } else {
+            FeatureStatus::Undecided
+        }
+    }
+}
