@@ -153,14 +153,16 @@ fn a_global_index_that_lags_at_the_deadline_is_a_violation_only_with_a_bound() {
 #[test]
 fn an_added_index_is_missing_only_if_the_server_kept_rejecting_it() {
     for (statuses, expected, note) in [
-        ("requested CREATING ACTIVE", Supported, None),
-        ("rejected requested CREATING fail", Supported, Some("(CREATING)")),
-        ("rejected fail rejected rejected", Missing, Some("(rejected: no)")),
-        ("rejected rejected", Undecided, Some("(rejected: no)")),
+        ("requested CREATING ACTIVE", Some(Supported), None),
+        ("rejected requested CREATING fail", Some(Supported), Some("(CREATING)")),
+        ("rejected fail rejected rejected", Some(Missing), Some("(rejected: no)")),
         // The first request may have added it.
-        ("info rejected rejected rejected", Undecided, Some("(rejected: no)")),
-        ("requested requested", Undecided, Some("(requested)")),
-        ("fail info", Undecided, Some("(its requests failed")),
+        ("info rejected rejected rejected", Some(Undecided), Some("(rejected: no)")),
+        ("requested requested requested", Some(Undecided), Some("(requested)")),
+        ("fail info", Some(Undecided), Some("(its requests failed")),
+        // The run was too short.
+        ("requested", None, Some("(requested)")),
+        ("rejected rejected", None, Some("(rejected: no)")),
     ] {
         let op = |(status, at): (&str, u64)| {
             let (outcome, value) = match status {
@@ -174,7 +176,7 @@ fn an_added_index_is_missing_only_if_the_server_kept_rejecting_it() {
         let events = events("added", &Vec::from_iter(statuses.split(' ').zip(0..).map(op)));
         let report = Indexes::new(false).examine(&History::new(&events).unwrap(), &Budget::default());
 
-        assert_eq!(report.features[ADDED_INDEX], expected, "{statuses}");
+        assert_eq!(report.features.get(ADDED_INDEX).copied(), expected, "{statuses}");
         let notes = Vec::from_iter(report.notes.iter().map(|note| note.text.as_str()));
         assert_eq!(notes.len(), usize::from(note.is_some()), "{statuses}: {notes:?}");
         assert!(note.is_none_or(|part| notes[0].contains(part)), "{statuses}: {notes:?}");

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-/// The rejections that show that a server lacks a feature. One is too few: a node may not yet know of a new index.
-pub const REJECTIONS_MIN: usize = 3;
+/// How often a feature must fail to count as missing. Once is too few: a node may not yet know of a new index, or have lost
+/// the write whose old image is requested.
+pub const TRIES: usize = 3;
 
 /// What a run found out about an optional feature.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,6 +24,25 @@ pub enum FeatureStatus {
 /// The status of each feature that was tried. Baselines store the names, so those must not change.
 pub type FeatureSupport = BTreeMap<String, FeatureStatus>;
 
+/// Whether the text of a server's error says that the server lacks what was requested.
+#[must_use]
+pub fn says_unsupported(error: &str) -> bool {
+    const STATEMENTS: [&str; 7] = [
+        "unknownoperation",
+        "unsupported",
+        "notsupport",
+        "doesntsupport",
+        "unimplemented",
+        "notimplemented",
+        "nothandled",
+    ];
+    let mut letters: String = error.to_lowercase().chars().filter(char::is_ascii_alphabetic).collect();
+    for filler in ["yet", "been", "currently"] {
+        letters = letters.replace(filler, "");
+    }
+    error.contains("http-501") || STATEMENTS.iter().any(|words| letters.contains(words))
+}
+
 /// How the requests for one feature ended in a history.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Attempts {
@@ -36,7 +56,7 @@ impl Attempts {
     pub(crate) fn status(self) -> FeatureStatus {
         if self.served > 0 {
             FeatureStatus::Supported
-        } else if self.rejected >= REJECTIONS_MIN {
+        } else if self.rejected >= TRIES {
             FeatureStatus::Missing
         } else {
             FeatureStatus::Undecided

@@ -1,5 +1,6 @@
 //! `api-concurrent` against an oracle that tries every order, and has its own idea of what each request does.
 
+use growler_checker::history::EventType;
 use growler_checker::internal::features::FeatureStatus::{Missing, Supported, Undecided};
 use growler_checker::verdict::Validity;
 use rand::rngs::ChaCha8Rng;
@@ -172,5 +173,23 @@ fn an_operation_is_missing_only_after_several_rejections_and_no_success() {
         assert_eq!(report.features.get("DeleteItem").copied(), expected, "{results}");
         let has_note = report.notes.iter().any(|note| note.text.starts_with("DeleteItem, which"));
         assert_eq!(has_note, matches!(expected, Some(Missing | Undecided)), "{results}");
+    }
+}
+
+#[test]
+fn a_foreign_error_is_a_rejection_only_if_the_server_says_that_it_lacks_the_operation() {
+    for (error, expected) in [
+        (json!("http-501"), Missing),
+        (json!(["http-500", "this action has not been implemented"]), Missing),
+        (json!("UnsupportedOperationException"), Missing),
+        (json!(["http-500", "out of memory"]), Undecided),
+        (json!(["not-connected", "Address family not supported"]), Undecided),
+    ] {
+        let mut events = sequential(&[r#"{"delete": 1} => fail"#; 3]);
+        for event in events.iter_mut().filter(|event| event.kind == EventType::Fail) {
+            event.error = Some(error.clone().into());
+        }
+        let evaluation = evaluated(&events, "api-concurrent", "linearizable");
+        assert_eq!(evaluation.reports["linearizable"].features["DeleteItem"], expected, "{error}");
     }
 }

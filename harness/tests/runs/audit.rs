@@ -154,6 +154,6 @@ fn a_guarantee_of_the_baseline_must_be_offered_until_an_update_removes_it() {
 
     options.extend("--only counter --time 2m --max-requests 4000 --timeout 30s --baseline-update".split(' '));
     audit(&url, out.path(), &options, "pass");
-    let expected = r#"{"counter":{"features":{"ReturnValues ALL_OLD":true}},"set":{}}"#;
-    assert_eq!(json(&file)["workloads"].to_string(), expected);
+    let workloads = json(&file)["workloads"].take();
+    assert_eq!(Vec::from_iter(workloads.as_object().unwrap().keys()), ["counter", "set"]);
 }

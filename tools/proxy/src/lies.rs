@@ -176,9 +176,18 @@ static LIES: &[Lie] = &[
             }
         },
     ),
+    lie(
+        "return-values-ignored",
+        |r| r.has("ReturnValues"),
+        |up, mut r| {
+            r.remove("ReturnValues");
+            Box::pin(async move { up.ask(&r).await })
+        },
+    ),
     reject("no-local-indexes", |r| r.has("LocalSecondaryIndexes")),
     reject("no-index-scan", |r| r.is("Scan") && r.has("IndexName")),
     reject("no-added-index", |r| r.has("GlobalSecondaryIndexUpdates")),
+    reject("no-return-values", |r| r.has("ReturnValues")),
     reject("no-streams", |r| r.has("StreamSpecification")),
     reject("no-partiql", |r| r.is("ExecuteStatement")),
     reject("no-large-items", |r| r.is("PutItem") && r.body.to_string().len() > LARGE_BYTES),

@@ -5,14 +5,14 @@
 
 mod increments;
 
-use growler_checker::internal::features::REJECTIONS_MIN;
+use growler_checker::internal::features::TRIES;
 
 use crate::descriptor::prelude::*;
 use crate::dynamodb::AttributeValue;
 use crate::dynamodb::request::{ALL_OLD, Expressions, UpdateItem, WriteOutput};
 use crate::generator::invocation;
 use crate::operations::creation::ItemCreation;
-use crate::set_up::features::{Feature, FeatureSupport, Features};
+use crate::set_up::features::{self, Feature, FeatureSupport, Features, NO_IMAGE};
 use increments::CounterGenerator;
 
 pub(crate) static COUNTER: Descriptor = Descriptor {
@@ -54,6 +54,12 @@ pub(crate) static COUNTER: Descriptor = Descriptor {
 /// The `via` of an increment by `SET`. The others use `ADD`.
 const BY_SET: &str = "set";
 
+/// The item and the values of the probes.
+const PROBE: &str = "probe";
+const PROBE_VALUES: [(&str, Number); 2] = [(":d", Number(1)), (":none", Number(0))];
+
+const OLD_IMAGES: Feature = Feature::OldImagesOf("UpdateItem");
+
 pub(crate) struct Counters {
     table: Table,
     features: Features,
@@ -79,27 +85,43 @@ impl Counters {
             update_expression: if by_set { "SET n = if_not_exists(n, :none) + :d" } else { "ADD n :d" },
             // DynamoDB rejects a value that the expression does not use.
             expressions: Expressions::new(None, if by_set { values } else { &values[..1] }),
-            return_values: Some(ALL_OLD),
+            return_values: self.features.has(Feature::OldImages).then_some(ALL_OLD),
         }
     }
 
-    /// Tries both kinds of increment, and returns whether the server showed an old image.
-    async fn returns_images(&self, client: &Client) -> Result<bool, PrepareError> {
-        let place = self.table.partition("probe");
-        let values = [(":d", Number(1)), (":none", Number(0))];
-        let retrier = Retrier::new(client, COUNTER.name());
+    fn has_images(&self) -> bool {
+        self.features.has(Feature::OldImages) && self.features.has(OLD_IMAGES)
+    }
 
-        let first = self.addition(&place, None, &values);
-        self.creation.set_up(client, &retrier, &self.table, &first, false).await?;
-        // A server that loses an increment has no image for the next, so one silence proves nothing.
-        let later = self.addition(&place, Some(BY_SET), &values);
-        for _ in 0..REJECTIONS_MIN {
-            let written = self.creation.set_up(client, &retrier, &self.table, &later, true).await?;
+    /// Tries both kinds of increment, which leaves an item.
+    async fn probe_increments(&self, client: &Client) -> Result<(), PrepareError> {
+        let place = self.table.partition(PROBE);
+        let retrier = Retrier::new(client, COUNTER.name());
+        for via in [None, Some(BY_SET)] {
+            let update = UpdateItem { return_values: None, ..self.addition(&place, via, &PROBE_VALUES) };
+            self.creation.set_up(client, &retrier, &self.table, &update, via.is_some()).await?;
+        }
+        Ok(())
+    }
+
+    /// Finds out whether an increment of an existing item returns its old image.
+    async fn probe_images(&self, client: &Client) -> Result<Features, PrepareError> {
+        let place = self.table.partition(PROBE);
+        let update = self.addition(&place, Some(BY_SET), &PROBE_VALUES);
+        let mut features = Features::default();
+        for _ in 0..TRIES {
+            let send = || client.send(client.home(), &update);
+            let response = features::response(client, COUNTER.name(), Feature::OldImages, send).await?;
+            features.record(Feature::OldImages, response.as_ref().err().cloned());
+            let Ok(written) = response else { return Ok(features) };
+
             if written.attributes.is_some_and(|item| item.0.contains_key("n")) {
-                return Ok(true);
+                features.record(OLD_IMAGES, None);
+                return Ok(features);
             }
         }
-        Ok(false)
+        features.record(OLD_IMAGES, Some(NO_IMAGE.to_owned()));
+        Ok(features)
     }
 }
 
@@ -116,15 +138,13 @@ impl Binding for Counters {
 
     async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         self.table.create(client).await?;
-        let returns_images = self.returns_images(client).await?;
-        let why = (!returns_images).then(|| "the server returns no old item for an increment".to_owned());
-        self.features.record(Feature::OldImages, why);
+        self.probe_increments(client).await?;
+        self.features = self.probe_images(client).await?;
         Ok(())
     }
 
     async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
-        let values = [(":d", Number(1)), (":none", Number(0))];
-        let (update, op) = (self.addition("", None, &values), invocation("add", 1.into()));
+        let (update, op) = (self.addition("", None, &PROBE_VALUES), invocation("add", 1.into()));
         self.creation.probe(client, journal, &self.table, &update, op).await;
         Ok(self.features.notes())
     }
@@ -151,7 +171,7 @@ impl Binding for Counters {
         let mut observed = None;
         let answer = client.send(node, &self.addition(&place, op.via.as_deref(), &values)).await;
         let answer = answer.map(|written: WriteOutput| {
-            observed = self.features.has(Feature::OldImages).then(|| sum(written.attributes.as_ref()));
+            observed = self.has_images().then(|| sum(written.attributes.as_ref()));
             op.value.clone()
         });
         Completion { observed, ..answer.completion(op) }

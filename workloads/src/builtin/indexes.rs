@@ -21,7 +21,7 @@ use crate::dynamodb::Text;
 use crate::dynamodb::request::{Query, Scan};
 use crate::pages::{self, Options, Pages};
 use crate::set_up::error::rejects_shape;
-use crate::set_up::features::{self, Feature, FeatureSupport, Obstacle};
+use crate::set_up::features::{self, Feature, FeatureSupport, Omission};
 use crate::tables::{IndexedBy, add_index, describe};
 use generator::IndexGenerator;
 
@@ -43,7 +43,7 @@ pub(crate) static INDEX: Descriptor = Descriptor {
         if !adds_index(options.is_remote, options.duration.as_secs_f64()) {
             let why =
                 format!("AWS needs up to 17 minutes for it; use --time {REMOTE_BACKFILL_MINUTES}m or more");
-            items.features.record_obstacle(Feature::AddedIndex, Some(Obstacle::Skipped(why)));
+            items.features.record_omission(Feature::AddedIndex, Some(Omission::Skipped(why)));
         }
         Box::new(Indexes(items))
     },

@@ -4,14 +4,14 @@
 //! page by itself.
 
 use growler_checker::dynamodb::item::LARGE;
-use growler_checker::internal::features::REJECTIONS_MIN;
+use growler_checker::internal::features::TRIES;
 
 use crate::builtin::items::{GET, Items, Mix, PUT, QUERY, SCAN, UPDATE, read, write};
 use crate::descriptor::prelude::*;
 use crate::generator::together;
 use crate::pages::Options;
 use crate::set_up::error::{concerns_access, is_rejection};
-use crate::set_up::features::{Feature, FeatureSupport, Obstacle};
+use crate::set_up::features::{Feature, FeatureSupport, Omission};
 use crate::set_up::retry::PAUSE_AFTER_REJECTION;
 
 pub(crate) static SCAN_PAGES: Descriptor = Descriptor {
@@ -61,10 +61,10 @@ impl Pagination {
         &self,
         client: &Client,
         journal: &dyn Journal,
-    ) -> Result<Option<Obstacle>, PrepareError> {
+    ) -> Result<Option<Omission>, PrepareError> {
         if client.has_caps() || !self.0.table.is_own() {
             let why = "they cost 3,000 write units, so a run with caps or --table skips them";
-            return Ok(Some(Obstacle::Skipped(why.to_owned())));
+            return Ok(Some(Omission::Skipped(why.to_owned())));
         }
 
         let mut written = 0;
@@ -85,8 +85,8 @@ impl Pagination {
         if concerns_access(last) {
             return Err(PrepareError::rejected(client, SCAN_PAGES.name(), "large items", "", last));
         }
-        let obstacle = if failures.iter().all(is_rejection) { Obstacle::Missing } else { Obstacle::Failed };
-        Ok(Some(obstacle(last.to_string())))
+        let omission = if failures.iter().all(is_rejection) { Omission::Missing } else { Omission::Failed };
+        Ok(Some(omission(last.to_string())))
     }
 
     /// Each attempt writes a new value.
@@ -97,7 +97,7 @@ impl Pagination {
         item: i64,
     ) -> Result<(), Failure> {
         let value = LARGE - i64::from(self.0.turn());
-        self.0.attempt(client, journal, &on_large_item(item, write(PUT, value.into()))).await
+        self.0.attempt(client, journal, &on_large_item(item, write(PUT, value.into()))).await.map(drop)
     }
 
     /// Reads them in both directions and by Scan.
@@ -139,7 +139,7 @@ async fn try_repeatedly<F: Future<Output = Result<(), Failure>>>(
     let mut failures = Vec::new();
     while let Err(failure) = send().await {
         failures.push(failure);
-        if failures.len() == REJECTIONS_MIN {
+        if failures.len() == TRIES {
             return Err(failures);
         }
         tokio::time::sleep(PAUSE_AFTER_REJECTION).await;
@@ -155,8 +155,8 @@ impl Binding for Pagination {
 
     async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
         self.0.probe_requests(client, journal).await?;
-        let obstacle = self.probe_large_pages(client, journal).await?;
-        self.0.features.record_obstacle(Feature::LargePages, obstacle);
+        let omission = self.probe_large_pages(client, journal).await?;
+        self.0.features.record_omission(Feature::LargePages, omission);
         Ok(self.0.features.notes())
     }
 

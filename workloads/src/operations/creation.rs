@@ -45,14 +45,14 @@ pub(crate) struct ItemCreation {
 }
 
 impl ItemCreation {
-    /// Sends an update of the set-up, if need be after creating its item. `returns_item`: a correct response has attributes.
+    /// Sends an update of the set-up, if need be after creating its item. `expects_item`: its response or a read must show the item.
     pub(crate) async fn set_up(
         &self,
         client: &Client,
         retrier: &Retrier<'_>,
         table: &Table,
         update: &Update<'_>,
-        returns_item: bool,
+        expects_item: bool,
     ) -> Result<WriteOutput, PrepareError> {
         let send = |node| async move {
             match client.send(node, update).await.outcome.into_result() {
@@ -61,7 +61,7 @@ impl ItemCreation {
             }
         };
         if let Some(written) = retrier.repeat("UpdateItem", client.home(), send).await?
-            && (!returns_item
+            && (!expects_item
                 || written.attributes.is_some()
                 || retrier.ask(&table.get(update.key, true)).await?.item.is_some())
         {

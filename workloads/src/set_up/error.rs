@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use growler_checker::internal::features::says_unsupported;
+
 use crate::dynamodb::{Client, Failure};
 
 /// Why a workload could not be set up or torn down.
@@ -167,23 +169,10 @@ pub(crate) fn concerns_access(failure: &Failure) -> bool {
 
 /// Whether the server states, by status, error name or message, that it lacks what was requested.
 pub(crate) fn is_unsupported(failure: &Failure) -> bool {
-    const STATEMENTS: [&str; 7] = [
-        "unknownoperation",
-        "unsupported",
-        "notsupport",
-        "doesntsupport",
-        "unimplemented",
-        "notimplemented",
-        "nothandled",
-    ];
     // The client's own errors quote the operating system: "address family not supported".
     let is_response = failure.is_refusal() || failure.error == "http-500";
-    let letters: String = failure.to_string().chars().filter(char::is_ascii_alphabetic).collect();
-    let text = ["yet", "been", "currently"]
-        .iter()
-        .fold(letters.to_lowercase(), |text, filler| text.replace(filler, ""));
     failure.error == "http-501"
-        || (is_response && !concerns_access(failure) && STATEMENTS.iter().any(|words| text.contains(words)))
+        || (is_response && !concerns_access(failure) && says_unsupported(&failure.to_string()))
 }
 
 /// Whether the server does not accept an optional parameter or call: it says so, or rejects a valid request as invalid.

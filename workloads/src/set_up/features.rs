@@ -8,7 +8,7 @@ use growler_checker::internal::features::{ADDED_INDEX, FeatureStatus};
 
 use crate::dynamodb::{Answer, Client};
 use crate::set_up::error::{PrepareError, rejects_shape};
-use crate::set_up::retry::Retrier;
+use crate::set_up::retry::{RejectionCount, Retrier};
 
 /// A request shape that a workload can do without.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -19,6 +19,10 @@ pub(crate) enum Feature {
     ScanFilter,
     OldImages,
     FailureImages,
+    /// This call returns the item that it replaced. A server may accept the parameter and ignore it.
+    OldImagesOf(&'static str),
+    /// The same for the item that failed a condition.
+    FailureImagesOf(&'static str),
     Streams,
     Indexes,
     LocalIndex,
@@ -34,14 +38,22 @@ pub(crate) enum Feature {
 
 impl Feature {
     /// Baselines store it, so it must not change.
-    fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> String {
+        match self {
+            Self::OldImagesOf(call) | Self::FailureImagesOf(call) => format!("{} in {call}", self.subject()),
+            _ => self.subject().to_owned(),
+        }
+    }
+
+    /// Its name without the call.
+    pub(crate) fn subject(self) -> &'static str {
         match self {
             Self::DescendingQuery => "descending queries",
             Self::Projection => "ProjectionExpression",
             Self::ParallelScan => "parallel scans",
             Self::ScanFilter => "FilterExpression",
-            Self::OldImages => "ReturnValues ALL_OLD",
-            Self::FailureImages => "ReturnValuesOnConditionCheckFailure",
+            Self::OldImages | Self::OldImagesOf(_) => "ReturnValues ALL_OLD",
+            Self::FailureImages | Self::FailureImagesOf(_) => "ReturnValuesOnConditionCheckFailure",
             Self::Streams => "streams",
             Self::Indexes => "secondary indexes",
             Self::LocalIndex => "local secondary indexes",
@@ -57,9 +69,12 @@ impl Feature {
     }
 }
 
+/// Why an old image is missing, although the server accepts the request.
+pub(crate) const NO_IMAGE: &str = "the server returns no old item";
+
 /// Why a feature is left out.
 #[derive(Debug, Clone)]
-pub(crate) enum Obstacle {
+pub(crate) enum Omission {
     /// The server rejects or ignores it.
     Missing(String),
     /// Its requests failed for another reason.
@@ -68,16 +83,16 @@ pub(crate) enum Obstacle {
     Skipped(String),
 }
 
-impl Obstacle {
+impl Omission {
     pub(crate) fn reason(&self) -> &str {
         let (Self::Missing(reason) | Self::Failed(reason) | Self::Skipped(reason)) = self;
         reason
     }
 }
 
-/// The features that were considered, each with the obstacle to using it, if there is one.
+/// The features that were considered, each with the omission to using it, if there is one.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Features(BTreeMap<Feature, Option<Obstacle>>);
+pub(crate) struct Features(BTreeMap<Feature, Option<Omission>>);
 
 impl Features {
     pub(crate) fn has(&self, feature: Feature) -> bool {
@@ -86,29 +101,29 @@ impl Features {
 
     /// Records the result of a probe: none, or why the server lacks the feature.
     pub(crate) fn record(&mut self, feature: Feature, rejection: Option<String>) {
-        self.record_obstacle(feature, rejection.map(Obstacle::Missing));
+        self.record_omission(feature, rejection.map(Omission::Missing));
     }
 
     /// A feature that is left out stays so.
-    pub(crate) fn record_obstacle(&mut self, feature: Feature, obstacle: Option<Obstacle>) {
+    pub(crate) fn record_omission(&mut self, feature: Feature, omission: Option<Omission>) {
         let known = self.0.entry(feature).or_default();
-        if obstacle.is_some() {
-            *known = obstacle;
+        if omission.is_some() {
+            *known = omission;
         }
     }
 
     pub(crate) fn extend(&mut self, others: Self) {
-        for (feature, obstacle) in others.0 {
-            self.record_obstacle(feature, obstacle);
+        for (feature, omission) in others.0 {
+            self.record_omission(feature, omission);
         }
     }
 
     /// One note for each that is left out.
     pub(crate) fn notes(&self) -> Vec<Note> {
         let mut notes = Vec::new();
-        for (feature, obstacle) in &self.0 {
-            let Some(obstacle) = obstacle else { continue };
-            let text = format!("{} ({})", feature.name(), obstacle.reason());
+        for (feature, omission) in &self.0 {
+            let Some(omission) = omission else { continue };
+            let text = format!("{} ({})", feature.name(), omission.reason());
             notes.push(Note::new(NoteKind::NotTested, text));
         }
         notes
@@ -116,43 +131,55 @@ impl Features {
 
     pub(crate) fn support(&self) -> FeatureSupport {
         let mut support = FeatureSupport::new();
-        for (feature, obstacle) in &self.0 {
-            let status = match obstacle {
+        for (feature, omission) in &self.0 {
+            let status = match omission {
                 None => FeatureStatus::Supported,
-                Some(Obstacle::Missing(_)) => FeatureStatus::Missing,
-                Some(Obstacle::Failed(_)) => FeatureStatus::Undecided,
-                Some(Obstacle::Skipped(_)) => continue,
+                Some(Omission::Missing(_)) => FeatureStatus::Missing,
+                Some(Omission::Failed(_)) => FeatureStatus::Undecided,
+                Some(Omission::Skipped(_)) => continue,
             };
-            support.insert(feature.name().to_owned(), status);
+            support.insert(feature.name(), status);
         }
         support
     }
 }
 
-/// The status of a feature whose probe always decides.
-pub(crate) fn status(is_supported: bool) -> FeatureStatus {
-    if is_supported { FeatureStatus::Supported } else { FeatureStatus::Missing }
-}
-
-/// Repeats an idempotent request until it succeeds or is rejected for good, and returns the rejection.
+/// As [`response`], but returns only the rejection.
 ///
 /// # Errors
-/// When the server does neither in time, or denies access.
+/// As there.
 pub(crate) async fn rejection<T, F: Future<Output = Answer<T>>>(
     client: &Client,
     workload: &'static str,
     feature: Feature,
     send: impl Fn() -> F,
 ) -> Result<Option<String>, PrepareError> {
+    Ok(response(client, workload, feature, send).await?.err())
+}
+
+/// Repeats a request until it succeeds or is rejected for good. No check may depend on how often it is applied.
+///
+/// # Errors
+/// When the server does neither in time, or denies access.
+pub(crate) async fn response<T, F: Future<Output = Answer<T>>>(
+    client: &Client,
+    workload: &'static str,
+    feature: Feature,
+    send: impl Fn() -> F,
+) -> Result<Result<T, String>, PrepareError> {
     let retrier = Retrier::new(client, workload);
+    let mut rejections = RejectionCount::default();
     loop {
-        let Err(failure) = send().await.outcome.into_result() else { return Ok(None) };
-        if retrier.repeats_rejected(&failure).await {
+        let failure = match send().await.outcome.into_result() {
+            Ok(output) => return Ok(Ok(output)),
+            Err(failure) => failure,
+        };
+        if rejections.should_repeat(&failure).await {
             continue;
         }
         if rejects_shape(&failure) {
-            return Ok(Some(failure.to_string()));
+            return Ok(Err(failure.to_string()));
         }
-        retrier.give_up_or_wait(client.home(), feature.name(), failure).await?;
+        retrier.give_up_or_wait(client.home(), feature.subject(), failure).await?;
     }
 }

@@ -3,17 +3,16 @@
 //! These requests are idempotent and not recorded, so only they may be repeated. An unreachable server is abandoned soon;
 //! one that responds but is not ready gets more time.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use growler_checker::internal::ErrorClass;
-use growler_checker::internal::features::REJECTIONS_MIN;
+use growler_checker::internal::features::TRIES;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::dynamodb::outcome::Seen;
 use crate::dynamodb::{Client, Failure, Request};
-use crate::set_up::error::{PrepareError, SetUpError, is_rejection, is_unsupported};
+use crate::set_up::error::{PrepareError, SetUpError, is_unsupported};
 
 /// How long a responsive server may take. A table that reports being busy gets longer.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -40,13 +39,11 @@ pub(crate) struct Retrier<'a> {
     began: Instant,
     /// Since when obstacles count.
     renewed: Mutex<Instant>,
-    rejections: AtomicUsize,
 }
 
 impl<'a> Retrier<'a> {
     pub(crate) fn new(client: &'a Client, workload: &'static str) -> Self {
-        let began = Instant::now();
-        Self { client, workload, began, renewed: Mutex::new(began), rejections: AtomicUsize::new(0) }
+        Self { client, workload, began: Instant::now(), renewed: Mutex::new(Instant::now()) }
     }
 
     /// The system has shown that it is at work, so the next obstacle gets its full time.
@@ -63,20 +60,6 @@ impl<'a> Retrier<'a> {
         failure.error == "ResourceNotFoundException" && self.waited() < SETTLES_WITHIN
     }
 
-    /// Whether this is a rejection that is not yet final. If so it pauses, and the caller must repeat the request. After a
-    /// final rejection the count restarts, for a simpler request.
-    pub(crate) async fn repeats_rejected(&self, failure: &Failure) -> bool {
-        if !is_rejection(failure) {
-            return false;
-        }
-        let rejections = self.rejections.fetch_add(1, Ordering::Relaxed) + 1;
-        let is_final = rejections.is_multiple_of(REJECTIONS_MIN);
-        if !is_final {
-            tokio::time::sleep(PAUSE_AFTER_REJECTION).await;
-        }
-        !is_final
-    }
-
     /// Sends `request` to one node after the other, until it succeeds, is rejected for good, or the time is up.
     pub(crate) async fn ask<R: Request>(&self, request: &R) -> Result<R::Output, PrepareError> {
         let send = |node| async move { self.client.send(node, request).await.outcome.into_result() };
@@ -90,9 +73,11 @@ impl<'a> Retrier<'a> {
         mut node: usize,
         attempt: impl Fn(usize) -> F,
     ) -> Result<T, PrepareError> {
+        let mut rejections = RejectionCount::default();
         loop {
             match attempt(node).await {
                 Ok(output) => return Ok(output),
+                Err(failure) if rejections.should_repeat(&failure).await => continue,
                 Err(failure) => self.give_up_or_wait(node, operation, failure).await?,
             }
             node += 1;
@@ -139,6 +124,26 @@ impl<'a> Retrier<'a> {
         let pause = (self.renewed.lock().elapsed() / 10).clamp(PAUSE, Duration::from_secs(1));
         tokio::time::sleep(pause).await;
         Ok(())
+    }
+}
+
+/// Counts the rejections of one request, so that a passing one neither ends a run nor leaves out a feature.
+#[derive(Debug, Default)]
+pub(crate) struct RejectionCount(usize);
+
+impl RejectionCount {
+    /// Whether this is a rejection that is not yet final. If so it pauses, and the caller must repeat the request. After a
+    /// final rejection the count restarts, for a simpler request.
+    pub(crate) async fn should_repeat(&mut self, failure: &Failure) -> bool {
+        if !is_unsupported(failure) && !matches!(kind_of(failure), Obstacle::Refusal) {
+            return false;
+        }
+        self.0 += 1;
+        let is_final = self.0.is_multiple_of(TRIES);
+        if !is_final {
+            tokio::time::sleep(PAUSE_AFTER_REJECTION).await;
+        }
+        !is_final
     }
 }
 

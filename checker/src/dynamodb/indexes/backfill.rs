@@ -6,7 +6,7 @@ use crate::finding::wording::shown;
 use crate::finding::{Note, NoteKind};
 use crate::history::{History, INDEX_STATUS, Operation, Outcome};
 use crate::verdict::Report;
-use crate::verdict::features::Attempts;
+use crate::verdict::features::{Attempts, TRIES};
 
 /// The name of the feature.
 pub const ADDED_INDEX: &str = "a global index that is added under load";
@@ -21,7 +21,10 @@ pub const REQUESTED: &str = "requested";
 pub(super) fn report(history: &History<'_>, report: &mut Report) {
     let requests: Vec<_> = history.operations().iter().filter(|op| op.f() == INDEX_STATUS).collect();
     let Some(last) = requests.last() else { return };
-    report.features.insert(ADDED_INDEX.to_owned(), attempts(&requests).status());
+    let attempts = attempts(&requests);
+    if attempts.served > 0 || !ended_early(&requests) {
+        report.features.insert(ADDED_INDEX.to_owned(), attempts.status());
+    }
 
     let latest_status = requests.iter().rev().find_map(|request| status(request));
     let obstacle = match latest_status {
@@ -31,6 +34,11 @@ pub(super) fn report(history: &History<'_>, report: &mut Report) {
         None => format!("its requests failed: {}", shown(last.error())),
     };
     report.notes.push(Note::new(NoteKind::NotTested, format!("{ADDED_INDEX} ({obstacle})")));
+}
+
+/// Whether the run ended after a few requests, none of which failed.
+fn ended_early(requests: &[&Operation<'_>]) -> bool {
+    requests.len() < TRIES && requests.iter().all(|request| request.outcome() == Outcome::Ok)
 }
 
 fn status<'h>(request: &Operation<'h>) -> Option<&'h Value> {

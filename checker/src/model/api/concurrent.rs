@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{outcome, request};
-use crate::api::{Call, Item, Outcome, Request, Response, Schema, Text, Transition, transition};
+use crate::api::{Call, Item, Outcome, Request, Response, Schema, Support, Text, Transition, transition};
 use crate::finding::{Note, NoteKind};
 use crate::history::{History, Operation};
 use crate::linearizability::modelled::{
     Modelled, Names, Said, Translated, Vocabulary, VocabularyError, Weak,
 };
 use crate::specification::Model;
-use crate::verdict::features::{Attempts, FeatureStatus, REJECTIONS_MIN};
+use crate::verdict::features::{Attempts, FeatureStatus, TRIES, says_unsupported};
 use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, Report, Validity, judge_by_examining};
 
@@ -70,7 +70,7 @@ fn report_operations(history: &History<'_>, report: &mut Report) {
             FeatureStatus::Supported => {}
             FeatureStatus::Missing => rejected.push(name),
             // A rare operation may have had bad luck.
-            FeatureStatus::Undecided if attempts.rejected + attempts.failed < REJECTIONS_MIN => continue,
+            FeatureStatus::Undecided if attempts.rejected + attempts.failed < TRIES => continue,
             FeatureStatus::Undecided => failed.push(name),
         }
         report.features.insert(name.to_owned(), status);
@@ -97,10 +97,18 @@ fn attempts_by_operation(history: &History<'_>) -> BTreeMap<&'static str, Attemp
         match outcome(operation.completion) {
             Ok(Outcome::Response(response)) if response.is_served() => attempts.served += 1,
             Ok(Outcome::Response(_)) => attempts.rejected += 1,
+            _ if is_unsupported(operation) => attempts.rejected += 1,
             _ => attempts.failed += 1,
         }
     }
     all
+}
+
+/// Whether the server said so with an error that DynamoDB does not have.
+fn is_unsupported(operation: &Operation<'_>) -> bool {
+    let Some(error) = operation.error() else { return false };
+    let name = error.get(0).unwrap_or(error).as_str().unwrap_or_default();
+    Support::is_server_error(name) && says_unsupported(&error.to_string())
 }
 
 struct Items<'s> {

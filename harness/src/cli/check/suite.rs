@@ -118,7 +118,7 @@ fn recheck(run: &Run, folder: &SuiteFolder, given: &Path) -> anyhow::Result<Rech
     let mut command = Command::new(std::env::current_exe()?);
     command.args(arguments(given, &directory)).stderr(Stdio::inherit());
     let output = command.output().context("cannot start a check")?;
-    let Ok(results) = serde_json::from_slice::<Results>(&output.stdout) else {
+    let Ok(mut results) = serde_json::from_slice::<Results>(&output.stdout) else {
         let mut failures = [Verdict::Usage, Verdict::Internal].into_iter();
         let verdict = failures.find(|verdict| output.status.code() == Some(verdict.exit_code().into()));
         let verdict = verdict.unwrap_or(Verdict::Environment);
@@ -129,7 +129,9 @@ fn recheck(run: &Run, folder: &SuiteFolder, given: &Path) -> anyhow::Result<Rech
         )));
     };
 
-    let recorded = read_json(&directory.join("results.json")).unwrap_or_default();
+    let recorded: Option<Box<Results>> = read_json(&directory.join("results.json")).unwrap_or_default();
+    // Only the set-up finds a limitation.
+    results.limitation = recorded.as_ref().and_then(|recorded| recorded.limitation);
     Ok(Recheck::Done { results: Box::new(results), recorded })
 }
 

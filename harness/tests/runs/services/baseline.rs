@@ -36,6 +36,18 @@ fn a_lost_parameter_fails_the_gate_until_an_update_accepts_it() {
 }
 
 #[test]
+fn counter_does_without_old_images_that_the_server_rejects() {
+    assert_loss_fails_the_gate("--workload counter", "no-return-values", "ReturnValues ALL_OLD");
+}
+
+#[test]
+fn an_ignored_parameter_fails_the_gate_too() {
+    for test in ["--workload upsert", "--workload counter"] {
+        assert_loss_fails_the_gate(test, "return-values-ignored --one-in 1", "ReturnValues ALL_OLD in");
+    }
+}
+
+#[test]
 fn a_server_that_no_longer_adds_an_index_fails_the_gate() {
     assert_loss_fails_the_gate(
         "--workload index --time 10s",
@@ -69,6 +81,8 @@ fn a_rejection_that_passes_is_no_lost_feature() {
         ("--workload scan", "no-large-items"),
         ("--workload cas-register", "no-failure-values"),
         ("--workload upsert", "no-failure-values"),
+        ("--workload counter", "no-return-values"),
+        ("--workload mutex", "no-return-values"),
     ] {
         let healthy = Service::start("");
         let gate = recorded_gate(&healthy, test);

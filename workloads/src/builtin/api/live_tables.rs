@@ -5,12 +5,14 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use growler_checker::internal::api::{Index, Schema, Text};
+use growler_checker::internal::features::TRIES;
 use parking_lot::Mutex;
 
 use crate::builtin::stream::consumer::Consumer;
 use crate::descriptor::prelude::*;
-use crate::set_up::error;
+use crate::set_up::error::is_rejection;
 use crate::set_up::features::{Feature, Features};
+use crate::set_up::retry::{PAUSE_AFTER_REJECTION, RejectionCount};
 use crate::tables::{Tables, describe};
 
 type SharedConsumer = Arc<tokio::sync::Mutex<Consumer>>;
@@ -47,7 +49,9 @@ impl LiveTables {
         let mut fallbacks = fallbacks(schema).into_iter();
         let mut rejected: &[Feature] = &[];
         while let Err(error) = self.create(client, schema).await {
-            let Some(fallback) = fallbacks.next().filter(|_| is_rejection(&error)) else { return Err(error) };
+            let Some(fallback) = fallbacks.next().filter(|_| may_accept_simpler_table(&error)) else {
+                return Err(error);
+            };
             (*schema, rejected) = fallback;
         }
 
@@ -72,18 +76,17 @@ impl LiveTables {
         }
 
         let retrier = Retrier::new(client, self.workload);
-        let description = retrier
-            .repeat("DescribeTable", client.home(), |node| describe(client, node, &schema.name))
-            .await?;
-        let Some(mut consumer) = description.latest_stream_arn.map(Consumer::verbatim) else {
+        let Some(mut consumer) = stream_arn(client, &retrier, &schema.name).await?.map(Consumer::verbatim)
+        else {
             return Ok(Some("the server's tables have none".to_owned()));
         };
 
+        let mut rejections = RejectionCount::default();
         while let Err(failure) = consumer.probe(client).await {
-            if retrier.repeats_rejected(&failure).await {
+            if rejections.should_repeat(&failure).await {
                 continue;
             }
-            if error::is_rejection(&failure) {
+            if is_rejection(&failure) {
                 return Ok(Some(format!("reading one failed with {}", failure.error)));
             }
             retrier.give_up_or_wait(client.home(), "DescribeStream", failure).await?;
@@ -127,7 +130,24 @@ impl LiveTables {
     }
 }
 
-fn is_rejection(error: &PrepareError) -> bool {
+/// A new table may show its stream late.
+async fn stream_arn(
+    client: &Client,
+    retrier: &Retrier<'_>,
+    table: &str,
+) -> Result<Option<String>, PrepareError> {
+    for _ in 0..TRIES {
+        let description =
+            retrier.repeat("DescribeTable", client.home(), |node| describe(client, node, table)).await?;
+        if description.latest_stream_arn.is_some() {
+            return Ok(description.latest_stream_arn);
+        }
+        tokio::time::sleep(PAUSE_AFTER_REJECTION).await;
+    }
+    Ok(None)
+}
+
+fn may_accept_simpler_table(error: &PrepareError) -> bool {
     matches!(
         error,
         PrepareError::Limited { .. }

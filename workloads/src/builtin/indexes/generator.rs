@@ -7,7 +7,7 @@ use std::time::Duration;
 use growler_checker::dynamodb::deadline;
 use growler_checker::dynamodb::item::index_key;
 use growler_checker::history::{Consistency, INDEX_READ, INDEX_STATUS};
-use growler_checker::internal::features::{REJECTED, REJECTIONS_MIN};
+use growler_checker::internal::features::REJECTED;
 
 use super::{ADDED, GLOBAL, LOCAL, MIX};
 use crate::generator::prelude::*;
@@ -48,10 +48,8 @@ pub(super) struct IndexGenerator {
     /// The global indexes that can be read, each with the wait for its convergence.
     globals: Vec<(&'static str, CatchUp)>,
     backfill: Backfill,
-    /// Whether an UpdateTable may have been accepted, so that a rejection may only mean that the index exists.
-    may_be_added: bool,
-    /// The rejections of UpdateTable before that.
-    rejections: usize,
+    /// The rejections of UpdateTable.
+    rejections: u32,
     deadline: Deadline,
     phase: Phase,
     open: usize,
@@ -82,7 +80,6 @@ impl IndexGenerator {
             has_local: features.has(Feature::LocalIndex),
             globals: Vec::from_iter(has_global.then(|| (GLOBAL.name, CatchUp::new(deadline.wait, false)))),
             backfill: if adds_index { Backfill::Unscheduled } else { Backfill::Over },
-            may_be_added: false,
             rejections: 0,
             deadline,
             phase: Phase::Load,
@@ -135,16 +132,10 @@ impl IndexGenerator {
         let status = event.value.as_str().unwrap_or_default();
         let is_active = status.eq_ignore_ascii_case("ACTIVE");
         self.globals.extend(is_active.then(|| (ADDED.name, CatchUp::new(self.deadline.wait, false))));
-        if event.value.get(REJECTED).is_none() {
-            self.may_be_added |= event.kind != EventType::Fail;
-        } else if !self.may_be_added {
-            self.rejections += 1;
-        }
-        self.backfill = if is_active || self.rejections >= REJECTIONS_MIN {
-            Backfill::Over
-        } else {
-            Backfill::StatusDue(Duration::from_nanos(event.time) + STATUS_EVERY)
-        };
+        // A rejection may pass, or only mean that the index exists. So the requests go on, but less often.
+        self.rejections += u32::from(event.value.get(REJECTED).is_some());
+        let due = Duration::from_nanos(event.time) + STATUS_EVERY * self.rejections.max(1);
+        self.backfill = if is_active { Backfill::Over } else { Backfill::StatusDue(due) };
     }
 
     fn update_convergence(&mut self, event: &Event) {

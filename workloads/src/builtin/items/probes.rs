@@ -1,6 +1,7 @@
 //! Finds out before the load which requests the server accepts.
 
 use growler_checker::history::Key;
+use growler_checker::internal::features::TRIES;
 use serde_json::{Value, json};
 
 use super::{
@@ -12,12 +13,12 @@ use crate::generator::invocation;
 use crate::operations::removal;
 use crate::pages::Options;
 use crate::set_up::error::{PrepareError, is_unsupported, rejects_shape};
-use crate::set_up::features::{self, Feature};
-use crate::set_up::retry::Retrier;
-use crate::workload::{Invocation, Journal};
+use crate::set_up::features::{self, Feature, NO_IMAGE};
+use crate::set_up::retry::{RejectionCount, Retrier};
+use crate::workload::{Completion, Invocation, Journal};
 
 /// The item of the probes, in a partition that the load does not read.
-pub(super) const PROBE: &str = "probe/00";
+const PROBE: &str = "probe/00";
 
 /// The API call that sends an operation.
 fn api(op: &Invocation) -> &'static str {
@@ -78,10 +79,55 @@ impl Items {
             }
         }
         self.probe_page_options(client).await?;
+        for op in self.single_writes() {
+            self.probe_image(client, journal, op.on(key.clone())).await?;
+        }
         // Scans and global indexes would return it, and no operation of the load covers it.
         if self.description.needs.contains(&"DeleteItem") {
             self.accepts(client, journal, &key, write(PUT, Value::Null), true).await?;
+            self.probe_image(client, journal, write(PUT, Value::Null).on(key)).await?;
         }
+        Ok(())
+    }
+
+    /// One of each kind that the load sends, apart from deletes. The conditions are false.
+    fn single_writes(&self) -> Vec<Invocation> {
+        let mut ops = Vec::new();
+        for &(via, _) in self.offered.writes.iter().filter(|(via, _)| matches!(*via, PUT | UPDATE)) {
+            ops.push(write(via, 0.into()));
+            if self.mix.pattern == Pattern::Creation {
+                ops.push(invocation("cas", json!([null, 0])).by(via));
+            }
+        }
+        ops
+    }
+
+    /// Records whether a write that requests an old image gets one. The load goes on requesting it either way.
+    async fn probe_image(
+        &mut self,
+        client: &Client,
+        journal: &dyn Journal,
+        op: Invocation,
+    ) -> Result<(), PrepareError> {
+        let (parameter, image) = match op.f.as_str() {
+            "cas" => (Feature::FailureImages, Feature::FailureImagesOf(api(&op))),
+            _ => (Feature::OldImages, Feature::OldImagesOf(api(&op))),
+        };
+        if !self.features.has(parameter) {
+            return Ok(());
+        }
+
+        let put = Invocation { key: op.key.clone(), ..write(PUT, 0.into()) };
+        for _ in 0..TRIES {
+            self.rejection(client, journal, &put).await?;
+            // The load shows what becomes of a request that is rejected only now.
+            let Ok(completion) = self.serve(client, journal, &op).await? else { return Ok(()) };
+            if completion.observed.is_some_and(|item| !item.is_null()) {
+                self.features.record(image, None);
+                return Ok(());
+            }
+        }
+        self.features.record(image, Some(NO_IMAGE.to_owned()));
         Ok(())
     }
 
@@ -159,28 +205,40 @@ impl Items {
         Ok(false)
     }
 
-    /// Repeats an operation until it is served or rejected for good, and returns the rejection. Each attempt writes a new value.
+    /// The rejection of an operation, if the server keeps rejecting it.
     pub(crate) async fn rejection(
         &self,
         client: &Client,
         journal: &dyn Journal,
         op: &Invocation,
     ) -> Result<Option<Failure>, PrepareError> {
+        let rejection = self.serve(client, journal, op).await?.err();
+        Ok(rejection.filter(|failure| failure.error != UNPROCESSED))
+    }
+
+    /// Repeats an operation until it is served, left unprocessed, or rejected for good. Each attempt writes a new value.
+    async fn serve(
+        &self,
+        client: &Client,
+        journal: &dyn Journal,
+        op: &Invocation,
+    ) -> Result<Result<Completion, Failure>, PrepareError> {
         let (retrier, mut op) = (Retrier::new(client, self.description.name), op.clone());
+        let mut rejections = RejectionCount::default();
         loop {
             let written = if op.f == "cas" { &mut op.value[1] } else { &mut op.value };
             if written.is_number() {
                 *written = (-1 - i64::from(self.turn())).into();
             }
-            let Err(failure) = self.attempt(client, journal, &op).await else { return Ok(None) };
-            if failure.error == UNPROCESSED {
-                return Ok(None);
-            }
-            if retrier.repeats_rejected(&failure).await {
+            let failure = match self.attempt(client, journal, &op).await {
+                Err(failure) if failure.error != UNPROCESSED => failure,
+                outcome => return Ok(outcome),
+            };
+            if rejections.should_repeat(&failure).await {
                 continue;
             }
             if is_unsupported(&failure) || (failure.is_refusal() && !retrier.is_settling(&failure)) {
-                return Ok(Some(failure));
+                return Ok(Err(failure));
             }
             retrier.give_up_or_wait(client.home(), api(&op), failure).await?;
         }
@@ -192,12 +250,12 @@ impl Items {
         client: &Client,
         journal: &dyn Journal,
         op: &Invocation,
-    ) -> Result<(), Failure> {
+    ) -> Result<Completion, Failure> {
         journal.begin(op);
         let completion = self.send(client, client.home(), op, Options::PLAIN).await;
         journal.end(&completion);
         if completion.is_at_work() {
-            return Ok(());
+            return Ok(completion);
         }
         Err(Failure::read_back(&completion.error.unwrap_or_default()))
     }

@@ -10,8 +10,7 @@
 use growler_checker::history::EventType;
 use serde_json::json;
 
-use super::probes::PROBE;
-use super::{BATCH, CHECK, GET, Items, Mix, PUT, Pattern, QUERY, TXN, write};
+use super::{BATCH, CHECK, GET, Items, Mix, PUT, Pattern, QUERY, TXN};
 use crate::descriptor::Unrecorded;
 use crate::descriptor::prelude::*;
 use crate::generator::{TransactionGenerator, invocation, together};
@@ -156,11 +155,7 @@ impl Binding for Transactions {
 
     async fn probe(&mut self, client: &Client, _journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
         // These probes are no operations of the history: they are about single items that no transaction touches.
-        let missing = self.0.probe(client, &Unrecorded).await?;
-        // Now there is something that can be replaced.
-        let put = write(PUT, 0.into()).on(PROBE);
-        self.0.rejection(client, &Unrecorded, &put).await?;
-        Ok(missing)
+        self.0.probe(client, &Unrecorded).await
     }
 
     fn feature_support(&self) -> FeatureSupport {

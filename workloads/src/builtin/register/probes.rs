@@ -12,8 +12,11 @@
 //!
 //! After any other failure, such as a table that is not ready or a first rejection, the script restarts on another key.
 
+use std::collections::BTreeMap;
+
 use growler_checker::finding::{Note, NoteKind};
 use growler_checker::history::{EventType, Key};
+use growler_checker::internal::features::{FeatureStatus, TRIES};
 use serde_json::{Value, json};
 
 use super::{Pattern, Registers, recorded};
@@ -22,12 +25,9 @@ use crate::dynamodb::{Client, Failure, Item};
 use crate::generator::invocation;
 use crate::operations::old_images::WriteCall;
 use crate::set_up::error::rejects_shape;
-use crate::set_up::features::{self, FeatureSupport};
-use crate::set_up::retry::Retrier;
+use crate::set_up::features::{Feature, FeatureSupport};
+use crate::set_up::retry::{RejectionCount, Retrier};
 use crate::workload::{Invocation, Journal};
-
-/// A server that loses a write returns no image for it either, so one silence does not show that it lacks the feature.
-const SCRIPT_RUNS_MAX: usize = 3;
 
 impl WriteCall {
     const ALL: [Self; 3] = [Self::Put, Self::Update, Self::Delete];
@@ -67,11 +67,10 @@ pub(super) enum Old {
 impl Old {
     const ALL: [Self; 2] = [Self::Replaced, Self::Met];
 
-    /// What requests it.
-    fn parameter(self) -> &'static str {
+    fn feature(self, by: WriteCall) -> Feature {
         match self {
-            Self::Replaced => "ReturnValues ALL_OLD",
-            Self::Met => "ReturnValuesOnConditionCheckFailure",
+            Self::Replaced => Feature::OldImagesOf(by.operation()),
+            Self::Met => Feature::FailureImagesOf(by.operation()),
         }
     }
 }
@@ -144,27 +143,30 @@ impl OldImages {
 
     /// A note for each kind of image that the server does not return.
     fn missing(&self) -> Vec<Note> {
-        let note = |old: Old| {
-            let missing =
-                WriteCall::ALL.into_iter().filter(|by| !self.asks(*by, old)).map(WriteCall::operation);
-            let calls = missing.collect::<Vec<_>>().join(", ");
-            (!calls.is_empty()).then(|| {
-                let why = "which the server does not support; the run issues extra reads instead";
-                Note::new(NoteKind::NotTested, format!("{} ({calls}), {why}", old.parameter()))
-            })
-        };
-        Old::ALL.into_iter().filter_map(note).collect()
+        let mut notes = Vec::new();
+        for old in Old::ALL {
+            let missing: Vec<_> = WriteCall::ALL.into_iter().filter(|by| !self.asks(*by, old)).collect();
+            let Some(first) = missing.first() else { continue };
+
+            let parameter = old.feature(*first).subject();
+            let calls = Vec::from_iter(missing.iter().map(|by| by.operation())).join(", ");
+            let why = "which the server does not support; the run issues extra reads instead";
+            notes.push(Note::new(NoteKind::NotTested, format!("{parameter} ({calls}), {why}")));
+        }
+        notes
     }
 
-    /// Whether each call returns each image, as far as the probes have shown. Baselines store these names.
+    /// Whether each call returns each image, as far as the probes have shown.
     pub(super) fn support(&self) -> FeatureSupport {
         let mut support = FeatureSupport::new();
         for by in WriteCall::ALL {
             for old in Old::ALL {
-                if self.0[by as usize][old as usize] != Image::Sought {
-                    let name = format!("{} in {}", old.parameter(), by.operation());
-                    support.insert(name, features::status(self.asks(by, old)));
-                }
+                let status = match self.0[by as usize][old as usize] {
+                    Image::Returned => FeatureStatus::Supported,
+                    Image::Missing => FeatureStatus::Missing,
+                    Image::Sought | Image::Silent => continue,
+                };
+                support.insert(old.feature(by).name(), status);
             }
         }
         support
@@ -218,6 +220,8 @@ fn script(by: WriteCall, conditional: bool) -> Vec<Invocation> {
 
 /// An operation that was not served.
 struct FailedProbe {
+    /// Its position in the script.
+    step: usize,
     op: Invocation,
     /// Whether an item existed, as far as is known.
     was_there: bool,
@@ -233,7 +237,7 @@ impl Registers {
     ) -> Result<Vec<Note>, PrepareError> {
         for by in WriteCall::ALL {
             let mut attempt = 0;
-            for _ in 0..SCRIPT_RUNS_MAX {
+            for _ in 0..TRIES {
                 self.complete_script(client, journal, by, &mut attempt).await?;
                 if !self.images.is_silent(by) {
                     break;
@@ -254,13 +258,14 @@ impl Registers {
     ) -> Result<(), PrepareError> {
         // Patience counts from the first failure on: a slow server may take its time for a script.
         let mut retrier = None;
+        let mut rejections = BTreeMap::<usize, RejectionCount>::new();
         loop {
             *attempt += 1;
             let Err(failed) = self.perform(client, journal, by, *attempt).await else { return Ok(()) };
 
-            let FailedProbe { op, failure, .. } = &failed;
+            let FailedProbe { step, op, failure, .. } = &failed;
             let retrier = retrier.get_or_insert_with(|| Retrier::new(client, self.name));
-            if retrier.repeats_rejected(failure).await {
+            if rejections.entry(*step).or_default().should_repeat(failure).await {
                 continue;
             }
             let is_shape = rejects_shape(failure);
@@ -282,7 +287,7 @@ impl Registers {
     ) -> Result<(), FailedProbe> {
         let key = Key::from(format!("probe-{}-{attempt}", by.operation()));
         let mut was_there = false;
-        for op in script(by, self.pattern == Pattern::Conditional) {
+        for (step, op) in script(by, self.pattern == Pattern::Conditional).into_iter().enumerate() {
             let op = op.on(key.clone());
             journal.begin(&op);
             let completion = self.invoke(client, client.home(), &op).await;
@@ -290,7 +295,7 @@ impl Registers {
             let applied = completion.kind == EventType::Ok;
             if !completion.is_at_work() {
                 let failure = Failure::read_back(&completion.error.unwrap_or_default());
-                return Err(FailedProbe { op, was_there, failure });
+                return Err(FailedProbe { step, op, was_there, failure });
             }
             if op.f != "read" {
                 let old = if applied { Old::Replaced } else { Old::Met };
@@ -303,7 +308,7 @@ impl Registers {
 
     /// The error for a rejected operation.
     fn refused(&self, client: &Client, failed: &FailedProbe) -> PrepareError {
-        let FailedProbe { op, was_there, failure } = failed;
+        let FailedProbe { op, was_there, failure, .. } = failed;
         let condition = match op.value.get(0) {
             None => String::new(),
             Some(Value::Null) => " on the condition that there is no item".to_owned(),
