@@ -5,7 +5,7 @@ use std::fs;
 
 use growler_checker::anomaly::admits;
 use growler_checker::finding::{BaselineStatus, Facts, Finding};
-use growler_checker::internal::api::{CaseFailure, CaseOutcome, CaseStatus, Cases};
+use growler_checker::internal::api::{CaseFailure, CaseOutcome, CaseStatus, Cases, cases_of};
 use growler_checker::internal::features::FeatureStatus;
 use growler_checker::internal::{Finished, Progress, Report};
 use growler_checker::verdict::{Anomaly, Validity};
@@ -119,6 +119,31 @@ fn a_gate_fails_only_if_a_case_got_worse() {
     }
 }
 
+#[test]
+fn a_case_that_differs_only_in_a_later_step_names_that_step() {
+    let mut now = cases("a=1 b c");
+    let before = record(&now);
+    let mut outcomes = cases_of(&now.evaluation).unwrap().clone();
+    let CaseStatus::Failed(failure) = &mut outcomes.outcomes[0].status else { panic!("a passed") };
+    failure.result.push_str("; step 3: count: 2");
+    now = run_with("api", vec![finding("api", "wrong-item", 0)], Some(outcomes));
+    now.baseline = Some(Gate::new("b.json".to_owned(), "w", Some(before), &SWEEP.into()));
+    let results = Results::decide(&now, &admits);
+
+    assert_eq!(results.verdict, Violation);
+    assert_eq!(results.reasons, ["new: a: step 3: count: 2, after the recorded wrong-item at step 2"]);
+    assert_eq!(results.findings[0].baseline, Some(BaselineStatus::Known));
+    assert!(junit::render(&results, &TestFile::default()).unwrap().contains("<failure"));
+}
+
+#[test]
+fn a_workload_that_the_baseline_lacks_gets_a_note() {
+    let gate = Gate::new("b.json".to_owned(), "w", None, &[].into());
+    let results = Results::decide(&VerdictInput { baseline: Some(gate), ..races("") }, &admits);
+    let details = Digest::of(results.baseline.as_slice()).unwrap().details();
+    assert_eq!(details, ["the baseline has no results of w; record them with --baseline-update"]);
+}
+
 /// A clean run that probed these features. The server lacks those that begin with `-`, and `?` is undecided.
 fn probed(names: &str) -> VerdictInput {
     let support = |name: &str| match name.split_at(1) {
@@ -137,7 +162,7 @@ fn a_feature_fails_the_gate_only_if_the_server_had_it_and_lacks_it() {
         ("a", "-a", Violation, "1 new, 0 known"),
         ("-a b", "-a -b", Violation, "1 new, 0 known"),
         // `b` is probed only once the server has `a`.
-        ("-a", "a -b", Pass, "0 new, 0 known"),
+        ("-a", "a -b", Pass, "0 new, 1 fixed, 0 known"),
         // One of the runs had other options, and probed nothing.
         ("", "-a", Pass, "0 new, 0 known"),
         ("a", "", Pass, "0 new, 0 known"),

@@ -30,6 +30,8 @@ pub struct Changes {
     pub added: Vec<Change>,
     /// Cases that failed, and now pass.
     pub fixed: Vec<Change>,
+    /// Features that the server lacked in the baseline, and now has. They count as fixed.
+    pub gained_features: Vec<String>,
     /// Recorded anomalies that did not show. A race need not, so they may still be there.
     pub not_seen: Vec<String>,
     /// Recorded anomalies that showed again.
@@ -100,6 +102,14 @@ impl Change {
 impl fmt::Display for Change {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.case.as_ref().unwrap_or(&self.name))?;
+        if let (Some(now), Some(before)) = (&self.now, &self.before)
+            && now.begins_like(before)
+        {
+            let none = || "no later step is wrong".to_owned();
+            let later = now.later_steps().unwrap_or_else(none);
+            let was = before.later_steps().map(|steps| format!(" (was {steps})")).unwrap_or_default();
+            return write!(f, ": {later}{was}, after the recorded {} at step {}", now.name, now.step);
+        }
         if let Some(now) = &self.now {
             write!(f, ": {now}")?;
         }

@@ -94,7 +94,8 @@ impl List {
     fn lines(&self, chars_max: usize) -> Vec<String> {
         let Self { label, is_urgent, entries, .. } = self;
         let most = if *is_urgent { URGENT_MAX } else { OTHERS_MAX };
-        let (shown, others) = entries.split_at(entries.len().min(most));
+        // A count of the others takes a line too.
+        let (shown, others) = entries.split_at(if entries.len() > most + 1 { most } else { entries.len() });
 
         let mut lines: Vec<_> =
             shown.iter().map(|entry| format!("{label}: {}", clip(entry, chars_max))).collect();
@@ -109,6 +110,8 @@ fn lists(runs: &[Changes], is_update: bool) -> Vec<List> {
     let is_strict = runs.iter().any(|run| run.strict && run.unrecorded.iter().any(|one| !one.is_warning()));
     let lost = [entries(runs, |run| &run.unsupported), entries(runs, |run| &run.lost_features)].concat();
     let lost = lost.into_iter().map(|name| format!("{name}: no longer supported"));
+    let gained =
+        entries(runs, |run| &run.gained_features).into_iter().map(|name| format!("{name}: now supported"));
 
     // Another run of the workload may have shown it.
     let seen = entries(runs, |run| &run.known);
@@ -147,10 +150,10 @@ fn lists(runs: &[Changes], is_update: bool) -> Vec<List> {
         },
         List {
             label: "fixed",
-            meaning: "cases that now pass",
+            meaning: "cases that now pass, and features that the server has gained",
             is_urgent: false,
             is_routine: false,
-            entries: entries(runs, |run| &run.fixed),
+            entries: entries(runs, |run| &run.fixed).into_iter().chain(gained).collect(),
         },
         List {
             label: "not seen",
@@ -184,8 +187,19 @@ fn known(runs: &[Changes]) -> usize {
 }
 
 fn notes(runs: &[Changes]) -> Vec<String> {
-    let of_runs: Vec<String> = runs.iter().flat_map(notes_on_cases).collect();
+    let of_runs: Vec<String> =
+        runs.iter().flat_map(|run| [notes_on_cases(run), advice(run)].concat()).collect();
     let mut notes = distinct(of_runs.iter());
+
+    // The verdict of a workload with cases says so itself.
+    let absent = runs.iter().filter(|run| !run.recorded && !run.update && run.sweep == 0);
+    let absent = distinct(absent.map(|run| &run.workload));
+    if !absent.is_empty() {
+        notes.push(format!(
+            "the baseline has no results of {}; record them with --baseline-update",
+            absent.join(", ")
+        ));
+    }
 
     let unwritten = runs.iter().filter(|run| run.update && !run.written);
     let unwritten: Vec<String> = unwritten.map(|run| unwritten_part(&run.workload, runs)).collect();
@@ -205,6 +219,23 @@ fn unwritten_part(workload: &str, runs: &[Changes]) -> String {
     if is_partly_written { format!("some runs of {workload}") } else { workload.to_owned() }
 }
 
+/// How to bring the baseline up to date.
+fn advice(run: &Changes) -> Vec<String> {
+    let has_fixes = !run.fixed.is_empty() || !run.gained_features.is_empty();
+    let has_losses = !run.unsupported.is_empty() || !run.lost_features.is_empty();
+    let mut notes = Vec::new();
+    if has_fixes && !run.update {
+        notes.push("record the fixes with --baseline-update, so that the gate protects them".to_owned());
+    }
+    if has_losses && !run.update {
+        notes.push("if the server is meant to support less, accept that with --baseline-update".to_owned());
+    }
+    if !run.undecided_features.is_empty() {
+        notes.push("to accept that a feature stays undecided, delete its entry from the baseline".to_owned());
+    }
+    notes
+}
+
 fn notes_on_cases(run: &Changes) -> Vec<String> {
     let mut notes = Vec::new();
     if run.unrecorded.iter().any(|change| !change.is_warning()) {
@@ -218,9 +249,6 @@ fn notes_on_cases(run: &Changes) -> Vec<String> {
             "a case crashed the server, which needs a restart; --baseline-update makes later runs skip it"
                 .to_owned(),
         );
-    }
-    if !run.fixed.is_empty() && !run.update {
-        notes.push("record the fixes with --baseline-update, so that the gate protects them".to_owned());
     }
     if run.lacking > 0 {
         notes.push(format!(

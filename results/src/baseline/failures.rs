@@ -10,6 +10,9 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::case_set;
 
+/// In a result, this precedes each later step that was wrong too.
+const LATER_STEP: &str = "; step ";
+
 /// How a case failed.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
@@ -39,6 +42,20 @@ impl Failure {
     /// Whether the server did the same. It is `--promise` that makes it a warning or not.
     pub(super) fn matches(&self, other: &CaseFailure) -> bool {
         self.step == other.step && self.name == other.name && self.result == other.result
+    }
+
+    /// Whether the first wrong step is the same in both, whatever followed it.
+    pub(super) fn begins_like(&self, other: &Self) -> bool {
+        self.step == other.step && self.name == other.name && self.split().0 == other.split().0
+    }
+
+    /// The wrong results after the first: `step 3: count: 2`.
+    pub(super) fn later_steps(&self) -> Option<String> {
+        self.split().1.map(|steps| format!("step {steps}"))
+    }
+
+    fn split(&self) -> (&str, Option<&str>) {
+        self.result.split_once(LATER_STEP).map_or((&self.result, None), |(first, later)| (first, Some(later)))
     }
 }
 

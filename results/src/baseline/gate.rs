@@ -74,8 +74,9 @@ impl Gate {
     ) -> Changes {
         let mut changes = self.coverage(observed);
         self.compare_anomalies(observed, &mut changes);
-        changes.lost_features = self.recorded_features(features, FeatureStatus::Missing);
-        changes.undecided_features = self.recorded_features(features, FeatureStatus::Undecided);
+        changes.lost_features = self.changed_features(features, true, FeatureStatus::Missing);
+        changes.undecided_features = self.changed_features(features, true, FeatureStatus::Undecided);
+        changes.gained_features = self.changed_features(features, false, FeatureStatus::Supported);
         changes.new.retain(|change| !is_permitted_anomaly(&change.name, evaluation, permits));
 
         for case in case_outcomes(evaluation) {
@@ -102,12 +103,21 @@ impl Gate {
                 *report = Report::undecided("it ended before its findings were assigned to cases");
             }
 
-            marking::mark(report, cases, &|name| self.anomaly_status(name), &|case, failure| match self
-                .case_status(case, failure)
-            {
-                BaselineStatus::Unrecorded if is_strict && failure.is_violation => BaselineStatus::New,
-                status => status,
-            });
+            let of_case =
+                |case: &CaseOutcome, failure: &CaseFailure| self.finding_status(case, failure, is_strict);
+            marking::mark(report, cases, &|name| self.anomaly_status(name), &of_case);
+        }
+    }
+
+    /// A case's finding shows its first wrong step. If only a later one differs, the case is new but its finding is not.
+    fn finding_status(&self, case: &CaseOutcome, failure: &CaseFailure, is_strict: bool) -> BaselineStatus {
+        let before = self.record.failures.get(&case.id);
+        if before.is_some_and(|before| before.begins_like(&Failure::of(failure))) {
+            return BaselineStatus::Known;
+        }
+        match self.case_status(case, failure) {
+            BaselineStatus::Unrecorded if is_strict && failure.is_violation => BaselineStatus::New,
+            status => status,
         }
     }
 
@@ -181,11 +191,16 @@ impl Gate {
         changes.not_seen.extend(before.difference(now).cloned());
     }
 
-    /// The features that the server had in the baseline, and that now have this status. One that the run's options left
-    /// out has none.
-    fn recorded_features(&self, features: &FeatureSupport, status: FeatureStatus) -> Vec<String> {
-        let supported = self.record.features.iter().filter(|(_, was_supported)| **was_supported);
-        let changed = supported.filter(|(name, _)| features.get(*name) == Some(&status));
+    /// The features that the baseline records in one way, and that now have this status. One that the run's options left out
+    /// has none.
+    fn changed_features(
+        &self,
+        features: &FeatureSupport,
+        was_supported: bool,
+        status: FeatureStatus,
+    ) -> Vec<String> {
+        let recorded = self.record.features.iter().filter(|(_, recorded)| **recorded == was_supported);
+        let changed = recorded.filter(|(name, _)| features.get(*name) == Some(&status));
         changed.map(|(name, _)| name.clone()).collect()
     }
 

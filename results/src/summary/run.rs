@@ -88,7 +88,8 @@ impl Summary {
         self.verdict = Some(results.verdict);
         self.seed = results.seed.or(self.seed);
         self.reasons = self.unexplained_reasons(results);
-        self.baseline = Digest::of(results.baseline.as_slice());
+        // A workload that could not run shows nothing about its baseline.
+        self.baseline = Digest::of(results.baseline.as_slice()).filter(|_| results.verdict != Verdict::Usage);
 
         // A note counts the allowed findings.
         let compared = self.findings.iter().filter(|finding| finding.standing.is_from_baseline());

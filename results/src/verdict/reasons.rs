@@ -3,8 +3,8 @@
 //! The checker's `obstacles` decide about the checks and the history, as they do for the library. This module words them,
 //! and adds what only a run has. The rules, in the order in which their reasons are listed:
 //!
-//! - With a baseline, a case that got worse is a violation. The anomalies that pass the baseline count as allowed, and a
-//!   recorded case that was not decided counts as an undecided check.
+//! - With a baseline, a case that got worse or a lost feature is a violation. The anomalies that pass the baseline count as
+//!   allowed, and a recorded case or feature that was not decided counts as an undecided check.
 //! - An anomaly that is neither allowed nor expected is a violation, including `not-recovered` and `node-crashed`. So is the
 //!   absence of every expected anomaly. An anomaly whose counterexample a verifier rejected is a defect of growler, not a
 //!   violation.
@@ -149,7 +149,7 @@ fn undecided_features(changes: &Changes) -> Option<Reason> {
         return None;
     }
     let features = changes.undecided_features.join(", ");
-    let text = format!("failed requests left it undecided whether the server still supports {features}");
+    let text = format!("the run could not decide whether the server still supports {features}");
     Some(Reason::new(Verdict::Unknown, text))
 }
 
