@@ -121,18 +121,21 @@ fn a_gate_fails_only_if_a_case_got_worse() {
 
 #[test]
 fn a_case_that_differs_only_in_a_later_step_names_that_step() {
-    let mut now = cases("a=1 b c");
+    let mut now = cases("a=warning b c");
     let before = record(&now);
     let mut outcomes = cases_of(&now.evaluation).unwrap().clone();
     let CaseStatus::Failed(failure) = &mut outcomes.outcomes[0].status else { panic!("a passed") };
     failure.result.push_str("; step 3: count: 2");
-    now = run_with("api", vec![finding("api", "wrong-item", 0)], Some(outcomes));
+    now = run_with("api", Vec::new(), Some(outcomes));
     now.baseline = Some(Gate::new("b.json".to_owned(), "w", Some(before), &SWEEP.into()));
     let results = Results::decide(&now, &admits);
 
     assert_eq!(results.verdict, Violation);
-    assert_eq!(results.reasons, ["new: a: step 3: count: 2, after the recorded wrong-item at step 2"]);
-    assert_eq!(results.findings[0].baseline, Some(BaselineStatus::Known));
+    assert_eq!(
+        results.reasons,
+        ["new: a: step 3: count: 2, after the recorded valid-request-rejected at step 2"]
+    );
+    assert!(results.findings.is_empty(), "it would show the recorded step as new");
     assert!(junit::render(&results, &TestFile::default()).unwrap().contains("<failure"));
 }
 

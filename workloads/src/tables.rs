@@ -19,6 +19,7 @@ use std::borrow::Cow;
 use growler_checker::dynamodb::call::Schema;
 use growler_checker::dynamodb::item::Layout;
 use growler_checker::internal::api;
+use growler_checker::internal::features::TRIES;
 use serde::Serialize;
 
 #[doc(hidden)]
@@ -33,7 +34,7 @@ pub use tracker::{TABLE_WAIT, Tracker};
 use crate::dynamodb::request::{DescribeTable, Expressions, GetItem, PutItem, TableDescription};
 use crate::dynamodb::{Client, Failure, Number, Request, Text};
 use crate::set_up::error::{PrepareError, SetUpError};
-use crate::set_up::retry::Retrier;
+use crate::set_up::retry::{PAUSE_AFTER_REJECTION, Retrier};
 use existing::Existing;
 use owned::Own;
 
@@ -289,4 +290,20 @@ pub(crate) async fn describe(
     table_name: &str,
 ) -> Result<TableDescription, Failure> {
     client.send(node, &DescribeTable { table_name }).await.outcome.into_result().map(|answer| answer.table)
+}
+/// The table's stream, if it has one. A new table may show it late.
+pub(crate) async fn stream_arn(
+    client: &Client,
+    retrier: &Retrier<'_>,
+    table: &str,
+) -> Result<Option<String>, PrepareError> {
+    for _ in 0..TRIES {
+        let description =
+            retrier.repeat("DescribeTable", client.home(), |node| describe(client, node, table)).await?;
+        if description.latest_stream_arn.is_some() {
+            return Ok(description.latest_stream_arn);
+        }
+        tokio::time::sleep(PAUSE_AFTER_REJECTION).await;
+    }
+    Ok(None)
 }

@@ -20,7 +20,7 @@ pub struct Changes {
     pub lost_features: Vec<String>,
     /// Recorded cases that the run did not decide.
     pub undecided: Vec<String>,
-    /// Features that the server had in the baseline, and whose requests now failed without being rejected.
+    /// Features that the server had in the baseline, and that it now neither served nor rejected.
     pub undecided_features: Vec<String>,
     /// Failures of random cases, and of cases that the baseline lacks. Violations come first.
     pub unrecorded: Vec<Change>,

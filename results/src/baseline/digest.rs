@@ -128,7 +128,7 @@ fn lists(runs: &[Changes], is_update: bool) -> Vec<List> {
         },
         List {
             label: "undecided",
-            meaning: "recorded cases and features whose requests did not finish",
+            meaning: "recorded cases that did not finish, and features that were neither served nor rejected",
             is_urgent: true,
             is_routine: false,
             entries: [entries(runs, |run| &run.undecided), entries(runs, |run| &run.undecided_features)]

@@ -89,19 +89,17 @@ impl Counters {
         }
     }
 
-    fn has_images(&self) -> bool {
-        self.features.has(Feature::OldImages) && self.features.has(OLD_IMAGES)
-    }
-
-    /// Tries both kinds of increment, which leaves an item.
-    async fn probe_increments(&self, client: &Client) -> Result<(), PrepareError> {
+    /// Increments the item of the probes, and creates it first if UpdateItem does not.
+    async fn probe_increment(
+        &self,
+        client: &Client,
+        via: Option<&str>,
+        expects_item: bool,
+    ) -> Result<(), PrepareError> {
         let place = self.table.partition(PROBE);
+        let update = UpdateItem { return_values: None, ..self.addition(&place, via, &PROBE_VALUES) };
         let retrier = Retrier::new(client, COUNTER.name());
-        for via in [None, Some(BY_SET)] {
-            let update = UpdateItem { return_values: None, ..self.addition(&place, via, &PROBE_VALUES) };
-            self.creation.set_up(client, &retrier, &self.table, &update, via.is_some()).await?;
-        }
-        Ok(())
+        self.creation.set_up(client, &retrier, &self.table, &update, expects_item).await.map(drop)
     }
 
     /// Finds out whether an increment of an existing item returns its old image.
@@ -125,6 +123,10 @@ impl Counters {
     }
 }
 
+fn has_images(features: &Features) -> bool {
+    features.has(Feature::OldImages) && features.has(OLD_IMAGES)
+}
+
 /// The value of a counter: 0 if the item or its number is absent.
 fn sum(item: Option<&Item>) -> Value {
     item.and_then(|item| item.0.get("n")).map_or_else(|| Value::from(0), AttributeValue::recorded)
@@ -138,8 +140,14 @@ impl Binding for Counters {
 
     async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         self.table.create(client).await?;
-        self.probe_increments(client).await?;
-        self.features = self.probe_images(client).await?;
+        self.probe_increment(client, None, false).await?;
+        let mut features = self.probe_images(client).await?;
+        // Perhaps there was no item. Only now is it read, since a read may be stale.
+        if !has_images(&features) {
+            self.probe_increment(client, Some(BY_SET), true).await?;
+            features = self.probe_images(client).await?;
+        }
+        self.features = features;
         Ok(())
     }
 
@@ -171,7 +179,7 @@ impl Binding for Counters {
         let mut observed = None;
         let answer = client.send(node, &self.addition(&place, op.via.as_deref(), &values)).await;
         let answer = answer.map(|written: WriteOutput| {
-            observed = self.has_images().then(|| sum(written.attributes.as_ref()));
+            observed = has_images(&self.features).then(|| sum(written.attributes.as_ref()));
             op.value.clone()
         });
         Completion { observed, ..answer.completion(op) }

@@ -19,7 +19,6 @@ use crate::generator::invocation;
 use crate::operations::request_tokens::RequestTokens;
 use crate::set_up::error::rejects_shape;
 use crate::set_up::features::{Feature, FeatureSupport, Features, rejection};
-use crate::set_up::retry::RejectionCount;
 use crate::tables::{Copies, IndexedBy, enable_recovery};
 use crate::workload::Options;
 use generator::RestoreGenerator;
@@ -164,7 +163,6 @@ impl Restores {
         journal: &dyn Journal,
     ) -> Result<Option<String>, PrepareError> {
         let (retrier, mut value) = (Retrier::new(client, RESTORE.name()), 0);
-        let mut rejections = RejectionCount::default();
         loop {
             value += 1;
             let op = invocation(TRANSACTION, json!([["w", "probe-1", value], ["w", "probe-2", value]]));
@@ -175,7 +173,7 @@ impl Restores {
                 return Ok(None);
             }
             let failure = Failure::read_back(&completion.error.unwrap_or_default());
-            if rejections.should_repeat(&failure).await {
+            if retrier.should_repeat(&failure).await {
                 continue;
             }
             if rejects_shape(&failure) {

@@ -16,7 +16,7 @@ use tokio::sync::Mutex;
 
 use crate::descriptor::prelude::*;
 use crate::dynamodb::request::{DeleteItem, Expressions, UpdateItem};
-use crate::tables::{Register, describe};
+use crate::tables::{Register, stream_arn};
 use consumer::Consumer;
 use generator::StreamGenerator;
 
@@ -125,22 +125,14 @@ impl Binding for Streamed {
     async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         self.table.create(client).await?;
         let retrier = Retrier::new(client, STREAM.name());
-        loop {
-            let found = match describe(client, client.home(), self.table.name()).await {
-                Ok(table) => {
-                    let lacking =
-                        || PrepareError::unsupported(client, STREAM.name(), "its tables have no streams");
-                    let stream = table.latest_stream_arn.ok_or_else(lacking)?;
-                    *self.consumer.get_mut() = Consumer::new(stream);
-                    self.consumer.get_mut().probe(client).await
-                }
-                Err(failure) => Err(failure),
-            };
-            match found {
-                Ok(()) => return Ok(()),
-                Err(failure) => retrier.give_up_or_wait(client.home(), "DescribeStream", failure).await?,
-            }
+        let Some(stream) = stream_arn(client, &retrier, self.table.name()).await? else {
+            return Err(PrepareError::unsupported(client, STREAM.name(), "its tables have no streams"));
+        };
+        *self.consumer.get_mut() = Consumer::new(stream);
+        while let Err(failure) = self.consumer.get_mut().probe(client).await {
+            retrier.give_up_or_wait(client.home(), "DescribeStream", failure).await?;
         }
+        Ok(())
     }
 
     fn generator(&self, shape: &Shape, deadline: Deadline) -> Box<dyn Generator> {

@@ -8,7 +8,7 @@ use growler_checker::internal::features::{ADDED_INDEX, FeatureStatus};
 
 use crate::dynamodb::{Answer, Client};
 use crate::set_up::error::{PrepareError, rejects_shape};
-use crate::set_up::retry::{RejectionCount, Retrier};
+use crate::set_up::retry::Retrier;
 
 /// A request shape that a workload can do without.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -90,7 +90,7 @@ impl Omission {
     }
 }
 
-/// The features that were considered, each with the omission to using it, if there is one.
+/// The features that were considered, each with the reason to leave it out, if there is one.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Features(BTreeMap<Feature, Option<Omission>>);
 
@@ -168,13 +168,12 @@ pub(crate) async fn response<T, F: Future<Output = Answer<T>>>(
     send: impl Fn() -> F,
 ) -> Result<Result<T, String>, PrepareError> {
     let retrier = Retrier::new(client, workload);
-    let mut rejections = RejectionCount::default();
     loop {
         let failure = match send().await.outcome.into_result() {
             Ok(output) => return Ok(Ok(output)),
             Err(failure) => failure,
         };
-        if rejections.should_repeat(&failure).await {
+        if retrier.should_repeat(&failure).await {
             continue;
         }
         if rejects_shape(&failure) {

@@ -3,6 +3,7 @@
 //! These requests are idempotent and not recorded, so only they may be repeated. An unreachable server is abandoned soon;
 //! one that responds but is not ready gets more time.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use growler_checker::internal::ErrorClass;
@@ -39,11 +40,23 @@ pub(crate) struct Retrier<'a> {
     began: Instant,
     /// Since when obstacles count.
     renewed: Mutex<Instant>,
+    rejections: RejectionCount,
 }
 
 impl<'a> Retrier<'a> {
     pub(crate) fn new(client: &'a Client, workload: &'static str) -> Self {
-        Self { client, workload, began: Instant::now(), renewed: Mutex::new(Instant::now()) }
+        let began = Instant::now();
+        Self { client, workload, began, renewed: Mutex::new(began), rejections: RejectionCount::default() }
+    }
+
+    /// The first rejection is final. That is for requests so numerous that pauses would add up.
+    pub(crate) fn without_repeating_rejections(self) -> Self {
+        Self { rejections: RejectionCount(TRIES.into()), ..self }
+    }
+
+    /// As [`RejectionCount::should_repeat`], for a caller that deals with a final rejection itself.
+    pub(crate) async fn should_repeat(&self, failure: &Failure) -> bool {
+        self.rejections.should_repeat(failure).await
     }
 
     /// The system has shown that it is at work, so the next obstacle gets its full time.
@@ -73,11 +86,9 @@ impl<'a> Retrier<'a> {
         mut node: usize,
         attempt: impl Fn(usize) -> F,
     ) -> Result<T, PrepareError> {
-        let mut rejections = RejectionCount::default();
         loop {
             match attempt(node).await {
                 Ok(output) => return Ok(output),
-                Err(failure) if rejections.should_repeat(&failure).await => continue,
                 Err(failure) => self.give_up_or_wait(node, operation, failure).await?,
             }
             node += 1;
@@ -97,6 +108,9 @@ impl<'a> Retrier<'a> {
             // The next request waits for new credentials.
             let Some(lapse) = self.client.credentials_lapse() else { return Ok(()) };
             reason = format!("{reason}; {lapse}");
+        }
+        if self.should_repeat(&failure).await {
+            return Ok(());
         }
         if self.client.nodes() > 1 && failure.error == "ResourceNotFoundException" {
             reason.push_str("; do all nodes have the same tables?");
@@ -129,17 +143,16 @@ impl<'a> Retrier<'a> {
 
 /// Counts the rejections of one request, so that a passing one neither ends a run nor leaves out a feature.
 #[derive(Debug, Default)]
-pub(crate) struct RejectionCount(usize);
+pub(crate) struct RejectionCount(AtomicUsize);
 
 impl RejectionCount {
-    /// Whether this is a rejection that is not yet final. If so it pauses, and the caller must repeat the request. After a
-    /// final rejection the count restarts, for a simpler request.
-    pub(crate) async fn should_repeat(&mut self, failure: &Failure) -> bool {
+    /// Whether this is a rejection that is not yet final. If so it pauses, and the caller must repeat the request.
+    pub(crate) async fn should_repeat(&self, failure: &Failure) -> bool {
         if !is_unsupported(failure) && !matches!(kind_of(failure), Obstacle::Refusal) {
             return false;
         }
-        self.0 += 1;
-        let is_final = self.0.is_multiple_of(TRIES);
+        let rejections = self.0.fetch_add(1, Ordering::Relaxed) + 1;
+        let is_final = rejections >= TRIES;
         if !is_final {
             tokio::time::sleep(PAUSE_AFTER_REJECTION).await;
         }

@@ -134,7 +134,7 @@ pub async fn remove_items(client: &Client, table_name: &str, items: Vec<Left>) -
         let key = ItemKey { pk: Text(&item.pk), sk: item.sk.as_deref().map(Text) };
         let (expressions, return_values) = (Expressions::default(), None);
         let request = DeleteItem { table_name, key, expressions, return_values };
-        Retrier::new(client, LISTER).ask(&request).await.map(drop)
+        Retrier::new(client, LISTER).without_repeating_rejections().ask(&request).await.map(drop)
     });
     let results: Vec<_> = removals.buffer_unordered(AT_ONCE).collect().await;
     let mut failures = results.into_iter().filter_map(Result::err);

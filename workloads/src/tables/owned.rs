@@ -16,7 +16,7 @@ use crate::dynamodb::request::{
 };
 use crate::dynamodb::{Client, Failure, Outcome, Request};
 use crate::set_up::error::{PrepareError, SetUpError};
-use crate::set_up::retry::{RejectionCount, Retrier};
+use crate::set_up::retry::Retrier;
 
 /// How long an indeterminate creation may take to apply.
 const SETTLES_WITHIN: Duration = Duration::from_secs(1);
@@ -95,11 +95,7 @@ impl Own {
     pub(super) async fn create(&self, client: &Client) -> Result<(), PrepareError> {
         let retrier = Retrier::new(client, self.owner);
         let mut node = client.home();
-        let mut rejections = RejectionCount::default();
         while let Some(failure) = self.ask_for(client, node).await {
-            if rejections.should_repeat(&failure).await {
-                continue;
-            }
             retrier.give_up_or_wait(node, CreateTable::OPERATION, failure).await?;
             node += 1;
         }

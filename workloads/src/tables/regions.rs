@@ -85,6 +85,9 @@ async fn add(seed: &Client, table: &Own, added: &[Client], mode: Replicated) -> 
         {
             return Ok(());
         }
+        if retrier.should_repeat(&failure).await {
+            continue;
+        }
         if failure.error == "ResourceInUseException" {
             let why = format!("table {} cannot get a replica yet: {failure}", table.name);
             tracker::wait(seed, &retrier, node, UpdateReplicas::OPERATION, why).await?;

@@ -46,13 +46,15 @@ pub(super) fn row(outcome: &Outcome, findings: &[Finding<'_>]) -> Asked {
     }
     let decisive = if against.is_empty() { in_run } else { against };
     let sensitivity = results.iter().flat_map(|results| &results.sensitivity).flatten();
+    // A case or a feature can fail the baseline without a finding.
+    let fails_baseline = outcome.changes().is_some() && run.verdict == Some(Verdict::Violation);
     Asked {
         promise: guarantee.statement.to_owned(),
         source: guarantee.source.to_owned(),
         workload: guarantee.workload.to_owned(),
         answer,
         anomalies,
-        known: !decisive.is_empty() && decisive.iter().all(|finding| finding.is_known()),
+        known: !fails_baseline && !decisive.is_empty() && decisive.iter().all(|finding| finding.is_known()),
         reasons: if decisive.is_empty() { run.reasons.clone() } else { reasons },
         operations: run.stats.map_or(0, |stats| stats.ok),
         races: results

@@ -83,6 +83,7 @@ fn a_rejection_that_passes_is_no_lost_feature() {
         ("--workload upsert", "no-failure-values"),
         ("--workload counter", "no-return-values"),
         ("--workload mutex", "no-return-values"),
+        ("--workload stream", "no-streams"),
     ] {
         let healthy = Service::start("");
         let gate = recorded_gate(&healthy, test);

@@ -5,15 +5,13 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use growler_checker::internal::api::{Index, Schema, Text};
-use growler_checker::internal::features::TRIES;
 use parking_lot::Mutex;
 
 use crate::builtin::stream::consumer::Consumer;
 use crate::descriptor::prelude::*;
 use crate::set_up::error::is_rejection;
 use crate::set_up::features::{Feature, Features};
-use crate::set_up::retry::{PAUSE_AFTER_REJECTION, RejectionCount};
-use crate::tables::{Tables, describe};
+use crate::tables::{Tables, stream_arn};
 
 type SharedConsumer = Arc<tokio::sync::Mutex<Consumer>>;
 
@@ -81,9 +79,8 @@ impl LiveTables {
             return Ok(Some("the server's tables have none".to_owned()));
         };
 
-        let mut rejections = RejectionCount::default();
         while let Err(failure) = consumer.probe(client).await {
-            if rejections.should_repeat(&failure).await {
+            if retrier.should_repeat(&failure).await {
                 continue;
             }
             if is_rejection(&failure) {
@@ -128,23 +125,6 @@ impl LiveTables {
             self.tables.lock().iter().filter(|table| is_chosen(table.name())).cloned().collect();
         join_all(chosen.iter().map(|table| table.delete(client))).await.into_iter().collect()
     }
-}
-
-/// A new table may show its stream late.
-async fn stream_arn(
-    client: &Client,
-    retrier: &Retrier<'_>,
-    table: &str,
-) -> Result<Option<String>, PrepareError> {
-    for _ in 0..TRIES {
-        let description =
-            retrier.repeat("DescribeTable", client.home(), |node| describe(client, node, table)).await?;
-        if description.latest_stream_arn.is_some() {
-            return Ok(description.latest_stream_arn);
-        }
-        tokio::time::sleep(PAUSE_AFTER_REJECTION).await;
-    }
-    Ok(None)
 }
 
 fn may_accept_simpler_table(error: &PrepareError) -> bool {

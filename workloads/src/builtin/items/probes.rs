@@ -14,7 +14,7 @@ use crate::operations::removal;
 use crate::pages::Options;
 use crate::set_up::error::{PrepareError, is_unsupported, rejects_shape};
 use crate::set_up::features::{self, Feature, NO_IMAGE};
-use crate::set_up::retry::{RejectionCount, Retrier};
+use crate::set_up::retry::Retrier;
 use crate::workload::{Completion, Invocation, Journal};
 
 /// The item of the probes, in a partition that the load does not read.
@@ -79,24 +79,32 @@ impl Items {
             }
         }
         self.probe_page_options(client).await?;
-        for op in self.single_writes() {
+        for op in self.writes_with_images() {
             self.probe_image(client, journal, op.on(key.clone())).await?;
         }
         // Scans and global indexes would return it, and no operation of the load covers it.
-        if self.description.needs.contains(&"DeleteItem") {
-            self.accepts(client, journal, &key, write(PUT, Value::Null), true).await?;
-            self.probe_image(client, journal, write(PUT, Value::Null).on(key)).await?;
+        let is_needed = self.description.needs.contains(&"DeleteItem");
+        let delete = write(PUT, Value::Null);
+        let is_sent = is_needed || (mix.removes && mix.pattern == Pattern::Mixed);
+        if is_sent && self.accepts(client, journal, &key, delete.clone(), is_needed).await? {
+            self.probe_image(client, journal, delete.on(key)).await?;
         }
         Ok(())
     }
 
-    /// One of each kind that the load sends, apart from deletes. The conditions are false.
-    fn single_writes(&self) -> Vec<Invocation> {
+    /// One write of each kind that requests an old image in the load, apart from deletes. The conditions are false.
+    fn writes_with_images(&self) -> Vec<Invocation> {
         let mut ops = Vec::new();
-        for &(via, _) in self.offered.writes.iter().filter(|(via, _)| matches!(*via, PUT | UPDATE)) {
-            ops.push(write(via, 0.into()));
-            if self.mix.pattern == Pattern::Creation {
+        for &(via, _) in &self.offered.writes {
+            let is_single = matches!(via, PUT | UPDATE);
+            if is_single {
+                ops.push(write(via, 0.into()));
+            }
+            if is_single && self.mix.pattern == Pattern::Creation {
                 ops.push(invocation("cas", json!([null, 0])).by(via));
+            }
+            if via == TXN {
+                ops.push(invocation("cas", json!([NEVER_WRITTEN, 0])).by(via));
             }
         }
         ops
@@ -120,8 +128,15 @@ impl Items {
         let put = Invocation { key: op.key.clone(), ..write(PUT, 0.into()) };
         for _ in 0..TRIES {
             self.rejection(client, journal, &put).await?;
-            // The load shows what becomes of a request that is rejected only now.
-            let Ok(completion) = self.serve(client, journal, &op).await? else { return Ok(()) };
+            let completion = self.serve(client, journal, &op).await?.map_err(|failure| {
+                PrepareError::rejected(
+                    client,
+                    self.description.name,
+                    api(&op),
+                    " after accepting it",
+                    &failure,
+                )
+            })?;
             if completion.observed.is_some_and(|item| !item.is_null()) {
                 self.features.record(image, None);
                 return Ok(());
@@ -224,7 +239,6 @@ impl Items {
         op: &Invocation,
     ) -> Result<Result<Completion, Failure>, PrepareError> {
         let (retrier, mut op) = (Retrier::new(client, self.description.name), op.clone());
-        let mut rejections = RejectionCount::default();
         loop {
             let written = if op.f == "cas" { &mut op.value[1] } else { &mut op.value };
             if written.is_number() {
@@ -234,7 +248,7 @@ impl Items {
                 Err(failure) if failure.error != UNPROCESSED => failure,
                 outcome => return Ok(outcome),
             };
-            if rejections.should_repeat(&failure).await {
+            if retrier.should_repeat(&failure).await {
                 continue;
             }
             if is_unsupported(&failure) || (failure.is_refusal() && !retrier.is_settling(&failure)) {

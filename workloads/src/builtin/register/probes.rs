@@ -273,6 +273,9 @@ impl Registers {
                 retrier.give_up_or_wait(client.home(), operation(op), failed.failure).await?;
             } else if !is_shape || op.f == "read" || !self.images.give_up(WriteCall::of(op), op.f == "cas") {
                 return Err(self.refused(client, &failed));
+            } else {
+                // The request is now a simpler one.
+                rejections.clear();
             }
         }
     }
