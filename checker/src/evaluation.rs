@@ -34,6 +34,7 @@ use crate::history::History;
 use crate::initial::Begun;
 use crate::linearizability::budget::{StepCost, shrinking_steps};
 use crate::verdict::cases::Cases;
+use crate::verdict::features::FeatureSupport;
 use crate::verdict::interim::Interim;
 use crate::verdict::summands::Summands;
 use crate::verdict::{Budget, Check, CheckResult, Report, Validity};
@@ -67,6 +68,7 @@ pub struct Evaluation {
     planned: Vec<&'static str>,
     responses: Responses,
     cases: Option<Cases>,
+    features: FeatureSupport,
     /// Each check's report by name.
     #[doc(hidden)]
     pub reports: BTreeMap<String, Report>,
@@ -135,6 +137,12 @@ pub fn cases_of(evaluation: &Evaluation) -> Option<&Cases> {
     evaluation.cases.as_ref()
 }
 
+/// The optional features that the checks saw the load try.
+#[must_use]
+pub fn features_of(evaluation: &Evaluation) -> &FeatureSupport {
+    &evaluation.features
+}
+
 /// Adds what a run knows better than its history: how many operations were `ok`, and which reads were final.
 #[must_use]
 pub fn with_run(mut evaluation: Evaluation, ok: u64, final_reads: Option<FinalCoverage>) -> Evaluation {
@@ -169,6 +177,8 @@ pub struct Finished {
     pub report: Report,
     /// The outcome of each case, if it checked cases.
     pub cases: Option<Cases>,
+    /// The optional features that it saw the load try.
+    pub features: FeatureSupport,
     /// What is needed to add it to the outcome on other keys.
     pub summands: Summands,
     /// Remarks on its verification.
@@ -179,7 +189,14 @@ pub struct Finished {
 
 impl From<Report> for Finished {
     fn from(report: Report) -> Self {
-        Self { report, cases: None, summands: Summands::default(), remarks: Vec::new(), defects: Vec::new() }
+        Self {
+            report,
+            cases: None,
+            features: FeatureSupport::new(),
+            summands: Summands::default(),
+            remarks: Vec::new(),
+            defects: Vec::new(),
+        }
     }
 }
 
@@ -187,6 +204,7 @@ impl Progress for Evaluation {
     fn finished(&mut self, check: &'static str, outcome: Finished) {
         self.reports.insert(check.to_owned(), outcome.report);
         self.cases = outcome.cases.or(self.cases.take());
+        self.features.extend(outcome.features);
         self.remarks.extend(outcome.remarks);
         self.defects.extend(outcome.defects);
     }
@@ -277,7 +295,7 @@ impl Plan {
         let history = histories.checked;
 
         let mut defects = Vec::new();
-        let Finished { mut report, cases, summands, .. } =
+        let Finished { mut report, cases, features, summands, .. } =
             guarded(&mut defects, &format!("the check {name}"), || {
                 let mut outcome = histories.examine(check, budget, progress);
                 account_for(name, &self.model, understood, &mut outcome.report);
@@ -313,7 +331,7 @@ impl Plan {
             details::complete_all(&mut report.findings, self.setting(histories.given));
         });
         defects.append(&mut later_defects);
-        Finished { report, cases, summands, remarks, defects }
+        Finished { report, cases, features, summands, remarks, defects }
     }
 
     /// The verified and diagnosed findings of a check on a part of the history.
@@ -350,6 +368,7 @@ impl Histories<'_, '_> {
 
         Finished {
             cases: interim.cases.into_inner(),
+            features: interim.features.into_inner().unwrap_or_default(),
             summands: interim.summands.into_inner().unwrap_or_default(),
             ..report.into()
         }

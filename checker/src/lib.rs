@@ -72,6 +72,7 @@ pub mod internal {
     /// The optional features of a server.
     pub mod features {
         pub use crate::dynamodb::indexes::backfill::{ADDED_INDEX, REJECTED, REQUESTED};
+        pub use crate::evaluation::features_of;
         pub use crate::verdict::features::{FeatureStatus, FeatureSupport, TRIES, says_unsupported};
     }
     pub use crate::accounting::checks::RuleSource;

@@ -3,13 +3,14 @@
 mod allowing;
 mod causes;
 
-use growler_checker::checks_for;
 use growler_checker::dynamodb::indexes::Indexes;
 use growler_checker::dynamodb::item::index_key;
+use growler_checker::finding::NoteKind;
 use growler_checker::history::{Consistency, Event, EventType, History, Process};
-use growler_checker::internal::features::ADDED_INDEX;
 use growler_checker::internal::features::FeatureStatus::{Missing, Supported, Undecided};
+use growler_checker::internal::features::{ADDED_INDEX, features_of};
 use growler_checker::verdict::{Budget, Check, Validity};
+use growler_checker::{Options, checks_for, evaluate};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
@@ -173,11 +174,17 @@ fn an_added_index_is_missing_only_if_the_server_kept_rejecting_it() {
             };
             Op { f: "index-status", value, outcome, start: 2 * at, end: 2 * at + 1 }
         };
-        let events = events("added", &Vec::from_iter(statuses.split(' ').zip(0..).map(op)));
-        let report = Indexes::new(false).examine(&History::new(&events).unwrap(), &Budget::default());
+        let mut ops = Vec::from_iter(statuses.split(' ').zip(1..).map(op));
+        ops.push(Op { f: "index-read", value: json!([[]]), outcome: EventType::Ok, start: 0, end: 1 });
+        let events = events("added", &ops);
+        let mut options = Options::default();
+        options.model = Some("register".to_owned());
+        let evaluation = evaluate(&History::new(&events).unwrap(), &options).unwrap();
+        let report = &evaluation.reports["indexes"];
 
-        assert_eq!(report.features.get(ADDED_INDEX).copied(), expected, "{statuses}");
-        let notes = Vec::from_iter(report.notes.iter().map(|note| note.text.as_str()));
+        assert_eq!(features_of(&evaluation).get(ADDED_INDEX).copied(), expected, "{statuses}");
+        let untested = report.notes.iter().filter(|note| note.kind == NoteKind::NotTested);
+        let notes = Vec::from_iter(untested.map(|note| note.text.as_str()));
         assert_eq!(notes.len(), usize::from(note.is_some()), "{statuses}: {notes:?}");
         assert!(note.is_none_or(|part| notes[0].contains(part)), "{statuses}: {notes:?}");
     }

@@ -24,6 +24,7 @@ use crate::finding::{Finding, Narrator};
 use crate::history::{History, INDEX_READ, Operation};
 use crate::sensitivity::{AMID_WRITES, CONCURRENT, Sampled, Sensitivity, SensitivityPlan, tallies};
 use crate::verdict::collector::Findings;
+use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
 use cursor::Skip;
 use entries::{Comparison, IndexRead, is_successful};
@@ -254,11 +255,12 @@ impl Check for Indexes {
         "indexes"
     }
 
-    judge_by_examining!();
+    judge_by_examining!(with_interim);
 
-    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
+    fn examine_with(&self, history: &History<'_>, _budget: &Budget, interim: &Interim<'_>) -> Report {
+        interim.features.get_or_init(|| backfill::support(history));
         let mut report = self.find(history, Findings::new());
-        backfill::report(history, &mut report);
+        report.notes.extend(backfill::note(history));
         report
     }
 

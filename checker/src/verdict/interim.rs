@@ -3,6 +3,7 @@
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
 use super::cases::Cases;
+use super::features::FeatureSupport;
 use super::summands::Summands;
 use crate::finding::Finding;
 
@@ -15,6 +16,8 @@ pub struct Interim<'a> {
     publish: Option<Publish<'a>>,
     /// The outcomes of the history's cases, if it has any.
     pub(crate) cases: OnceLock<Cases>,
+    /// The optional features that the load has tried.
+    pub(crate) features: OnceLock<FeatureSupport>,
     /// What is needed to add its report to one on other keys.
     pub(crate) summands: OnceLock<Summands>,
 }

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::features::FeatureSupport;
 use super::{CheckResult, Facets, Reach, Validity};
 use crate::finding::{Facts, Finding, Narrator, Note};
 use crate::history::History;
@@ -34,8 +33,6 @@ pub struct Report {
     pub reach: Vec<Reach>,
     /// The check's own count of the operations that it used. Only the check of a custom model knows what they mean.
     pub usage: Option<Usage>,
-    /// The optional features that only the load has tried.
-    pub features: FeatureSupport,
 }
 
 /// How many operations a check used.
@@ -117,7 +114,6 @@ impl From<CheckResult> for Report {
             facets,
             reach,
             usage: None,
-            features: FeatureSupport::new(),
         }
     }
 }

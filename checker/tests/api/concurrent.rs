@@ -2,6 +2,7 @@
 
 use growler_checker::history::EventType;
 use growler_checker::internal::features::FeatureStatus::{Missing, Supported, Undecided};
+use growler_checker::internal::features::features_of;
 use growler_checker::verdict::Validity;
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
@@ -170,7 +171,7 @@ fn an_operation_is_missing_only_after_several_rejections_and_no_success() {
         let evaluation = evaluated(&events, "api-concurrent", "linearizable");
 
         let report = &evaluation.reports["linearizable"];
-        assert_eq!(report.features.get("DeleteItem").copied(), expected, "{results}");
+        assert_eq!(features_of(&evaluation).get("DeleteItem").copied(), expected, "{results}");
         let has_note = report.notes.iter().any(|note| note.text.starts_with("DeleteItem, which"));
         assert_eq!(has_note, matches!(expected, Some(Missing | Undecided)), "{results}");
     }
@@ -190,6 +191,6 @@ fn a_foreign_error_is_a_rejection_only_if_the_server_says_that_it_lacks_the_oper
             event.error = Some(error.clone().into());
         }
         let evaluation = evaluated(&events, "api-concurrent", "linearizable");
-        assert_eq!(evaluation.reports["linearizable"].features["DeleteItem"], expected, "{error}");
+        assert_eq!(features_of(&evaluation)["DeleteItem"], expected, "{error}");
     }
 }

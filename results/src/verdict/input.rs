@@ -6,7 +6,7 @@ use growler_checker::Evaluation;
 use growler_checker::anomaly::{NODE_CRASHED, NOT_RECOVERED};
 use growler_checker::finding::{Finding, Note, NoteKind};
 use growler_checker::internal::facts::run::RunFacts;
-use growler_checker::internal::features::FeatureSupport;
+use growler_checker::internal::features::{FeatureSupport, features_of};
 use growler_checker::internal::{FinalCoverage, Report, with_run};
 use growler_checker::verdict::{Anomaly, Validity};
 
@@ -44,9 +44,7 @@ impl VerdictInput {
     /// What the probes and the load showed about optional features.
     pub(super) fn feature_support(&self) -> FeatureSupport {
         let mut support = self.features.clone();
-        for report in self.evaluation.reports.values() {
-            support.extend(report.features.clone());
-        }
+        support.extend(features_of(&self.evaluation).clone());
         support
     }
 

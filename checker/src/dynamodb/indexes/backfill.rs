@@ -5,8 +5,7 @@ use serde_json::Value;
 use crate::finding::wording::shown;
 use crate::finding::{Note, NoteKind};
 use crate::history::{History, INDEX_STATUS, Operation, Outcome};
-use crate::verdict::Report;
-use crate::verdict::features::{Attempts, TRIES};
+use crate::verdict::features::{Attempts, FeatureSupport, TRIES};
 
 /// The name of the feature.
 pub const ADDED_INDEX: &str = "a global index that is added under load";
@@ -17,23 +16,33 @@ pub const REJECTED: &str = "rejected";
 /// The status of an index that the node did not show, and then agreed to add.
 pub const REQUESTED: &str = "requested";
 
-/// Adds the feature's status to the report, and a note unless the index became active.
-pub(super) fn report(history: &History<'_>, report: &mut Report) {
-    let requests: Vec<_> = history.operations().iter().filter(|op| op.f() == INDEX_STATUS).collect();
-    let Some(last) = requests.last() else { return };
+/// The feature's status, if the run has tried it.
+pub(super) fn support(history: &History<'_>) -> FeatureSupport {
+    let requests = requests(history);
     let attempts = attempts(&requests);
+    let mut support = FeatureSupport::new();
     if attempts.served > 0 || !ended_early(&requests) {
-        report.features.insert(ADDED_INDEX.to_owned(), attempts.status());
+        support.insert(ADDED_INDEX.to_owned(), attempts.status());
     }
+    support
+}
 
+/// Why an index that was requested did not become active.
+pub(super) fn note(history: &History<'_>) -> Option<Note> {
+    let requests = requests(history);
+    let last = requests.last()?;
     let latest_status = requests.iter().rev().find_map(|request| status(request));
     let obstacle = match latest_status {
-        Some(Value::String(status)) if status.eq_ignore_ascii_case("ACTIVE") => return,
+        Some(Value::String(status)) if status.eq_ignore_ascii_case("ACTIVE") => return None,
         Some(Value::String(status)) => status.clone(),
         Some(status) => format!("rejected: {}", status[REJECTED].as_str().unwrap_or_default()),
         None => format!("its requests failed: {}", shown(last.error())),
     };
-    report.notes.push(Note::new(NoteKind::NotTested, format!("{ADDED_INDEX} ({obstacle})")));
+    Some(Note::new(NoteKind::NotTested, format!("{ADDED_INDEX} ({obstacle})")))
+}
+
+fn requests<'a, 'h>(history: &'a History<'h>) -> Vec<&'a Operation<'h>> {
+    history.operations().iter().filter(|operation| operation.f() == INDEX_STATUS).collect()
 }
 
 /// Whether the run ended after a few requests, none of which failed.

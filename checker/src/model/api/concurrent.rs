@@ -11,7 +11,7 @@ use crate::linearizability::modelled::{
     Modelled, Names, Said, Translated, Vocabulary, VocabularyError, Weak,
 };
 use crate::specification::Model;
-use crate::verdict::features::{Attempts, FeatureStatus, TRIES, says_unsupported};
+use crate::verdict::features::{Attempts, FeatureStatus, FeatureSupport, TRIES, says_unsupported};
 use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, Report, Validity, judge_by_examining};
 
@@ -55,13 +55,15 @@ impl Check for Concurrent {
                 }
             };
         }
-        report_operations(history, &mut report);
+        let features = report_operations(history, &mut report);
+        interim.features.get_or_init(|| features);
         report
     }
 }
 
-/// Rejected requests constrain nothing, so an operation that is never served was not tested.
-fn report_operations(history: &History<'_>, report: &mut Report) {
+/// Rejected requests constrain nothing, so an operation that is never served was not tested. Returns each one's status.
+fn report_operations(history: &History<'_>, report: &mut Report) -> FeatureSupport {
+    let mut features = FeatureSupport::new();
     let mut rejected = Vec::new();
     let mut failed = Vec::new();
     for (name, attempts) in attempts_by_operation(history) {
@@ -73,19 +75,20 @@ fn report_operations(history: &History<'_>, report: &mut Report) {
             FeatureStatus::Undecided if attempts.rejected + attempts.failed < TRIES => continue,
             FeatureStatus::Undecided => failed.push(name),
         }
-        report.features.insert(name.to_owned(), status);
+        features.insert(name.to_owned(), status);
     }
 
     if rejected.iter().any(|name| matches!(*name, "UpdateItem" | "GetItem")) {
         report.valid = report.valid.max(Validity::Unknown);
         report.unknown.push("the server rejected every UpdateItem or every GetItem".to_owned());
-        return;
+        return features;
     }
     for (names, why) in [(rejected, "which the server always rejected"), (failed, "which always failed")] {
         if !names.is_empty() {
             report.notes.push(Note::new(NoteKind::NotTested, format!("{}, {why}", names.join(", "))));
         }
     }
+    features
 }
 
 /// Races may make every request with some rare feature invalid, so only whole operations count.
