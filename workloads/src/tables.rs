@@ -291,19 +291,22 @@ pub(crate) async fn describe(
 ) -> Result<TableDescription, Failure> {
     client.send(node, &DescribeTable { table_name }).await.outcome.into_result().map(|answer| answer.table)
 }
+
 /// The table's stream, if it has one. A new table may show it late.
 pub(crate) async fn stream_arn(
     client: &Client,
     retrier: &Retrier<'_>,
     table: &str,
 ) -> Result<Option<String>, PrepareError> {
-    for _ in 0..TRIES {
+    for attempt in 0..TRIES {
+        if attempt > 0 {
+            tokio::time::sleep(PAUSE_AFTER_REJECTION).await;
+        }
         let description =
             retrier.repeat("DescribeTable", client.home(), |node| describe(client, node, table)).await?;
         if description.latest_stream_arn.is_some() {
             return Ok(description.latest_stream_arn);
         }
-        tokio::time::sleep(PAUSE_AFTER_REJECTION).await;
     }
     Ok(None)
 }

@@ -43,13 +43,16 @@ fn cases(suite: &SuiteFile, runs: &SuiteRuns) -> TestSuite {
     for (name, value) in [("verdict", verdict), ("again", rerun_line(&suite.command).as_str())] {
         cases.add_property(Property::new(name, visible(value).as_ref()));
     }
-    for (row, run) in suite.runs_with_rows() {
-        let mut case = case(suite, row, run);
-        let findings = finding_lines(runs.failing(row, run).into_iter());
-        if !findings.is_empty() {
-            case.set_system_out(text(&findings));
+    for row in &suite.rows {
+        let notes = suite.notes_of(row);
+        for run in &row.runs {
+            let mut case = case(suite, row, run, &notes);
+            let findings = finding_lines(runs.failing(row, run).into_iter());
+            if !findings.is_empty() {
+                case.set_system_out(text(&findings));
+            }
+            cases.add_test_case(case);
         }
-        cases.add_test_case(case);
     }
     let of_runs = suite.runs().filter_map(|run| run.counts_as).fold(Verdict::Pass, Verdict::combine);
     if !suite.merge_problems().is_empty() {
@@ -74,7 +77,7 @@ fn whole(suite: &SuiteFile, verdict: Verdict, why: &str) -> TestCase {
     case
 }
 
-fn case(suite: &SuiteFile, row: &Row, run: &Run) -> TestCase {
+fn case(suite: &SuiteFile, row: &Row, run: &Run, notes: &[String]) -> TestCase {
     let mut case = TestCase::new(format!("{}, seed {}", visible(&row.name), run.seed), status(run));
     case.set_classname(class_name(&suite.name));
     if let Some(took) = run.took_ms {
@@ -90,9 +93,8 @@ fn case(suite: &SuiteFile, row: &Row, run: &Run) -> TestCase {
         let how = if row.judge { "expected" } else { "measured only" };
         case.set_system_out(format!("{how}: {verdict}\n{}", text(&run.reasons)));
     }
-    let notes = suite.notes_of(row);
     if !notes.is_empty() {
-        case.set_system_err(text(&notes));
+        case.set_system_err(text(notes));
     }
     case
 }

@@ -46,7 +46,8 @@ pub(super) fn check(directory: &Path, given: &Path, json: bool) -> Result<Verdic
     let mut suite =
         suite.with_context(|| format!("{} lists no runs", folder.suite_json().display())).usage()?;
 
-    let recorded = suite.clone();
+    let recorded_notes = suite.notes.clone();
+    let recorded_baselines = suite.baselines.clone();
     let mut is_revised = false;
     for row in 0..suite.rows.len() {
         is_revised |= check_row(&mut suite, row, &folder, given).environment()?;
@@ -60,7 +61,7 @@ pub(super) fn check(directory: &Path, given: &Path, json: bool) -> Result<Verdic
     } else {
         // What the runs stored describes their recorded results.
         let is_as_recorded =
-            !is_revised && suite.notes == recorded.notes && suite.baselines == recorded.baselines;
+            !is_revised && suite.notes == recorded_notes && suite.baselines == recorded_baselines;
         let runs = if is_as_recorded { SuiteRuns::read(&folder, &suite) } else { SuiteRuns::default() };
         print_summary(&Summary::of_suite(&suite, &runs));
     }
