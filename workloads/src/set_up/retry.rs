@@ -49,7 +49,7 @@ impl<'a> Retrier<'a> {
         Self { client, workload, began, renewed: Mutex::new(began), rejections: RejectionCount::default() }
     }
 
-    /// The first rejection is final. That is for requests so numerous that pauses would add up.
+    /// For one request, whose first rejection is final. It is one of so many that pauses would add up.
     pub(crate) fn without_repeating_rejections(self) -> Self {
         Self { rejections: RejectionCount(TRIES.into()), ..self }
     }
@@ -88,7 +88,10 @@ impl<'a> Retrier<'a> {
     ) -> Result<T, PrepareError> {
         loop {
             match attempt(node).await {
-                Ok(output) => return Ok(output),
+                Ok(output) => {
+                    self.rejections.restart();
+                    return Ok(output);
+                }
                 Err(failure) => self.give_up_or_wait(node, operation, failure).await?,
             }
             node += 1;
@@ -146,6 +149,11 @@ impl<'a> Retrier<'a> {
 pub(crate) struct RejectionCount(AtomicUsize);
 
 impl RejectionCount {
+    /// The next request gets all its tries.
+    fn restart(&self) {
+        self.0.store(0, Ordering::Relaxed);
+    }
+
     /// Whether this is a rejection that is not yet final. If so it pauses, and the caller must repeat the request.
     pub(crate) async fn should_repeat(&self, failure: &Failure) -> bool {
         if !is_unsupported(failure) && !matches!(kind_of(failure), Obstacle::Refusal) {
@@ -218,4 +226,45 @@ fn is_cancelled_for_now(failure: &Failure) -> bool {
     let text = failure.to_string();
     let mut words = text.split(|letter: char| !letter.is_alphanumeric());
     words.any(|word| word.starts_with("TransactionConflict") || ErrorClass::of(word).is_throttling())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::dynamodb::{ClientConfig, ClientFactory, Credentials, Endpoint, Identity};
+
+    /// Nothing is sent through it.
+    fn client() -> Client {
+        let endpoint = Endpoint { name: "n1".into(), url: "http://127.0.0.1:1".into(), connect_to: None };
+        let credentials = Credentials::from_keys("AKIDEXAMPLE", "secret", None);
+        let identity = Identity { credentials, region: "us-east-1".into(), source: "test".into() };
+        let config = ClientConfig {
+            endpoints: vec![endpoint],
+            identity,
+            timeout: PATIENCE,
+            cacert: None,
+            caps: Default::default(),
+        };
+        ClientFactory::new(config).unwrap().client(0).unwrap()
+    }
+
+    async fn is_served_after(retrier: &Retrier<'_>, rejections: usize) -> bool {
+        let sent = &AtomicUsize::new(0);
+        let attempt = |_| async move {
+            let is_rejected = sent.fetch_add(1, Ordering::Relaxed) < rejections;
+            if is_rejected { Err(Failure::new("ValidationException", "")) } else { Ok(()) }
+        };
+        retrier.repeat("PutItem", 0, attempt).await.is_ok()
+    }
+
+    #[tokio::test]
+    async fn each_request_of_a_retrier_gets_all_its_tries() {
+        let client = client();
+        let retrier = Retrier::new(&client, "w");
+        assert!(is_served_after(&retrier, TRIES - 1).await);
+        assert!(is_served_after(&retrier, TRIES - 1).await);
+        assert!(!is_served_after(&retrier, TRIES).await);
+
+        assert!(!is_served_after(&Retrier::new(&client, "w").without_repeating_rejections(), 1).await);
+    }
 }
