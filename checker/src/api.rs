@@ -33,8 +33,8 @@ mod wire;
 mod write;
 
 pub use cases::{
-    CaseRecord, Ending, Exchange, Failure, Group, Irregularity, Ledger, Source, Standing, group_by_features,
-    group_cases,
+    CaseRecord, Ending, Exchange, Failure, Group, Irregularity, Ledger, Source, Standing, StepResult,
+    group_by_features, group_cases,
 };
 pub use database::{Database, Verdict};
 pub use expression::{Action, Comparator, Condition, Operand, Path, Segment};

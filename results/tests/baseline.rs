@@ -5,7 +5,7 @@ use std::fs;
 
 use growler_checker::anomaly::admits;
 use growler_checker::finding::{BaselineStatus, Facts, Finding};
-use growler_checker::internal::api::{CaseFailure, CaseOutcome, CaseStatus, Cases, cases_of};
+use growler_checker::internal::api::{CaseFailure, CaseOutcome, CaseStatus, Cases, StepResult, cases_of};
 use growler_checker::internal::features::FeatureStatus;
 use growler_checker::internal::{Finished, Progress, Report};
 use growler_checker::verdict::{Anomaly, Validity};
@@ -65,6 +65,7 @@ fn status(result: &str, op: u64) -> CaseStatus {
         name: name.to_owned(),
         is_violation,
         result: result.to_owned(),
+        later_steps: Vec::new(),
         group: if is_violation { vec![0] } else { Vec::new() },
         finding: Some(finding("api", name, op)),
     }))
@@ -119,24 +120,43 @@ fn a_gate_fails_only_if_a_case_got_worse() {
     }
 }
 
+/// A run in which these steps of the case `a` are wrong, after a warning.
+fn after_warning(steps: &[(usize, &str)]) -> VerdictInput {
+    let mut outcomes = cases_of(&cases("a=warning b c").evaluation).unwrap().clone();
+    let CaseStatus::Failed(failure) = &mut outcomes.outcomes[0].status else { panic!("a passed") };
+    failure.later_steps =
+        steps.iter().map(|&(step, result)| StepResult { step, result: result.to_owned() }).collect();
+    run_with("api", Vec::new(), Some(outcomes))
+}
+
 #[test]
 fn a_case_that_differs_only_in_a_later_step_names_that_step() {
-    let mut now = cases("a=warning b c");
-    let before = record(&now);
-    let mut outcomes = cases_of(&now.evaluation).unwrap().clone();
-    let CaseStatus::Failed(failure) = &mut outcomes.outcomes[0].status else { panic!("a passed") };
-    failure.result.push_str("; step 3: count: 2");
-    now = run_with("api", Vec::new(), Some(outcomes));
-    now.baseline = Some(Gate::new("b.json".to_owned(), "w", Some(before), &SWEEP.into()));
-    let results = Results::decide(&now, &admits);
+    let before = after_warning(&[(3, "count: 2")]);
+    for (steps, difference) in [
+        (&[(3, "count: 2"), (5, "count: 0")][..], "step 5: count: 0"),
+        (&[(3, "count: 1")], "step 3: count: 1 (was count: 2)"),
+        (&[], "step 3: no longer wrong (was count: 2)"),
+    ] {
+        let results = gate(&before, after_warning(steps), &SWEEP);
 
-    assert_eq!(results.verdict, Violation);
-    assert_eq!(
-        results.reasons,
-        ["new: a: step 3: count: 2, after the recorded valid-request-rejected at step 2"]
-    );
-    assert!(results.findings.is_empty(), "it would show the recorded step as new");
-    assert!(junit::render(&results, &TestFile::default()).unwrap().contains("<failure"));
+        assert_eq!(results.verdict, Violation);
+        assert_eq!(
+            results.reasons,
+            [format!("new: a: {difference}, after the recorded valid-request-rejected at step 2")]
+        );
+        assert!(results.findings.is_empty(), "it would show the recorded step as new");
+        assert!(junit::render(&results, &TestFile::default()).unwrap().contains("<failure"));
+    }
+}
+
+#[test]
+fn recorded_later_steps_are_stored_and_known() {
+    let steps = [(3, "count: 2"), (10, "count: 0")];
+    let recorded = record(&after_warning(&steps));
+    let stored = serde_json::to_string(&recorded).unwrap();
+
+    assert_eq!(serde_json::from_str::<Record>(&stored).unwrap(), recorded);
+    assert_eq!(gate(&after_warning(&steps), after_warning(&steps), &SWEEP).verdict, Pass);
 }
 
 #[test]

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use growler_checker::internal::api::StepResult;
+
 /// Which cases run, and which of their failures are shrunk. By default the sweep runs, and then random cases.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct CasePlan {
@@ -28,6 +30,8 @@ pub struct KnownFailure {
     pub name: String,
     /// The normalised wrong result.
     pub result: String,
+    /// After a warning: the later steps that were wrong too.
+    pub later_steps: Vec<StepResult>,
     /// Whether it was no violation. For an index or a stream, that means that it did not catch up.
     pub is_warning: bool,
 }

@@ -16,7 +16,7 @@ mod source;
 mod traits;
 
 pub use exchange::Exchange;
-pub use failure::{Failure, Irregularity};
+pub use failure::{Failure, Irregularity, StepResult};
 pub use grouping::{Group, group_by_features, group_cases};
 pub use ledger::Ledger;
 pub use record::{CaseRecord, Standing};

@@ -2,7 +2,7 @@
 
 use growler_checker::Evaluation;
 use growler_checker::history::Names;
-use growler_checker::internal::api::{CaseStatus, cases_of};
+use growler_checker::internal::api::{CaseStatus, StepResult, cases_of};
 use serde_json::{Value, json};
 
 use super::notation::{history, operation};
@@ -80,9 +80,13 @@ impl Run {
         evaluated(&Vec::from_iter(events), "api", "dynamodb-region")
     }
 
-    fn outcome(&self, id: &str) -> String {
+    fn status(&self, id: &str) -> CaseStatus {
         let evaluation = self.evaluation();
-        match &cases_of(&evaluation).unwrap().outcomes.iter().find(|case| case.id == id).unwrap().status {
+        cases_of(&evaluation).unwrap().outcomes.iter().find(|case| case.id == id).unwrap().status.clone()
+    }
+
+    fn outcome(&self, id: &str) -> String {
+        match self.status(id) {
             CaseStatus::Failed(failure) => format!("{} {}: {}", failure.step, failure.name, failure.result),
             status => format!("{status:?}"),
         }
@@ -110,8 +114,12 @@ fn neither_a_warning_nor_a_server_error_hides_a_later_violation() {
 #[test]
 fn a_warning_carries_the_wrong_results_of_later_steps() {
     let rejected = r#"{"get": 2} => invalid"#;
-    let outcome = Run::new().case("a", &[rejected, PUT, rejected]).outcome("a");
-    assert!(outcome.ends_with("; step 3: outcome: ValidationException"), "{outcome}");
+    let status = Run::new().case("a", &[rejected, PUT, rejected]).status("a");
+    let CaseStatus::Failed(failure) = status else { panic!("{status:?}") };
+
+    let result = "outcome: ValidationException";
+    assert_eq!((failure.step, failure.result.as_str()), (1, result));
+    assert_eq!(failure.later_steps, [StepResult { step: 3, result: result.to_owned() }]);
 }
 
 #[test]

@@ -122,6 +122,7 @@ pub(crate) fn case_plan(gate: Option<&Gate>, only: Option<String>) -> CasePlan {
                 step: failure.step,
                 name: failure.name.clone(),
                 result: failure.result.clone(),
+                later_steps: failure.later_steps.clone(),
                 is_warning: failure.warning,
             },
         )

@@ -104,11 +104,15 @@ impl fmt::Display for Change {
         f.write_str(self.case.as_ref().unwrap_or(&self.name))?;
         if let (Some(now), Some(before)) = (&self.now, &self.before)
             && now.begins_like(before)
+            && let Some(step) = now.first_later_difference(before)
         {
-            let none = || "no later step is wrong".to_owned();
-            let later = now.later_steps().unwrap_or_else(none);
-            let was = before.later_steps().map(|steps| format!(" (was {steps})")).unwrap_or_default();
-            return write!(f, ": {later}{was}, after the recorded {} at step {}", now.name, now.step);
+            let result = now.later_result(step).unwrap_or("no longer wrong");
+            let was = before.later_result(step).map(|result| format!(" (was {result})")).unwrap_or_default();
+            return write!(
+                f,
+                ": step {step}: {result}{was}, after the recorded {} at step {}",
+                now.name, now.step
+            );
         }
         if let Some(now) = &self.now {
             write!(f, ": {now}")?;

@@ -4,14 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use growler_checker::internal::IndexSort;
-use growler_checker::internal::api::CaseFailure;
+use growler_checker::internal::api::{CaseFailure, StepResult};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::case_set;
-
-/// In a result, this precedes each later step that was wrong too.
-const LATER_STEP: &str = "; step ";
 
 /// How a case failed.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -24,6 +21,9 @@ pub struct Failure {
     pub result: String,
     /// The step with the wrong result, from 1.
     pub step: usize,
+    /// After a warning: the later steps that were wrong too.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub later_steps: Vec<StepResult>,
     /// Whether it was only a warning.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub warning: bool,
@@ -35,27 +35,31 @@ impl Failure {
             step: failure.step,
             name: failure.name.clone(),
             result: failure.result.clone(),
+            later_steps: failure.later_steps.clone(),
             warning: !failure.is_violation,
         }
     }
 
     /// Whether the server did the same. It is `--promise` that makes it a warning or not.
-    pub(super) fn matches(&self, other: &CaseFailure) -> bool {
-        self.step == other.step && self.name == other.name && self.result == other.result
+    pub(super) fn matches(&self, other: &Self) -> bool {
+        self.begins_like(other) && self.later_steps == other.later_steps
     }
 
     /// Whether the first wrong step is the same in both, whatever followed it.
     pub(super) fn begins_like(&self, other: &Self) -> bool {
-        self.step == other.step && self.name == other.name && self.split().0 == other.split().0
+        self.step == other.step && self.name == other.name && self.result == other.result
     }
 
-    /// The wrong results after the first: `step 3: count: 2`.
-    pub(super) fn later_steps(&self) -> Option<String> {
-        self.split().1.map(|steps| format!("step {steps}"))
+    /// The first of the later steps whose results differ.
+    pub(super) fn first_later_difference(&self, other: &Self) -> Option<usize> {
+        let steps = self.later_steps.iter().chain(&other.later_steps).map(|later| later.step);
+        steps.filter(|step| self.later_result(*step) != other.later_result(*step)).min()
     }
 
-    fn split(&self) -> (&str, Option<&str>) {
-        self.result.split_once(LATER_STEP).map_or((&self.result, None), |(first, later)| (first, Some(later)))
+    /// The result of a later step, if it was wrong.
+    pub(super) fn later_result(&self, step: usize) -> Option<&str> {
+        let later = self.later_steps.iter().find(|later| later.step == step)?;
+        Some(&later.result)
     }
 }
 

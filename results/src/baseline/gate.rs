@@ -138,7 +138,7 @@ impl Gate {
     }
 
     fn case_status(&self, case: &CaseOutcome, failure: &CaseFailure) -> BaselineStatus {
-        if self.record.failures.get(&case.id).is_some_and(|known| known.matches(failure)) {
+        if self.record.failures.get(&case.id).is_some_and(|known| known.matches(&Failure::of(failure))) {
             BaselineStatus::Known
         } else if self.update && !case.is_random {
             BaselineStatus::Accepted

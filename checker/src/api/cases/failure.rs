@@ -1,6 +1,5 @@
 //! A wrong response with the requests that led to it, and the form in which two runs can compare it.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use base64::Engine;
@@ -31,7 +30,7 @@ pub struct Failure {
     /// The positions of the earlier requests that did not end as on DynamoDB.
     pub irregular: Vec<(usize, Irregularity)>,
     /// After a warning: the wrong results of later steps, so that a known warning hides no new one.
-    pub later: BTreeMap<usize, String>,
+    pub later_steps: Vec<StepResult>,
     pub ops: Vec<u64>,
     pub prefix: Option<Text>,
     /// An index or stream lacked something at a deadline that is no bound.
@@ -40,6 +39,16 @@ pub struct Failure {
     pub is_reproduced: bool,
     /// None of them can be left out.
     pub is_minimal: bool,
+}
+
+/// The wrong result of one step of a case.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct StepResult {
+    /// The step, from 1.
+    pub step: usize,
+    /// The wrong result, without what differs between runs.
+    pub result: String,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -75,7 +84,7 @@ impl Failure {
             requests,
             ops,
             irregular: Vec::new(),
-            later: BTreeMap::new(),
+            later_steps: Vec::new(),
             prefix: None,
             is_overdue: false,
             is_reproduced: false,
@@ -109,6 +118,11 @@ impl Failure {
         !self.is_overdue && !has_new_error && (self.kind == original.kind || (is_stored && is_symptom))
     }
 
+    /// Whether the same steps got the same wrong results.
+    pub(super) fn has_same_results(&self, other: &Self) -> bool {
+        self.step == other.step && self.result() == other.result() && self.later_steps == other.later_steps
+    }
+
     fn follows_server_error(&self) -> bool {
         self.irregular.iter().any(|(_, irregularity)| *irregularity == Irregularity::ServerError)
     }
@@ -140,9 +154,7 @@ impl Failure {
 
         let aspect = json!(aspect);
         let member = member.map(|at| format!(" of member {}", at + 1)).unwrap_or_default();
-        let mut parts = vec![format!("{}{member}: {value}", aspect.as_str().unwrap_or_default())];
-        parts.extend(self.later.iter().map(|(step, result)| format!("step {}: {result}", step + 1)));
-        abridged(parts.join("; "))
+        abridged(format!("{}{member}: {value}", aspect.as_str().unwrap_or_default()))
     }
 
     /// Which items a broken page or segment holds depends on the order of a Scan, or of equal index keys.

@@ -104,9 +104,7 @@ impl CaseRecord {
 
     fn add_error(&mut self, failure: &Failure, is_calm: bool) {
         match &mut self.error {
-            Some(earlier)
-                if (earlier.failure.step, earlier.failure.result()) == (failure.step, failure.result()) =>
-            {
+            Some(earlier) if earlier.failure.has_same_results(failure) => {
                 earlier.count += 1;
                 earlier.calm += u32::from(is_calm);
                 earlier.failure.is_reproduced = true;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::exchange::Exchange;
-use super::failure::{Failure, Irregularity};
+use super::failure::{Failure, Irregularity, StepResult};
 use super::past::{Past, Resting};
 use crate::api::database::{Database, Verdict};
 use crate::api::feature::Features;
@@ -237,7 +237,9 @@ impl Replay {
         for warning in
             self.failure.iter_mut().chain(&mut error).filter(|failure| !failure.kind.is_violation())
         {
-            warning.later = self.results.clone().split_off(&warning.step.saturating_add(1));
+            let later = self.results.iter().filter(|(step, _)| **step > warning.step);
+            warning.later_steps =
+                later.map(|(step, result)| StepResult { step: step + 1, result: result.clone() }).collect();
         }
 
         let is_complete = judged == self.attempt.steps;

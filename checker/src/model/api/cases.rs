@@ -169,6 +169,7 @@ fn case_failure(
         name: anomaly_name(failure.kind).to_owned(),
         is_violation: summary.is_violation(failure),
         result: failure.result(),
+        later_steps: failure.later_steps.clone(),
         group: Vec::new(),
         finding: Some(finding),
     }

@@ -124,6 +124,7 @@ impl Selection {
             known.step == failure.step + 1
                 && known.name == anomaly_name(failure.kind)
                 && known.result == failure.result()
+                && known.later_steps == failure.later_steps
         })
     }
 
