@@ -73,7 +73,7 @@ pub mod internal {
     pub mod features {
         pub use crate::dynamodb::indexes::backfill::{ADDED_INDEX, REJECTED, REQUESTED};
         pub use crate::evaluation::features_of;
-        pub use crate::verdict::features::{FeatureStatus, FeatureSupport, TRIES, says_unsupported};
+        pub use crate::verdict::features::{FeatureStatus, FeatureSupport, TRIES};
     }
     pub use crate::accounting::checks::RuleSource;
     pub use crate::accounting::final_coverage::{FinalCoverage, RunCoverage};
@@ -87,7 +87,7 @@ pub mod internal {
     pub use crate::collections::index_sort::IndexSort;
     pub use crate::convergence::faults::{Fault, faults};
     pub use crate::dynamodb::diagnosis::diagnose_findings;
-    pub use crate::dynamodb::error_class::{ClientFailure, ErrorClass};
+    pub use crate::dynamodb::error_class::{ClientFailure, ErrorClass, concerns_access, says_unsupported};
     pub use crate::evaluation::{
         DISCARDED_RESULT, Finished, Obstacle, Plan, Progress, obstacles, obstacles_with_baseline, with_run,
     };

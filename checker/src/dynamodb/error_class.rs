@@ -1,4 +1,4 @@
-//! What the name of an error in a history says about its cause. Clients, checks and reports share this classification.
+//! What an error in a history says about its cause. Clients, checks and reports share this classification.
 
 /// The cause of an error, or of a transaction's cancellation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,6 +46,45 @@ impl ErrorClass {
     pub fn is_protocol_error(self) -> bool {
         matches!(self, Self::Client(failure) if failure != ClientFailure::Busy)
     }
+}
+
+/// Whether the server states, by status, error name or message, that it lacks what was requested.
+#[must_use]
+pub fn says_unsupported(name: &str, message: &str) -> bool {
+    name == "http-501" || (concerns_request(name) && [name, message].into_iter().any(denies_support))
+}
+
+/// Whether an error is about the caller or the table, and so says nothing about the server's features.
+#[must_use]
+pub fn concerns_access(name: &str) -> bool {
+    const IN_NAMES: [&str; 8] =
+        ["Access", "Auth", "Credential", "Forbidden", "Resource", "Signature", "Token", "UnrecognizedClient"];
+    matches!(name, "http-401" | "http-403" | "http-407") || IN_NAMES.iter().any(|part| name.contains(part))
+}
+
+/// Whether an error is the server's response to what was requested. The client's own errors have lower-case names, and may quote
+/// the operating system: "address family not supported".
+fn concerns_request(name: &str) -> bool {
+    let is_response =
+        name.starts_with(char::is_uppercase) || name.starts_with("http-4") || name == "http-500";
+    is_response && !concerns_access(name) && !ErrorClass::of(name).is_throttling()
+}
+
+fn denies_support(text: &str) -> bool {
+    const STATEMENTS: [&str; 7] = [
+        "unknownoperation",
+        "unsupported",
+        "notsupport",
+        "doesntsupport",
+        "unimplemented",
+        "notimplemented",
+        "nothandled",
+    ];
+    let mut letters: String = text.to_lowercase().chars().filter(char::is_ascii_alphabetic).collect();
+    for filler in ["yet", "been", "currently"] {
+        letters = letters.replace(filler, "");
+    }
+    STATEMENTS.iter().any(|words| letters.contains(words))
 }
 
 /// Why a user's client gave no usable response.

@@ -24,25 +24,6 @@ pub enum FeatureStatus {
 /// The status of each feature that was tried. Baselines store the names, so those must not change.
 pub type FeatureSupport = BTreeMap<String, FeatureStatus>;
 
-/// Whether the text of a server's error says that the server lacks what was requested.
-#[must_use]
-pub fn says_unsupported(error: &str) -> bool {
-    const STATEMENTS: [&str; 7] = [
-        "unknownoperation",
-        "unsupported",
-        "notsupport",
-        "doesntsupport",
-        "unimplemented",
-        "notimplemented",
-        "nothandled",
-    ];
-    let mut letters: String = error.to_lowercase().chars().filter(char::is_ascii_alphabetic).collect();
-    for filler in ["yet", "been", "currently"] {
-        letters = letters.replace(filler, "");
-    }
-    error.contains("http-501") || STATEMENTS.iter().any(|words| letters.contains(words))
-}
-
 /// How the requests for one feature ended in a history.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Attempts {

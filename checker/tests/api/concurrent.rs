@@ -184,6 +184,8 @@ fn a_foreign_error_is_a_rejection_only_if_the_server_says_that_it_lacks_the_oper
         (json!(["http-500", "this action has not been implemented"]), Missing),
         (json!("UnsupportedOperationException"), Missing),
         (json!(["http-500", "out of memory"]), Undecided),
+        (json!(["http-500", "no shard for table http-501"]), Undecided),
+        (json!(["http-403", "anonymous requests are not supported"]), Undecided),
         (json!(["not-connected", "Address family not supported"]), Undecided),
     ] {
         let mut events = sequential(&[r#"{"delete": 1} => fail"#; 3]);

@@ -4,13 +4,14 @@
 //! page by itself.
 
 use growler_checker::dynamodb::item::LARGE;
+use growler_checker::internal::concerns_access;
 use growler_checker::internal::features::TRIES;
 
 use crate::builtin::items::{GET, Items, Mix, PUT, QUERY, SCAN, UPDATE, read, write};
 use crate::descriptor::prelude::*;
 use crate::generator::together;
 use crate::pages::Options;
-use crate::set_up::error::{concerns_access, is_rejection};
+use crate::set_up::error::is_rejection;
 use crate::set_up::features::{Feature, FeatureSupport, Omission};
 use crate::set_up::retry::PAUSE_AFTER_REJECTION;
 
@@ -82,7 +83,7 @@ impl Pagination {
 
         let Err(failures) = outcome else { return Ok(None) };
         let last = failures.last().expect("a request is sent at least once");
-        if concerns_access(last) {
+        if concerns_access(&last.error) {
             return Err(PrepareError::rejected(client, SCAN_PAGES.name(), "large items", "", last));
         }
         let omission = if failures.iter().all(is_rejection) { Omission::Missing } else { Omission::Failed };

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use growler_checker::internal::features::says_unsupported;
+use growler_checker::internal::{concerns_access, says_unsupported};
 
 use crate::dynamodb::{Client, Failure};
 
@@ -148,7 +148,7 @@ impl PrepareError {
         failure: &Failure,
     ) -> Self {
         let reason = format!("it rejects {operation}{context}: {failure}");
-        if concerns_access(failure) {
+        if concerns_access(&failure.error) {
             let endpoint = client.endpoint(client.home()).url.clone();
             SetUpError::Refused { endpoint, operation, reason: failure.to_string() }.into()
         } else if is_unsupported(failure) {
@@ -159,20 +159,9 @@ impl PrepareError {
     }
 }
 
-/// Whether an error is about the caller or the table, and so says nothing about the server's features.
-pub(crate) fn concerns_access(failure: &Failure) -> bool {
-    const IN_NAMES: [&str; 8] =
-        ["Access", "Auth", "Credential", "Forbidden", "Resource", "Signature", "Token", "UnrecognizedClient"];
-    let name = failure.error.as_str();
-    matches!(name, "http-401" | "http-403" | "http-407") || IN_NAMES.iter().any(|part| name.contains(part))
-}
-
-/// Whether the server states, by status, error name or message, that it lacks what was requested.
+/// Whether the server states that it lacks what was requested.
 pub(crate) fn is_unsupported(failure: &Failure) -> bool {
-    // The client's own errors quote the operating system: "address family not supported".
-    let is_response = failure.is_refusal() || failure.error == "http-500";
-    failure.error == "http-501"
-        || (is_response && !concerns_access(failure) && says_unsupported(&failure.to_string()))
+    says_unsupported(&failure.error, &failure.message)
 }
 
 /// Whether the server does not accept an optional parameter or call: it says so, or rejects a valid request as invalid.
@@ -184,7 +173,7 @@ pub(crate) fn rejects_shape(failure: &Failure) -> bool {
 
 /// Whether the server rejects a request for what it asks, whatever the error's name.
 pub(crate) fn is_rejection(failure: &Failure) -> bool {
-    is_unsupported(failure) || (failure.is_refusal() && !concerns_access(failure))
+    is_unsupported(failure) || (failure.is_refusal() && !concerns_access(&failure.error))
 }
 
 #[cfg(test)]
@@ -216,6 +205,8 @@ mod tests {
             ("http-500", "The action has not been implemented", (true, true)),
             ("ValidationException", "1 validation error detected", (false, true)),
             ("http-500", "Internal server error", (false, false)),
+            ("http-500", "no shard for table http-501", (false, false)),
+            ("http-505", "HTTP Version Not Supported", (false, false)),
             ("AccessDeniedException", "no policy allows dynamodb:Scan", (false, false)),
             ("IncompleteSignatureException", "Unsupported AWS 'algorithm'", (false, false)),
             ("UnrecognizedClientException", "The security token is invalid", (false, false)),

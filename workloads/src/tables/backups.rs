@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use growler_checker::internal::concerns_access;
 use parking_lot::Mutex;
 
 use super::leftovers::{LISTER, PAGES_OF_NAMES, endless};
@@ -10,7 +11,7 @@ use super::tracker;
 use crate::dynamodb::request::DeleteTable;
 use crate::dynamodb::request::backup::{DeleteBackup, ListBackups, UpdateContinuousBackups};
 use crate::dynamodb::{Client, Request};
-use crate::set_up::error::{PrepareError, SetUpError, concerns_access, rejects_shape};
+use crate::set_up::error::{PrepareError, SetUpError, rejects_shape};
 use crate::set_up::retry::Retrier;
 
 const NOT_FOUND: &str = "BackupNotFoundException";
@@ -42,7 +43,7 @@ async fn list(client: &Client, prefix: &str) -> Result<Option<Vec<Backup>>, SetU
         let page = match client.send(client.home(), &request).await.outcome.into_result() {
             Ok(page) => page,
             Err(failure)
-                if rejects_shape(&failure) || (failure.is_refusal() && concerns_access(&failure)) =>
+                if rejects_shape(&failure) || (failure.is_refusal() && concerns_access(&failure.error)) =>
             {
                 return Ok(None);
             }

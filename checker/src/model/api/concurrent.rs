@@ -4,14 +4,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{outcome, request};
-use crate::api::{Call, Item, Outcome, Request, Response, Schema, Support, Text, Transition, transition};
+use crate::api::{Call, Item, Outcome, Request, Response, Schema, Text, Transition, transition};
+use crate::dynamodb::error_class::says_unsupported;
 use crate::finding::{Note, NoteKind};
 use crate::history::{History, Operation};
 use crate::linearizability::modelled::{
     Modelled, Names, Said, Translated, Vocabulary, VocabularyError, Weak,
 };
 use crate::specification::Model;
-use crate::verdict::features::{Attempts, FeatureStatus, FeatureSupport, TRIES, says_unsupported};
+use crate::verdict::features::{Attempts, FeatureStatus, FeatureSupport, TRIES};
 use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, Report, Validity, judge_by_examining};
 
@@ -111,7 +112,8 @@ fn attempts_by_operation(history: &History<'_>) -> BTreeMap<&'static str, Attemp
 fn is_unsupported(operation: &Operation<'_>) -> bool {
     let Some(error) = operation.error() else { return false };
     let name = error.get(0).unwrap_or(error).as_str().unwrap_or_default();
-    Support::is_server_error(name) && says_unsupported(&error.to_string())
+    let message = error[1].as_str().unwrap_or_default();
+    says_unsupported(name, message)
 }
 
 struct Items<'s> {

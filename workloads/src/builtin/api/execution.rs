@@ -4,6 +4,7 @@
 //! so is *ok*. Only a request that the server did not get to evaluate is *fail*.
 
 use growler_checker::internal::api::{Call, Poll, Request, Search, Syntax};
+use growler_checker::internal::concerns_access;
 use serde::de::IgnoredAny;
 use serde::{Serialize, Serializer};
 use serde_json::{Map, Value, json};
@@ -13,7 +14,6 @@ use crate::builtin::stream::consumer::{Consumer, Delivery};
 use crate::dynamodb::outcome::Seen;
 use crate::dynamodb::request::RequestKind;
 use crate::dynamodb::{self, Answer, Client, Failure, Outcome};
-use crate::set_up::error::concerns_access;
 
 /// Pages of one read. A table has a few items, and a server may end a page after each partition.
 const PAGES_MAX: usize = 256;
@@ -91,7 +91,7 @@ fn rejection(failure: &Failure) -> Option<&str> {
         name @ ("TransactionCanceledException"
         | "ResourceNotFoundException"
         | "IdempotentParameterMismatchException") => Some(name),
-        name => (is_known(name) && failure.is_refusal() && !concerns_access(failure)).then_some(name),
+        name => (is_known(name) && failure.is_refusal() && !concerns_access(name)).then_some(name),
     }
 }
 
