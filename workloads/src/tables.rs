@@ -276,7 +276,10 @@ async fn describe_until(
         match describe(client, node, table_name).await {
             Ok(table) => match pending(&table) {
                 Some(state) => tracker::wait(client, retrier, node, "CreateTable", state).await?,
-                None => return Ok(table),
+                None => {
+                    retrier.renew();
+                    return Ok(table);
+                }
             },
             Err(failure) => retrier.give_up_or_wait(node, DescribeTable::OPERATION, failure).await?,
         }

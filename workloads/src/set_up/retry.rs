@@ -59,9 +59,10 @@ impl<'a> Retrier<'a> {
         self.rejections.should_repeat(failure).await
     }
 
-    /// The system has shown that it is at work, so the next obstacle gets its full time.
+    /// The system has shown that it is at work, so the next obstacle gets its full time and all its tries.
     pub(crate) fn renew(&self) {
         *self.renewed.lock() = Instant::now();
+        self.rejections.restart();
     }
 
     pub(crate) fn waited(&self) -> Duration {
@@ -89,7 +90,7 @@ impl<'a> Retrier<'a> {
         loop {
             match attempt(node).await {
                 Ok(output) => {
-                    self.rejections.restart();
+                    self.renew();
                     return Ok(output);
                 }
                 Err(failure) => self.give_up_or_wait(node, operation, failure).await?,
@@ -149,7 +150,6 @@ impl<'a> Retrier<'a> {
 pub(crate) struct RejectionCount(AtomicUsize);
 
 impl RejectionCount {
-    /// The next request gets all its tries.
     fn restart(&self) {
         self.0.store(0, Ordering::Relaxed);
     }

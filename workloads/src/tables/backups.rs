@@ -55,6 +55,7 @@ async fn list(client: &Client, prefix: &str) -> Result<Option<Vec<Backup>>, SetU
                 continue;
             }
         };
+        retrier.renew();
         let live =
             page.backup_summaries.into_iter().filter(|one| one.backup_status.as_deref() != Some("DELETED"));
         let all = live.map(|one| Backup { name: one.backup_name, arn: one.backup_arn });

@@ -99,6 +99,8 @@ impl Own {
             retrier.give_up_or_wait(node, CreateTable::OPERATION, failure).await?;
             node += 1;
         }
+        retrier.renew();
+
         let building = |table: &TableDescription| {
             let index = table.global_indexes.iter().find(|index| index.index_status == "CREATING")?;
             Some(format!("index {} of table {} is CREATING", index.index_name, self.name))

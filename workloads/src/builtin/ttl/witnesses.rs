@@ -88,6 +88,7 @@ impl Expiring {
                     continue 'scripts;
                 }
             }
+            retrier.renew();
             self.witnesses.push(key);
         }
         Ok(())
@@ -100,7 +101,6 @@ impl Expiring {
         let written = Instant::now();
         loop {
             let delay = written.elapsed().saturating_sub(Duration::from_secs(SECONDS));
-            retrier.renew();
             if retrier.ask(&self.table.get(self.table.only("probe"), true)).await?.item.is_none() {
                 return Ok(Some(delay));
             }
