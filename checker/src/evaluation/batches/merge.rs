@@ -79,6 +79,10 @@ impl Sum {
     }
 
     fn add(&mut self, check: &str, mut other: Self) {
+        assert!(
+            is_additive(&self.outcome) && is_additive(&other.outcome),
+            "the check {check} cannot run in batches"
+        );
         self.operations += other.operations;
         self.has_gaps |= other.has_gaps;
         self.faulty_batches += other.faulty_batches;
@@ -116,6 +120,11 @@ impl Sum {
         }
         self.outcome
     }
+}
+
+/// Cases and features are decided on the whole history: a feature may be rejected too rarely in each batch to count as missing.
+fn is_additive(outcome: &Finished) -> bool {
+    outcome.cases.is_none() && outcome.features.is_empty()
 }
 
 /// A finding may rely on the earlier ones of its key, so a key keeps all or none.
