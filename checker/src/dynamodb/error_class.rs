@@ -1,5 +1,7 @@
 //! What an error in a history says about its cause. Clients, checks and reports share this classification.
 
+use crate::api::Support;
+
 /// The cause of an error, or of a transaction's cancellation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ErrorClass {
@@ -62,12 +64,13 @@ pub fn concerns_access(name: &str) -> bool {
     matches!(name, "http-401" | "http-403" | "http-407") || IN_NAMES.iter().any(|part| name.contains(part))
 }
 
-/// Whether an error is the server's response to what was requested. The client's own errors have lower-case names, and may quote
-/// the operating system: "address family not supported".
+/// Whether an error is about what was requested. Others have such words too: "address family not supported", or "concurrent
+/// restores are not supported".
 fn concerns_request(name: &str) -> bool {
-    let is_response =
+    let is_from_api =
         name.starts_with(char::is_uppercase) || name.starts_with("http-4") || name == "http-500";
-    is_response && !concerns_access(name) && !ErrorClass::of(name).is_throttling()
+    let is_busy = name.contains("InUse");
+    is_from_api && Support::is_server_error(name) && !is_busy && !concerns_access(name)
 }
 
 fn denies_support(text: &str) -> bool {

@@ -214,7 +214,9 @@ mod tests {
             ("http-403", "anonymous requests are not supported", (false, false)),
             ("ResourceNotFoundException", "Table unsupported-1 not found", (false, false)),
             ("not-connected", "Address family not supported by protocol", (false, false)),
-            ("ThrottlingException", "", (false, false)),
+            ("ThrottlingException", "this rate is not supported", (false, false)),
+            ("LimitExceededException", "concurrent creations are not supported", (false, false)),
+            ("TableInUseException", "concurrent restores are not supported", (false, false)),
         ] {
             let failure = Failure::new(name, message);
             assert_eq!((is_unsupported(&failure), rejects_shape(&failure)), expected, "{failure}");
