@@ -135,6 +135,7 @@ fn a_case_that_differs_only_in_a_later_step_names_that_step() {
     for (steps, difference) in [
         (&[(3, "count: 2"), (5, "count: 0")][..], "step 5: count: 0"),
         (&[(3, "count: 1")], "step 3: count: 1 (was count: 2)"),
+        (&[(5, "count: 0")], "step 5: count: 0"),
         (&[], "step 3: no longer wrong (was count: 2)"),
     ] {
         let results = gate(&before, after_warning(steps), &SWEEP);

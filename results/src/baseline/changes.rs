@@ -104,7 +104,7 @@ impl fmt::Display for Change {
         f.write_str(self.case.as_ref().unwrap_or(&self.name))?;
         if let (Some(now), Some(before)) = (&self.now, &self.before)
             && now.begins_like(before)
-            && let Some(step) = now.first_later_difference(before)
+            && let Some(step) = now.later_step_not_in(before).or_else(|| before.later_step_not_in(now))
         {
             let result = now.later_result(step).unwrap_or("no longer wrong");
             let was = before.later_result(step).map(|result| format!(" (was {result})")).unwrap_or_default();

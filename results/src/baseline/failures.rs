@@ -50,10 +50,10 @@ impl Failure {
         self.step == other.step && self.name == other.name && self.result == other.result
     }
 
-    /// The first of the later steps whose results differ.
-    pub(super) fn first_later_difference(&self, other: &Self) -> Option<usize> {
-        let steps = self.later_steps.iter().chain(&other.later_steps).map(|later| later.step);
-        steps.filter(|step| self.later_result(*step) != other.later_result(*step)).min()
+    /// The first later step with a wrong result that the `other` failure lacks.
+    pub(super) fn later_step_not_in(&self, other: &Self) -> Option<usize> {
+        let later = self.later_steps.iter().find(|later| !other.later_steps.contains(later))?;
+        Some(later.step)
     }
 
     /// The result of a later step, if it was wrong.
