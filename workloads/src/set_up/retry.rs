@@ -145,7 +145,8 @@ impl<'a> Retrier<'a> {
     }
 }
 
-/// Counts the rejections of one request, so that a passing one neither ends a run nor leaves out a feature.
+/// Counts the rejections of one request, so that a passing one neither ends a run nor leaves out a feature. A probe that
+/// starts over after a failure counts as one request.
 #[derive(Debug, Default)]
 pub(crate) struct RejectionCount(AtomicUsize);
 

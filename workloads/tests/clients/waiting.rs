@@ -107,16 +107,18 @@ async fn a_table_is_waited_for_until_its_index_is_built_and_until_it_can_be_dele
 async fn rejections_between_served_requests_do_not_add_up_while_a_table_is_created() {
     let requests = AtomicUsize::new(0);
     let server = Server::start(move |_| {
-        let status = match requests.fetch_add(1, Ordering::SeqCst) {
-            2 | 5 => "CREATING",
-            8.. => "ACTIVE",
+        let (table, index) = match requests.fetch_add(1, Ordering::SeqCst) {
+            2 | 5 => ("CREATING", "CREATING"),
+            8 => ("ACTIVE", "CREATING"),
+            11.. => ("ACTIVE", "ACTIVE"),
             _ => return Reply::json(400, &json!({"__type": "x#ValidationException"})),
         };
-        Reply::json(200, &json!({"Table": {"TableStatus": status}}))
+        let indexes = json!([{"IndexName": "gsi", "IndexStatus": index}]);
+        Reply::json(200, &json!({"Table": {"TableStatus": table, "GlobalSecondaryIndexes": indexes}}))
     })
     .await;
     let mut workload = create("register", &shape(Mode::Strong, 2)).unwrap();
 
     workload.set_up(&server.client()).await.unwrap();
-    assert_eq!(server.seen.lock().unwrap().len(), 9);
+    assert_eq!(server.seen.lock().unwrap().len(), 12);
 }
