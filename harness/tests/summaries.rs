@@ -152,6 +152,44 @@ fn what_did_not_run_is_not_called_tested() {
 }
 
 #[test]
+fn many_untested_features_take_one_line_that_names_their_rows() {
+    let not_tested =
+        json!({"api": ["not tested: streams", "not tested: indexes"], "item": ["not tested: Scan"]});
+    let mut notes = not_tested.clone();
+    notes["item"] = json!(["not tested: Scan", "a table is left"]);
+    let rows = ["api", "item"]
+        .map(|name| json!({"name": name, "test": name, "options": {}, "judge": true, "runs": []}));
+    let suite: SuiteFile =
+        serde_json::from_value(json!({"rows": rows, "notes": notes, "not_tested": not_tested})).unwrap();
+    let audit: Audit = serde_json::from_value(json!({
+        "verdict": "pass", "target": "", "started": "", "command": [], "promises": [],
+        "notes": notes, "not_tested": not_tested, "left_behind": {"item": ["a table is left"]},
+        "cases": {"run": 7, "sweep": 90, "random": 0},
+    }))
+    .unwrap();
+    let of_suite = Summary::of_suite(&suite, &SuiteRuns::default());
+    let of_audit = Summary::of_audit(&audit, &SuiteRuns::default());
+
+    assert!(of_audit.lines(TERMINAL).concat().contains("api ran 7 of the sweep's 90 cases"));
+    for summary in [of_suite, of_audit] {
+        let mut short = summary.lines(TERMINAL);
+        short.retain(|line| line.starts_with("note:"));
+        short.sort();
+        assert_eq!(
+            short,
+            [
+                "note: item: a table is left",
+                "note: only partly tested: api and item (-v says what was left out)"
+            ]
+        );
+
+        for full in [summary.lines(Layout { is_verbose: true, ..TERMINAL }).join("\n"), summary.markdown()] {
+            assert_eq!(full.matches("not tested: ").count(), 3, "{full}");
+        }
+    }
+}
+
+#[test]
 fn an_audit_puts_new_findings_first_and_shows_requests_on_its_page() {
     let directory = tempfile::tempdir().unwrap();
     let rows = [("api", "api+filter-before-limit"), ("cas-register", "cas-register+condition-ignored")];

@@ -17,6 +17,7 @@ mod folder;
 pub mod junit;
 #[doc(hidden)]
 pub mod map;
+pub(crate) mod notes;
 pub mod page;
 pub(crate) mod runs;
 pub mod summary;

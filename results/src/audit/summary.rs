@@ -6,8 +6,9 @@ use super::{Answer, Asked, Audit, CauseGroup, FindingCount};
 use crate::analysis::meaning;
 use crate::baseline::{Changes, Digest};
 use crate::files::test_file::rerun_line;
+use crate::suite::notes::{abridged, has_note, lists_in_full, merged, with_rows};
 use crate::suite::runs::SuiteRuns;
-use crate::suite::summary::{abridged, bug_reports, notes};
+use crate::suite::summary::bug_reports;
 use crate::summary::data::{Command, Fact, Summary, Table, TableRow, accepted_totals};
 use crate::summary::diagnostic::Diagnostic;
 use crate::text::words::{clip, count, counted};
@@ -46,23 +47,29 @@ impl Summary {
         summary
     }
 
-    /// A note tells of a partial sweep. An earlier release counted no cases, so only this line shows what `api` missed.
+    /// This line is a detail if a note or the baseline would tell of a partial sweep. An earlier release counted no cases.
     fn add_coverage(&mut self, audit: &Audit) {
-        let list = if audit.cases.is_empty() { &mut self.outcomes } else { &mut self.details };
+        let is_told = self.baseline.is_some() || lists_in_full(&with_rows(&audit.not_tested));
+        let list = if is_told && !audit.cases.is_empty() { &mut self.details } else { &mut self.outcomes };
         list.extend(audit.exercised().map(|line| Fact::new("coverage", line)));
     }
 
     /// What was not tested or was left behind is a note. The many other remarks of the runs are details.
     fn add_audit_notes(&mut self, audit: &Audit) {
-        self.notes = [audit.omissions(), notes(&audit.not_tested), notes(&audit.left_behind)].concat();
+        self.notes = audit.omissions();
+        self.add_untested(&with_rows(&audit.not_tested));
+        self.notes.extend(merged(&with_rows(&audit.left_behind)));
 
-        let mut others = notes(&audit.notes);
-        others.retain(|note| !self.notes.contains(note));
+        let mut others = with_rows(&audit.notes);
+        others.retain(|(row, note)| {
+            !has_note(&audit.not_tested, row, note) && !has_note(&audit.left_behind, row, note)
+        });
+        let others = merged(&others);
         if !others.is_empty() {
             let more = counted(others.len(), "more note");
             self.notes.push(format!("the runs have {more}, which only -v and the report show"));
         }
-        self.details.extend(others.into_iter().map(|note| Fact::new("note", note)));
+        self.add_detailed_notes(others);
     }
 }
 

@@ -63,6 +63,9 @@ pub struct SuiteFile {
     /// Those of the notes that do not limit the verdict.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub minor_notes: BTreeMap<String, Vec<String>>,
+    /// Those of the notes that say what a run left out.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub not_tested: BTreeMap<String, Vec<String>>,
     /// How the runs differ from their baselines.
     #[serde(skip_serializing_if = "SuiteBaselines::is_empty")]
     pub baselines: SuiteBaselines,

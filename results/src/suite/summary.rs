@@ -3,16 +3,14 @@
 use std::collections::BTreeSet;
 
 use super::file::{Row, Run, SuiteFile, reason};
+use super::notes::abridged;
 use super::runs::SuiteRuns;
 use super::table;
 use crate::files::test_file::{command_line, rerun_line};
 use crate::summary::data::{Command, Fact, Summary};
 use crate::summary::diagnostic::Diagnostic;
-use crate::text::words::{counted, grouped, join_and};
+use crate::text::words::{counted, grouped};
 use crate::verdict::Verdict;
-
-/// The most names in a list of targets, tests or rows.
-const NAMES_MAX: usize = 5;
 
 const RERUNS_MAX: usize = 5;
 
@@ -49,25 +47,6 @@ impl Summary {
         let reruns: Vec<String> = reruns.take(RERUNS_MAX).collect();
         summary.add_reruns(reruns.iter());
         summary
-    }
-
-    /// As in a run's own summary, the minor notes are details. Rows with different baselines each have their digest here.
-    fn add_suite_notes(&mut self, suite: &SuiteFile) {
-        let mut limiting = Vec::new();
-        let mut minor = Vec::new();
-        for Row { name, .. } in &suite.rows {
-            if self.baseline.is_none() {
-                limiting.extend(suite.baselines.notes(name).into_iter().map(|note| (name, note)));
-            }
-            for note in suite.notes.get(name).into_iter().flatten() {
-                let is_minor = suite.minor_notes.get(name).is_some_and(|notes| notes.contains(note));
-                let list = if is_minor { &mut minor } else { &mut limiting };
-                list.push((name, note.clone()));
-            }
-        }
-
-        self.notes = merged_notes(limiting);
-        self.details = merged_notes(minor).into_iter().map(|note| Fact::new("note", note)).collect();
     }
 }
 
@@ -147,32 +126,12 @@ fn has_tested(run: &Run) -> bool {
     has_operations && run.verdict != Some(Verdict::Usage)
 }
 
-/// `a, b and c`, or the first names and the number of the others.
-pub(crate) fn abridged(names: &[String]) -> String {
-    let mut listed: Vec<String> = names.iter().take(NAMES_MAX).cloned().collect();
-    listed.extend((names.len() > NAMES_MAX).then(|| format!("{} more", names.len() - NAMES_MAX)));
-    join_and(&listed, "and")
-}
-
 /// `5 pass, 1 violation`, by the runs' own verdicts.
 fn tally(suite: &SuiteFile) -> String {
     let by_verdict = grouped(suite.runs().map(|run| (run.verdict.map_or("not started", Verdict::name), ())));
     let counts: Vec<_> =
         by_verdict.iter().map(|(verdict, runs)| format!("{} {verdict}", runs.len())).collect();
     counts.join(", ")
-}
-
-/// Each note once, after the names of the rows that have it.
-pub(crate) fn notes<'n>(by_row: impl IntoIterator<Item = (&'n String, &'n Vec<String>)>) -> Vec<String> {
-    merged_notes(
-        by_row.into_iter().flat_map(|(row, notes)| notes.iter().map(move |note| (row, note.clone()))),
-    )
-}
-
-/// The same for pairs of a row's name and a note.
-fn merged_notes<'n>(notes: impl IntoIterator<Item = (&'n String, String)>) -> Vec<String> {
-    let by_note = grouped(notes.into_iter().map(|(row, note)| (note, row.clone())));
-    by_note.into_iter().map(|(note, rows)| format!("{}: {note}", abridged(&rows))).collect()
 }
 
 /// The command that writes a bug report for each kind of finding.

@@ -110,6 +110,11 @@ impl Summary {
         }
     }
 
+    /// Adds notes that a short summary leaves out.
+    pub(crate) fn add_detailed_notes(&mut self, notes: Vec<String>) {
+        self.details.extend(notes.into_iter().map(|note| Fact::new("note", note)));
+    }
+
     /// The findings that fail the command.
     pub(crate) fn failing(&self) -> impl Iterator<Item = &Diagnostic> {
         self.findings.iter().filter(|finding| !finding.is_accepted())

@@ -129,7 +129,7 @@ impl Summary {
         let minor = minor_notes(results);
 
         self.notes = results.notes.iter().filter(|note| !minor.contains(note)).cloned().collect();
-        self.details.extend(minor.into_iter().map(|note| Fact::new("note", note)));
+        self.add_detailed_notes(minor);
     }
 }
 

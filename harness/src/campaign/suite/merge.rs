@@ -91,13 +91,7 @@ impl Merger {
     async fn add_row(&mut self, row: usize, all: &[StoredShard]) {
         let mut by_seed: BTreeMap<u64, Vec<Attempt<'_>>> = BTreeMap::new();
         for found in all {
-            let name = &found.suite.rows[row].name;
-            for note in found.suite.notes.get(name).into_iter().flatten() {
-                record::add_note(&mut self.suite, row, note.clone());
-            }
-            for note in found.suite.minor_notes.get(name).into_iter().flatten() {
-                record::mark_minor(&mut self.suite, row, note.clone());
-            }
+            record::copy_notes(&mut self.suite, row, &found.suite);
             for run in &found.suite.rows[row].runs {
                 let recorded = || Attempt { found, run: run.clone(), salvaged: None };
                 let attempt = self.salvage(found, row, run).await.unwrap_or_else(recorded);

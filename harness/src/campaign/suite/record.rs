@@ -1,7 +1,8 @@
 //! Examines a `suite.json` for resuming and merging: whether it is of the same suite, and which of its results are final.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use growler_checker::finding::NoteKind;
 use growler_results::internal::minor_notes;
 use growler_results::suite::{Ending, Row, Run, Shard, SuiteFile, count};
 use growler_results::verdict::{Results, Verdict};
@@ -100,31 +101,42 @@ pub(super) fn stem(suite: &SuiteFile, row: usize, seed: u64) -> String {
     format!("{:0digits$}-{seed}", row + 1)
 }
 
-/// Adds a note to a row, unless it has it already: its seeds often repeat them.
+/// Adds a note to a row, unless it has it already.
 pub(crate) fn add_note(suite: &mut SuiteFile, row: usize, note: String) {
-    add_once(suite.notes.entry(suite.rows[row].name.clone()).or_default(), note);
+    add_once(&mut suite.notes, &suite.rows[row].name, [note]);
 }
 
 /// Records the notes of a run, and how it differs from its baseline.
 pub(crate) fn add_results(suite: &mut SuiteFile, row: usize, seed: u64, results: Option<&Results>) {
-    suite.baselines.record(&suite.rows[row].name, seed, results);
+    let name = &suite.rows[row].name;
+    suite.baselines.record(name, seed, results);
     let Some(results) = results else { return };
-    for note in &results.notes {
-        add_note(suite, row, note.clone());
-    }
-    for note in minor_notes(results) {
-        mark_minor(suite, row, note);
+
+    let not_tested = results.typed_notes.iter().filter(|note| note.kind == NoteKind::NotTested);
+    add_once(&mut suite.notes, name, results.notes.clone());
+    add_once(&mut suite.minor_notes, name, minor_notes(results));
+    add_once(&mut suite.not_tested, name, not_tested.map(ToString::to_string));
+}
+
+/// Takes the notes of a row from a shard.
+pub(super) fn copy_notes(suite: &mut SuiteFile, row: usize, shard: &SuiteFile) {
+    let name = &shard.rows[row].name;
+    for (merged, of_shard) in [
+        (&mut suite.notes, &shard.notes),
+        (&mut suite.minor_notes, &shard.minor_notes),
+        (&mut suite.not_tested, &shard.not_tested),
+    ] {
+        add_once(merged, name, of_shard.get(name).cloned().unwrap_or_default());
     }
 }
 
-/// Marks a note of a row as one that does not limit the verdict.
-pub(super) fn mark_minor(suite: &mut SuiteFile, row: usize, note: String) {
-    add_once(suite.minor_notes.entry(suite.rows[row].name.clone()).or_default(), note);
-}
-
-fn add_once(known: &mut Vec<String>, text: String) {
-    if !known.contains(&text) {
-        known.push(text);
+/// The seeds of a row often repeat its notes.
+fn add_once(by_row: &mut BTreeMap<String, Vec<String>>, row: &str, notes: impl IntoIterator<Item = String>) {
+    for note in notes {
+        let known = by_row.entry(row.to_owned()).or_default();
+        if !known.contains(&note) {
+            known.push(note);
+        }
     }
 }
 

@@ -1,0 +1,85 @@
+//! The notes of many runs, in the summary of their suite or audit.
+
+use std::collections::BTreeMap;
+
+use super::file::{Row, SuiteFile};
+use crate::summary::data::Summary;
+use crate::text::words::{distinct, grouped, join_and};
+
+/// The most names in a list of targets, tests or rows.
+const NAMES_MAX: usize = 5;
+
+/// With more notes on what was not tested, a short summary only names their rows.
+const UNTESTED_MAX: usize = 2;
+
+/// Notes by the name of their row.
+type RowNotes = BTreeMap<String, Vec<String>>;
+
+/// A row's name, and one of its notes.
+type RowNote<'r> = (&'r String, String);
+
+impl Summary {
+    /// As in a run's own summary, the minor notes are details. Rows with different baselines each have their digest here.
+    pub(super) fn add_suite_notes(&mut self, suite: &SuiteFile) {
+        let mut limiting = Vec::new();
+        let mut untested = Vec::new();
+        let mut minor = Vec::new();
+        for Row { name, .. } in &suite.rows {
+            if self.baseline.is_none() {
+                limiting.extend(suite.baselines.notes(name).into_iter().map(|note| (name, note)));
+            }
+            for note in suite.notes.get(name).into_iter().flatten() {
+                let list = if has_note(&suite.minor_notes, name, note) {
+                    &mut minor
+                } else if has_note(&suite.not_tested, name, note) {
+                    &mut untested
+                } else {
+                    &mut limiting
+                };
+                list.push((name, note.clone()));
+            }
+        }
+
+        self.notes = merged(&limiting);
+        self.add_untested(&untested);
+        self.add_detailed_notes(merged(&minor));
+    }
+
+    /// Adds what the runs left out. A server that lacks one operation gets such a note from many workloads.
+    pub(crate) fn add_untested(&mut self, untested: &[RowNote<'_>]) {
+        if lists_in_full(untested) {
+            self.notes.extend(merged(untested));
+            return;
+        }
+
+        let rows = distinct(untested.iter().map(|(row, _)| *row));
+        self.notes.push(format!("only partly tested: {} (-v says what was left out)", abridged(&rows)));
+        self.add_detailed_notes(merged(untested));
+    }
+}
+
+/// Whether a short summary has room for each of these notes on what was not tested.
+pub(crate) fn lists_in_full(untested: &[RowNote<'_>]) -> bool {
+    merged(untested).len() <= UNTESTED_MAX
+}
+
+pub(crate) fn has_note(by_row: &RowNotes, row: &str, note: &String) -> bool {
+    by_row.get(row).is_some_and(|notes| notes.contains(note))
+}
+
+pub(crate) fn with_rows(by_row: &RowNotes) -> Vec<RowNote<'_>> {
+    by_row.iter().flat_map(|(row, notes)| notes.iter().map(move |note| (row, note.clone()))).collect()
+}
+
+/// Each note once, after the names of the rows that have it.
+pub(crate) fn merged(notes: &[RowNote<'_>]) -> Vec<String> {
+    let by_note = grouped(notes.iter().map(|(row, note)| (note, (*row).clone())));
+    by_note.into_iter().map(|(note, rows)| format!("{}: {note}", abridged(&rows))).collect()
+}
+
+/// `a, b and c`, or the first names and the number of the others.
+pub(crate) fn abridged(names: &[String]) -> String {
+    let mut listed: Vec<String> = names.iter().take(NAMES_MAX).cloned().collect();
+    listed.extend((names.len() > NAMES_MAX).then(|| format!("{} more", names.len() - NAMES_MAX)));
+    join_and(&listed, "and")
+}
