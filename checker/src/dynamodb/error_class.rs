@@ -53,7 +53,8 @@ impl ErrorClass {
 /// Whether the server states, by status, error name or message, that it lacks what was requested.
 #[must_use]
 pub fn says_unsupported(name: &str, message: &str) -> bool {
-    name == "http-501" || (concerns_request(name) && [name, message].into_iter().any(denies_support))
+    let is_denied = denies_support(name) || denies_support(message);
+    name == "http-501" || (is_denied && concerns_request(name) && !may_pass(name, message))
 }
 
 /// Whether an error is about the caller or the table, and so says nothing about the server's features.
@@ -64,13 +65,20 @@ pub fn concerns_access(name: &str) -> bool {
     matches!(name, "http-401" | "http-403" | "http-407") || IN_NAMES.iter().any(|part| name.contains(part))
 }
 
-/// Whether an error is about what was requested. Others have such words too: "address family not supported", or "concurrent
-/// restores are not supported".
+/// Whether an error is about what was requested. Others have such words too: "address family not supported".
 fn concerns_request(name: &str) -> bool {
     let is_from_api =
         name.starts_with(char::is_uppercase) || name.starts_with("http-4") || name == "http-500";
-    let is_busy = name.contains("InUse");
-    is_from_api && Support::is_server_error(name) && !is_busy && !concerns_access(name)
+    is_from_api && Support::is_server_error(name) && !concerns_access(name)
+}
+
+/// Whether the same request may succeed later, as after "concurrent restores are not supported".
+fn may_pass(name: &str, message: &str) -> bool {
+    match name {
+        "TransactionCanceledException" => !message.contains("ValidationError"),
+        "ContinuousBackupsUnavailableException" | "InvalidRestoreTimeException" | "http-408" => true,
+        _ => name.contains("InUse"),
+    }
 }
 
 fn denies_support(text: &str) -> bool {

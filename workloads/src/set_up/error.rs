@@ -179,6 +179,15 @@ pub(crate) fn is_rejection(failure: &Failure) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::dynamodb::outcome::TABLE;
+
+    #[test]
+    fn an_error_that_may_pass_never_means_that_a_feature_is_missing() {
+        for row in TABLE.iter().filter(|row| !row.refusal && row.error != "http-500") {
+            let failure = Failure::new(row.error, "concurrent requests are not supported");
+            assert!(!is_unsupported(&failure), "{failure}");
+        }
+    }
 
     #[test]
     fn the_released_error_names_the_limitation() {
@@ -214,9 +223,7 @@ mod tests {
             ("http-403", "anonymous requests are not supported", (false, false)),
             ("ResourceNotFoundException", "Table unsupported-1 not found", (false, false)),
             ("not-connected", "Address family not supported by protocol", (false, false)),
-            ("ThrottlingException", "this rate is not supported", (false, false)),
-            ("LimitExceededException", "concurrent creations are not supported", (false, false)),
-            ("TableInUseException", "concurrent restores are not supported", (false, false)),
+            ("TransactionCanceledException", "[ValidationError] not supported", (true, true)),
         ] {
             let failure = Failure::new(name, message);
             assert_eq!((is_unsupported(&failure), rejects_shape(&failure)), expected, "{failure}");
