@@ -151,6 +151,13 @@ fn a_case_that_differs_only_in_a_later_step_names_that_step() {
 }
 
 #[test]
+fn a_case_that_newly_fails_names_all_its_wrong_steps() {
+    let results = gate(&cases("a b c"), after_warning(&[(5, "count: 0")]), &SWEEP);
+    let details = Digest::of(results.baseline.as_slice()).unwrap().details();
+    assert_eq!(details, ["new: a: valid-request-rejected at step 2: warning; step 5: count: 0"]);
+}
+
+#[test]
 fn recorded_later_steps_are_stored_and_known() {
     let steps = [(3, "count: 2"), (10, "count: 0")];
     let recorded = record(&after_warning(&steps));

@@ -65,7 +65,11 @@ impl Failure {
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} at step {}: {}", self.name, self.step, self.result)
+        write!(f, "{} at step {}: {}", self.name, self.step, self.result)?;
+        for StepResult { step, result } in &self.later_steps {
+            write!(f, "; step {step}: {result}")?;
+        }
+        Ok(())
     }
 }
 
