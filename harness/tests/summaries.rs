@@ -177,10 +177,7 @@ fn many_untested_features_take_one_line_that_names_their_rows() {
         short.sort();
         assert_eq!(
             short,
-            [
-                "note: item: a table is left",
-                "note: only partly tested: api and item (-v says what was left out)"
-            ]
+            ["note: item: a table is left", "note: only partly tested: api and item (see -v or the report)"]
         );
 
         for full in [summary.lines(Layout { is_verbose: true, ..TERMINAL }).join("\n"), summary.markdown()] {

@@ -31,6 +31,8 @@ pub enum NoteKind {
     NodesNotWatched,
     /// Tables or items that the run could not remove.
     LeftBehind,
+    /// The workload `api` ran only some cases of its sweep.
+    PartialSweep,
     /// Anything else.
     #[serde(other)]
     Remark,
@@ -41,7 +43,7 @@ impl NoteKind {
     pub(crate) const fn label(self) -> &'static str {
         match self {
             Self::BlindSpot => "blind spot: ",
-            Self::NotTested => "not tested: ",
+            Self::NotTested | Self::PartialSweep => "not tested: ",
             Self::NotConfirmed => "not confirmed: ",
             Self::NodesNotWatched | Self::LeftBehind | Self::Remark => "",
         }

@@ -128,6 +128,11 @@ impl Findings {
         self.report.notes.push(Note::new(NoteKind::NotTested, text));
     }
 
+    /// How much of the sweep of `api` ran, if not all.
+    pub(crate) fn partial_sweep(&mut self, text: String) {
+        self.report.notes.push(Note::new(NoteKind::PartialSweep, text));
+    }
+
     /// Something that could not be decided.
     pub(crate) fn undecided(&mut self, reason: String) {
         if self.report.unknown.len() < REASONS {

@@ -72,15 +72,15 @@ pub(crate) fn evaluate(
     let mut audit = Audit::from(AuditFile { verdict, target, started, command, promises: rows });
     audit.causes = summary::causes(&findings, &audit.table.promises);
     audit.notes = suite.notes.clone();
+    audit.not_tested = suite.not_tested.clone();
     for outcome in &outcomes {
         let notes = outcome.results.iter().flat_map(|results| &results.typed_notes);
-        for note in notes {
-            let by_workload = match note.kind {
-                NoteKind::NotTested => &mut audit.not_tested,
-                NoteKind::LeftBehind => &mut audit.left_behind,
-                _ => continue,
-            };
-            by_workload.entry(outcome.guarantee.workload.to_owned()).or_default().push(note.to_string());
+        for note in notes.filter(|note| note.kind == NoteKind::LeftBehind) {
+            audit
+                .left_behind
+                .entry(outcome.guarantee.workload.to_owned())
+                .or_default()
+                .push(note.to_string());
         }
     }
     audit.cases = outcomes.iter().flat_map(Outcome::cases).collect();

@@ -6,7 +6,7 @@ use super::{Answer, Asked, Audit, CauseGroup, FindingCount};
 use crate::analysis::meaning;
 use crate::baseline::{Changes, Digest};
 use crate::files::test_file::rerun_line;
-use crate::suite::notes::{abridged, has_note, lists_in_full, merged, with_rows};
+use crate::suite::notes::{abridged, has_note, merged, with_rows};
 use crate::suite::runs::SuiteRuns;
 use crate::suite::summary::bug_reports;
 use crate::summary::data::{Command, Fact, Summary, Table, TableRow, accepted_totals};
@@ -47,10 +47,9 @@ impl Summary {
         summary
     }
 
-    /// This line is a detail if a note or the baseline would tell of a partial sweep. An earlier release counted no cases.
+    /// A baseline says itself which part of the sweep it covers.
     fn add_coverage(&mut self, audit: &Audit) {
-        let is_told = self.baseline.is_some() || lists_in_full(&with_rows(&audit.not_tested));
-        let list = if is_told && !audit.cases.is_empty() { &mut self.details } else { &mut self.outcomes };
+        let list = if self.baseline.is_some() { &mut self.details } else { &mut self.outcomes };
         list.extend(audit.exercised().map(|line| Fact::new("coverage", line)));
     }
 

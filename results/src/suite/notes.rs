@@ -47,20 +47,16 @@ impl Summary {
 
     /// Adds what the runs left out. A server that lacks one operation gets such a note from many workloads.
     pub(crate) fn add_untested(&mut self, untested: &[RowNote<'_>]) {
-        if lists_in_full(untested) {
-            self.notes.extend(merged(untested));
+        let notes = merged(untested);
+        if notes.len() <= UNTESTED_MAX {
+            self.notes.extend(notes);
             return;
         }
 
         let rows = distinct(untested.iter().map(|(row, _)| *row));
-        self.notes.push(format!("only partly tested: {} (-v says what was left out)", abridged(&rows)));
-        self.add_detailed_notes(merged(untested));
+        self.notes.push(format!("only partly tested: {} (see -v or the report)", abridged(&rows)));
+        self.add_detailed_notes(notes);
     }
-}
-
-/// Whether a short summary has room for each of these notes on what was not tested.
-pub(crate) fn lists_in_full(untested: &[RowNote<'_>]) -> bool {
-    merged(untested).len() <= UNTESTED_MAX
 }
 
 pub(crate) fn has_note(by_row: &RowNotes, row: &str, note: &String) -> bool {

@@ -141,10 +141,12 @@ pub fn minor_notes(results: &Results) -> Vec<String> {
 }
 
 /// A violation stands whether or not a verifier saw it. A baseline tracks the warnings of `api`, and reports what changes.
+/// It also says which part of the sweep it covers.
 fn is_minor(note: &Note, results: &Results) -> bool {
     let tracked = results.checks.get("api").filter(|_| results.baseline.is_some());
     match note.kind {
         NoteKind::NotConfirmed => true,
+        NoteKind::PartialSweep => results.baseline.is_some(),
         NoteKind::Remark => tracked.is_some_and(|check| check.warnings().any(|warning| warning == note.text)),
         _ => false,
     }

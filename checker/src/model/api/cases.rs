@@ -208,9 +208,10 @@ fn report_coverage(cases: &Cases, summary: &mut Summary) {
     let gaps: Vec<_> =
         gaps.iter().filter(|(count, _)| *count > 0).map(|(count, why)| format!("{count} {why}")).collect();
     if !gaps.is_empty() {
-        summary
-            .findings
-            .not_tested(format!("a part of the sweep: {run} of its {size} cases ran ({})", gaps.join(", ")));
+        summary.findings.partial_sweep(format!(
+            "a part of the sweep: {run} of its {size} cases ran ({})",
+            gaps.join(", ")
+        ));
     }
 }
 

@@ -149,3 +149,30 @@ pub(super) fn without_options(command: &[String], options: &[&str]) -> Vec<Strin
     };
     command.iter().filter(keep).cloned().collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use growler_checker::finding::Note;
+    use growler_results::internal::VerdictInput;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_merged_suite_knows_which_notes_name_an_untested_feature() {
+        let mut results = Results::decide(&VerdictInput::default(), &|_, _| false);
+        results.typed_notes =
+            vec![Note::new(NoteKind::NotTested, "streams"), Note::new(NoteKind::PartialSweep, "most cases")];
+        results.notes = results.typed_notes.iter().map(Note::to_string).collect();
+        let row = json!({"name": "api", "test": "api", "options": {}, "judge": true, "runs": []});
+        let mut merged: SuiteFile = serde_json::from_value(json!({"rows": [row]})).unwrap();
+        let mut shard = merged.clone();
+
+        add_results(&mut shard, 0, 1, Some(&results));
+        copy_notes(&mut merged, 0, &shard);
+
+        assert_eq!(merged.notes["api"], results.notes);
+        assert_eq!(merged.not_tested["api"], ["not tested: streams"]);
+        assert!(merged.minor_notes.is_empty(), "a partial sweep limits a verdict without a baseline");
+    }
+}

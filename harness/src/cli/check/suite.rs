@@ -102,7 +102,8 @@ fn check_row(suite: &mut SuiteFile, row: usize, folder: &SuiteFolder, given: &Pa
     }
 
     // The others are the suite's own, such as a run's warnings.
-    if let Some(listed) = suite.notes.get_mut(&name) {
+    for by_row in [&mut suite.notes, &mut suite.minor_notes, &mut suite.not_tested] {
+        let Some(listed) = by_row.get_mut(&name) else { continue };
         listed.retain(|note| !recorded_notes.contains(note) || current_notes.contains(note));
     }
     Ok(is_revised)
