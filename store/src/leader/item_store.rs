@@ -57,12 +57,13 @@ impl LeaderItems {
     }
 
     /// Planted bug `negative-keys-reversed`: a page in the order of an encoding that does not complement negative numbers.
+    /// None if the range is too large to be sorted in one page.
     async fn query_by_magnitude(
         &self,
-        range: QueryRange,
+        range: &QueryRange,
         consistency: Consistency,
-    ) -> Result<Page, StoreError> {
-        let QueryRange { forward, max_items, max_bytes, .. } = range;
+    ) -> Result<Option<Page>, StoreError> {
+        let QueryRange { forward, max_items, max_bytes, .. } = *range;
         let rank = |key: &PrimaryKey| match key.range {
             Some(KeyValue::N(n)) if n.is_negative() => {
                 (false, Number::ZERO.checked_sub(&n).ok().map(KeyValue::N))
@@ -72,6 +73,10 @@ impl LeaderItems {
         let shape = PageShape { forward, max_items: usize::MAX, max_bytes, ..PageShape::default() };
         let keys = range.sort.storage_range(&range.hash);
         let mut page = self.items(&range.table, &keys, shape, consistency).await?;
+        if page.more {
+            return Ok(None);
+        }
+
         let table = self.tables.entry(&range.table).await?;
         let rank_of = |item: &Item| table.schema.key_of_item(item).ok().as_ref().map(rank);
         page.items.sort_by_key(rank_of);
@@ -84,7 +89,7 @@ impl LeaderItems {
         }
         page.more = page.items.len() >= max_items;
         page.items.truncate(max_items);
-        Ok(page)
+        Ok(Some(page))
     }
 
     /// The table, if it is a strongly consistent global table and the request needs the other regions.
@@ -332,8 +337,10 @@ impl ItemStore for LeaderItems {
     }
 
     async fn query(&self, range: QueryRange, consistency: Consistency) -> Result<Page, StoreError> {
-        if self.router.bugs.has(Bug::NegativeKeysReversed) {
-            return Box::pin(self.query_by_magnitude(range, consistency)).await;
+        if self.router.bugs.has(Bug::NegativeKeysReversed)
+            && let Some(page) = Box::pin(self.query_by_magnitude(&range, consistency)).await?
+        {
+            return Ok(page);
         }
         let QueryRange { forward, max_items, max_bytes, .. } = range;
         let shape = PageShape { forward, max_items, max_bytes, ..PageShape::default() };

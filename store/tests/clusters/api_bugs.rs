@@ -127,6 +127,19 @@ async fn negative_keys_reversed_misorders_pages_and_loses_no_item() {
 }
 
 #[tokio::test]
+async fn negative_keys_reversed_loses_no_item_beyond_a_megabyte() {
+    let keys = without_and_with(Bug::NegativeKeysReversed, async |store: Store| {
+        for n in 0..5 {
+            store.put(n, json!({"a": {"S": "x".repeat(300_000)}})).await;
+        }
+        let first = store.query(json!({})).await;
+        let rest = store.query(json!({"ExclusiveStartKey": first["LastEvaluatedKey"]})).await;
+        [sort_keys(&first), sort_keys(&rest)].concat()
+    });
+    assert_eq!(keys.await, (vec![0, 1, 2, 3, 4], vec![0, 1, 2, 3, 4]));
+}
+
+#[tokio::test]
 async fn nested_update_not_atomic_loses_only_concurrent_updates() {
     let kept = without_and_with(Bug::NestedUpdateNotAtomic, async |store: Store| {
         store.put(0, json!({"m": {"M": {}}})).await;
