@@ -158,15 +158,21 @@ impl DoctorCommand {
             () = interrupt.wait() => (None, Vec::new()),
             tried = trying => tried,
         };
+        let log_health = cluster.log_health();
+        let log_notes = log_health.notes.iter().map(|note| &note.text);
+        let log_problems: Vec<_> = log_health.error.iter().chain(log_notes).collect();
         let troubles = cluster.shut_down().await;
         let failed = |trial: &Trial| trial.was_tried && !trial.works;
-        let is_sound = troubles.is_empty() && client.as_ref().is_none_or(|client| client.works);
+        let is_sound = troubles.is_empty()
+            && log_health.error.is_none()
+            && client.as_ref().is_none_or(|client| client.works);
         let told = is_sound && !trials.iter().any(failed) && std::fs::remove_dir_all(&logs).is_ok();
         let logs = if told { String::new() } else { format!("; their logs are in {}", logs.display()) };
         if self.json {
-            super::print_json(
-                &json!({ "nodes": nodes, "leaders": leaders, "client": client, "faults": trials, "troubles": troubles }),
-            )
+            super::print_json(&json!({
+                "nodes": nodes, "leaders": leaders, "client": client, "faults": trials, "troubles": troubles,
+                "log_problems": log_problems,
+            }))
             .internal()?;
         } else {
             let state = if file.has_agents() { "running" } else { "started" };
@@ -189,6 +195,9 @@ impl DoctorCommand {
             for Trial { fault, works, reason, .. } in &trials {
                 let mark = if *works { "works" } else { "NO" };
                 super::print(&format!("{fault:<18} {mark:<6} {reason}"));
+            }
+            for problem in log_problems {
+                super::print(&format!("{:<18} {problem}", "logs"));
             }
             if file.has_agents() && nodes.len() > 1 {
                 super::print(&format!("{:<18} faults and `start` on {}", "not tried", nodes[1..].join(", ")));

@@ -68,6 +68,10 @@ impl Run {
             }
         }
         self.notes.warnings.extend(system.excused());
+        if let Some(logs) = system.own_cluster().map(OwnCluster::log_health) {
+            self.notes.environment.extend(logs.error);
+            self.notes.typed.extend(logs.notes);
+        }
         self.notes.shortage = self.notes.shortage.take().or_else(|| system.shortage_told());
     }
 

@@ -1,6 +1,7 @@
 //! `growler agent` on this machine: leases, the watchdog, the lock and the handshake. No test here touches a firewall.
 
 mod identity;
+mod logs;
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write};

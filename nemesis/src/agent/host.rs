@@ -3,7 +3,7 @@
 mod clock;
 mod firewall;
 pub(super) mod journal;
-pub(super) mod logs;
+mod logs;
 mod namespace;
 pub(super) mod process;
 mod ruleset;
@@ -16,6 +16,7 @@ use std::sync::Arc;
 use self::clock::Clock;
 use self::firewall::Firewall;
 use self::journal::Journal;
+use self::logs::LogFollower;
 use self::service::Service;
 use super::protocol::{Effect, Facility, NodeSpec, Request, Response, Status};
 
@@ -23,6 +24,7 @@ pub(super) struct Host {
     pub(super) journal: Arc<Journal>,
     pub(super) service: Arc<Service>,
     pub(super) firewall: Firewall,
+    pub(super) logs: LogFollower,
     clock: Clock,
     ssh_port: Option<u16>,
 }
@@ -36,6 +38,7 @@ impl Host {
         Self {
             firewall: Firewall::new(spec, Arc::clone(&service), Arc::clone(&journal)),
             clock: Clock::new(&spec.name, Arc::clone(&service), Arc::clone(&journal)),
+            logs: LogFollower::default(),
             ssh_port: process::ssh_port(),
             journal,
             service,
@@ -47,6 +50,7 @@ impl Host {
             pid: self.service.pid(),
             is_down: self.service.is_down(),
             unexplained_exit: self.service.unexplained_exit(),
+            is_log_failing: self.logs.is_failing(),
             addresses: self.service.addresses(),
             ssh_port: self.ssh_port,
             counters: self.firewall.counters(),

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::cluster::{ClockSetting, NodeName};
 
 /// Both sides must have the same. Raise the protocol's number when a message changes.
-pub(super) const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (protocol 2)");
+pub(super) const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (protocol 3)");
 
 /// A node, as its agent knows it. The commands are rendered, and run on the host.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -128,6 +128,8 @@ pub struct Status {
     pub is_down: bool,
     /// The latest main process that ended without a fault.
     pub unexplained_exit: Option<u32>,
+    /// Whether `logs` keeps ending although the node runs.
+    pub is_log_failing: bool,
     /// The addresses in its network namespace.
     pub addresses: BTreeSet<IpAddr>,
     /// The port of the SSH server that started the agent, if one did.

@@ -12,8 +12,8 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::{Instant, sleep, timeout};
 
+use super::host::Host;
 use super::host::journal::{self, Journal};
-use super::host::{Host, logs};
 use super::lease::Lease;
 use super::protocol::{
     AgentMessage, ConnectError, DriverMessage, Effect, NodeSpec, Opened, Request, VERSION, encode,
@@ -215,7 +215,10 @@ impl Server {
 
     async fn send_log(&self, command: Option<&str>) {
         if let Some(command) = command {
-            logs::follow(command, &self.host.service, |text| self.send(AgentMessage::Log(text))).await;
+            self.host
+                .logs
+                .follow(command, &self.host.service, |text| self.send(AgentMessage::Log(text)))
+                .await;
         }
     }
 

@@ -1,6 +1,7 @@
 //! Connects a cluster's agents around its `set-up`, and checks their hosts.
 
-use super::agents::Attempt;
+use super::agents::logs::LogHealth;
+use super::agents::{Agents, Attempt};
 use super::{Nodes, OwnCluster};
 
 impl Nodes {
@@ -37,6 +38,11 @@ impl OwnCluster {
     /// What the agents' hosts lack for this kind of fault, with the remedies.
     pub(super) async fn hosts_lack(&self, kind: &str) -> Option<String> {
         self.nodes.agents.get()?.lacks(kind).await
+    }
+
+    /// Whether the agents deliver the nodes' logs.
+    pub(crate) fn log_health(&self) -> LogHealth {
+        self.nodes.agents.get().map(Agents::log_health).unwrap_or_default()
     }
 
     /// Shuts the cluster down, unless its hosts support all these kinds of fault.

@@ -2,6 +2,7 @@
 
 mod clocks;
 mod identity;
+pub(super) mod logs;
 mod network;
 mod processes;
 

@@ -1,11 +1,13 @@
 //! Streams the output of a node's `logs` command.
 
 use std::io;
+use std::pin::pin;
 use std::process::Stdio;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::io::AsyncReadExt;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::process::await_condition;
 use super::service::Service;
@@ -16,16 +18,53 @@ const CHUNK: usize = 16 * 1024;
 /// The pause after a chunk. It limits a log to 1.6 MB/s, because heartbeats queue behind it.
 const PACE: Duration = Duration::from_millis(10);
 /// How soon a command that ended is repeated for the same process.
-const RETRY: Duration = Duration::from_secs(5);
+const RETRY: Duration = Duration::from_secs(1);
+/// A command that has run for so long works.
+const STEADY_AFTER: Duration = Duration::from_secs(10);
 
-/// Never returns. The command is repeated when it ends, as that of a container does with the container.
-pub(crate) async fn follow(command: &str, service: &Service, send: impl Fn(String)) {
-    loop {
-        let followed = service.pid();
-        if let Err(e) = stream(command, &send).await {
-            tracing::warn!("cannot follow the log: {e}");
+#[derive(Default)]
+pub(crate) struct LogFollower {
+    is_failing: AtomicBool,
+}
+
+impl LogFollower {
+    /// Whether the command has ended early twice in a row while one process lived, and has not worked since. It may do so once
+    /// while a container starts.
+    pub(super) fn is_failing(&self) -> bool {
+        self.is_failing.load(Ordering::Relaxed)
+    }
+
+    /// Never returns. The command is repeated when it ends, as that of a container does with the container.
+    pub(crate) async fn follow(&self, command: &str, service: &Service, send: impl Fn(String)) {
+        let mut missed_before = None;
+        loop {
+            let followed = service.pid();
+            let was_steady = self.run(command, &send).await;
+
+            let missed = followed.filter(|_| !was_steady && service.pid() == followed);
+            if missed.is_some() && missed == missed_before {
+                self.is_failing.store(true, Ordering::Relaxed);
+            }
+            missed_before = missed;
+
+            await_condition(RETRY, || service.pid().is_some_and(|pid| Some(pid) != followed)).await;
         }
-        await_condition(RETRY, || service.pid().is_some_and(|pid| Some(pid) != followed)).await;
+    }
+
+    /// Runs the command to its end, and returns whether it worked for a while.
+    async fn run(&self, command: &str, send: &impl Fn(String)) -> bool {
+        let mut streaming = pin!(async {
+            if let Err(e) = stream(command, send).await {
+                tracing::warn!("cannot follow the log: {e}");
+            }
+        });
+
+        let is_steady = timeout(STEADY_AFTER, &mut streaming).await.is_err();
+        if is_steady {
+            self.is_failing.store(false, Ordering::Relaxed);
+            streaming.await;
+        }
+        is_steady
     }
 }
 

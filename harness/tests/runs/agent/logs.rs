@@ -1,0 +1,50 @@
+//! A `logs` command that does not work must not silence `alarms`.
+
+use std::fs;
+
+use super::{AGENT, Host};
+use crate::support::store::Store;
+use crate::support::{TestRun, code, stdout};
+
+const ALARMS: &str = "alarms = ['panic']";
+
+/// The exit code and the summary of a run that begins once `logs` has been started so often.
+fn run_with(logs: &str, starts: usize, keys: &str) -> (i32, String) {
+    let store = Store::start(&["--nodes", "1"]);
+    let host = Host::new();
+    let text = format!(
+        "lease = '90s'\ndeadline = '90s'\nafter-start = 'until test $(wc -l <starts) -ge {starts}; do sleep 0.1; done'\n\
+         [nodes.n1]\nendpoint = {:?}\nagent = {AGENT:?}\npid = 'echo {}'\nstart = 'false'\n\
+         logs = 'echo >>starts; {logs}'\n{keys}",
+        store.url(),
+        store.pid()
+    );
+    fs::write(host.path("starts"), "").unwrap();
+    fs::write(host.path("cluster.toml"), text).unwrap();
+
+    let output = TestRun::new(host.path("out"))
+        .option("--cluster", host.path("cluster.toml").display().to_string())
+        .output();
+    (code(output.status), stdout(&output))
+}
+
+#[test]
+fn a_failing_log_keeps_only_a_run_with_alarms_from_passing() {
+    for (keys, expected) in [(ALARMS, 4), ("", 0)] {
+        let (code, summary) = run_with("exit 127", 3, keys);
+        assert_eq!(code, expected, "{summary}");
+        assert!(summary.contains("`logs` keeps ending on n1"), "{summary}");
+    }
+}
+
+#[test]
+fn a_log_may_end_once() {
+    let (code, summary) = run_with("echo ready; test $(wc -l <starts) -gt 1 && sleep 600", 2, ALARMS);
+    assert!(code == 0 && !summary.contains("`logs`"), "{summary}");
+}
+
+#[test]
+fn an_empty_log_is_a_blind_spot_of_alarms() {
+    let (code, summary) = run_with("sleep 600", 1, ALARMS);
+    assert!(code == 0 && summary.contains("blind spot: `logs` printed nothing on n1"), "{summary}");
+}
