@@ -166,8 +166,7 @@ impl OwnCluster {
             .collect();
         let cluster = Self { nodes, endpoints, data, _scratch: scratch, _ports: ports, _paths: paths };
         if let Err(e) = cluster.nodes.begin().await {
-            let left = cluster.shut_down().await;
-            return Err(left.into_iter().fold(e, anyhow::Error::context));
+            return Err(cluster.abandon(e).await);
         }
         Ok(cluster)
     }

@@ -50,7 +50,7 @@ impl OwnCluster {
         for kind in kinds {
             if let Some(lacking) = self.hosts_lack(kind).await {
                 let error = anyhow::anyhow!("the fault {kind} does not work on {lacking}");
-                return Err(self.shut_down().await.into_iter().fold(error, anyhow::Error::context));
+                return Err(self.abandon(error).await);
             }
         }
         Ok(())

@@ -51,6 +51,15 @@ impl OwnCluster {
     pub(crate) async fn shut_down(&self) -> Vec<String> {
         self.nodes.leave_as_found().await
     }
+
+    /// Shuts down after an error. That comes first in the result, since it may explain what is left behind.
+    pub(super) async fn abandon(&self, error: anyhow::Error) -> anyhow::Error {
+        let left = self.shut_down().await;
+        if left.is_empty() {
+            return error;
+        }
+        anyhow::anyhow!("{error:#}; {}", left.join("; "))
+    }
 }
 
 /// The upgrade of an external node, if the nemesis has not rolled it back.

@@ -172,3 +172,29 @@ fn doctor_fails_for_an_unfit_host_although_other_faults_work() {
     assert_eq!(code(output.status), 4, "{text}{}", stderr(&output));
     assert!(["`nft` failed", "correct `pid`", " works "].iter().all(|part| text.contains(part)), "{text}");
 }
+
+#[test]
+fn a_start_without_a_process_is_reported_first_and_is_unhealed_only_if_something_listens() {
+    for (mut server, listens) in [(Server::stopped(""), false), (Server::running(""), true)] {
+        server.start = "true".to_owned();
+        let file = server.file(
+            server.port,
+            "lease = '90s'\ndeadline = '10s'",
+            &format!("agent = {AGENT:?}\npid = 'true'"),
+        );
+        let output = TestRun::new(server.host.path("out")).option("--cluster", &file).output();
+
+        let summary = stdout(&output);
+        assert!(
+            summary.contains("verdict: environment\n  start n1: `start` succeeded, but `pid`"),
+            "{summary}"
+        );
+        assert_eq!(summary.contains("is not healed: it may be running"), listens, "{summary}");
+        assert!(!summary.contains("another file"), "{summary}");
+
+        if let Some(pid) = read_pid(&server.host.path("pid")) {
+            kill(pid, Signal::SIGKILL).unwrap();
+        }
+        assert_eq!(code(run(&["clean", "--cluster", &file]).status), 0);
+    }
+}

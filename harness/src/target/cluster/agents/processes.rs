@@ -1,5 +1,6 @@
 //! The processes of nodes with agents. The command runner keeps the count for `max-unavailable`.
 
+use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -40,6 +41,14 @@ impl AgentNode {
         async { request.send().await.is_ok_and(|response| !matches!(response.status().as_u16(), 502..=504)) }
     }
 
+    fn with_log_hint(&self, why: &str) -> String {
+        let spec = &self.config.spec;
+        match spec.logs {
+            Some(_) => format!("{why}; see nodes/{}/node.log in the run's directory", spec.name),
+            None => format!("{why}; see its log on the host"),
+        }
+    }
+
     /// How a user stops the node.
     fn manual_stop(&self) -> String {
         let spec = &self.config.spec;
@@ -55,6 +64,15 @@ impl AgentNode {
             return self.manual_stop();
         }
         format!("kill PID # of the server at {}, on its host", self.endpoint)
+    }
+
+    /// If `pid` has found nothing after `start`, only the endpoint shows whether something runs.
+    async fn confirm_absence(&self) -> Result<(), String> {
+        let address = resolve(&self.endpoint).await.map_err(|e| format!("{e:#}"))?;
+        match timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await {
+            Ok(Err(e)) if e.kind() == ErrorKind::ConnectionRefused => Ok(()),
+            _ => Err("it may be running, but `pid` did not find it".to_owned()),
+        }
     }
 
     /// Tests that a kill or pause has silenced the endpoint. Waiting for that would make the fault's recorded start late.
@@ -167,10 +185,7 @@ impl Agents {
         if is_first && listens != Ok(true) {
             let why =
                 if listens.is_ok() { "it exited before it listened" } else { "its endpoint does not listen" };
-            return Err(format!(
-                "{why}; if it has `logs`, see nodes/{}/node.log in the run's directory",
-                place.own.node
-            ));
+            return Err(node.with_log_hint(why));
         }
 
         // The founders were checked before the first fault.
@@ -199,11 +214,11 @@ impl Agents {
             let name = &node.config.spec.name;
             let stop = if has_no_pid { node.manual_stop_without_pid() } else { node.manual_stop() };
             runner.journal.record_start(name, &stop);
-            if !self.file.nodes[name].is_spare {
+            if !has_no_pid && !self.file.nodes[name].is_spare {
                 tracing::warn!("{name} was down, so growler started it, and stops it at the end");
             }
         }
-        started
+        started.map_err(|why| node.with_log_hint(&why))
     }
 
     /// The runner sees only endpoints, and one may accept connections for a dead node.
@@ -303,6 +318,9 @@ impl Agents {
     ) -> Result<(), String> {
         let node = self.nodes.get(name).ok_or("it has no agent")?;
         if node.manual_stop() != command {
+            if node.manual_stop_without_pid() == command {
+                return node.confirm_absence().await;
+            }
             return Err("it was started with another file, or other `--var` values".to_owned());
         }
 
