@@ -120,6 +120,8 @@ fn a_warning_carries_the_wrong_results_of_later_steps() {
     let result = "outcome: ValidationException";
     assert_eq!((failure.step, failure.result.as_str()), (1, result));
     assert_eq!(failure.later_steps, [StepResult { step: 3, result: result.to_owned() }]);
+    let sentence = failure.finding.unwrap().anomaly.explanation;
+    assert!(sentence.contains("also wrong at step 3: outcome: ValidationException."), "{sentence}");
 }
 
 #[test]

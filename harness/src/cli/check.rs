@@ -213,7 +213,7 @@ impl CheckCommand {
             results.valid = results.valid.max(Validity::Unknown);
         }
         if let Some((run, evaluation)) = run.zip(evaluation) {
-            results.rerun = baseline::rerun_command(&run.test, &results, &evaluation);
+            results.rerun = baseline::rerun_command(&run.test, &results);
             results = results.of_run(run.folder.path().display().to_string(), run.test.seed);
         }
 

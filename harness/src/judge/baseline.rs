@@ -3,7 +3,9 @@
 use std::path::Path;
 
 use growler_checker::Evaluation;
+use growler_checker::finding::{Facts, Finding};
 use growler_checker::internal::api::CaseStatus;
+use growler_checker::internal::facts::api::ApiFacts;
 use growler_results::internal::{BaselineFile, Gate, case_outcomes};
 use growler_results::run::RunError;
 use growler_results::test_file::command_line;
@@ -51,8 +53,8 @@ fn record_crashes(path: &Path, gate: &Gate, results: &Results) -> Result<(), Run
 }
 
 /// The command that reruns the failing case that matters most, and fails while it does.
-pub(crate) fn rerun_command(test: &TestFile, results: &Results, evaluation: &Evaluation) -> Option<String> {
-    let (case, is_warning) = first_failure(results, evaluation)?;
+pub(crate) fn rerun_command(test: &TestFile, results: &Results) -> Option<String> {
+    let (case, is_warning) = first_failure(results)?;
     let mut arguments = Arguments::recorded(test).ok().filter(|arguments| !arguments.has("case"))?;
 
     for option in OF_WHOLE_RUNS {
@@ -67,20 +69,20 @@ pub(crate) fn rerun_command(test: &TestFile, results: &Results, evaluation: &Eva
     Some(command_line(&arguments.words()))
 }
 
-/// Its id, and whether it is a warning.
-fn first_failure<'a>(results: &'a Results, evaluation: &'a Evaluation) -> Option<(&'a str, bool)> {
-    if let Some(changes) = &results.baseline {
-        let mut all =
-            changes.new.iter().chain(changes.unrecorded.iter().filter(|change| !change.is_warning()));
-        return all.find_map(|change| Some((change.case.as_deref()?, change.is_warning())));
-    }
+/// Its id, and whether it is a warning. If possible, it is the case that the first finding shows.
+fn first_failure(results: &Results) -> Option<(&str, bool)> {
+    let shown = results.findings.first().and_then(case_of);
+    let Some(changes) = &results.baseline else { return Some((shown?, false)) };
 
-    let first = &results.findings.first()?.anomaly.ops;
-    let mut cases = case_outcomes(evaluation);
-    let case = cases.find(
-        |case| matches!(&case.status, CaseStatus::Failed(one) if one.is_violation && one.group == *first),
-    )?;
-    Some((&case.id, false))
+    let violations = changes.unrecorded.iter().filter(|change| !change.is_warning());
+    let cases: Vec<_> = changes.new.iter().chain(violations).filter(|change| change.case.is_some()).collect();
+    let change = cases.iter().find(|change| change.case.as_deref() == shown).or(cases.first())?;
+    Some((change.case.as_deref()?, change.is_warning()))
+}
+
+fn case_of(finding: &Finding) -> Option<&str> {
+    let Facts::Api(ApiFacts::Mismatch { counterexample, .. }) = &finding.facts else { return None };
+    Some(counterexample.source.as_ref()?.cases.first()?.as_str())
 }
 
 /// Why the case of `--case` has no result, if it has none.

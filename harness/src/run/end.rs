@@ -466,7 +466,7 @@ fn keep(run: &mut Run, input: &VerdictInput, assessment: &Assessment) -> Results
     let mut results = assessment
         .decide(input.clone(), &growler_checker::anomaly::admits)
         .of_run(folder.path().display().to_string(), run.spec.seeds.root());
-    results.rerun = baseline::rerun_command(&run.test, &results, &input.evaluation);
+    results.rerun = baseline::rerun_command(&run.test, &results);
     results.limitation = run.notes.limitation;
     model_failure(run).into_iter().for_each(|why| results.add(Verdict::Environment, why));
     run.notes.unfinished.iter().for_each(|(verdict, why)| results.add(*verdict, why.clone()));

@@ -66,8 +66,8 @@ impl Failure {
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} at step {}: {}", self.name, self.step, self.result)?;
-        for StepResult { step, result } in &self.later_steps {
-            write!(f, "; step {step}: {result}")?;
+        for later in &self.later_steps {
+            write!(f, "; {later}")?;
         }
         Ok(())
     }

@@ -1,5 +1,6 @@
 //! A wrong response with the requests that led to it, and the form in which two runs can compare it.
 
+use std::fmt;
 use std::sync::Arc;
 
 use base64::Engine;
@@ -49,6 +50,12 @@ pub struct StepResult {
     pub step: usize,
     /// The wrong result, without what differs between runs.
     pub result: String,
+}
+
+impl fmt::Display for StepResult {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "step {}: {}", self.step, self.result)
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -3,7 +3,7 @@
 //! The sweep's failures are grouped by the [rules](super::rules) that tell them from its passing cases. A random case has no
 //! neighbours, so it joins the group with the most similar failure.
 
-use super::failure::Failure;
+use super::failure::{Failure, StepResult};
 use super::ledger::Ledger;
 use super::record::{CaseRecord, Standing};
 use super::rules::{Failing, cover};
@@ -24,6 +24,8 @@ pub struct Group<'a> {
     pub traits: Vec<String>,
     /// A passing case whose id differs from the example's in one part.
     pub neighbour: Option<&'a Text>,
+    /// Those of the example's case.
+    pub later_steps: &'a [StepResult],
 }
 
 #[derive(Clone, Copy)]
@@ -168,11 +170,12 @@ impl<'a> Cluster<'a> {
     }
 
     fn into_group(self, passing: &[(&'a Text, Traits)]) -> Group<'a> {
-        let Member { id, example, .. } = self.members[0];
+        let Member { id, example, failure, .. } = self.members[0];
         let neighbours = passing.iter().map(|(other, _)| *other).filter(|other| are_neighbours(id, other));
 
         Group {
             example,
+            later_steps: &failure.later_steps,
             cases: self.members.iter().map(|member| member.id).collect(),
             traits: self.traits.iter().map(ToString::to_string).collect(),
             neighbour: neighbours

@@ -62,6 +62,12 @@ impl Counterexample {
 }
 
 impl Source {
+    /// A counterexample ends at the first wrong step, but a baseline compares these too.
+    fn later_steps_sentence(&self) -> Option<String> {
+        let steps: Vec<_> = self.later_steps.iter().map(ToString::to_string).collect();
+        (!steps.is_empty()).then(|| format!("The failing case is also wrong at {}.", steps.join("; ")))
+    }
+
     fn sentence(&self) -> Option<String> {
         let failing = match &self.cases[..] {
             [] => return None,
@@ -100,6 +106,7 @@ impl ApiFacts {
     pub(crate) fn remarks(&self) -> Vec<String> {
         let Self::Mismatch { kind, reproduced, counterexample, .. } = self;
         let cases = counterexample.source.as_ref().and_then(Source::sentence);
+        let later_steps = counterexample.source.as_ref().and_then(Source::later_steps_sentence);
         let certainty = match kind {
             _ if *reproduced => None,
             Kind::ValidRequestRejected => None,
@@ -110,7 +117,7 @@ impl ApiFacts {
                 Some("This was not reproduced, so it may depend on a fault, on timing or on other requests.")
             }
         };
-        cases.into_iter().chain(certainty.map(str::to_owned)).collect()
+        cases.into_iter().chain(later_steps).chain(certainty.map(str::to_owned)).collect()
     }
 }
 

@@ -113,6 +113,7 @@ fn report_failures<'a>(ledger: &'a Ledger, summary: &mut Summary) -> BTreeMap<&'
             cases: group.cases.iter().copied().cloned().collect(),
             traits: group.traits,
             neighbour: group.neighbour.cloned(),
+            later_steps: group.later_steps.to_vec(),
         };
         summary.add(group.example, group.cases.len() as u64, None, Some(source));
 
@@ -159,7 +160,12 @@ fn case_failure(
     summary: &Summary,
     narrator: &Narrator<'_, '_>,
 ) -> CaseFailure {
-    let source = Source { cases: vec![id.clone()], traits: Vec::new(), neighbour: None };
+    let source = Source {
+        cases: vec![id.clone()],
+        traits: Vec::new(),
+        neighbour: None,
+        later_steps: failure.later_steps.clone(),
+    };
     let mut finding = summary.finding(record.example(failure), None, Some(source));
     "api".clone_into(&mut finding.check);
     finding.explain(narrator);
