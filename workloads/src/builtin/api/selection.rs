@@ -14,7 +14,8 @@ pub(super) struct Selection {
     pub(super) plan: CasePlan,
     /// The logical tables, without what the server rejected.
     pub(super) tables: Database,
-    wanted: Vec<Schema>,
+    /// The same with all their indexes and streams.
+    wanted: Database,
     /// Whether the baseline has a failure of an index or a stream.
     knows_loss: bool,
 }
@@ -39,8 +40,13 @@ impl Selection {
             tables.create(&Schema { name: logical.clone(), ..schema.clone() });
         }
 
+        let mut wanted = Database::default();
+        for schema in tables::schemas() {
+            wanted.create(&schema);
+        }
+
         let knows_loss = plan.known.values().any(|known| may_be_loss(&known.name));
-        Self { plan: plan.clone(), tables, wanted: tables::schemas(), knows_loss }
+        Self { plan: plan.clone(), tables, wanted, knows_loss }
     }
 
     pub(super) fn manifest(&self) -> Manifest {
@@ -85,19 +91,31 @@ impl Selection {
     }
 
     fn is_supported(&self, case: &Case) -> bool {
-        case.steps.iter().all(|step| self.can_serve(step))
+        case.steps.iter().all(|step| self.can_serve(step) && !self.violates_missing_index(step))
+    }
+
+    /// A write with an invalid index key is valid without that index, so its case would pass without testing anything.
+    fn violates_missing_index(&self, request: &Request) -> bool {
+        request.writes().iter().any(|write| self.lacks_index(&write.table))
+            && self.wanted.invalidity(request).is_some()
+            && self.tables.invalidity(request).is_none()
+    }
+
+    fn lacks_index(&self, name: &str) -> bool {
+        let both = self.tables.table(name).zip(self.wanted.table(name));
+        both.is_some_and(|(created, wanted)| created.schema.indexes != wanted.schema.indexes)
     }
 
     fn can_serve(&self, request: &Request) -> bool {
         let Some(created) = request.tables().next().and_then(|name| self.tables.table(name)) else {
             return true;
         };
-        let wanted = self.wanted.iter().find(|schema| schema.name == created.schema.name);
+        let wanted = self.wanted.table(&created.schema.name);
 
         match &request.call {
             Call::Poll(_) => created.schema.stream.is_some(),
             Call::Search(search) => search.index.as_ref().is_none_or(|name| {
-                created.schema.index(name) == wanted.and_then(|schema| schema.index(name))
+                created.schema.index(name) == wanted.and_then(|table| table.schema.index(name))
             }),
             _ => true,
         }
@@ -134,5 +152,29 @@ impl Selection {
             Some(known) => known.is_warning && may_be_loss(&known.name),
             None => self.knows_loss && !self.is_owed(case),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn unsupported(has_indexes: bool) -> Vec<Text> {
+        let mut created = Vec::new();
+        for mut schema in tables::schemas() {
+            schema.indexes.retain(|_| has_indexes);
+            created.push((schema.name.clone(), schema));
+        }
+        Selection::new(&CasePlan::default(), &created).manifest().unsupported
+    }
+
+    #[test]
+    fn a_case_with_an_invalid_index_key_needs_its_index() {
+        assert!(unsupported(true).is_empty());
+
+        let without_indexes = unsupported(false);
+        assert!(without_indexes.contains(&"limits/key/too-long/g1/ascii".into()));
+        assert!(!without_indexes.contains(&"limits/key/too-long/pk/ascii".into()));
+        assert!(without_indexes.iter().any(|id| id.starts_with("invalid/index-key/g1-empty")));
     }
 }
