@@ -10,7 +10,7 @@ use growler_checker::internal::features::FeatureStatus;
 use growler_checker::internal::{Finished, Progress, Report};
 use growler_checker::verdict::{Anomaly, Validity};
 use growler_results::Verdict::{Pass, Unknown, Vacuous, Violation};
-use growler_results::internal::{BaselineFile, Digest, Gate, Record, VerdictInput};
+use growler_results::internal::{BaselineFile, Digest, Gate, Record, Summary, VerdictInput};
 use growler_results::verdict::{OpCounts, RunEnd};
 use growler_results::{Results, TestFile, junit};
 use proptest::prelude::*;
@@ -155,6 +155,28 @@ fn a_case_that_newly_fails_names_all_its_wrong_steps() {
     let results = gate(&cases("a b c"), after_warning(&[(5, "count: 0")]), &SWEEP);
     let details = Digest::of(results.baseline.as_slice()).unwrap().details();
     assert_eq!(details, ["new: a: valid-request-rejected at step 2: warning; step 5: count: 0"]);
+}
+
+#[test]
+fn only_an_update_that_was_written_adds_cases() {
+    for (is_written, expected) in [(true, "0 new, 1 added, 0 known"), (false, "0 new, 1 unrecorded, 0 known")]
+    {
+        let mut gate = Gate::new("b.json".to_owned(), "w", None, &SWEEP.into());
+        gate.update = true;
+        gate.written = is_written;
+        let results = Results::decide(&VerdictInput { baseline: Some(gate), ..cases("a=1 b c") }, &admits);
+        assert!(totals(&results).ends_with(expected), "{}", totals(&results));
+    }
+}
+
+#[test]
+fn a_check_is_excused_only_by_a_gate_that_passes() {
+    let directory = tempfile::tempdir().unwrap();
+    for (now, is_excused) in [("a=1 b c", true), ("a=1 b=unsupported c", false)] {
+        let results = gate(&cases("a=1 b c"), cases(now), &SWEEP);
+        let summary = Summary::of_run(directory.path(), &results).markdown();
+        assert_eq!(summary.contains("without failing the gate"), is_excused, "{summary}");
+    }
 }
 
 #[test]

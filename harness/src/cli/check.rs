@@ -207,12 +207,11 @@ impl CheckCommand {
             input.expectations.relax();
         }
 
-        let evaluation = run.map(|_| input.evaluation.clone());
         let mut results = assessment.decide(input, &growler_checker::anomaly::admits);
         if history.is_none() {
             results.valid = results.valid.max(Validity::Unknown);
         }
-        if let Some((run, evaluation)) = run.zip(evaluation) {
+        if let Some(run) = run {
             results.rerun = baseline::rerun_command(&run.test, &results);
             results = results.of_run(run.folder.path().display().to_string(), run.test.seed);
         }

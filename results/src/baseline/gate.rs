@@ -211,8 +211,9 @@ impl Gate {
             (CaseStatus::Failed(failure), _) => match self.case_status(case, failure) {
                 BaselineStatus::Known => return changes.known_cases += 1,
                 BaselineStatus::Unrecorded => (&mut changes.unrecorded, &failure.name),
-                _ if !self.record.recorded.contains(&case.id) => (&mut changes.added, &failure.name),
-                _ => (&mut changes.new, &failure.name),
+                _ if self.record.recorded.contains(&case.id) => (&mut changes.new, &failure.name),
+                _ if self.written => (&mut changes.added, &failure.name),
+                _ => (&mut changes.unrecorded, &failure.name),
             },
             _ => return,
         };

@@ -48,7 +48,12 @@ fn outcome(results: &Results, check: &CheckResult) -> String {
     };
     let is_known =
         !check.anomalies.is_empty() && check.anomalies.iter().all(|a| results.allowed.contains(&a.kind));
-    let excuse = if results.baseline.is_some() { ", without failing the gate" } else { ", as allowed" };
+    let excuse = match &results.baseline {
+        // A case or a feature can fail the gate without a finding.
+        Some(changes) if changes.is_worse() => "",
+        Some(_) => ", without failing the gate",
+        None => ", as allowed",
+    };
     format!("{word}{}{}", on_keys(check), if is_known { excuse } else { "" })
 }
 
