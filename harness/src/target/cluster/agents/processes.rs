@@ -42,10 +42,10 @@ impl AgentNode {
     }
 
     fn with_log_hint(&self, why: &str) -> String {
-        let spec = &self.config.spec;
-        match spec.logs {
-            Some(_) => format!("{why}; see nodes/{}/node.log in the run's directory", spec.name),
-            None => format!("{why}; see its log on the host"),
+        // The file exists only with `logs`, and its path may lead through a temporary link.
+        match self.config.log.canonicalize() {
+            Ok(log) => format!("{why}; see {}", log.display()),
+            Err(_) => format!("{why}; see its log on the host"),
         }
     }
 
@@ -207,18 +207,29 @@ impl Agents {
             ));
         }
 
+        let name = &node.config.spec.name;
+        let is_spare = self.file.nodes[name].is_spare;
+        let began = Instant::now();
         let started = node.remote.start().await;
+        if node.remote.take_stayed_down() {
+            runner.journal.record_start(name, &node.manual_stop_without_pid());
+            // A server that is slow to listen must not be taken for absent. A spare's start is repeated instead.
+            if !is_spare {
+                let patience = self.file.deadline.saturating_sub(began.elapsed());
+                let _ = timeout(patience, Self::await_listener(node)).await;
+            }
+            return started
+                .map_err(|why| node.with_log_hint(&format!("{why}, and stop any process that it left")));
+        }
+
         // Not if the command failed, or a supervisor was faster.
-        let has_no_pid = node.remote.take_stayed_down();
-        if has_no_pid || node.remote.was_started() {
-            let name = &node.config.spec.name;
-            let stop = if has_no_pid { node.manual_stop_without_pid() } else { node.manual_stop() };
-            runner.journal.record_start(name, &stop);
-            if !has_no_pid && !self.file.nodes[name].is_spare {
+        if node.remote.was_started() {
+            runner.journal.record_start(name, &node.manual_stop());
+            if !is_spare {
                 tracing::warn!("{name} was down, so growler started it, and stops it at the end");
             }
         }
-        started.map_err(|why| node.with_log_hint(&why))
+        started
     }
 
     /// The runner sees only endpoints, and one may accept connections for a dead node.
