@@ -66,8 +66,9 @@ fn skipped_chars(difference: &Difference) -> usize {
     }
 
     let common = expected.iter().map(|result| common_length(result, &actual)).min().unwrap_or(0);
-    let dispensable = &actual[..common.saturating_sub(CONTEXT_CHARS)];
-    dispensable.iter().rposition(|letter| *letter == ',').unwrap_or(0)
+    let latest = common.saturating_sub(CONTEXT_CHARS);
+    let earliest = latest.saturating_sub(CONTEXT_CHARS);
+    (earliest..latest).rfind(|at| actual[*at] == ',').unwrap_or(earliest)
 }
 
 fn common_length(one: &[char], other: &[char]) -> usize {
