@@ -2,7 +2,7 @@
 
 pub use crate::agent::plans::{fit_to_agents, split_links};
 pub use crate::agent::protocol::{
-    ConnectError, Effect, Facility, Filter, Loss, NodeSpec, PeerRule, Sockets, Status,
+    ConnectError, Effect, Facility, Filter, LogStatus, Loss, NodeSpec, PeerRule, Sockets, Status,
 };
 pub use crate::agent::remote_node::RemoteNode;
 pub use crate::agent::session::AgentConfig;

@@ -158,7 +158,7 @@ impl DoctorCommand {
             () = interrupt.wait() => (None, Vec::new()),
             tried = trying => tried,
         };
-        let log_health = cluster.log_health();
+        let log_health = cluster.take_log_health();
         let log_notes = log_health.notes.iter().map(|note| &note.text);
         let log_problems: Vec<_> = log_health.error.iter().chain(log_notes).collect();
         let troubles = cluster.shut_down().await;

@@ -68,7 +68,7 @@ impl Run {
             }
         }
         self.notes.warnings.extend(system.excused());
-        if let Some(logs) = system.own_cluster().map(OwnCluster::log_health) {
+        if let Some(logs) = system.own_cluster().map(OwnCluster::take_log_health) {
             self.notes.environment.extend(logs.error);
             self.notes.typed.extend(logs.notes);
         }

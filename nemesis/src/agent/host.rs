@@ -50,7 +50,7 @@ impl Host {
             pid: self.service.pid(),
             is_down: self.service.is_down(),
             unexplained_exit: self.service.unexplained_exit(),
-            is_log_failing: self.logs.is_failing(),
+            log: self.logs.status(),
             addresses: self.service.addresses(),
             ssh_port: self.ssh_port,
             counters: self.firewall.counters(),

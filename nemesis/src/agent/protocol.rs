@@ -119,6 +119,15 @@ pub struct Sockets {
 /// Counters by peer and name.
 pub(super) type Counters = BTreeMap<NodeName, BTreeMap<String, u64>>;
 
+/// Whether `logs` keeps ending although the node runs.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+pub struct LogStatus {
+    /// Whether it does so now.
+    pub is_failing: bool,
+    /// How often it has done so.
+    pub failures: u64,
+}
+
 /// What the agent last saw of its node.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Status {
@@ -128,8 +137,8 @@ pub struct Status {
     pub is_down: bool,
     /// The latest main process that ended without a fault.
     pub unexplained_exit: Option<u32>,
-    /// Whether `logs` keeps ending although the node runs.
-    pub is_log_failing: bool,
+    /// How its `logs` command fares.
+    pub log: LogStatus,
     /// The addresses in its network namespace.
     pub addresses: BTreeSet<IpAddr>,
     /// The port of the SSH server that started the agent, if one did.

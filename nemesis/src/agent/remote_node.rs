@@ -40,6 +40,7 @@ struct State {
     expiry: Option<LeaseExpiry>,
     /// The totals of earlier sessions.
     counters: Counters,
+    log_failures: u64,
     /// What may be active.
     effects: BTreeMap<Effect, Origin>,
     /// The state that the latest request verified.
@@ -70,6 +71,7 @@ impl RemoteNode {
             failure: None,
             expiry: None,
             counters: Counters::new(),
+            log_failures: 0,
             process: ProcessState::Running,
             was_started: false,
             stayed_down: false,
@@ -331,6 +333,7 @@ impl State {
 
     fn status(&self) -> Status {
         let mut status = self.session.status();
+        status.log.failures += self.log_failures;
         for (peer, counters) in &self.counters {
             for (name, count) in counters {
                 *status.counters.entry(peer.clone()).or_default().entry(name.clone()).or_default() += count;
@@ -347,7 +350,9 @@ impl State {
 
         let effects = self.effects.keys().chain(&opened.effects);
         self.effects = effects.map(|effect| (*effect, Origin::EarlierSession)).collect();
-        self.counters = self.status().counters;
+        let totals = self.status();
+        self.counters = totals.counters;
+        self.log_failures = totals.log.failures;
         self.failure = None;
         // The host may have been rebooted.
         self.was_started &= !opened.status.is_down;

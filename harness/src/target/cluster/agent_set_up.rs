@@ -40,9 +40,9 @@ impl OwnCluster {
         self.nodes.agents.get()?.lacks(kind).await
     }
 
-    /// Whether the agents deliver the nodes' logs.
-    pub(crate) fn log_health(&self) -> LogHealth {
-        self.nodes.agents.get().map(Agents::log_health).unwrap_or_default()
+    /// Whether the agents have delivered the nodes' logs since the last call.
+    pub(crate) fn take_log_health(&self) -> LogHealth {
+        self.nodes.agents.get().map(Agents::take_log_health).unwrap_or_default()
     }
 
     /// Shuts the cluster down, unless its hosts support all these kinds of fault.

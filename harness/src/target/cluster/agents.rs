@@ -43,6 +43,7 @@ struct AgentNode {
     config: AgentConfig,
     endpoint: String,
     record: Mutex<processes::Record>,
+    log_record: Mutex<logs::LogRecord>,
 }
 
 /// The agents that were reached, and why the others were not.
@@ -68,7 +69,16 @@ impl Attempt {
             let endpoint = places[&name].fill(&file.nodes[&name].endpoint)?;
             match outcome {
                 Ok(remote) => {
-                    nodes.insert(name, AgentNode { remote, config, endpoint, record: Mutex::default() });
+                    nodes.insert(
+                        name,
+                        AgentNode {
+                            remote,
+                            config,
+                            endpoint,
+                            record: Mutex::default(),
+                            log_record: Mutex::default(),
+                        },
+                    );
                 }
                 Err(e) => _ = failures.insert(name, e),
             }

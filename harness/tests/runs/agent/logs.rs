@@ -8,7 +8,7 @@ use crate::support::{TestRun, code, stdout};
 
 const ALARMS: &str = "alarms = ['panic']";
 
-/// The exit code and the summary of a run that begins once `logs` has been started so often.
+/// The exit code and the summary of a run that begins once `logs` has added so many lines to `starts`, one with each start.
 fn run_with(logs: &str, starts: usize, keys: &str) -> (i32, String) {
     let store = Store::start(&["--nodes", "1"]);
     let host = Host::new();
@@ -30,10 +30,10 @@ fn run_with(logs: &str, starts: usize, keys: &str) -> (i32, String) {
 
 #[test]
 fn a_failing_log_keeps_only_a_run_with_alarms_from_passing() {
-    for (keys, expected) in [(ALARMS, 4), ("", 0)] {
+    for (keys, expected, words) in [(ALARMS, 4, "keeps ending on n1"), ("", 0, "ended repeatedly on n1")] {
         let (code, summary) = run_with("exit 127", 3, keys);
         assert_eq!(code, expected, "{summary}");
-        assert!(summary.contains("`logs` keeps ending on n1"), "{summary}");
+        assert!(summary.contains(words), "{summary}");
     }
 }
 
@@ -41,6 +41,14 @@ fn a_failing_log_keeps_only_a_run_with_alarms_from_passing() {
 fn a_log_may_end_once() {
     let (code, summary) = run_with("echo ready; test $(wc -l <starts) -gt 1 && sleep 600", 2, ALARMS);
     assert!(code == 0 && !summary.contains("`logs`"), "{summary}");
+}
+
+#[test]
+fn a_log_that_works_again_leaves_a_blind_spot() {
+    // The third attempt works, and lets the run begin well after the agent has seen that.
+    let (code, summary) =
+        run_with("test $(wc -l <starts) -gt 2 && sleep 15 && echo >>starts && sleep 600", 4, ALARMS);
+    assert!(code == 0 && summary.contains("blind spot: `logs` ended repeatedly on n1"), "{summary}");
 }
 
 #[test]

@@ -3,15 +3,16 @@
 use std::io;
 use std::pin::pin;
 use std::process::Stdio;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::io::AsyncReadExt;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::process::await_condition;
 use super::service::Service;
 use super::shell::{group, shell};
+use crate::agent::protocol::LogStatus;
 use crate::platform::Tripwire;
 
 const CHUNK: usize = 16 * 1024;
@@ -19,52 +20,66 @@ const CHUNK: usize = 16 * 1024;
 const PACE: Duration = Duration::from_millis(10);
 /// How soon a command that ended is repeated for the same process.
 const RETRY: Duration = Duration::from_secs(1);
-/// A command that has run for so long works.
+/// A command may end after so long, as some do when the log is rotated.
 const STEADY_AFTER: Duration = Duration::from_secs(10);
+/// A command works again once it has outlasted its failed attempt by so much.
+const RECOVERY_MARGIN: Duration = Duration::from_secs(2);
 
-#[derive(Default)]
-pub(crate) struct LogFollower {
-    is_failing: AtomicBool,
+/// One run of the command.
+#[derive(Clone, Copy, Default)]
+struct Attempt {
+    lasted: Duration,
+    /// The node's process, if it lived throughout.
+    survivor: Option<u32>,
 }
 
+impl Attempt {
+    /// A command may end early once for each process, as while a container starts.
+    fn fails_after(self, previous: Self) -> bool {
+        let are_short = self.lasted.max(previous.lasted) < STEADY_AFTER;
+        are_short && self.survivor.is_some() && self.survivor == previous.survivor
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct LogFollower(Mutex<LogStatus>);
+
 impl LogFollower {
-    /// Whether the command has ended early twice in a row while one process lived, and has not worked since. It may do so once
-    /// while a container starts.
-    pub(super) fn is_failing(&self) -> bool {
-        self.is_failing.load(Ordering::Relaxed)
+    pub(super) fn status(&self) -> LogStatus {
+        *self.0.lock()
     }
 
     /// Never returns. The command is repeated when it ends, as that of a container does with the container.
     pub(crate) async fn follow(&self, command: &str, service: &Service, send: impl Fn(String)) {
-        let mut missed_before = None;
+        let mut previous = Attempt::default();
         loop {
             let followed = service.pid();
-            let was_steady = self.run(command, &send).await;
-
-            let missed = followed.filter(|_| !was_steady && service.pid() == followed);
-            if missed.is_some() && missed == missed_before {
-                self.is_failing.store(true, Ordering::Relaxed);
+            let began = Instant::now();
+            if let Err(e) = self.run(command, previous.lasted + RECOVERY_MARGIN, &send).await {
+                tracing::warn!("cannot follow the log: {e}");
             }
-            missed_before = missed;
+
+            let attempt =
+                Attempt { lasted: began.elapsed(), survivor: followed.filter(|_| service.pid() == followed) };
+            if attempt.fails_after(previous) {
+                let mut status = self.0.lock();
+                status.is_failing = true;
+                status.failures += 1;
+            }
+            previous = attempt;
 
             await_condition(RETRY, || service.pid().is_some_and(|pid| Some(pid) != followed)).await;
         }
     }
 
-    /// Runs the command to its end, and returns whether it worked for a while.
-    async fn run(&self, command: &str, send: &impl Fn(String)) -> bool {
-        let mut streaming = pin!(async {
-            if let Err(e) = stream(command, send).await {
-                tracing::warn!("cannot follow the log: {e}");
-            }
-        });
-
-        let is_steady = timeout(STEADY_AFTER, &mut streaming).await.is_err();
-        if is_steady {
-            self.is_failing.store(false, Ordering::Relaxed);
-            streaming.await;
+    async fn run(&self, command: &str, works_after: Duration, send: &impl Fn(String)) -> io::Result<()> {
+        let mut streaming = pin!(stream(command, send));
+        if let Ok(ended) = timeout(works_after, &mut streaming).await {
+            return ended;
         }
-        is_steady
+
+        self.0.lock().is_failing = false;
+        streaming.await
     }
 }
 
@@ -91,6 +106,22 @@ fn take_text(bytes: &mut Vec<u8>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_command_fails_only_by_ending_early_twice_for_one_process() {
+        for (attempts, fails) in [
+            ([(0, Some(7)), (3, Some(7))], true),
+            ([(0, None), (0, Some(7))], false),
+            ([(0, None), (0, None)], false),
+            ([(0, Some(7)), (0, Some(8))], false),
+            ([(60, Some(7)), (0, Some(7))], false),
+            ([(0, Some(7)), (60, Some(7))], false),
+        ] {
+            let [previous, latest] = attempts
+                .map(|(seconds, survivor)| Attempt { lasted: Duration::from_secs(seconds), survivor });
+            assert_eq!(latest.fails_after(previous), fails, "{attempts:?}");
+        }
+    }
 
     #[test]
     fn a_character_survives_the_end_of_a_chunk() {

@@ -1,8 +1,10 @@
 //! Whether the nodes' logs arrive. Without its log, a node's `alarms` cannot fire.
 
+use std::collections::BTreeMap;
+
 use growler_checker::finding::{Note, NoteKind};
 
-use super::Agents;
+use super::{AgentNode, Agents};
 
 /// What is wrong with the `logs` commands.
 #[derive(Debug, Default)]
@@ -12,41 +14,74 @@ pub(crate) struct LogHealth {
     pub(crate) notes: Vec<Note>,
 }
 
+/// What the earlier windows of a watch saw of a log. Each window begins with an empty file.
+#[derive(Debug, Default)]
+pub(super) struct LogRecord {
+    has_printed: bool,
+    failures: u64,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum LogProblem {
+    UncheckedAlarms,
+    Gaps,
+    /// A quiet server looks the same as `tail -F` of the wrong file.
+    Silence,
+}
+
+impl LogProblem {
+    fn sentence(self, nodes: &str) -> String {
+        match self {
+            Self::UncheckedAlarms => format!(
+                "`alarms` are not checked, because `logs` keeps ending on {nodes}; try it on the host"
+            ),
+            Self::Gaps => format!("`logs` ended repeatedly on {nodes}, so lines may be missing"),
+            Self::Silence => format!(
+                "`logs` printed nothing on {nodes}; if it follows the wrong log, `alarms` cannot fire"
+            ),
+        }
+    }
+}
+
+impl AgentNode {
+    fn take_log_problem(&self, has_alarms: bool) -> Option<LogProblem> {
+        let status = self.remote.status().log;
+        let mut record = self.log_record.lock();
+        let earlier_failures = std::mem::replace(&mut record.failures, status.failures);
+        record.has_printed |= self.config.log.metadata().is_ok_and(|log| log.len() > 0);
+
+        if has_alarms && status.is_failing {
+            Some(LogProblem::UncheckedAlarms)
+        } else if status.failures > earlier_failures {
+            Some(LogProblem::Gaps)
+        } else if has_alarms && !record.has_printed && self.remote.status().pid.is_some() {
+            Some(LogProblem::Silence)
+        } else {
+            None
+        }
+    }
+}
+
 impl Agents {
-    pub(in crate::target::cluster) fn log_health(&self) -> LogHealth {
-        let mut unchecked = Vec::new();
-        let mut incomplete = Vec::new();
-        let mut silent = Vec::new();
+    pub(in crate::target::cluster) fn take_log_health(&self) -> LogHealth {
+        let mut by_problem: BTreeMap<LogProblem, Vec<&str>> = BTreeMap::new();
         for (name, node) in &self.nodes {
             let has_alarms = !self.file.nodes[name].alarms.is_empty();
-            let is_empty = node.config.log.metadata().is_ok_and(|log| log.len() == 0);
-            if node.remote.status().is_log_failing {
-                let list = if has_alarms { &mut unchecked } else { &mut incomplete };
-                list.push(name.as_str());
-            } else if has_alarms && is_empty && self.has_run(name) {
-                silent.push(name.as_str());
+            if let Some(problem) = node.take_log_problem(has_alarms) {
+                by_problem.entry(problem).or_default().push(name);
             }
         }
 
         let mut health = LogHealth::default();
-        if !unchecked.is_empty() {
-            health.error = Some(format!("`alarms` are not checked, because {}", failure(&unchecked)));
-        }
-        if !incomplete.is_empty() {
-            health.notes.push(Note::remark(failure(&incomplete)));
-        }
-        // A quiet server looks the same as `tail -F` of the wrong file.
-        if !silent.is_empty() {
-            let text = format!(
-                "`logs` printed nothing on {}; if it follows the wrong log, `alarms` cannot fire",
-                silent.join(", ")
-            );
-            health.notes.push(Note::new(NoteKind::BlindSpot, text));
+        for (problem, nodes) in by_problem {
+            let sentence = problem.sentence(&nodes.join(", "));
+            match problem {
+                LogProblem::UncheckedAlarms => health.error = Some(sentence),
+                LogProblem::Gaps | LogProblem::Silence => {
+                    health.notes.push(Note::new(NoteKind::BlindSpot, sentence))
+                }
+            }
         }
         health
     }
-}
-
-fn failure(nodes: &[&str]) -> String {
-    format!("`logs` keeps ending on {}; it must follow the log, so try it on the host", nodes.join(", "))
 }
