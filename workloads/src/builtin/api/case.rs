@@ -36,6 +36,10 @@ impl Case {
         self.id.starts_with("sequence/after-put/delete/")
     }
 
+    pub(super) fn reads_index(&self) -> bool {
+        self.steps.iter().any(|step| matches!(&step.call, Call::Search(search) if search.index.is_some()))
+    }
+
     pub(super) fn polls(&self) -> bool {
         self.steps.iter().any(|step| matches!(step.call, Call::Poll(_)))
     }

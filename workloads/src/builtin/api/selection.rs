@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use growler_checker::internal::api::{
-    Call, Database, Failure, Kind, Manifest, Request, Schema, Text, anomaly_name,
+    Call, Change, Database, Failure, Kind, Manifest, Request, Schema, Text, Write, anomaly_name,
 };
 
 use super::case::Case;
@@ -14,8 +14,7 @@ pub(super) struct Selection {
     pub(super) plan: CasePlan,
     /// The logical tables, without what the server rejected.
     pub(super) tables: Database,
-    /// The same with all their indexes and streams.
-    wanted: Database,
+    wanted: Vec<Schema>,
     /// Whether the baseline has a failure of an index or a stream.
     knows_loss: bool,
 }
@@ -32,6 +31,18 @@ fn may_be_loss(name: &str) -> bool {
     [Kind::WrongIndexEntry, Kind::WrongStreamContent].map(anomaly_name).contains(&name)
 }
 
+fn is_key(schema: &Schema, attribute: &str) -> bool {
+    schema.key.has(attribute) || schema.indexes.iter().any(|index| index.key.has(attribute))
+}
+
+fn changed_attributes(change: &Change) -> Vec<&str> {
+    match change {
+        Change::Put(attributes) => attributes.keys().map(Text::as_str).collect(),
+        Change::Update(actions) => actions.iter().map(|action| action.path().attribute()).collect(),
+        Change::Delete | Change::Check => Vec::new(),
+    }
+}
+
 impl Selection {
     /// Each of the `created` tables comes with its logical name.
     pub(super) fn new(plan: &CasePlan, created: &[(Text, Schema)]) -> Self {
@@ -40,13 +51,8 @@ impl Selection {
             tables.create(&Schema { name: logical.clone(), ..schema.clone() });
         }
 
-        let mut wanted = Database::default();
-        for schema in tables::schemas() {
-            wanted.create(&schema);
-        }
-
         let knows_loss = plan.known.values().any(|known| may_be_loss(&known.name));
-        Self { plan: plan.clone(), tables, wanted, knows_loss }
+        Self { plan: plan.clone(), tables, wanted: tables::schemas(), knows_loss }
     }
 
     pub(super) fn manifest(&self) -> Manifest {
@@ -91,31 +97,38 @@ impl Selection {
     }
 
     fn is_supported(&self, case: &Case) -> bool {
-        case.steps.iter().all(|step| self.can_serve(step) && !self.violates_missing_index(step))
+        case.steps.iter().all(|step| self.can_serve(step)) && !self.tests_key_of_missing_index(case)
     }
 
-    /// A write with an invalid index key is valid without that index, so its case would pass without testing anything.
-    fn violates_missing_index(&self, request: &Request) -> bool {
-        request.writes().iter().any(|write| self.lacks_index(&write.table))
-            && self.wanted.invalidity(request).is_some()
-            && self.tables.invalidity(request).is_none()
+    /// A case that only writes an index key tests its validation. Without the index, it would pass whatever the server does.
+    fn tests_key_of_missing_index(&self, case: &Case) -> bool {
+        let mut writes = case.steps.iter().flat_map(Request::writes);
+        !case.polls() && !case.reads_index() && writes.any(|write| self.has_key_of_missing_index(write))
     }
 
-    fn lacks_index(&self, name: &str) -> bool {
-        let both = self.tables.table(name).zip(self.wanted.table(name));
-        both.is_some_and(|(created, wanted)| created.schema.indexes != wanted.schema.indexes)
+    fn has_key_of_missing_index(&self, write: &Write) -> bool {
+        let Some((created, wanted)) = self.tables.table(&write.table).zip(self.wanted(&write.table)) else {
+            return false;
+        };
+        changed_attributes(&write.change)
+            .iter()
+            .any(|name| is_key(wanted, name) && !is_key(&created.schema, name))
+    }
+
+    fn wanted(&self, table: &str) -> Option<&Schema> {
+        self.wanted.iter().find(|schema| schema.name == table)
     }
 
     fn can_serve(&self, request: &Request) -> bool {
         let Some(created) = request.tables().next().and_then(|name| self.tables.table(name)) else {
             return true;
         };
-        let wanted = self.wanted.table(&created.schema.name);
+        let wanted = self.wanted(&created.schema.name);
 
         match &request.call {
             Call::Poll(_) => created.schema.stream.is_some(),
             Call::Search(search) => search.index.as_ref().is_none_or(|name| {
-                created.schema.index(name) == wanted.and_then(|table| table.schema.index(name))
+                created.schema.index(name) == wanted.and_then(|schema| schema.index(name))
             }),
             _ => true,
         }
@@ -175,6 +188,6 @@ mod tests {
         let without_indexes = unsupported(false);
         assert!(without_indexes.contains(&"limits/key/too-long/g1/ascii".into()));
         assert!(!without_indexes.contains(&"limits/key/too-long/pk/ascii".into()));
-        assert!(without_indexes.iter().any(|id| id.starts_with("invalid/index-key/g1-empty")));
+        assert!(without_indexes.contains(&"invalid/index-key/g1-empty/update/single/legacy".into()));
     }
 }
