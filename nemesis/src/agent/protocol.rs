@@ -119,13 +119,15 @@ pub struct Sockets {
 /// Counters by peer and name.
 pub(super) type Counters = BTreeMap<NodeName, BTreeMap<String, u64>>;
 
-/// Whether `logs` keeps ending although the node runs.
+/// Whether `logs` follows the node's log.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
 pub struct LogStatus {
-    /// Whether it does so now.
+    /// Whether it keeps ending although the node runs.
     pub is_failing: bool,
     /// How often it has done so.
     pub failures: u64,
+    /// Whether it has printed more than a first message, which may be its own error.
+    pub has_printed: bool,
 }
 
 /// What the agent last saw of its node.

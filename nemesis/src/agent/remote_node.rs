@@ -9,7 +9,9 @@ use tokio::sync::Notify;
 use tokio::task::AbortHandle;
 use tokio::time::{sleep, timeout};
 
-use super::protocol::{ConnectError, Counters, Effect, Facility, Filter, Request, Response, Sockets, Status};
+use super::protocol::{
+    ConnectError, Counters, Effect, Facility, Filter, LogStatus, Request, Response, Sockets, Status,
+};
 use super::session::{AgentConfig, Session};
 use crate::cluster::lease::LeaseExpiry;
 use crate::cluster::{ClockSetting, ProcessState};
@@ -40,7 +42,7 @@ struct State {
     expiry: Option<LeaseExpiry>,
     /// The totals of earlier sessions.
     counters: Counters,
-    log_failures: u64,
+    log: LogStatus,
     /// What may be active.
     effects: BTreeMap<Effect, Origin>,
     /// The state that the latest request verified.
@@ -71,7 +73,7 @@ impl RemoteNode {
             failure: None,
             expiry: None,
             counters: Counters::new(),
-            log_failures: 0,
+            log: LogStatus::default(),
             process: ProcessState::Running,
             was_started: false,
             stayed_down: false,
@@ -333,7 +335,8 @@ impl State {
 
     fn status(&self) -> Status {
         let mut status = self.session.status();
-        status.log.failures += self.log_failures;
+        status.log.failures += self.log.failures;
+        status.log.has_printed |= self.log.has_printed;
         for (peer, counters) in &self.counters {
             for (name, count) in counters {
                 *status.counters.entry(peer.clone()).or_default().entry(name.clone()).or_default() += count;
@@ -352,7 +355,7 @@ impl State {
         self.effects = effects.map(|effect| (*effect, Origin::EarlierSession)).collect();
         let totals = self.status();
         self.counters = totals.counters;
-        self.log_failures = totals.log.failures;
+        self.log = totals.log;
         self.failure = None;
         // The host may have been rebooted.
         self.was_started &= !opened.status.is_down;

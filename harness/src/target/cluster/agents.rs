@@ -9,6 +9,7 @@ mod processes;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail, ensure};
@@ -43,7 +44,8 @@ struct AgentNode {
     config: AgentConfig,
     endpoint: String,
     record: Mutex<processes::Record>,
-    log_record: Mutex<logs::LogRecord>,
+    /// By the earlier windows of a watch.
+    reported_log_failures: AtomicU64,
 }
 
 /// The agents that were reached, and why the others were not.
@@ -76,7 +78,7 @@ impl Attempt {
                             config,
                             endpoint,
                             record: Mutex::default(),
-                            log_record: Mutex::default(),
+                            reported_log_failures: AtomicU64::new(0),
                         },
                     );
                 }

@@ -39,7 +39,11 @@ fn a_failing_log_keeps_only_a_run_with_alarms_from_passing() {
 
 #[test]
 fn a_log_may_end_once() {
-    let (code, summary) = run_with("echo ready; test $(wc -l <starts) -gt 1 && sleep 600", 2, ALARMS);
+    let (code, summary) = run_with(
+        "test $(wc -l <starts) -gt 1 && sleep 2 && echo ready | tee -a starts && sleep 600",
+        3,
+        ALARMS,
+    );
     assert!(code == 0 && !summary.contains("`logs`"), "{summary}");
 }
 

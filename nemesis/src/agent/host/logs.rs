@@ -20,6 +20,8 @@ const CHUNK: usize = 16 * 1024;
 const PACE: Duration = Duration::from_millis(10);
 /// How soon a command that ended is repeated for the same process.
 const RETRY: Duration = Duration::from_secs(1);
+/// Until then, output may be the command's own, as when `tail -F` waits for a missing file.
+const START_UP: Duration = Duration::from_secs(1);
 /// A command may end after so long, as some do when the log is rotated.
 const STEADY_AFTER: Duration = Duration::from_secs(10);
 /// A command works again once it has outlasted its failed attempt by so much.
@@ -73,7 +75,12 @@ impl LogFollower {
     }
 
     async fn run(&self, command: &str, works_after: Duration, send: &impl Fn(String)) -> io::Result<()> {
-        let mut streaming = pin!(stream(command, send));
+        let began = Instant::now();
+        let forward = |text| {
+            self.0.lock().has_printed |= began.elapsed() > START_UP;
+            send(text);
+        };
+        let mut streaming = pin!(stream(command, &forward));
         if let Ok(ended) = timeout(works_after, &mut streaming).await {
             return ended;
         }

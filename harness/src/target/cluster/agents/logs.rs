@@ -1,6 +1,7 @@
 //! Whether the nodes' logs arrive. Without its log, a node's `alarms` cannot fire.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 
 use growler_checker::finding::{Note, NoteKind};
 
@@ -12,13 +13,6 @@ pub(crate) struct LogHealth {
     /// Why some `alarms` are not checked.
     pub(crate) error: Option<String>,
     pub(crate) notes: Vec<Note>,
-}
-
-/// What the earlier windows of a watch saw of a log. Each window begins with an empty file.
-#[derive(Debug, Default)]
-pub(super) struct LogRecord {
-    has_printed: bool,
-    failures: u64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,7 +31,7 @@ impl LogProblem {
             ),
             Self::Gaps => format!("`logs` ended repeatedly on {nodes}, so lines may be missing"),
             Self::Silence => format!(
-                "`logs` printed nothing on {nodes}; if it follows the wrong log, `alarms` cannot fire"
+                "`logs` printed nothing on {nodes} after its first second; if it follows the wrong log, `alarms` cannot fire"
             ),
         }
     }
@@ -46,15 +40,13 @@ impl LogProblem {
 impl AgentNode {
     fn take_log_problem(&self, has_alarms: bool) -> Option<LogProblem> {
         let status = self.remote.status().log;
-        let mut record = self.log_record.lock();
-        let earlier_failures = std::mem::replace(&mut record.failures, status.failures);
-        record.has_printed |= self.config.log.metadata().is_ok_and(|log| log.len() > 0);
+        let earlier_failures = self.reported_log_failures.swap(status.failures, Ordering::Relaxed);
 
         if has_alarms && status.is_failing {
             Some(LogProblem::UncheckedAlarms)
         } else if status.failures > earlier_failures {
             Some(LogProblem::Gaps)
-        } else if has_alarms && !record.has_printed && self.remote.status().pid.is_some() {
+        } else if has_alarms && !status.has_printed && self.remote.status().pid.is_some() {
             Some(LogProblem::Silence)
         } else {
             None
