@@ -459,7 +459,7 @@ fn lagging(workload: &Description) -> Option<&'static str> {
         Streamed => Some("the stream"),
         Global => Some("the regions"),
         Indexed => Some("global indexes"),
-        Generated { has_indexes } => has_indexes.then_some("global indexes and streams"),
+        Generated { has_indexes } => has_indexes.then_some("remaining cases, indexes or streams"),
         Plain { .. } | Expiring | Neighbours | StrongGlobal | Restored => None,
     }
 }

@@ -85,8 +85,7 @@ impl VerdictInput {
         let is_foreign = run.coverage.ending.as_ref().map_or(unwatched.is_some(), |ending| !ending.ours);
         let no_faults = (is_foreign && run.coverage.faults.is_empty()).then_some("no fault was injected");
         let unrecorded = (*run == RunEnd::unrecorded()).then_some("the run has no recorded end");
-        let cut_short =
-            run.is_cut_short().then_some("the run was cut short before the last heal was measured");
+        let cut_short = run.is_cut_short().then_some("the run was cut short, or its environment failed");
         add("recovery", late.chain(silent).collect(), unrecorded.or(no_faults).or(cut_short));
 
         let crashes = run.crashed.iter().map(crash);

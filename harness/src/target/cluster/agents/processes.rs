@@ -71,7 +71,7 @@ impl AgentNode {
         let address = resolve(&self.endpoint).await.map_err(|e| format!("{e:#}"))?;
         match timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await {
             Ok(Err(e)) if e.kind() == ErrorKind::ConnectionRefused => Ok(()),
-            _ => Err("it may be running, but `pid` did not find it".to_owned()),
+            _ => Err("it may be running, but `pid` did not name it when it was started".to_owned()),
         }
     }
 
