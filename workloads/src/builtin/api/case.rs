@@ -36,8 +36,9 @@ impl Case {
         self.id.starts_with("sequence/after-put/delete/")
     }
 
-    pub(super) fn reads_index(&self) -> bool {
-        self.steps.iter().any(|step| matches!(&step.call, Call::Search(search) if search.index.is_some()))
+    /// Whether it is about which values the key of a table or an index accepts.
+    pub(super) fn tests_key_values(&self) -> bool {
+        ["invalid/index-key/", "limits/key/", "composite/write/"].iter().any(|area| self.id.starts_with(area))
     }
 
     pub(super) fn polls(&self) -> bool {

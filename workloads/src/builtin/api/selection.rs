@@ -100,10 +100,10 @@ impl Selection {
         case.steps.iter().all(|step| self.can_serve(step)) && !self.tests_key_of_missing_index(case)
     }
 
-    /// A case that only writes an index key tests its validation. Without the index, it would pass whatever the server does.
+    /// Without its index a key accepts any value, so such a case would test nothing.
     fn tests_key_of_missing_index(&self, case: &Case) -> bool {
         let mut writes = case.steps.iter().flat_map(Request::writes);
-        !case.polls() && !case.reads_index() && writes.any(|write| self.has_key_of_missing_index(write))
+        case.tests_key_values() && writes.any(|write| self.has_key_of_missing_index(write))
     }
 
     fn has_key_of_missing_index(&self, write: &Write) -> bool {
@@ -187,6 +187,7 @@ mod tests {
 
         let without_indexes = unsupported(false);
         assert!(without_indexes.contains(&"limits/key/too-long/g1/ascii".into()));
+        assert!(!without_indexes.contains(&"index-read/scan/numbers/table/none/legacy".into()));
         assert!(!without_indexes.contains(&"limits/key/too-long/pk/ascii".into()));
         assert!(without_indexes.contains(&"invalid/index-key/g1-empty/update/single/legacy".into()));
     }
