@@ -70,7 +70,7 @@ impl Agents {
             match problem {
                 LogProblem::UncheckedAlarms => health.error = Some(sentence),
                 LogProblem::Gaps | LogProblem::Silence => {
-                    health.notes.push(Note::new(NoteKind::BlindSpot, sentence))
+                    health.notes.push(Note::new(NoteKind::BlindSpot, sentence));
                 }
             }
         }
