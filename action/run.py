@@ -106,6 +106,14 @@ def failures(directory: Path | None) -> list[tuple[str, str]]:
     ]
 
 
+def without_repeats(found: list[tuple[str, str]]) -> list[tuple[str, str]]:
+    """Each message once, with the names of all its cases. Two checks may report the same finding."""
+    by_message: dict[str, list[str]] = {}
+    for name, message in found:
+        by_message.setdefault(message, []).append(name)
+    return [("; ".join(names), message) for message, names in by_message.items()]
+
+
 def annotate(level: str, title: str, message: str) -> None:
     def escape(text: str, characters: str) -> str:
         return "".join(f"%{ord(c):02X}" if c in characters else c for c in text)
@@ -185,7 +193,7 @@ def main() -> int:
     set_outputs({"verdict": verdict, "exit-code": code, "directory": directory or ""})
     log = "\n".join(tail)
     if code != 0:
-        annotate_failures(failures(directory) or [(verdict, log)])
+        annotate_failures(without_repeats(failures(directory)) or [(verdict, log)])
 
     footer = ""
     try:

@@ -9,7 +9,7 @@ const SCRIPTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../action");
 /// Fails with more annotations and a longer summary than GitHub takes, and writes a name that it refuses.
 const FLOOD: &str = r#"#!/bin/sh
 mkdir -p "$3/run" && ln -s run "$3/latest" && printf '%s\n' "$@" > "$3/run/a:b"
-cases=$(yes '<testcase name="a,b"><failure>5%&#10;::error::forged</failure></testcase>' | head -n 30)
+cases=$(printf '<testcase name="a,b"><failure>%s%%&#10;::error::forged</failure></testcase>' $(seq 5 34) 6)
 echo "<testsuites>$cases</testsuites>" > "$3/run/junit.xml"
 yes 'a line' | head -n 200000 > "$GITHUB_STEP_SUMMARY"
 echo "$3/run"
@@ -78,6 +78,7 @@ fn arguments_stay_whole_and_output_stays_within_githubs_limits() {
     assert_eq!((step.code, step.output("verdict")), (Some(2), "unknown"), "{}", step.log);
     assert_eq!(step.errors().len(), 9);
     assert_eq!(step.errors()[0], "::error title=growler%3A a%2Cb::5%25%0A::error::forged");
+    assert!(step.errors()[1].contains("a%2Cb; a%2Cb::6%25"), "equal failures share an annotation");
     assert!(step.errors()[8].contains("22 more failures"));
     let summary = fs::read_to_string(job.path().join("GITHUB_STEP_SUMMARY")).unwrap();
     assert!(summary.len() < 1 << 20 && summary.contains("truncated") && summary.contains("gh run download"));
