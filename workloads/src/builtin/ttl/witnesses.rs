@@ -101,6 +101,8 @@ impl Expiring {
         let written = Instant::now();
         loop {
             let delay = written.elapsed().saturating_sub(Duration::from_secs(SECONDS));
+            // The pause must not use up the patience.
+            retrier.renew();
             if retrier.ask(&self.table.get(self.table.only("probe"), true)).await?.item.is_none() {
                 return Ok(Some(delay));
             }
