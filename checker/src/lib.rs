@@ -87,7 +87,9 @@ pub mod internal {
     pub use crate::collections::index_sort::IndexSort;
     pub use crate::convergence::faults::{Fault, faults};
     pub use crate::dynamodb::diagnosis::diagnose_findings;
-    pub use crate::dynamodb::error_class::{ClientFailure, ErrorClass, concerns_access, says_unsupported};
+    pub use crate::dynamodb::error_class::{
+        ClientFailure, ErrorClass, concerns_access, is_cancelled_as_invalid, says_unsupported,
+    };
     pub use crate::evaluation::{
         DISCARDED_RESULT, Finished, Obstacle, Plan, Progress, obstacles, obstacles_with_baseline, with_run,
     };

@@ -65,6 +65,12 @@ pub fn concerns_access(name: &str) -> bool {
     matches!(name, "http-401" | "http-403" | "http-407") || IN_NAMES.iter().any(|part| name.contains(part))
 }
 
+/// Whether the details of a cancelled transaction say that it is invalid, so that a retry cannot help.
+#[must_use]
+pub fn is_cancelled_as_invalid(details: &str) -> bool {
+    details.contains("ValidationError")
+}
+
 /// Whether an error is about what was requested. Others have such words too: "address family not supported".
 fn concerns_request(name: &str) -> bool {
     let is_from_api =
@@ -75,7 +81,7 @@ fn concerns_request(name: &str) -> bool {
 /// Whether the same request may succeed later, as after "concurrent restores are not supported".
 fn may_pass(name: &str, message: &str) -> bool {
     match name {
-        "TransactionCanceledException" => !message.contains("ValidationError"),
+        "TransactionCanceledException" => !is_cancelled_as_invalid(message),
         "ContinuousBackupsUnavailableException" | "InvalidRestoreTimeException" | "http-408" => true,
         _ => name.contains("InUse"),
     }

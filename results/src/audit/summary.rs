@@ -6,12 +6,12 @@ use super::{Answer, Asked, Audit, CauseGroup, FindingCount};
 use crate::analysis::meaning;
 use crate::baseline::{Changes, Digest};
 use crate::files::test_file::rerun_line;
-use crate::suite::notes::{abridged, has_note, merged, with_rows};
+use crate::suite::notes::{has_note, merged, with_rows};
 use crate::suite::runs::SuiteRuns;
 use crate::suite::summary::bug_reports;
 use crate::summary::data::{Command, Fact, Summary, Table, TableRow, accepted_totals};
 use crate::summary::diagnostic::Diagnostic;
-use crate::text::words::{clip, count, counted};
+use crate::text::words::{abridged, clip, count, counted};
 use crate::verdict::{Standing, Verdict};
 
 /// The characters of the reason why a guarantee was not shown. The report has all of it.

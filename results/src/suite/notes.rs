@@ -4,10 +4,7 @@ use std::collections::BTreeMap;
 
 use super::file::{Row, SuiteFile};
 use crate::summary::data::Summary;
-use crate::text::words::{distinct, grouped, join_and};
-
-/// The most names in a list of targets, tests or rows.
-const NAMES_MAX: usize = 5;
+use crate::text::words::{abridged, distinct, grouped};
 
 /// With more notes on what was not tested, a short summary only names their rows.
 const UNTESTED_MAX: usize = 2;
@@ -71,11 +68,4 @@ pub(crate) fn with_rows(by_row: &RowNotes) -> Vec<RowNote<'_>> {
 pub(crate) fn merged(notes: &[RowNote<'_>]) -> Vec<String> {
     let by_note = grouped(notes.iter().map(|(row, note)| (note, (*row).clone())));
     by_note.into_iter().map(|(note, rows)| format!("{}: {note}", abridged(&rows))).collect()
-}
-
-/// `a, b and c`, or the first names and the number of the others.
-pub(crate) fn abridged(names: &[String]) -> String {
-    let mut listed: Vec<String> = names.iter().take(NAMES_MAX).cloned().collect();
-    listed.extend((names.len() > NAMES_MAX).then(|| format!("{} more", names.len() - NAMES_MAX)));
-    join_and(&listed, "and")
 }

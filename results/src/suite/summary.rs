@@ -3,13 +3,12 @@
 use std::collections::BTreeSet;
 
 use super::file::{Row, Run, SuiteFile, reason};
-use super::notes::abridged;
 use super::runs::SuiteRuns;
 use super::table;
 use crate::files::test_file::{command_line, rerun_line};
 use crate::summary::data::{Command, Fact, Summary};
 use crate::summary::diagnostic::Diagnostic;
-use crate::text::words::{counted, grouped};
+use crate::text::words::{abridged, counted, grouped};
 use crate::verdict::Verdict;
 
 const RERUNS_MAX: usize = 5;

@@ -106,6 +106,16 @@ pub(crate) fn clipped(text: &str) -> String {
     clip(text, LABEL_CHARS_MAX)
 }
 
+/// The most names in a list of targets, tests or rows.
+const NAMES_MAX: usize = 5;
+
+/// `a, b and c`, or the first names and the number of the others.
+pub(crate) fn abridged(names: &[String]) -> String {
+    let mut listed: Vec<String> = names.iter().take(NAMES_MAX).cloned().collect();
+    listed.extend((names.len() > NAMES_MAX).then(|| format!("{} more", names.len() - NAMES_MAX)));
+    join_and(&listed, "and")
+}
+
 /// Shortens and escapes untrusted text.
 pub(crate) fn displayed(text: &str, chars_max: usize) -> String {
     visible(&clip(text, chars_max)).into_owned()

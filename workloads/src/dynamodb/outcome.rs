@@ -8,6 +8,7 @@ pub use growler_checker::history::CONDITION_FAILED;
 use growler_checker::history::EventType;
 use std::fmt;
 
+use growler_checker::internal::is_cancelled_as_invalid;
 use serde_json::Value;
 
 use super::extension::Versioning;
@@ -194,7 +195,7 @@ impl Seen {
 #[must_use]
 pub fn is_refusal(error: &str, details: &str) -> bool {
     if error == "TransactionCanceledException" {
-        return details.contains("ValidationError");
+        return is_cancelled_as_invalid(details);
     }
     let is_unknown = || {
         error.starts_with(|c: char| c.is_ascii_uppercase())

@@ -223,6 +223,7 @@ mod tests {
             ("http-403", "anonymous requests are not supported", (false, false)),
             ("ResourceNotFoundException", "Table unsupported-1 not found", (false, false)),
             ("not-connected", "Address family not supported by protocol", (false, false)),
+            ("ThrottlingException", "", (false, false)),
             ("TransactionCanceledException", "[ValidationError] not supported", (true, true)),
         ] {
             let failure = Failure::new(name, message);

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
 use growler_checker::finding::{Note, NoteKind};
+use growler_nemesis::internal::Status;
 
 use super::{AgentNode, Agents};
 
@@ -39,14 +40,14 @@ impl LogProblem {
 
 impl AgentNode {
     fn take_log_problem(&self, has_alarms: bool) -> Option<LogProblem> {
-        let status = self.remote.status().log;
-        let earlier_failures = self.reported_log_failures.swap(status.failures, Ordering::Relaxed);
+        let Status { log, pid, .. } = self.remote.status();
+        let earlier_failures = self.reported_log_failures.swap(log.failures, Ordering::Relaxed);
 
-        if has_alarms && status.is_failing {
+        if has_alarms && log.is_failing {
             Some(LogProblem::UncheckedAlarms)
-        } else if status.failures > earlier_failures {
+        } else if log.failures > earlier_failures {
             Some(LogProblem::Gaps)
-        } else if has_alarms && !status.has_printed && self.remote.status().pid.is_some() {
+        } else if has_alarms && !log.has_printed && pid.is_some() {
             Some(LogProblem::Silence)
         } else {
             None
