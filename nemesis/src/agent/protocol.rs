@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::cluster::{ClockSetting, NodeName};
 
 /// Both sides must have the same. Raise the protocol's number when a message changes.
-pub(super) const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (protocol 3)");
+pub(super) const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (protocol 4)");
 
 /// A node, as its agent knows it. The commands are rendered, and run on the host.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -122,11 +122,11 @@ pub(super) type Counters = BTreeMap<NodeName, BTreeMap<String, u64>>;
 /// Whether `logs` follows the node's log.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
 pub struct LogStatus {
-    /// Whether it keeps ending although the node runs.
-    pub is_failing: bool,
-    /// How often it has done so.
+    /// How often it has ended, or lost its agent, so that lines may be missing.
+    pub interruptions: u64,
+    /// How often it has ended early twice in a row, although the node ran.
     pub failures: u64,
-    /// Whether it has printed more than a first message, which may be its own error.
+    /// Whether the running command has printed more than a first message, which may be its own error.
     pub has_printed: bool,
 }
 

@@ -335,8 +335,8 @@ impl State {
 
     fn status(&self) -> Status {
         let mut status = self.session.status();
+        status.log.interruptions += self.log.interruptions;
         status.log.failures += self.log.failures;
-        status.log.has_printed |= self.log.has_printed;
         for (peer, counters) in &self.counters {
             for (name, count) in counters {
                 *status.counters.entry(peer.clone()).or_default().entry(name.clone()).or_default() += count;
@@ -356,6 +356,7 @@ impl State {
         let totals = self.status();
         self.counters = totals.counters;
         self.log = totals.log;
+        self.log.interruptions += 1;
         self.failure = None;
         // The host may have been rebooted.
         self.was_started &= !opened.status.is_down;

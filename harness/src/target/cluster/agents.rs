@@ -9,7 +9,6 @@ mod processes;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail, ensure};
@@ -18,7 +17,7 @@ use futures_util::future::join_all;
 use growler_nemesis::ProxyNetwork;
 use growler_nemesis::cluster::{ClusterError, NodeName};
 use growler_nemesis::internal::{
-    AgentConfig, ConnectError, Effect, Facility, LeaseExpiry, NodeLeases, NodeSpec, RemoteNode,
+    AgentConfig, ConnectError, Effect, Facility, LeaseExpiry, LogStatus, NodeLeases, NodeSpec, RemoteNode,
 };
 use growler_results::test_file::command_line;
 use parking_lot::Mutex;
@@ -44,8 +43,8 @@ struct AgentNode {
     config: AgentConfig,
     endpoint: String,
     record: Mutex<processes::Record>,
-    /// By the earlier windows of a watch.
-    reported_log_failures: AtomicU64,
+    /// What the earlier windows of a watch have reported.
+    reported_log: Mutex<LogStatus>,
 }
 
 /// The agents that were reached, and why the others were not.
@@ -78,7 +77,7 @@ impl Attempt {
                             config,
                             endpoint,
                             record: Mutex::default(),
-                            reported_log_failures: AtomicU64::new(0),
+                            reported_log: Mutex::default(),
                         },
                     );
                 }

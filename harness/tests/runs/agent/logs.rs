@@ -7,6 +7,7 @@ use crate::support::store::Store;
 use crate::support::{TestRun, code, stdout};
 
 const ALARMS: &str = "alarms = ['panic']";
+const WORKING: &str = "sleep 2 && echo ready && sleep 1 && echo >>starts && sleep 600";
 
 /// The exit code and the summary of a run that begins once `logs` has added so many lines to `starts`, one with each start.
 fn run_with(logs: &str, starts: usize, keys: &str) -> (i32, String) {
@@ -30,29 +31,38 @@ fn run_with(logs: &str, starts: usize, keys: &str) -> (i32, String) {
 
 #[test]
 fn a_failing_log_keeps_only_a_run_with_alarms_from_passing() {
-    for (keys, expected, words) in [(ALARMS, 4, "keeps ending on n1"), ("", 0, "ended repeatedly on n1")] {
+    for (keys, expected) in [(ALARMS, 4), ("", 0)] {
         let (code, summary) = run_with("exit 127", 3, keys);
         assert_eq!(code, expected, "{summary}");
-        assert!(summary.contains(words), "{summary}");
+        assert!(summary.contains("kept ending on n1"), "{summary}");
     }
 }
 
 #[test]
-fn a_log_may_end_once() {
-    let (code, summary) = run_with(
-        "test $(wc -l <starts) -gt 1 && sleep 2 && echo ready | tee -a starts && sleep 600",
-        3,
-        ALARMS,
-    );
+fn a_log_may_take_long_to_fail() {
+    let (code, summary) = run_with("sleep 11; echo timed out; exit 1", 3, ALARMS);
+    assert!(code == 4 && summary.contains("kept ending on n1"), "{summary}");
+}
+
+#[test]
+fn a_log_that_works_again_has_still_failed() {
+    let (code, summary) = run_with(&format!("test $(wc -l <starts) -gt 2 && {WORKING}"), 4, ALARMS);
+    assert!(code == 4 && summary.contains("kept ending on n1"), "{summary}");
+}
+
+#[test]
+fn a_working_log_needs_no_note() {
+    let (code, summary) = run_with(WORKING, 2, ALARMS);
     assert!(code == 0 && !summary.contains("`logs`"), "{summary}");
 }
 
 #[test]
-fn a_log_that_works_again_leaves_a_blind_spot() {
-    // The third attempt works, and lets the run begin well after the agent has seen that.
-    let (code, summary) =
-        run_with("test $(wc -l <starts) -gt 2 && sleep 15 && echo >>starts && sleep 600", 4, ALARMS);
-    assert!(code == 0 && summary.contains("blind spot: `logs` ended repeatedly on n1"), "{summary}");
+fn one_end_of_the_command_or_of_its_agent_is_a_blind_spot() {
+    for end in ["exit 1", "{ sleep 2; kill $PPID; sleep 600; }"] {
+        let (code, summary) =
+            run_with(&format!("test $(wc -l <starts) -gt 1 || {end}; {WORKING}"), 3, ALARMS);
+        assert!(code == 0 && summary.contains("blind spot: `logs` was interrupted on n1"), "{summary}");
+    }
 }
 
 #[test]

@@ -1,13 +1,13 @@
 //! Streams the output of a node's `logs` command.
 
 use std::io;
-use std::pin::pin;
-use std::process::Stdio;
+use std::process::{ExitStatus, Stdio};
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::io::AsyncReadExt;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
 use super::process::await_condition;
 use super::service::Service;
@@ -22,15 +22,15 @@ const PACE: Duration = Duration::from_millis(10);
 const RETRY: Duration = Duration::from_secs(1);
 /// Until then, output may be the command's own, as when `tail -F` waits for a missing file.
 const START_UP: Duration = Duration::from_secs(1);
-/// A command may end after so long, as some do when the log is rotated.
+/// A command that has worked for so long may end, as some do when the log is rotated.
 const STEADY_AFTER: Duration = Duration::from_secs(10);
-/// A command works again once it has outlasted its failed attempt by so much.
-const RECOVERY_MARGIN: Duration = Duration::from_secs(2);
+/// How long a command may hang before its error. Linux gives up a connection attempt after about two minutes.
+const HANG_MAX: Duration = Duration::from_mins(3);
 
 /// One run of the command.
 #[derive(Clone, Copy, Default)]
 struct Attempt {
-    lasted: Duration,
+    worked_for: Duration,
     /// The node's process, if it lived throughout.
     survivor: Option<u32>,
 }
@@ -38,7 +38,7 @@ struct Attempt {
 impl Attempt {
     /// A command may end early once for each process, as while a container starts.
     fn fails_after(self, previous: Self) -> bool {
-        let are_short = self.lasted.max(previous.lasted) < STEADY_AFTER;
+        let are_short = self.worked_for.max(previous.worked_for) < STEADY_AFTER;
         are_short && self.survivor.is_some() && self.survivor == previous.survivor
     }
 }
@@ -56,41 +56,42 @@ impl LogFollower {
         let mut previous = Attempt::default();
         loop {
             let followed = service.pid();
-            let began = Instant::now();
-            if let Err(e) = self.run(command, previous.lasted + RECOVERY_MARGIN, &send).await {
-                tracing::warn!("cannot follow the log: {e}");
-            }
+            let worked_for = self.run(command, &send).await;
 
-            let attempt =
-                Attempt { lasted: began.elapsed(), survivor: followed.filter(|_| service.pid() == followed) };
-            if attempt.fails_after(previous) {
-                let mut status = self.0.lock();
-                status.is_failing = true;
-                status.failures += 1;
-            }
+            let attempt = Attempt { worked_for, survivor: followed.filter(|_| service.pid() == followed) };
+            self.0.lock().failures += u64::from(attempt.fails_after(previous));
             previous = attempt;
 
             await_condition(RETRY, || service.pid().is_some_and(|pid| Some(pid) != followed)).await;
+            let may_have_missed_lines = followed.is_some() || service.pid().is_some();
+            self.0.lock().interruptions += u64::from(may_have_missed_lines);
         }
     }
 
-    async fn run(&self, command: &str, works_after: Duration, send: &impl Fn(String)) -> io::Result<()> {
+    /// Returns how long the command worked. One that ends with an error may have hung until its first output.
+    async fn run(&self, command: &str, send: &impl Fn(String)) -> Duration {
         let began = Instant::now();
+        let first_output = OnceLock::new();
         let forward = |text| {
-            self.0.lock().has_printed |= began.elapsed() > START_UP;
+            if began.elapsed() > START_UP {
+                first_output.get_or_init(Instant::now);
+                self.0.lock().has_printed = true;
+            }
             send(text);
         };
-        let mut streaming = pin!(stream(command, &forward));
-        if let Ok(ended) = timeout(works_after, &mut streaming).await {
-            return ended;
-        }
 
-        self.0.lock().is_failing = false;
-        streaming.await
+        let exit =
+            stream(command, &forward).await.inspect_err(|e| tracing::warn!("cannot follow the log: {e}"));
+        self.0.lock().has_printed = false;
+        if exit.is_ok_and(|status| status.success()) {
+            return began.elapsed();
+        }
+        let since_output = first_output.get().map_or(Duration::ZERO, Instant::elapsed);
+        since_output.max(began.elapsed().saturating_sub(HANG_MAX))
     }
 }
 
-async fn stream(command: &str, send: &impl Fn(String)) -> io::Result<()> {
+async fn stream(command: &str, send: &impl Fn(String)) -> io::Result<ExitStatus> {
     let mut child = shell(&format!("exec 2>&1\n{command}")).stdout(Stdio::piped()).spawn()?;
     let _tripwire = group(&child).and_then(Tripwire::arm);
     let mut output = child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?;
@@ -100,7 +101,7 @@ async fn stream(command: &str, send: &impl Fn(String)) -> io::Result<()> {
         send(take_text(&mut pending));
         sleep(PACE).await;
     }
-    Ok(())
+    child.wait().await
 }
 
 /// Takes all but a character that may be incomplete.
@@ -125,8 +126,20 @@ mod tests {
             ([(0, Some(7)), (60, Some(7))], false),
         ] {
             let [previous, latest] = attempts
-                .map(|(seconds, survivor)| Attempt { lasted: Duration::from_secs(seconds), survivor });
+                .map(|(seconds, survivor)| Attempt { worked_for: Duration::from_secs(seconds), survivor });
             assert_eq!(latest.fails_after(previous), fails, "{attempts:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_command_with_an_error_has_worked_only_since_its_output() {
+        for (command, has_worked) in
+            [("exit 0", true), ("exit 1", false), ("sleep 1.1; echo line; exit 1", true)]
+        {
+            let follower = LogFollower::default();
+            let worked_for = follower.run(command, &drop).await;
+            assert_eq!(!worked_for.is_zero(), has_worked, "{command}");
+            assert!(!follower.status().has_printed, "it would vouch for the next attempt");
         }
     }
 

@@ -1,7 +1,6 @@
 //! Whether the nodes' logs arrive. Without its log, a node's `alarms` cannot fire.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::Ordering;
 
 use growler_checker::finding::{Note, NoteKind};
 use growler_nemesis::internal::Status;
@@ -19,7 +18,9 @@ pub(crate) struct LogHealth {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum LogProblem {
     UncheckedAlarms,
-    Gaps,
+    /// The command failed on a node without `alarms`.
+    Failure,
+    Interruption,
     /// A quiet server looks the same as `tail -F` of the wrong file.
     Silence,
 }
@@ -28,9 +29,12 @@ impl LogProblem {
     fn sentence(self, nodes: &str) -> String {
         match self {
             Self::UncheckedAlarms => format!(
-                "`alarms` are not checked, because `logs` keeps ending on {nodes}; try it on the host"
+                "`alarms` could not be checked, because `logs` kept ending on {nodes}; try it on the host"
             ),
-            Self::Gaps => format!("`logs` ended repeatedly on {nodes}, so lines may be missing"),
+            Self::Failure => format!("`logs` kept ending on {nodes}, so lines may be missing"),
+            Self::Interruption => {
+                format!("`logs` was interrupted on {nodes}, so `alarms` may have missed lines")
+            }
             Self::Silence => format!(
                 "`logs` printed nothing on {nodes} after its first second; if it follows the wrong log, `alarms` cannot fire"
             ),
@@ -41,13 +45,17 @@ impl LogProblem {
 impl AgentNode {
     fn take_log_problem(&self, has_alarms: bool) -> Option<LogProblem> {
         let Status { log, pid, .. } = self.remote.status();
-        let earlier_failures = self.reported_log_failures.swap(log.failures, Ordering::Relaxed);
+        let reported = std::mem::replace(&mut *self.reported_log.lock(), log);
+        let has_failed = log.failures > reported.failures;
+        let was_interrupted = log.interruptions > reported.interruptions || !self.remote.is_connected();
 
-        if has_alarms && log.is_failing {
+        if !has_alarms {
+            has_failed.then_some(LogProblem::Failure)
+        } else if has_failed {
             Some(LogProblem::UncheckedAlarms)
-        } else if log.failures > earlier_failures {
-            Some(LogProblem::Gaps)
-        } else if has_alarms && !log.has_printed && pid.is_some() {
+        } else if was_interrupted {
+            Some(LogProblem::Interruption)
+        } else if !log.has_printed && pid.is_some() {
             Some(LogProblem::Silence)
         } else {
             None
@@ -70,7 +78,7 @@ impl Agents {
             let sentence = problem.sentence(&nodes.join(", "));
             match problem {
                 LogProblem::UncheckedAlarms => health.error = Some(sentence),
-                LogProblem::Gaps | LogProblem::Silence => {
+                LogProblem::Failure | LogProblem::Interruption | LogProblem::Silence => {
                     health.notes.push(Note::new(NoteKind::BlindSpot, sentence));
                 }
             }
