@@ -96,13 +96,12 @@ impl Expiring {
 
     /// How long an item stays after its expiry time. None if it outlasts the wait.
     async fn await_expiry(&self, client: &Client) -> Result<Option<Duration>, PrepareError> {
-        let retrier = Retrier::new(client, TTL.name());
-        retrier.ask(&self.put("probe", 1, SOON)).await?;
+        Retrier::new(client, TTL.name()).ask(&self.put("probe", 1, SOON)).await?;
         let written = Instant::now();
         loop {
             let delay = written.elapsed().saturating_sub(Duration::from_secs(SECONDS));
-            // The pause must not use up the patience.
-            retrier.renew();
+            // One for each read, so that the pauses do not use up its patience.
+            let retrier = Retrier::new(client, TTL.name());
             if retrier.ask(&self.table.get(self.table.only("probe"), true)).await?.item.is_none() {
                 return Ok(Some(delay));
             }
