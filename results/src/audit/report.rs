@@ -59,11 +59,7 @@ impl Audit {
     }
 
     fn row_view(&self, row: &Asked) -> Value {
-        let mut omitted = self.not_tested.get(&row.workload).cloned().unwrap_or_default();
-        if row.workload == "api" && self.cases.get("run") < self.cases.get("sweep") {
-            omitted.extend(self.exercised());
-        }
-
+        let omitted = self.not_tested.get(&row.workload).cloned().unwrap_or_default();
         let all_notes = self.notes.get(&row.workload).into_iter().flatten();
         let notes: Vec<_> = all_notes.filter(|note| !omitted.contains(note)).collect();
         Value::from(Serde((row, row.answer.words(), row.answer.style(), row.grounds(), &omitted, notes)))
