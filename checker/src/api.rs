@@ -13,6 +13,7 @@
 mod cases;
 mod database;
 mod evaluation;
+mod excerpts;
 mod expression;
 mod feature;
 mod limits;
@@ -33,10 +34,11 @@ mod wire;
 mod write;
 
 pub use cases::{
-    CaseRecord, Ending, Exchange, Failure, Group, Irregularity, Ledger, Source, Standing, StepResult,
-    group_by_features, group_cases,
+    CaseRecord, Ending, Exchange, Failure, FailureSignature, Group, Irregularity, Ledger, Source, Standing,
+    StepResult, group_by_features, group_cases,
 };
 pub use database::{Database, Verdict};
+pub use excerpts::Excerpts;
 pub use expression::{Action, Comparator, Condition, Operand, Path, Segment};
 pub use feature::{Feature, Features};
 pub use mismatch::{Aspect, Difference, Kind, Mismatch};

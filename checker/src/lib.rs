@@ -59,7 +59,7 @@ pub mod internal {
         pub use crate::api::*;
         pub use crate::evaluation::cases_of;
         pub use crate::finding::api_parts::{remarks, request_summaries};
-        pub use crate::model::api::{FINAL_READS, anomaly_name, outcome};
+        pub use crate::model::api::{FINAL_READS, outcome};
         pub use crate::verdict::cases::{CaseFailure, CaseOutcome, CaseStatus, Cases};
     }
     /// Checks of histories that are not in memory.

@@ -5,7 +5,9 @@ use std::fs;
 
 use growler_checker::anomaly::admits;
 use growler_checker::finding::{BaselineStatus, Facts, Finding};
-use growler_checker::internal::api::{CaseFailure, CaseOutcome, CaseStatus, Cases, StepResult, cases_of};
+use growler_checker::internal::api::{
+    CaseFailure, CaseOutcome, CaseStatus, Cases, FailureSignature, StepResult, cases_of,
+};
 use growler_checker::internal::features::FeatureStatus;
 use growler_checker::internal::{Finished, Progress, Report};
 use growler_checker::verdict::{Anomaly, Validity};
@@ -35,7 +37,7 @@ fn run_with(check: &'static str, findings: Vec<Finding>, cases: Option<Cases>) -
     input
 }
 
-/// A run of `api`, written as `ID` for a pass and `ID=RESULT` otherwise. All violations share one finding.
+/// A run of `api`, written as `ID` for a pass and `ID=RESULT` otherwise, with `?` if partial. All violations share one finding.
 fn cases(text: &str) -> VerdictInput {
     let mut findings = Vec::new();
     let mut outcomes = Vec::new();
@@ -61,11 +63,12 @@ fn status(result: &str, op: u64) -> CaseStatus {
     };
     let is_violation = result != "warning";
     CaseStatus::Failed(Box::new(CaseFailure {
-        step: 2,
-        name: name.to_owned(),
+        signature: FailureSignature {
+            primary: StepResult { name: name.to_owned(), result: result.replace('?', ""), step: 2 },
+            other_steps: Vec::new(),
+        },
         is_violation,
-        result: result.to_owned(),
-        later_steps: Vec::new(),
+        is_partial: result.ends_with('?'),
         group: if is_violation { vec![0] } else { Vec::new() },
         finding: Some(finding("api", name, op)),
     }))
@@ -101,6 +104,9 @@ fn a_gate_fails_only_if_a_case_got_worse() {
         ("a=warning b c", "a=warning b c", Pass, "0 new, 1 known"),
         ("a b c", "a=unsupported b c", Violation, "1 new, 0 known"),
         ("a=1 b c", "a=undecided b", Unknown, "0 new, 2 undecided, 0 known"),
+        ("a=1 b c", "a=1? b c", Unknown, "0 new, 1 undecided, 0 known"),
+        ("a b c", "a=1? b c", Violation, "1 new, 1 undecided, 0 known"),
+        ("a=1? b c", "a=2 b c", Pass, "0 new, 1 unrecorded, 0 known"),
         ("a b", "a b c=undecided", Pass, "0 new, 0 known"),
         ("a=crash b c", "b c random=1", Pass, "0 new, 1 unrecorded, 0 known"),
         ("a b c retired=1", "a b c", Pass, "0 new, 0 known"),
@@ -120,13 +126,53 @@ fn a_gate_fails_only_if_a_case_got_worse() {
     }
 }
 
-/// A run in which these steps of the case `a` are wrong, after a warning.
-fn after_warning(steps: &[(usize, &str)]) -> VerdictInput {
+const WARNING: (usize, &str, &str) = (2, "valid-request-rejected", "warning");
+const SHAPE: &str = "wrong-response-shape";
+
+/// A run in which these steps of the case `a` are wrong, each with its name and result.
+fn wrong_steps(steps: &[(usize, &str, &str)]) -> VerdictInput {
     let mut outcomes = cases_of(&cases("a=warning b c").evaluation).unwrap().clone();
     let CaseStatus::Failed(failure) = &mut outcomes.outcomes[0].status else { panic!("a passed") };
-    failure.later_steps =
-        steps.iter().map(|&(step, result)| StepResult { step, result: result.to_owned() }).collect();
+    let mut steps = steps.iter().map(|&(step, name, result)| StepResult {
+        name: name.to_owned(),
+        result: result.to_owned(),
+        step,
+    });
+    failure.signature = FailureSignature { primary: steps.next().unwrap(), other_steps: steps.collect() };
     run_with("api", Vec::new(), Some(outcomes))
+}
+
+fn after_warning(steps: &[(usize, &str)]) -> VerdictInput {
+    let mut all = vec![WARNING];
+    all.extend(steps.iter().map(|&(step, result)| (step, SHAPE, result)));
+    wrong_steps(&all)
+}
+
+#[test]
+fn a_case_with_fewer_wrong_steps_is_fixed_in_part() {
+    let later = (3, SHAPE, "count: 2");
+    let before = wrong_steps(&[WARNING, later]);
+    for (left, fixed) in [
+        (WARNING, "wrong-response-shape at step 3: count: 2"),
+        (later, "valid-request-rejected at step 2: warning"),
+    ] {
+        let results = gate(&before, wrong_steps(&[left]), &SWEEP);
+        assert_eq!(results.verdict, Pass);
+        let details = Digest::of(results.baseline.as_slice()).unwrap().details();
+        assert_eq!(details[0], format!("fixed: a: in part (was {fixed})"));
+    }
+
+    let renamed = wrong_steps(&[(3, "wrong-read-result", "count: 2")]);
+    assert_eq!(gate(&before, renamed, &SWEEP).verdict, Violation);
+}
+
+#[test]
+fn an_allowed_name_excuses_only_its_own_steps() {
+    for (allowed, verdict) in [(SHAPE, Pass), (WARNING.1, Violation)] {
+        let mut now = after_warning(&[(3, "count: 2")]);
+        now.expectations.allow = vec![allowed.to_owned()];
+        assert_eq!(gate(&after_warning(&[]), now, &SWEEP).verdict, verdict, "{allowed}");
+    }
 }
 
 #[test]
@@ -136,15 +182,17 @@ fn a_case_that_differs_only_in_a_later_step_names_that_step() {
         (&[(3, "count: 2"), (5, "count: 0")][..], "step 5: count: 0"),
         (&[(3, "count: 1")], "step 3: count: 1 (was count: 2)"),
         (&[(5, "count: 0")], "step 5: count: 0"),
-        (&[], "step 3: no longer wrong (was count: 2)"),
     ] {
         let results = gate(&before, after_warning(steps), &SWEEP);
 
         assert_eq!(results.verdict, Violation);
         assert_eq!(
             results.reasons,
-            [format!("new: a: {difference}, after the recorded valid-request-rejected at step 2")]
+            [format!(
+                "new: a: {SHAPE} at {difference}, beside the recorded valid-request-rejected at step 2"
+            )]
         );
+        assert_eq!(results.baseline.as_ref().unwrap().new[0].name, SHAPE);
         assert!(results.findings.is_empty(), "it would show the recorded step as new");
         assert!(junit::render(&results, &TestFile::default()).unwrap().contains("<failure"));
     }
@@ -154,7 +202,10 @@ fn a_case_that_differs_only_in_a_later_step_names_that_step() {
 fn a_case_that_newly_fails_names_all_its_wrong_steps() {
     let results = gate(&cases("a b c"), after_warning(&[(5, "count: 0")]), &SWEEP);
     let details = Digest::of(results.baseline.as_slice()).unwrap().details();
-    assert_eq!(details, ["new: a: valid-request-rejected at step 2: warning; step 5: count: 0"]);
+    assert_eq!(
+        details,
+        ["new: a: valid-request-rejected at step 2: warning; wrong-response-shape at step 5: count: 0"]
+    );
 }
 
 #[test]
@@ -180,7 +231,7 @@ fn a_check_is_excused_only_by_a_gate_that_passes() {
 }
 
 #[test]
-fn recorded_later_steps_are_stored_and_known() {
+fn recorded_other_steps_are_stored_and_known() {
     let steps = [(3, "count: 2"), (10, "count: 0")];
     let recorded = record(&after_warning(&steps));
     let stored = serde_json::to_string(&recorded).unwrap();

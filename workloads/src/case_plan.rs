@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use growler_checker::internal::api::StepResult;
+use growler_checker::internal::api::FailureSignature;
 
 /// Which cases run, and which of their failures are shrunk. By default the sweep runs, and then random cases.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -21,17 +21,11 @@ pub struct CasePlan {
     pub is_recording: bool,
 }
 
-/// How a case failed before, as in the checker's `CaseFailure`.
+/// How a case failed before.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KnownFailure {
-    /// The step, from 1.
-    pub step: usize,
-    /// The anomaly or warning.
-    pub name: String,
-    /// The normalised wrong result.
-    pub result: String,
-    /// After a warning: the later steps that were wrong too.
-    pub later_steps: Vec<StepResult>,
+    /// Its wrong steps.
+    pub signature: FailureSignature,
     /// Whether it was no violation. For an index or a stream, that means that it did not catch up.
     pub is_warning: bool,
 }

@@ -12,13 +12,15 @@ mod past;
 mod record;
 mod replay;
 mod rules;
+mod signature;
 mod source;
 mod traits;
 
 pub use exchange::Exchange;
-pub use failure::{Failure, Irregularity, StepResult};
+pub use failure::{Failure, Irregularity};
 pub use grouping::{Group, group_by_features, group_cases};
 pub use ledger::Ledger;
 pub use record::{CaseRecord, Standing};
 pub use replay::Ending;
+pub use signature::{FailureSignature, StepResult};
 pub use source::Source;

@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::feature::Features;
 use super::request::Request;
 use super::validation::Invalid;
+use crate::anomaly::dynamodb as names;
 
 /// What a request was, instead of an error's type.
 pub(super) const SUCCESS: &str = "success";
@@ -36,6 +37,27 @@ pub enum Kind {
 }
 
 impl Kind {
+    /// The name of the anomaly or warning.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::WrongItem => names::WRONG_ITEM,
+            Self::RejectedRequestApplied => names::REJECTED_REQUEST_APPLIED,
+            Self::InvalidWriteDestroyedData(_) => names::INVALID_WRITE_DESTROYED_DATA,
+            Self::WrongConditionResult => names::WRONG_CONDITION_RESULT,
+            Self::WrongWriteResult => names::WRONG_WRITE_RESULT,
+            Self::WrongReadResult => names::WRONG_READ_RESULT,
+            Self::WrongIndexEntry => names::WRONG_INDEX_ENTRY,
+            Self::WrongStreamContent => names::WRONG_STREAM_CONTENT,
+            Self::MissingTable => names::MISSING_TABLE,
+            Self::ServerCrash => names::SERVER_CRASH,
+            Self::InvalidRequestAccepted(_) => names::INVALID_REQUEST_ACCEPTED,
+            Self::ValidRequestRejected => names::VALID_REQUEST_REJECTED,
+            Self::WrongErrorType(_) => names::WRONG_ERROR_TYPE,
+            Self::WrongResponseShape => names::WRONG_RESPONSE_SHAPE,
+        }
+    }
+
     /// Whether data is wrong. Otherwise the server differs only in what is valid, or in the shape of a response.
     #[must_use]
     pub fn is_violation(self) -> bool {

@@ -10,7 +10,6 @@ mod summary;
 
 use serde::de::Error as _;
 
-pub use self::summary::anomaly_name;
 use super::descriptor::{
     ANY, Access, Descriptor, FinalState, Function, Initial, ModelKind, READS_AND_WRITES, Staleness, one,
 };

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::api::StepResult;
+use crate::api::FailureSignature;
 use crate::finding::Finding;
 
 /// The cases of one history.
@@ -55,19 +55,15 @@ pub enum CaseStatus {
     Failed(Box<CaseFailure>),
 }
 
-/// A wrong response in a case. Its steps, name and results are the same in every run on an unchanged server.
+/// A wrong response in a case.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct CaseFailure {
-    /// The step that got it, from 1.
-    pub step: usize,
-    /// The anomaly or warning.
-    pub name: String,
+    /// Its wrong steps.
+    pub signature: FailureSignature,
     /// Whether it violates the promise that was checked.
     pub is_violation: bool,
-    /// The wrong result, in one short line without table names, key prefixes or the order of a Scan.
-    pub result: String,
-    /// After a warning: the later steps that were wrong too.
-    pub later_steps: Vec<StepResult>,
+    /// Whether a step before its violation is undecided, so that another run may give another signature.
+    pub is_partial: bool,
     /// The `ops` of the report's finding that counts it. Empty if it is only in a note.
     pub group: Vec<u64>,
     /// A finding for this case alone, with its sentence.

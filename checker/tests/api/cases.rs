@@ -87,7 +87,10 @@ impl Run {
 
     fn outcome(&self, id: &str) -> String {
         match self.status(id) {
-            CaseStatus::Failed(failure) => format!("{} {}: {}", failure.step, failure.name, failure.result),
+            CaseStatus::Failed(failure) => {
+                let StepResult { name, result, step } = failure.signature.primary;
+                format!("{step} {name}: {result}")
+            }
             status => format!("{status:?}"),
         }
     }
@@ -112,16 +115,48 @@ fn neither_a_warning_nor_a_server_error_hides_a_later_violation() {
 }
 
 #[test]
-fn a_warning_carries_the_wrong_results_of_later_steps() {
+fn a_warning_carries_the_wrong_results_of_other_steps() {
     let rejected = r#"{"get": 2} => invalid"#;
     let status = Run::new().case("a", &[rejected, PUT, rejected]).status("a");
     let CaseStatus::Failed(failure) = status else { panic!("{status:?}") };
 
-    let result = "outcome: ValidationException";
-    assert_eq!((failure.step, failure.result.as_str()), (1, result));
-    assert_eq!(failure.later_steps, [StepResult { step: 3, result: result.to_owned() }]);
+    let expected =
+        [1, 3].map(|step| format!("valid-request-rejected at step {step}: outcome: ValidationException"));
+    assert_eq!(failure.signature.to_string(), expected.join("; "));
     let sentence = failure.finding.unwrap().anomaly.explanation;
-    assert!(sentence.contains("also wrong at step 3: outcome: ValidationException."), "{sentence}");
+    assert!(sentence.contains("also has valid-request-rejected at step 3"), "{sentence}");
+}
+
+#[test]
+fn a_violation_is_partial_until_the_steps_before_it_are_decided() {
+    let rejected = r#"{"get": 1} => invalid"#;
+    let lost = r#"{"get": 1} => fail ! timeout"#;
+    let erring = r#"{"get": 1} => fail ! http-500"#;
+    // The second step of each attempt, the wrong steps, and whether those are partial.
+    for (attempts, expected, is_partial) in [
+        (&[rejected][..], &[3, 2][..], false),
+        (&[lost], &[3], true),
+        (&[lost, rejected], &[3, 2], false),
+        (&[lost, WRONG_READ], &[2], false),
+        (&[erring, erring], &[3], true),
+        (&[erring, READ], &[3], false),
+        (&[erring, erring, erring], &[3, 2], false),
+    ] {
+        let run = attempts.iter().fold(Run::new(), |run, second| run.case("a", &[PUT, second, WRONG_READ]));
+        let CaseStatus::Failed(failure) = run.status("a") else { panic!("{attempts:?}") };
+
+        let steps: Vec<_> = failure.signature.steps().map(|wrong| wrong.step).collect();
+        assert_eq!((&steps[..], failure.is_partial), (expected, is_partial), "{attempts:?}");
+    }
+}
+
+#[test]
+fn a_later_attempt_does_not_hide_a_violation_at_a_step_that_it_passed() {
+    let lost = r#"{"get": 1} => fail ! timeout"#;
+    for last in [READ, WRONG_CONDITION] {
+        let run = Run::new().case("a", &[PUT, lost, WRONG_READ]).case("a", &[PUT, READ, READ, last]);
+        assert!(run.outcome("a").starts_with("3 wrong-item"));
+    }
 }
 
 #[test]

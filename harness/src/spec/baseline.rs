@@ -116,16 +116,7 @@ pub(crate) fn case_plan(gate: Option<&Gate>, only: Option<String>) -> CasePlan {
     };
 
     let known = gate.record.failures.iter().map(|(id, failure)| {
-        (
-            id.clone(),
-            KnownFailure {
-                step: failure.step,
-                name: failure.name.clone(),
-                result: failure.result.clone(),
-                later_steps: failure.later_steps.clone(),
-                is_warning: failure.warning,
-            },
-        )
+        (id.clone(), KnownFailure { signature: failure.signature.clone(), is_warning: failure.warning })
     });
     CasePlan {
         recorded: gate.record.recorded.clone(),

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use growler_checker::internal::api::{FailureSignature, StepResult};
 use serde::{Deserialize, Serialize};
 
 use super::failures::Failure;
@@ -12,7 +13,7 @@ use super::failures::Failure;
 #[serde(default)]
 #[non_exhaustive]
 pub struct Changes {
-    /// Anomalies that the baseline lacks, and recorded cases that newly fail, or fail differently. Violations come first.
+    /// Anomalies that the baseline lacks, and recorded cases with a wrong result that it lacks. Violations come first.
     pub new: Vec<Change>,
     /// Recorded cases that need a feature that the server has lost. They count as new.
     pub unsupported: Vec<String>,
@@ -28,7 +29,7 @@ pub struct Changes {
     pub strict: bool,
     /// Failures of cases that an update records for the first time. They are no regressions.
     pub added: Vec<Change>,
-    /// Cases that failed, and now pass.
+    /// Cases that failed, and now pass or have only some of their wrong steps left.
     pub fixed: Vec<Change>,
     /// Features that the server lacked in the baseline, and now has. They count as fixed.
     pub gained_features: Vec<String>,
@@ -92,34 +93,45 @@ impl Changes {
 }
 
 impl Change {
-    /// Whether it would not fail a run without a baseline.
+    /// Whether the step that changed is only a warning, as all but the primary one are.
     #[must_use]
     pub fn is_warning(&self) -> bool {
-        self.now.as_ref().is_some_and(|failure| failure.warning)
+        self.now
+            .as_ref()
+            .is_some_and(|failure| failure.warning || self.name != failure.signature.primary.name)
     }
 }
 
 impl fmt::Display for Change {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.case.as_ref().unwrap_or(&self.name))?;
-        if let (Some(now), Some(before)) = (&self.now, &self.before)
-            && now.begins_like(before)
-            && let Some(step) = now.later_step_not_in(before).or_else(|| before.later_step_not_in(now))
-        {
-            let result = now.later_result(step).unwrap_or("no longer wrong");
-            let was = before.later_result(step).map(|result| format!(" (was {result})")).unwrap_or_default();
-            return write!(
-                f,
-                ": step {step}: {result}{was}, after the recorded {} at step {}",
-                now.name, now.step
-            );
+        match (&self.now, &self.before) {
+            (Some(now), Some(before)) => write!(f, ": {}", difference(&now.signature, &before.signature)),
+            (Some(now), None) => write!(f, ": {}", now.signature),
+            (None, Some(before)) => write!(f, " (was {})", before.signature),
+            (None, None) => Ok(()),
         }
-        if let Some(now) = &self.now {
-            write!(f, ": {now}")?;
-        }
-        if let Some(before) = &self.before {
-            write!(f, " (was {before})")?;
-        }
-        Ok(())
+    }
+}
+
+/// It begins with the steps that changed, since a summary clips the rest.
+fn difference(now: &FailureSignature, before: &FailureSignature) -> String {
+    if before.covers(now) {
+        let fixed: Vec<_> = before.steps_not_in(now).iter().map(ToString::to_string).collect();
+        format!("in part (was {})", fixed.join("; "))
+    } else if before.contains(&now.primary) {
+        let new: Vec<_> =
+            now.steps_not_in(before).iter().map(|step| with_earlier_result(step, before)).collect();
+        format!("{}, beside the recorded {} at step {}", new.join("; "), now.primary.name, now.primary.step)
+    } else {
+        format!("{now} (was {before})")
+    }
+}
+
+fn with_earlier_result(new: &StepResult, before: &FailureSignature) -> String {
+    match before.steps().find(|old| old.step == new.step) {
+        Some(old) if old.name != new.name => format!("{new} (was {old})"),
+        Some(old) => format!("{new} (was {})", old.result),
+        None => new.to_string(),
     }
 }

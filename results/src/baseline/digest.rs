@@ -150,7 +150,7 @@ fn lists(runs: &[Changes], is_update: bool) -> Vec<List> {
         },
         List {
             label: "fixed",
-            meaning: "cases that now pass, and features that the server has gained",
+            meaning: "cases or steps that now pass, and features that the server has gained",
             is_urgent: false,
             is_routine: false,
             entries: entries(runs, |run| &run.fixed).into_iter().chain(gained).collect(),

@@ -1,10 +1,9 @@
 //! How cases failed. The cases that failed alike are stored together: a missing operation alone fails thousands.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 
 use growler_checker::internal::IndexSort;
-use growler_checker::internal::api::{CaseFailure, StepResult};
+use growler_checker::internal::api::{CaseFailure, FailureSignature};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -15,15 +14,9 @@ use super::case_set;
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Failure {
-    /// The anomaly or warning.
-    pub name: String,
-    /// The wrong result, without what differs between runs.
-    pub result: String,
-    /// The step with the wrong result, from 1.
-    pub step: usize,
-    /// After a warning: the later steps that were wrong too.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub later_steps: Vec<StepResult>,
+    /// Its wrong steps.
+    #[serde(flatten)]
+    pub signature: FailureSignature,
     /// Whether it was only a warning.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub warning: bool,
@@ -31,45 +24,7 @@ pub struct Failure {
 
 impl Failure {
     pub(super) fn of(failure: &CaseFailure) -> Self {
-        Self {
-            step: failure.step,
-            name: failure.name.clone(),
-            result: failure.result.clone(),
-            later_steps: failure.later_steps.clone(),
-            warning: !failure.is_violation,
-        }
-    }
-
-    /// Whether the server did the same. It is `--promise` that makes it a warning or not.
-    pub(super) fn matches(&self, other: &Self) -> bool {
-        self.begins_like(other) && self.later_steps == other.later_steps
-    }
-
-    /// Whether the first wrong step is the same in both, whatever followed it.
-    pub(super) fn begins_like(&self, other: &Self) -> bool {
-        self.step == other.step && self.name == other.name && self.result == other.result
-    }
-
-    /// The first later step with a wrong result that the `other` failure lacks.
-    pub(super) fn later_step_not_in(&self, other: &Self) -> Option<usize> {
-        let later = self.later_steps.iter().find(|later| !other.later_steps.contains(later))?;
-        Some(later.step)
-    }
-
-    /// The result of a later step, if it was wrong.
-    pub(super) fn later_result(&self, step: usize) -> Option<&str> {
-        let later = self.later_steps.iter().find(|later| later.step == step)?;
-        Some(&later.result)
-    }
-}
-
-impl fmt::Display for Failure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} at step {}: {}", self.name, self.step, self.result)?;
-        for later in &self.later_steps {
-            write!(f, "; {later}")?;
-        }
-        Ok(())
+        Self { signature: failure.signature.clone(), warning: !failure.is_violation }
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use growler_checker::Evaluation;
 use growler_checker::anomaly::dynamodb::SERVER_CRASH;
 use growler_checker::finding::{BaselineStatus, Finding};
-use growler_checker::internal::api::{CaseFailure, CaseOutcome, CaseStatus, cases_of};
+use growler_checker::internal::api::{CaseFailure, CaseOutcome, CaseStatus, StepResult, cases_of};
 use growler_checker::internal::features::{FeatureStatus, FeatureSupport};
 use growler_checker::internal::{IndexSort, Report};
 use serde::{Deserialize, Serialize};
@@ -80,8 +80,8 @@ impl Gate {
         changes.new.retain(|change| !is_permitted_anomaly(&change.name, evaluation, permits));
 
         for case in case_outcomes(evaluation) {
-            if !failure_of(case).is_some_and(|failure| is_permitted_failure(failure, permits)) {
-                self.compare_case(case, &mut changes);
+            if !self.is_permitted_case(case, permits) {
+                self.compare_case(case, permits, &mut changes);
             }
         }
         changes.new.index_sort_by_key(rank);
@@ -109,15 +109,40 @@ impl Gate {
         }
     }
 
-    /// A case's finding shows its first wrong step. If only a later one differs, the case is new but its finding is not.
+    /// A case's finding shows its primary step. If only another one differs, the case is new but its finding is not.
     fn finding_status(&self, case: &CaseOutcome, failure: &CaseFailure, is_strict: bool) -> BaselineStatus {
-        let before = self.record.failures.get(&case.id);
-        if before.is_some_and(|before| before.begins_like(&Failure::of(failure))) {
+        if self.knows_step(case, &failure.signature.primary) {
             return BaselineStatus::Known;
         }
         match self.case_status(case, failure) {
             BaselineStatus::Unrecorded if is_strict && failure.is_violation => BaselineStatus::New,
             status => status,
+        }
+    }
+
+    fn knows_step(&self, case: &CaseOutcome, step: &StepResult) -> bool {
+        self.record.failures.get(&case.id).is_some_and(|known| known.signature.contains(step))
+    }
+
+    /// The first step that is neither recorded nor permitted.
+    fn unexcused_step<'c>(
+        &self,
+        case: &'c CaseOutcome,
+        permits: &dyn Fn(&str) -> bool,
+    ) -> Option<&'c StepResult> {
+        let failure = failure_of(case)?;
+        let mut steps = failure.signature.steps();
+        steps.find(|step| !self.knows_step(case, step) && !is_permitted_step(failure, step, permits))
+    }
+
+    /// In a recorded case, a permitted step does not excuse another step that is new.
+    fn is_permitted_case(&self, case: &CaseOutcome, permits: &dyn Fn(&str) -> bool) -> bool {
+        let Some(failure) = failure_of(case) else { return false };
+        if self.record.recorded.contains(&case.id) && self.case_status(case, failure) != BaselineStatus::Known
+        {
+            self.unexcused_step(case, permits).is_none()
+        } else {
+            is_permitted_step(failure, &failure.signature.primary, permits)
         }
     }
 
@@ -138,7 +163,8 @@ impl Gate {
     }
 
     fn case_status(&self, case: &CaseOutcome, failure: &CaseFailure) -> BaselineStatus {
-        if self.record.failures.get(&case.id).is_some_and(|known| known.matches(&Failure::of(failure))) {
+        if self.record.failures.get(&case.id).is_some_and(|known| known.signature.covers(&failure.signature))
+        {
             BaselineStatus::Known
         } else if self.update && !case.is_random {
             BaselineStatus::Accepted
@@ -204,22 +230,46 @@ impl Gate {
         changed.map(|(name, _)| name.clone()).collect()
     }
 
-    fn compare_case(&self, case: &CaseOutcome, changes: &mut Changes) {
+    fn compare_case(&self, case: &CaseOutcome, permits: &dyn Fn(&str) -> bool, changes: &mut Changes) {
         let before = self.record.failures.get(&case.id);
-        let (list, name) = match (&case.status, before) {
-            (CaseStatus::Passed, Some(before)) => (&mut changes.fixed, &before.name),
-            (CaseStatus::Failed(failure), _) => match self.case_status(case, failure) {
-                BaselineStatus::Known => return changes.known_cases += 1,
-                BaselineStatus::Unrecorded => (&mut changes.unrecorded, &failure.name),
-                _ if self.record.recorded.contains(&case.id) => (&mut changes.new, &failure.name),
-                _ if self.written => (&mut changes.added, &failure.name),
-                _ => (&mut changes.unrecorded, &failure.name),
-            },
+        let (list, signature) = match (&case.status, before) {
+            (CaseStatus::Passed, Some(before)) => (&mut changes.fixed, &before.signature),
+            // It counts as undecided.
+            (CaseStatus::Failed(failure), Some(before))
+                if failure.is_partial && before.signature.covers(&failure.signature) =>
+            {
+                return;
+            }
+            (CaseStatus::Failed(failure), Some(before)) if failure.signature == before.signature => {
+                return changes.known_cases += 1;
+            }
+            (CaseStatus::Failed(failure), _) => (self.list_of(case, failure, changes), &failure.signature),
             _ => return,
         };
 
-        let now = failure_of(case).map(Failure::of);
-        list.push(Change { name: name.clone(), case: Some(case.id.clone()), now, before: before.cloned() });
+        list.push(Change {
+            name: self.unexcused_step(case, permits).unwrap_or(&signature.primary).name.clone(),
+            case: Some(case.id.clone()),
+            now: failure_of(case).map(Failure::of),
+            before: before.cloned(),
+        });
+    }
+
+    /// Where a case belongs that did not fail exactly as recorded.
+    fn list_of<'c>(
+        &self,
+        case: &CaseOutcome,
+        failure: &CaseFailure,
+        changes: &'c mut Changes,
+    ) -> &'c mut Vec<Change> {
+        match self.case_status(case, failure) {
+            // Its other recorded steps are now right.
+            BaselineStatus::Known => &mut changes.fixed,
+            BaselineStatus::Unrecorded => &mut changes.unrecorded,
+            _ if self.record.recorded.contains(&case.id) => &mut changes.new,
+            _ if self.written && !failure.is_partial => &mut changes.added,
+            _ => &mut changes.unrecorded,
+        }
     }
 }
 
@@ -233,6 +283,7 @@ fn is_permitted_anomaly(name: &str, evaluation: &Evaluation, permits: &dyn Fn(&s
     findings.all(|finding| finding.names().any(permits))
 }
 
-fn is_permitted_failure(failure: &CaseFailure, permits: &dyn Fn(&str) -> bool) -> bool {
-    permits(&failure.name) || failure.finding.iter().flat_map(Finding::names).any(permits)
+fn is_permitted_step(failure: &CaseFailure, step: &StepResult, permits: &dyn Fn(&str) -> bool) -> bool {
+    let finding = failure.finding.iter().filter(|_| *step == failure.signature.primary);
+    permits(&step.name) || finding.flat_map(Finding::names).any(permits)
 }

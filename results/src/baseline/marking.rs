@@ -44,7 +44,7 @@ pub(super) fn mark(
     // A warning has no finding, and needs one once it fails the gate.
     let others = groups.values().chain(&ungrouped);
     let new = others.filter_map(|members| members.get(&BaselineStatus::New)).flatten();
-    for (_, failures) in grouped(new.map(|failure| (&failure.name, *failure))) {
+    for (_, failures) in grouped(new.map(|failure| (&failure.signature.primary.name, *failure))) {
         report.findings.extend(representative(BaselineStatus::New, &failures));
         report.valid = Validity::Invalid;
     }

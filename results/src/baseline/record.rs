@@ -57,18 +57,19 @@ impl Record {
         for CaseOutcome { id, status, .. } in case_outcomes(evaluation).filter(|case| !case.is_random) {
             match status {
                 CaseStatus::Passed => _ = record.recorded.insert(id.clone()),
-                CaseStatus::Failed(failure) => {
+                CaseStatus::Failed(failure) if !failure.is_partial => {
                     record.recorded.insert(id.clone());
                     record.failures.insert(id.clone(), Failure::of(failure));
                 }
                 CaseStatus::Unsupported => _ = record.unsupported.insert(id.clone()),
-                CaseStatus::Undecided | CaseStatus::Skipped => (),
+                CaseStatus::Failed(_) | CaseStatus::Undecided | CaseStatus::Skipped => (),
             }
         }
 
         record.suspects = crash_suspects(evaluation);
 
-        let crashes = record.failures.iter().filter(|(_, failure)| failure.name == SERVER_CRASH);
+        let crashes =
+            record.failures.iter().filter(|(_, failure)| failure.signature.primary.name == SERVER_CRASH);
         record.skip = crashes.map(|(id, _)| id.clone()).collect();
         // Skipping those cases ends the crashes, so a later one is new.
         if !record.skip.is_empty() {

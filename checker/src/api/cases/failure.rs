@@ -1,6 +1,5 @@
-//! A wrong response with the requests that led to it, and the form in which two runs can compare it.
+//! A wrong response with the requests that led to it.
 
-use std::fmt;
 use std::sync::Arc;
 
 use base64::Engine;
@@ -8,6 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::signature::{FailureSignature, StepResult};
 use crate::api::database::Database;
 use crate::api::feature::Features;
 use crate::api::mismatch::{Aspect, Difference, Kind, Mismatch};
@@ -30,8 +30,8 @@ pub struct Failure {
     pub requests: Vec<Arc<Request>>,
     /// The positions of the earlier requests that did not end as on DynamoDB.
     pub irregular: Vec<(usize, Irregularity)>,
-    /// After a warning: the wrong results of later steps, so that a known warning hides no new one.
-    pub later_steps: Vec<StepResult>,
+    /// The warnings of other steps, so that a known failure hides no new one.
+    pub other_steps: Vec<StepResult>,
     pub ops: Vec<u64>,
     pub prefix: Option<Text>,
     /// An index or stream lacked something at a deadline that is no bound.
@@ -40,22 +40,6 @@ pub struct Failure {
     pub is_reproduced: bool,
     /// None of them can be left out.
     pub is_minimal: bool,
-}
-
-/// The wrong result of one step of a case.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-pub struct StepResult {
-    /// The step, from 1.
-    pub step: usize,
-    /// The wrong result, without what differs between runs.
-    pub result: String,
-}
-
-impl fmt::Display for StepResult {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "step {}: {}", self.step, self.result)
-    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -91,7 +75,7 @@ impl Failure {
             requests,
             ops,
             irregular: Vec::new(),
-            later_steps: Vec::new(),
+            other_steps: Vec::new(),
             prefix: None,
             is_overdue: false,
             is_reproduced: false,
@@ -125,9 +109,26 @@ impl Failure {
         !self.is_overdue && !has_new_error && (self.kind == original.kind || (is_stored && is_symptom))
     }
 
-    /// Whether the same steps got the same wrong results.
-    pub(super) fn has_same_results(&self, other: &Self) -> bool {
-        self.step == other.step && self.result() == other.result() && self.later_steps == other.later_steps
+    #[must_use]
+    pub fn signature(&self) -> FailureSignature {
+        FailureSignature { primary: self.step_result(), other_steps: self.other_steps.clone() }
+    }
+
+    pub(super) fn step_result(&self) -> StepResult {
+        StepResult { name: self.kind.name().to_owned(), result: self.result(), step: self.step + 1 }
+    }
+
+    /// Whether it can stand for the failure of a `disturbed` attempt, which may have met the same defect later.
+    pub(super) fn explains(&self, disturbed: &Self) -> bool {
+        self.step <= disturbed.step && self.severity() >= disturbed.severity()
+    }
+
+    /// With the wrong steps of a server `error` in the same attempt.
+    pub(super) fn with_steps_of(&self, error: &Self) -> Self {
+        let mut merged = self.clone();
+        merged.other_steps.retain(|other| other.step < error.step_result().step);
+        merged.other_steps.extend(error.signature().steps().cloned());
+        merged
     }
 
     fn follows_server_error(&self) -> bool {

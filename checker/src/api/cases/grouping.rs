@@ -3,10 +3,11 @@
 //! The sweep's failures are grouped by the [rules](super::rules) that tell them from its passing cases. A random case has no
 //! neighbours, so it joins the group with the most similar failure.
 
-use super::failure::{Failure, StepResult};
+use super::failure::Failure;
 use super::ledger::Ledger;
 use super::record::{CaseRecord, Standing};
 use super::rules::{Failing, cover};
+use super::signature::StepResult;
 use super::traits::{Symptom, Trait, Traits};
 use crate::api::feature::{Feature, Features};
 use crate::api::mismatch::Kind;
@@ -25,7 +26,7 @@ pub struct Group<'a> {
     /// A passing case whose id differs from the example's in one part.
     pub neighbour: Option<&'a Text>,
     /// Those of the example's case.
-    pub later_steps: &'a [StepResult],
+    pub other_steps: &'a [StepResult],
 }
 
 #[derive(Clone, Copy)]
@@ -175,7 +176,7 @@ impl<'a> Cluster<'a> {
 
         Group {
             example,
-            later_steps: &failure.later_steps,
+            other_steps: &failure.other_steps,
             cases: self.members.iter().map(|member| member.id).collect(),
             traits: self.traits.iter().map(ToString::to_string).collect(),
             neighbour: neighbours

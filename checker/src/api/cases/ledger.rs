@@ -179,6 +179,12 @@ impl Ledger {
         if self.is_flaky { ERROR_REPEATS_IF_FLAKY } else { ERROR_REPEATS }
     }
 
+    /// Whether a case has a violation, but a step before that is undecided.
+    #[must_use]
+    pub fn is_partial(&self, id: &str) -> bool {
+        self.cases.get(id).is_some_and(|record| record.is_partial(self.error_repeats()))
+    }
+
     #[must_use]
     pub fn standing(&self, case: &str) -> Standing<'_> {
         self.cases.get(case).map_or(Standing::Undecided(None), |record| record.standing(self.error_repeats()))

@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::exchange::Exchange;
-use super::failure::{Failure, Irregularity, StepResult};
+use super::failure::{Failure, Irregularity};
 use super::past::{Past, Resting};
+use super::signature::StepResult;
 use crate::api::database::{Database, Verdict};
 use crate::api::feature::Features;
 use crate::api::mismatch::{Aspect, Difference, Kind, Mismatch};
@@ -35,6 +36,14 @@ pub struct Ending {
     pub is_disturbed: bool,
 }
 
+impl Ending {
+    /// Its violation, if every step before that was judged.
+    pub(super) fn whole_violation(&self) -> Option<&Failure> {
+        let is_whole = !self.is_disturbed && self.error.is_none();
+        self.failure.as_ref().filter(|failure| is_whole && failure.kind.is_violation())
+    }
+}
+
 #[derive(Debug)]
 enum StepState {
     Judged,
@@ -54,8 +63,8 @@ pub(super) struct Replay {
     pub(super) has_passing_error: bool,
     partitions: BTreeSet<Option<AttributeValue>>,
     steps: BTreeMap<usize, StepState>,
-    /// The wrong result of each step that had one.
-    results: BTreeMap<usize, String>,
+    /// The warning of each step that had one.
+    warnings: BTreeMap<usize, StepResult>,
     /// By position in `sent`.
     irregular: BTreeMap<usize, Irregularity>,
     failure: Option<Failure>,
@@ -73,7 +82,7 @@ impl Replay {
             has_passing_error: false,
             partitions: BTreeSet::new(),
             steps: BTreeMap::new(),
-            results: BTreeMap::new(),
+            warnings: BTreeMap::new(),
             irregular: BTreeMap::new(),
             failure: None,
             may_have_done_damage: false,
@@ -203,8 +212,12 @@ impl Replay {
         }
     }
 
-    fn fail(&mut self, failure: Failure) {
-        self.results.insert(failure.step, failure.result());
+    fn fail(&mut self, mut failure: Failure) {
+        if failure.kind.is_violation() {
+            failure.other_steps = self.warnings.values().cloned().collect();
+        } else {
+            self.warnings.insert(failure.step, failure.step_result());
+        }
         self.may_have_done_damage |=
             failure.kind.is_violation() || matches!(failure.kind, Kind::InvalidRequestAccepted(_));
         if self.failure.as_ref().is_none_or(|earlier| failure.severity() > earlier.severity()) {
@@ -229,7 +242,7 @@ impl Replay {
         let mut error = None;
         for state in self.steps.into_values() {
             if let StepState::ServerError(failure) = state {
-                self.results.insert(failure.step, failure.result());
+                self.warnings.insert(failure.step, failure.step_result());
                 error.get_or_insert(*failure);
             }
         }
@@ -237,9 +250,8 @@ impl Replay {
         for warning in
             self.failure.iter_mut().chain(&mut error).filter(|failure| !failure.kind.is_violation())
         {
-            let later = self.results.iter().filter(|(step, _)| **step > warning.step);
-            warning.later_steps =
-                later.map(|(step, result)| StepResult { step: step + 1, result: result.clone() }).collect();
+            let later = self.warnings.iter().filter(|(step, _)| **step > warning.step);
+            warning.other_steps = later.map(|(_, result)| result.clone()).collect();
         }
 
         let is_complete = judged == self.attempt.steps;

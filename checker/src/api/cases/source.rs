@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::failure::StepResult;
+use super::signature::StepResult;
 use crate::api::value::Text;
 
 /// The cases that a counterexample stands for.
@@ -16,7 +16,7 @@ pub struct Source {
     /// A case that passed, and whose id differs from the first in one part.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub neighbour: Option<Text>,
-    /// After a warning: the later steps of the first case that were wrong too.
+    /// The other steps of the first case that were wrong too.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub later_steps: Vec<StepResult>,
+    pub other_steps: Vec<StepResult>,
 }

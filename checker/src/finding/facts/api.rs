@@ -6,13 +6,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::anomaly::Anomaly;
 use crate::api::{
-    Aspect, Difference, ExpectedRecord, Feature, Features, Irregularity, Kind, Request, Schema, Source,
-    result_summary,
+    Aspect, Difference, Excerpts, ExpectedRecord, Feature, Features, Irregularity, Kind, Request, Schema,
+    Source, result_summary,
 };
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Cites, facts};
 
-/// Characters of a request or a value that a sentence quotes.
+/// Characters of a request that a sentence quotes.
 const QUOTED: usize = 300;
 
 facts! {
@@ -62,10 +62,10 @@ impl Counterexample {
 }
 
 impl Source {
-    /// A counterexample ends at the first wrong step, but a baseline compares these too.
-    fn later_steps_sentence(&self) -> Option<String> {
-        let steps: Vec<_> = self.later_steps.iter().map(ToString::to_string).collect();
-        (!steps.is_empty()).then(|| format!("The failing case is also wrong at {}.", steps.join("; ")))
+    /// A counterexample shows one wrong step, but a baseline compares these too.
+    fn other_steps_sentence(&self) -> Option<String> {
+        let steps: Vec<_> = self.other_steps.iter().map(ToString::to_string).collect();
+        (!steps.is_empty()).then(|| format!("The failing case also has {}.", steps.join("; ")))
     }
 
     fn sentence(&self) -> Option<String> {
@@ -106,7 +106,7 @@ impl ApiFacts {
     pub(crate) fn remarks(&self) -> Vec<String> {
         let Self::Mismatch { kind, reproduced, counterexample, .. } = self;
         let cases = counterexample.source.as_ref().and_then(Source::sentence);
-        let later_steps = counterexample.source.as_ref().and_then(Source::later_steps_sentence);
+        let other_steps = counterexample.source.as_ref().and_then(Source::other_steps_sentence);
         let certainty = match kind {
             _ if *reproduced => None,
             Kind::ValidRequestRejected => None,
@@ -117,7 +117,7 @@ impl ApiFacts {
                 Some("This was not reproduced, so it may depend on a fault, on timing or on other requests.")
             }
         };
-        cases.into_iter().chain(later_steps).chain(certainty.map(str::to_owned)).collect()
+        cases.into_iter().chain(other_steps).chain(certainty.map(str::to_owned)).collect()
     }
 }
 
@@ -169,13 +169,8 @@ pub(crate) fn compare(difference: &Difference) -> String {
         Aspect::Cursor => "presence of a LastEvaluatedKey at Limit",
     };
     let member = difference.member.map(|at| format!(" for member {}", at + 1)).unwrap_or_default();
-    let expected: Vec<_> = difference.expected.iter().map(result_summary).map(clip).collect();
-    let bound = if difference.aspect == Aspect::PageSize { "at most " } else { "" };
-    format!(
-        "Expected the {subject}{member} to be {bound}{}, but got {}",
-        expected.join(" or "),
-        clip(result_summary(&difference.actual))
-    )
+    let Excerpts { expected, actual } = Excerpts::of(difference, result_summary);
+    format!("Expected the {subject}{member} to be {expected}, but got {actual}")
 }
 
 fn clip(mut text: String) -> String {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::json;
 
 use super::request;
-use super::summary::{Summary, anomaly_name};
+use super::summary::Summary;
 use crate::api::{
     CaseRecord, Exchange, Failure, Ledger, Manifest, Purpose, RANDOM, Recorded, Role, Source, Standing, Text,
     group_by_features, group_cases,
@@ -35,6 +35,7 @@ pub(super) fn check(history: &History<'_>, is_exact: bool) -> Result<(Report, Ca
                 let group = groups.get(id).map(|example| example.ops.clone()).unwrap_or_default();
                 CaseStatus::Failed(Box::new(CaseFailure {
                     group,
+                    is_partial: ledger.is_partial(id),
                     ..case_failure(id, record, failure, &summary, &narrator)
                 }))
             }
@@ -113,7 +114,7 @@ fn report_failures<'a>(ledger: &'a Ledger, summary: &mut Summary) -> BTreeMap<&'
             cases: group.cases.iter().copied().cloned().collect(),
             traits: group.traits,
             neighbour: group.neighbour.cloned(),
-            later_steps: group.later_steps.to_vec(),
+            other_steps: group.other_steps.to_vec(),
         };
         summary.add(group.example, group.cases.len() as u64, None, Some(source));
 
@@ -141,11 +142,7 @@ fn report_open_questions(ledger: &Ledger, summary: &mut Summary) {
     for (_, record, standing) in ledger.cases() {
         match standing.failure().filter(|failure| failure.is_overdue) {
             Some(failure) if record.expects_loss => {
-                summary.warn(
-                    "indexes or streams that did not catch up",
-                    anomaly_name(failure.kind).to_owned(),
-                    1,
-                );
+                summary.warn("indexes or streams that did not catch up", failure.kind.name().to_owned(), 1);
             }
             Some(failure) => summary.add_overdue(failure),
             None => {}
@@ -164,18 +161,16 @@ fn case_failure(
         cases: vec![id.clone()],
         traits: Vec::new(),
         neighbour: None,
-        later_steps: failure.later_steps.clone(),
+        other_steps: failure.other_steps.clone(),
     };
     let mut finding = summary.finding(record.example(failure), None, Some(source));
     "api".clone_into(&mut finding.check);
     finding.explain(narrator);
 
     CaseFailure {
-        step: failure.step + 1,
-        name: anomaly_name(failure.kind).to_owned(),
+        signature: failure.signature(),
         is_violation: summary.is_violation(failure),
-        result: failure.result(),
-        later_steps: failure.later_steps.clone(),
+        is_partial: false,
         group: Vec::new(),
         finding: Some(finding),
     }

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::outcome;
-use crate::anomaly::dynamodb as names;
 use crate::api::{
     Call, Database, ExpectedRecord, Failure, Features, Kind, Outcome, Request, Source, Support, Verdict,
 };
@@ -14,27 +13,6 @@ use crate::finding::facts::api::{ApiFacts, Counterexample, compare, headline};
 use crate::history::{History, Key, Operation, Process};
 use crate::verdict::collector::Findings;
 use crate::verdict::{Report, Usage};
-
-/// The name of the anomaly or warning.
-#[must_use]
-pub fn anomaly_name(kind: Kind) -> &'static str {
-    match kind {
-        Kind::WrongItem => names::WRONG_ITEM,
-        Kind::RejectedRequestApplied => names::REJECTED_REQUEST_APPLIED,
-        Kind::InvalidWriteDestroyedData(_) => names::INVALID_WRITE_DESTROYED_DATA,
-        Kind::WrongConditionResult => names::WRONG_CONDITION_RESULT,
-        Kind::WrongWriteResult => names::WRONG_WRITE_RESULT,
-        Kind::WrongReadResult => names::WRONG_READ_RESULT,
-        Kind::WrongIndexEntry => names::WRONG_INDEX_ENTRY,
-        Kind::WrongStreamContent => names::WRONG_STREAM_CONTENT,
-        Kind::MissingTable => names::MISSING_TABLE,
-        Kind::ServerCrash => names::SERVER_CRASH,
-        Kind::InvalidRequestAccepted(_) => names::INVALID_REQUEST_ACCEPTED,
-        Kind::ValidRequestRejected => names::VALID_REQUEST_REJECTED,
-        Kind::WrongErrorType(_) => names::WRONG_ERROR_TYPE,
-        Kind::WrongResponseShape => names::WRONG_RESPONSE_SHAPE,
-    }
-}
 
 pub(super) struct Summary {
     pub(super) findings: Findings,
@@ -122,7 +100,7 @@ impl Summary {
             reproduced: failure.is_reproduced,
             counterexample,
         };
-        Finding::new(anomaly_name(kind), key, failure.ops.clone(), facts)
+        Finding::new(kind.name(), key, failure.ops.clone(), facts)
     }
 
     /// Reports a failure that stands for so many.

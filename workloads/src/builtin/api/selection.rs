@@ -3,12 +3,12 @@
 use std::borrow::Cow;
 
 use growler_checker::internal::api::{
-    Call, Change, Database, Failure, Kind, Manifest, Request, Schema, Text, Write, anomaly_name,
+    Call, Change, Database, Failure, Kind, Manifest, Request, Schema, Text, Write,
 };
 
 use super::case::Case;
 use super::{random, sweep, tables};
-use crate::case_plan::CasePlan;
+use crate::case_plan::{CasePlan, KnownFailure};
 
 pub(super) struct Selection {
     pub(super) plan: CasePlan,
@@ -27,8 +27,10 @@ pub(super) fn find(id: &str) -> Option<Cow<'static, Case>> {
     }
 }
 
-fn may_be_loss(name: &str) -> bool {
-    [Kind::WrongIndexEntry, Kind::WrongStreamContent].map(anomaly_name).contains(&name)
+fn may_be_loss(known: &KnownFailure) -> bool {
+    [Kind::WrongIndexEntry, Kind::WrongStreamContent]
+        .map(Kind::name)
+        .contains(&known.signature.primary.name.as_str())
 }
 
 fn is_key(schema: &Schema, attribute: &str) -> bool {
@@ -51,7 +53,7 @@ impl Selection {
             tables.create(&Schema { name: logical.clone(), ..schema.clone() });
         }
 
-        let knows_loss = plan.known.values().any(|known| may_be_loss(&known.name));
+        let knows_loss = plan.known.values().any(may_be_loss);
         Self { plan: plan.clone(), tables, wanted: tables::schemas(), knows_loss }
     }
 
@@ -151,18 +153,13 @@ impl Selection {
 
     pub(super) fn is_known(&self, id: &str, failure: &Failure) -> bool {
         let known = self.plan.known.get(id).filter(|_| self.plan.only.is_none());
-        known.is_some_and(|known| {
-            known.step == failure.step + 1
-                && known.name == anomaly_name(failure.kind)
-                && known.result == failure.result()
-                && known.later_steps == failure.later_steps
-        })
+        known.is_some_and(|known| known.signature.covers(&failure.signature()))
     }
 
     /// Whether the full wait for its index or stream would tell nothing new.
     pub(super) fn expects_loss(&self, case: &Case) -> bool {
         match self.plan.known.get(&case.id) {
-            Some(known) => known.is_warning && may_be_loss(&known.name),
+            Some(known) => known.is_warning && may_be_loss(known),
             None => self.knows_loss && !self.is_owed(case),
         }
     }

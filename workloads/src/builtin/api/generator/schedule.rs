@@ -246,9 +246,11 @@ impl Schedule {
             Standing::Failed(failure) if is_random && failure.kind.is_violation() => {
                 self.examine(&task.case.id, failure);
             }
-            Standing::Failed(failure) if !is_random => {
+            Standing::Failed(_) if !is_random => {
                 self.has_new_failures = true;
-                if !failure.kind.is_violation() && ending.is_some_and(|ending| ending.error.is_some()) {
+                if ledger.is_partial(&task.case.id) {
+                    self.retry(task, ending, ledger);
+                } else if ending.is_some_and(|ending| ending.error.is_some()) {
                     self.erring.push(task);
                 }
             }

@@ -1,0 +1,64 @@
+//! How a case failed, in the form that two runs compare and a baseline stores.
+
+use std::{fmt, iter};
+
+use serde::{Deserialize, Serialize};
+
+/// The wrong result of one step of a case.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct StepResult {
+    /// The anomaly or warning.
+    pub name: String,
+    /// The wrong result, without what differs between runs.
+    pub result: String,
+    /// The step, from 1.
+    pub step: usize,
+}
+
+/// The wrong steps of a case. They are the same in every run on an unchanged server.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct FailureSignature {
+    /// The first violation, or else the first warning.
+    #[serde(flatten)]
+    pub primary: StepResult,
+    /// The warnings of other steps. A violation has only those before it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub other_steps: Vec<StepResult>,
+}
+
+impl FailureSignature {
+    pub fn steps(&self) -> impl Iterator<Item = &StepResult> {
+        iter::once(&self.primary).chain(&self.other_steps)
+    }
+
+    #[must_use]
+    pub fn contains(&self, step: &StepResult) -> bool {
+        self.steps().any(|own| own == step)
+    }
+
+    #[must_use]
+    pub fn steps_not_in(&self, other: &Self) -> Vec<&StepResult> {
+        self.steps().filter(|step| !other.contains(step)).collect()
+    }
+
+    /// Whether nothing is wrong in the `other` failure that is not wrong in this one, in the same way.
+    #[must_use]
+    pub fn covers(&self, other: &Self) -> bool {
+        other.steps_not_in(self).is_empty()
+    }
+}
+
+impl fmt::Display for StepResult {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} at step {}: {}", self.name, self.step, self.result)
+    }
+}
+
+impl fmt::Display for FailureSignature {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let steps: Vec<_> = self.steps().map(StepResult::to_string).collect();
+        f.write_str(&steps.join("; "))
+    }
+}

@@ -1,0 +1,88 @@
+//! The expected and the actual result as text, cut to the part in which they differ.
+
+use serde_json::Value;
+
+use super::mismatch::{Aspect, Difference};
+
+const RESULT_CHARS_MAX: usize = 300;
+
+/// Long results begin about so far before their first difference.
+const CONTEXT_CHARS: usize = 60;
+
+#[derive(Debug)]
+pub struct Excerpts {
+    /// All the right results.
+    pub expected: String,
+    pub actual: String,
+}
+
+impl Excerpts {
+    /// `notation` writes a whole result.
+    #[must_use]
+    pub fn of(difference: &Difference, notation: fn(&Value) -> String) -> Self {
+        let actual: Vec<char> = notation(&difference.actual).chars().collect();
+        let expected: Vec<Vec<char>> =
+            difference.expected.iter().map(|value| notation(value).chars().collect()).collect();
+        let skipped = skipped_chars(&expected, &actual);
+
+        let bound = if difference.aspect == Aspect::PageSize { "at most " } else { "" };
+        let alternatives: Vec<_> = expected.iter().map(|result| excerpt(result, skipped)).collect();
+        Self { expected: format!("{bound}{}", alternatives.join(" or ")), actual: excerpt(&actual, skipped) }
+    }
+}
+
+/// How much of their common beginning the results lose, so that clipping does not hide their difference.
+fn skipped_chars(expected: &[Vec<char>], actual: &[char]) -> usize {
+    let longest = expected.iter().map(Vec::len).fold(actual.len(), usize::max);
+    if longest <= RESULT_CHARS_MAX {
+        return 0;
+    }
+
+    let common = expected.iter().map(|result| common_length(result, actual)).min().unwrap_or(0);
+    let latest = common.saturating_sub(CONTEXT_CHARS);
+    let earliest = latest.saturating_sub(CONTEXT_CHARS);
+    (earliest..latest).rfind(|at| actual[*at] == ',').unwrap_or(earliest)
+}
+
+fn common_length(one: &[char], other: &[char]) -> usize {
+    one.iter().zip(other).take_while(|(a, b)| a == b).count()
+}
+
+fn excerpt(result: &[char], skipped: usize) -> String {
+    let before = if skipped > 0 { "…" } else { "" };
+    let shown: String = result.iter().skip(skipped).take(RESULT_CHARS_MAX).collect();
+    let after = if result.len() > skipped + RESULT_CHARS_MAX { "…" } else { "" };
+    format!("{before}{shown}{after}")
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::api::wire::result_summary;
+
+    fn items(count: usize) -> Value {
+        (1..=count).map(|key| json!({"é": {"N": key.to_string()}})).collect()
+    }
+
+    /// The expected and the actual result of a read that lacks the last of so many items.
+    fn without_last(count: usize) -> [String; 2] {
+        let difference = json!({"aspect": "items", "expected": [items(count)], "actual": items(count - 1)});
+        let difference: Difference = serde_json::from_value(difference).unwrap();
+        let excerpts = Excerpts::of(&difference, result_summary);
+        [excerpts.expected, excerpts.actual]
+    }
+
+    #[test]
+    fn long_results_are_shown_where_they_differ() {
+        let [expected, actual] = without_last(90);
+        assert!(expected.starts_with("…, {") && expected.ends_with(" 90}]"), "{expected}");
+        assert!(actual.starts_with("…, {") && actual.ends_with(" 89}]"), "{actual}");
+    }
+
+    #[test]
+    fn short_results_stay_whole() {
+        assert_eq!(without_last(20), [20, 19].map(|count| result_summary(&items(count))));
+    }
+}
