@@ -128,6 +128,8 @@ pub struct LogStatus {
     pub failures: u64,
     /// Whether the running command has printed more than a first message, which may be its own error.
     pub has_printed: bool,
+    /// Whether its output ends in the middle of a line, as that of a filter with a buffer does.
+    pub has_partial_line: bool,
 }
 
 /// What the agent last saw of its node.

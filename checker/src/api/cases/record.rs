@@ -16,8 +16,6 @@ pub struct CaseRecord {
     failure: Option<Failure>,
     /// Whether all steps of one attempt were judged.
     is_complete: bool,
-    /// Whether all steps of one attempt were judged, up to its violation.
-    has_whole_violation: bool,
     error: Option<RecurringError>,
     /// The last requests that showed its failure again.
     confirmed: Option<Failure>,
@@ -26,7 +24,7 @@ pub struct CaseRecord {
 /// The same server error in the same step, in attempts on different keys.
 #[derive(Debug)]
 struct RecurringError {
-    /// The error, or the warning before it, or the violation after it.
+    /// The error, or a warning before it.
     failure: Failure,
     count: u32,
     /// Those that were free of faults.
@@ -65,21 +63,12 @@ impl CaseRecord {
             self.failure.take_if(|earlier| earlier.severity() == Severity::Warning);
         }
 
-        if let Some(violation) = ending.whole_violation().filter(|_| !self.has_whole_violation) {
-            self.has_whole_violation = true;
-            self.failure.take_if(|earlier| violation.explains(earlier));
-        }
-
         if let Some(failure) = &ending.failure {
             self.fail(failure);
         }
         if let Some(error) = ending.error.as_ref().filter(|_| !ending.is_disturbed) {
-            let outcome = match &ending.failure {
-                Some(violation) if violation.kind.is_violation() => &violation.with_steps_of(error),
-                Some(warning) if warning.step < error.step => warning,
-                _ => error,
-            };
-            self.add_error(outcome, ending.is_calm);
+            let warning = ending.failure.as_ref().filter(|warning| warning.step < error.step);
+            self.add_error(warning.unwrap_or(error), ending.is_calm);
         }
     }
 
@@ -115,11 +104,10 @@ impl CaseRecord {
 
     fn add_error(&mut self, failure: &Failure, is_calm: bool) {
         match &mut self.error {
-            Some(earlier) if earlier.failure.signature() == failure.signature() => {
+            Some(earlier) if earlier.failure.has_same_results(failure) => {
                 earlier.count += 1;
                 earlier.calm += u32::from(is_calm);
-                // A violation has yet to be shrunk.
-                earlier.failure.is_reproduced = !failure.kind.is_violation();
+                earlier.failure.is_reproduced = true;
             }
             _ => {
                 self.error =
@@ -134,32 +122,16 @@ impl CaseRecord {
     }
 
     /// A server error is the case's failure once it has come in so many `repeats`, about half of them without a fault.
-    fn recurring_error(&self, repeats: u32) -> Option<&Failure> {
-        let error = self.error.as_ref().filter(|_| !self.has_judged_attempt())?;
-        (error.count >= repeats && error.calm >= repeats / 2).then_some(&error.failure)
-    }
-
-    fn has_judged_attempt(&self) -> bool {
-        self.is_complete || self.has_whole_violation
-    }
-
-    /// Whether it has a violation, but a step before that is undecided.
-    pub(super) fn is_partial(&self, repeats: u32) -> bool {
-        let severity = self.failure.as_ref().map(Failure::severity);
-        matches!(severity, Some(Severity::Overdue | Severity::Violation))
-            && !self.has_judged_attempt()
-            && self.recurring_error(repeats).is_none()
-    }
-
     pub(super) fn standing(&self, repeats: u32) -> Standing<'_> {
-        match (&self.failure, self.recurring_error(repeats)) {
-            (Some(failure), Some(error)) if error.explains(failure) => Standing::Failed(error),
+        let error = self.error.as_ref().filter(|error| error.count >= repeats && error.calm >= repeats / 2);
+
+        match (&self.failure, error) {
             (Some(failure), _) if self.is_complete || failure.kind.is_violation() => {
                 Standing::Failed(failure)
             }
             (None, _) if self.is_complete => Standing::Passed,
 
-            (_, Some(error)) => Standing::Failed(error),
+            (_, Some(error)) => Standing::Failed(&error.failure),
             (warning, None) => Standing::Undecided(warning.as_ref()),
         }
     }

@@ -7,7 +7,7 @@ use crate::support::store::Store;
 use crate::support::{TestRun, code, stdout};
 
 const ALARMS: &str = "alarms = ['panic']";
-const WORKING: &str = "sleep 2 && echo ready && sleep 1 && echo >>starts && sleep 600";
+const WORKING: &str = "echo starting && sleep 4 && echo ready && sleep 1 && echo >>starts && sleep 600";
 
 /// The exit code and the summary of a run that begins once `logs` has added so many lines to `starts`, one with each start.
 fn run_with(logs: &str, starts: usize, keys: &str) -> (i32, String) {
@@ -66,7 +66,13 @@ fn one_end_of_the_command_or_of_its_agent_is_a_blind_spot() {
 }
 
 #[test]
-fn an_empty_log_is_a_blind_spot_of_alarms() {
-    let (code, summary) = run_with("sleep 600", 1, ALARMS);
-    assert!(code == 0 && summary.contains("blind spot: `logs` printed nothing on n1"), "{summary}");
+fn a_log_that_does_not_arrive_is_a_blind_spot_of_alarms() {
+    for (output, words) in [
+        ("true", "printed at most a first message"),
+        ("sleep 2; echo cannot open", "printed at most a first message"),
+        ("echo starting; sleep 2; printf rea", "stopped in the middle of a line"),
+    ] {
+        let (code, summary) = run_with(&format!("{output}; sleep 1; echo >>starts; sleep 600"), 2, ALARMS);
+        assert!(code == 0 && summary.contains(&format!("blind spot: `logs` {words} on n1")), "{summary}");
+    }
 }

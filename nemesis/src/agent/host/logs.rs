@@ -20,8 +20,8 @@ const CHUNK: usize = 16 * 1024;
 const PACE: Duration = Duration::from_millis(10);
 /// How soon a command that ended is repeated for the same process.
 const RETRY: Duration = Duration::from_secs(1);
-/// Until then, output may be the command's own, as when `tail -F` waits for a missing file.
-const START_UP: Duration = Duration::from_secs(1);
+/// The first output may be the command's own for so long, as when `tail -F` waits for a missing file.
+const FIRST_MESSAGE: Duration = Duration::from_secs(1);
 /// A command that has worked for so long may end, as some do when the log is rotated.
 const STEADY_AFTER: Duration = Duration::from_secs(10);
 /// How long a command may hang before its error. Linux gives up a connection attempt after about two minutes.
@@ -68,15 +68,17 @@ impl LogFollower {
         }
     }
 
-    /// Returns how long the command worked. One that ends with an error may have hung until its first output.
+    /// Returns how long the command worked. One that ends with an error may have hung until it printed the log.
     async fn run(&self, command: &str, send: &impl Fn(String)) -> Duration {
         let began = Instant::now();
         let first_output = OnceLock::new();
-        let forward = |text| {
-            if began.elapsed() > START_UP {
-                first_output.get_or_init(Instant::now);
+        let later_output = OnceLock::new();
+        let forward = |text: String| {
+            if first_output.get_or_init(Instant::now).elapsed() > FIRST_MESSAGE {
+                later_output.get_or_init(Instant::now);
                 self.0.lock().has_printed = true;
             }
+            self.0.lock().has_partial_line = !text.ends_with('\n');
             send(text);
         };
 
@@ -86,7 +88,7 @@ impl LogFollower {
         if exit.is_ok_and(|status| status.success()) {
             return began.elapsed();
         }
-        let since_output = first_output.get().map_or(Duration::ZERO, Instant::elapsed);
+        let since_output = later_output.get().map_or(Duration::ZERO, Instant::elapsed);
         since_output.max(began.elapsed().saturating_sub(HANG_MAX))
     }
 }
@@ -133,9 +135,12 @@ mod tests {
 
     #[tokio::test]
     async fn a_command_with_an_error_has_worked_only_since_its_output() {
-        for (command, has_worked) in
-            [("exit 0", true), ("exit 1", false), ("sleep 1.1; echo line; exit 1", true)]
-        {
+        for (command, has_worked) in [
+            ("exit 0", true),
+            ("exit 1", false),
+            ("sleep 1.1; echo error; exit 1", false),
+            ("echo line; sleep 5; echo line; exit 1", true),
+        ] {
             let follower = LogFollower::default();
             let worked_for = follower.run(command, &drop).await;
             assert_eq!(!worked_for.is_zero(), has_worked, "{command}");

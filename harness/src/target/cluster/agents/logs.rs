@@ -21,6 +21,7 @@ enum LogProblem {
     /// The command failed on a node without `alarms`.
     Failure,
     Interruption,
+    PartialLine,
     /// A quiet server looks the same as `tail -F` of the wrong file.
     Silence,
 }
@@ -29,14 +30,17 @@ impl LogProblem {
     fn sentence(self, nodes: &str) -> String {
         match self {
             Self::UncheckedAlarms => format!(
-                "`alarms` could not be checked, because `logs` kept ending on {nodes}; try it on the host"
+                "`alarms` could not be checked, because `logs` kept ending on {nodes}; its output is in `node.log`"
             ),
             Self::Failure => format!("`logs` kept ending on {nodes}, so lines may be missing"),
             Self::Interruption => {
                 format!("`logs` was interrupted on {nodes}, so `alarms` may have missed lines")
             }
+            Self::PartialLine => format!(
+                "`logs` stopped in the middle of a line on {nodes}; if it has a buffer, `alarms` miss the latest lines"
+            ),
             Self::Silence => format!(
-                "`logs` printed nothing on {nodes} after its first second; if it follows the wrong log, `alarms` cannot fire"
+                "`logs` printed at most a first message on {nodes}; if it follows the wrong log or has a buffer, `alarms` cannot fire"
             ),
         }
     }
@@ -53,6 +57,8 @@ impl AgentNode {
             has_failed.then_some(LogProblem::Failure)
         } else if has_failed {
             Some(LogProblem::UncheckedAlarms)
+        } else if log.has_partial_line {
+            Some(LogProblem::PartialLine)
         } else if was_interrupted {
             Some(LogProblem::Interruption)
         } else if !log.has_printed && pid.is_some() {
@@ -78,7 +84,7 @@ impl Agents {
             let sentence = problem.sentence(&nodes.join(", "));
             match problem {
                 LogProblem::UncheckedAlarms => health.error = Some(sentence),
-                LogProblem::Failure | LogProblem::Interruption | LogProblem::Silence => {
+                _ => {
                     health.notes.push(Note::new(NoteKind::BlindSpot, sentence));
                 }
             }
