@@ -156,7 +156,7 @@ impl Run {
         self.avoid_lost_nodes(load, scene.probes).await;
         let lagging = lagging(self.spec.workload);
         let wait = lagging.map_or(Duration::ZERO, |_| self.spec.deadlines.catch_up.wait);
-        let detail = lagging.map(|what| format!("waiting up to {wait:?} for {what} to catch up"));
+        let detail = lagging.map(|what| format!("waiting up to {wait:?} per write for {what} to catch up"));
         let began = self.begin_phase(PhaseKind::FinalReads, &detail.unwrap_or_default());
 
         scene.driver.begin_final_reads();
@@ -437,7 +437,7 @@ impl Run {
             let (seconds, wait) = (waited.as_secs(), self.spec.deadlines.catch_up.wait);
             self.notes
                 .warnings
-                .push(format!("waited {seconds} s for {what} to catch up (deadline {wait:?})"));
+                .push(format!("waited {seconds} s for {what} to catch up (deadline {wait:?} per write)"));
         }
     }
 
