@@ -138,7 +138,7 @@ fn a_violation_is_partial_until_the_steps_before_it_are_decided() {
         (&[lost], &[3], true),
         (&[lost, rejected], &[3, 2], false),
         (&[lost, WRONG_READ], &[2], false),
-        (&[erring, erring], &[3], true),
+        (&[erring, erring], &[3, 2], true),
         (&[erring, READ], &[3], false),
         (&[erring, erring, erring], &[3, 2], false),
     ] {
@@ -151,11 +151,12 @@ fn a_violation_is_partial_until_the_steps_before_it_are_decided() {
 }
 
 #[test]
-fn a_later_attempt_does_not_hide_a_violation_at_a_step_that_it_passed() {
+fn a_repeat_with_another_outcome_neither_hides_nor_completes_a_partial_violation() {
     let lost = r#"{"get": 1} => fail ! timeout"#;
     for last in [READ, WRONG_CONDITION] {
-        let run = Run::new().case("a", &[PUT, lost, WRONG_READ]).case("a", &[PUT, READ, READ, last]);
+        let run = Run::new().case("a", &[PUT, lost, WRONG_READ]).case("a", &[PUT, READ, last]);
         assert!(run.outcome("a").starts_with("3 wrong-item"));
+        assert!(matches!(run.status("a"), CaseStatus::Failed(failure) if failure.is_partial));
     }
 }
 

@@ -93,7 +93,7 @@ impl Changes {
 }
 
 impl Change {
-    /// Whether the step that changed is only a warning, as all but the primary one are.
+    /// Whether the step that changed is only a warning. A step other than the primary one counts as such.
     #[must_use]
     pub fn is_warning(&self) -> bool {
         self.now

@@ -138,8 +138,8 @@ impl Gate {
     /// In a recorded case, a permitted step does not excuse another step that is new.
     fn is_permitted_case(&self, case: &CaseOutcome, permits: &dyn Fn(&str) -> bool) -> bool {
         let Some(failure) = failure_of(case) else { return false };
-        if self.record.recorded.contains(&case.id) && self.case_status(case, failure) != BaselineStatus::Known
-        {
+        let is_comparable = self.record.recorded.contains(&case.id) && !failure.is_partial;
+        if is_comparable && self.case_status(case, failure) != BaselineStatus::Known {
             self.unexcused_step(case, permits).is_none()
         } else {
             is_permitted_step(failure, &failure.signature.primary, permits)
@@ -235,8 +235,8 @@ impl Gate {
         let (list, signature) = match (&case.status, before) {
             (CaseStatus::Passed, Some(before)) => (&mut changes.fixed, &before.signature),
             // It counts as undecided.
-            (CaseStatus::Failed(failure), Some(before))
-                if failure.is_partial && before.signature.covers(&failure.signature) =>
+            (CaseStatus::Failed(failure), _)
+                if failure.is_partial && self.knows_step(case, &failure.signature.primary) =>
             {
                 return;
             }

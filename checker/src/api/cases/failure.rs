@@ -36,6 +36,8 @@ pub struct Failure {
     pub prefix: Option<Text>,
     /// An index or stream lacked something at a deadline that is no bound.
     pub is_overdue: bool,
+    /// It is a violation, and a step before it was not judged.
+    pub is_partial: bool,
     /// These requests showed it again on fresh keys.
     pub is_reproduced: bool,
     /// None of them can be left out.
@@ -78,6 +80,7 @@ impl Failure {
             other_steps: Vec::new(),
             prefix: None,
             is_overdue: false,
+            is_partial: false,
             is_reproduced: false,
             is_minimal: false,
         }
@@ -116,19 +119,6 @@ impl Failure {
 
     pub(super) fn step_result(&self) -> StepResult {
         StepResult { name: self.kind.name().to_owned(), result: self.result(), step: self.step + 1 }
-    }
-
-    /// Whether it can stand for the failure of a `disturbed` attempt, which may have met the same defect later.
-    pub(super) fn explains(&self, disturbed: &Self) -> bool {
-        self.step <= disturbed.step && self.severity() >= disturbed.severity()
-    }
-
-    /// With the wrong steps of a server `error` in the same attempt.
-    pub(super) fn with_steps_of(&self, error: &Self) -> Self {
-        let mut merged = self.clone();
-        merged.other_steps.retain(|other| other.step < error.step_result().step);
-        merged.other_steps.extend(error.signature().steps().cloned());
-        merged
     }
 
     fn follows_server_error(&self) -> bool {

@@ -12,7 +12,7 @@ pub struct CaseRecord {
     pub expects_loss: bool,
     /// Whether its requests passed when they were sent again.
     pub(super) is_transient: bool,
-    /// Its most severe failure, or the first of those.
+    /// Its most severe failure. Of several it is the first, unless that was partial.
     failure: Option<Failure>,
     /// Whether all steps of one attempt were judged.
     is_complete: bool,
@@ -24,7 +24,7 @@ pub struct CaseRecord {
 /// The same server error in the same step, in attempts on different keys.
 #[derive(Debug)]
 struct RecurringError {
-    /// The error, or a warning before it.
+    /// The error, or the failure that lists it among its other steps.
     failure: Failure,
     count: u32,
     /// Those that were free of faults.
@@ -65,10 +65,30 @@ impl CaseRecord {
 
         if let Some(failure) = &ending.failure {
             self.fail(failure);
+            if !ending.is_disturbed {
+                self.complete_partial(failure);
+            }
         }
         if let Some(error) = ending.error.as_ref().filter(|_| !ending.is_disturbed) {
-            let warning = ending.failure.as_ref().filter(|warning| warning.step < error.step);
-            self.add_error(warning.unwrap_or(error), ending.is_calm);
+            let primary = ending
+                .failure
+                .as_ref()
+                .filter(|failure| failure.kind.is_violation() || failure.step < error.step);
+            self.add_error(primary.unwrap_or(error), ending.is_calm);
+        }
+    }
+
+    /// A partial violation yields only to the same one, or to one at an earlier step. Any other may be another defect.
+    fn complete_partial(&mut self, repeat: &Failure) {
+        let Some(partial) = self.failure.as_mut().filter(|failure| failure.is_partial) else { return };
+        let is_same = repeat.step_result() == partial.step_result();
+
+        if repeat.severity() == partial.severity() && (is_same || repeat.step < partial.step) {
+            partial.clone_from(repeat);
+        } else if is_same {
+            // The repeat did not wait as long for an index or a stream.
+            partial.other_steps.clone_from(&repeat.other_steps);
+            partial.is_partial = repeat.is_partial;
         }
     }
 
@@ -104,7 +124,7 @@ impl CaseRecord {
 
     fn add_error(&mut self, failure: &Failure, is_calm: bool) {
         match &mut self.error {
-            Some(earlier) if earlier.failure.has_same_results(failure) => {
+            Some(earlier) if earlier.failure.signature() == failure.signature() => {
                 earlier.count += 1;
                 earlier.calm += u32::from(is_calm);
                 earlier.failure.is_reproduced = true;
@@ -122,16 +142,28 @@ impl CaseRecord {
     }
 
     /// A server error is the case's failure once it has come in so many `repeats`, about half of them without a fault.
-    pub(super) fn standing(&self, repeats: u32) -> Standing<'_> {
-        let error = self.error.as_ref().filter(|error| error.count >= repeats && error.calm >= repeats / 2);
+    fn recurring_error(&self, repeats: u32) -> Option<&Failure> {
+        let error =
+            self.error.as_ref().filter(|error| error.count >= repeats && error.calm >= repeats / 2)?;
+        Some(&error.failure)
+    }
 
-        match (&self.failure, error) {
+    /// A server error before a violation is decided once it recurs.
+    pub(super) fn is_partial(&self, repeats: u32) -> bool {
+        let recurring = self.recurring_error(repeats).map(Failure::signature);
+        self.failure
+            .as_ref()
+            .is_some_and(|failure| failure.is_partial && recurring != Some(failure.signature()))
+    }
+
+    pub(super) fn standing(&self, repeats: u32) -> Standing<'_> {
+        match (&self.failure, self.recurring_error(repeats)) {
             (Some(failure), _) if self.is_complete || failure.kind.is_violation() => {
                 Standing::Failed(failure)
             }
             (None, _) if self.is_complete => Standing::Passed,
 
-            (_, Some(error)) => Standing::Failed(&error.failure),
+            (_, Some(error)) => Standing::Failed(error),
             (warning, None) => Standing::Undecided(warning.as_ref()),
         }
     }

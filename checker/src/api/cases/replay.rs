@@ -36,14 +36,6 @@ pub struct Ending {
     pub is_disturbed: bool,
 }
 
-impl Ending {
-    /// Its violation, if every step before that was judged.
-    pub(super) fn whole_violation(&self) -> Option<&Failure> {
-        let is_whole = !self.is_disturbed && self.error.is_none();
-        self.failure.as_ref().filter(|failure| is_whole && failure.kind.is_violation())
-    }
-}
-
 #[derive(Debug)]
 enum StepState {
     Judged,
@@ -212,10 +204,8 @@ impl Replay {
         }
     }
 
-    fn fail(&mut self, mut failure: Failure) {
-        if failure.kind.is_violation() {
-            failure.other_steps = self.warnings.values().cloned().collect();
-        } else {
+    fn fail(&mut self, failure: Failure) {
+        if !failure.kind.is_violation() {
             self.warnings.insert(failure.step, failure.step_result());
         }
         self.may_have_done_damage |=
@@ -247,6 +237,10 @@ impl Replay {
             }
         }
 
+        if let Some(violation) = self.failure.as_mut().filter(|failure| failure.kind.is_violation()) {
+            violation.other_steps = self.warnings.values().cloned().collect();
+            violation.is_partial = is_disturbed || error.is_some();
+        }
         for warning in
             self.failure.iter_mut().chain(&mut error).filter(|failure| !failure.kind.is_violation())
         {

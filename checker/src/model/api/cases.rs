@@ -10,7 +10,7 @@ use crate::api::{
     CaseRecord, Exchange, Failure, Ledger, Manifest, Purpose, RANDOM, Recorded, Role, Source, Standing, Text,
     group_by_features, group_cases,
 };
-use crate::finding::Narrator;
+use crate::finding::{Finding, Narrator};
 use crate::history::{Event, History, Operation};
 use crate::verdict::Report;
 use crate::verdict::cases::{CaseFailure, CaseOutcome, CaseStatus, Cases};
@@ -36,7 +36,9 @@ pub(super) fn check(history: &History<'_>, is_exact: bool) -> Result<(Report, Ca
                 CaseStatus::Failed(Box::new(CaseFailure {
                     group,
                     is_partial: ledger.is_partial(id),
-                    ..case_failure(id, record, failure, &summary, &narrator)
+                    signature: failure.signature(),
+                    is_violation: summary.is_violation(failure),
+                    finding: Some(own_finding(id, record, failure, &summary, &narrator)),
                 }))
             }
         };
@@ -150,13 +152,13 @@ fn report_open_questions(ledger: &Ledger, summary: &mut Summary) {
     }
 }
 
-fn case_failure(
+fn own_finding(
     id: &Text,
     record: &CaseRecord,
     failure: &Failure,
     summary: &Summary,
     narrator: &Narrator<'_, '_>,
-) -> CaseFailure {
+) -> Finding {
     let source = Source {
         cases: vec![id.clone()],
         traits: Vec::new(),
@@ -166,14 +168,7 @@ fn case_failure(
     let mut finding = summary.finding(record.example(failure), None, Some(source));
     "api".clone_into(&mut finding.check);
     finding.explain(narrator);
-
-    CaseFailure {
-        signature: failure.signature(),
-        is_violation: summary.is_violation(failure),
-        is_partial: false,
-        group: Vec::new(),
-        finding: Some(finding),
-    }
+    finding
 }
 
 fn report_coverage(cases: &Cases, summary: &mut Summary) {
