@@ -156,7 +156,8 @@ impl Run {
         self.avoid_lost_nodes(load, scene.probes).await;
         let lagging = lagging(self.spec.workload);
         let wait = lagging.map_or(Duration::ZERO, |_| self.spec.deadlines.catch_up.wait);
-        let detail = lagging.map(|what| format!("waiting up to {wait:?} per write for {what} to catch up"));
+        let detail = lagging
+            .map(|what| format!("waiting for {what} to catch up, until {wait:?} after the last write"));
         let began = self.begin_phase(PhaseKind::FinalReads, &detail.unwrap_or_default());
 
         scene.driver.begin_final_reads();
@@ -434,10 +435,8 @@ impl Run {
     fn note_catch_up(&mut self, lagging: Option<&str>, began_ns: u64) {
         let waited = Duration::from_nanos(self.clock.now_ns() - began_ns);
         if let Some(what) = lagging.filter(|_| waited >= NOTABLE_WAIT) {
-            let (seconds, wait) = (waited.as_secs(), self.spec.deadlines.catch_up.wait);
-            self.notes
-                .warnings
-                .push(format!("waited {seconds} s for {what} to catch up (deadline {wait:?} per write)"));
+            let seconds = waited.as_secs();
+            self.notes.warnings.push(format!("waited {seconds} s for {what} to catch up"));
         }
     }
 

@@ -135,8 +135,9 @@ impl Ledger {
             record.traits = Traits::of(replay.sent.iter().map(|(_, request)| &**request));
         }
         let ending = replay.end(&mut self.tables);
+        let had_recovered = record.has_passing_error();
         record.add(&attempt, &ending);
-        let has_recovered = attempt.purpose == Purpose::Test && record.has_passing_error();
+        let has_recovered = record.has_passing_error() && !had_recovered;
 
         self.attempts += 1;
         self.passing_errors += u64::from(has_passing_error || has_recovered);

@@ -78,12 +78,13 @@ impl CaseRecord {
         }
     }
 
-    /// A partial violation yields only to the same one, or to one at an earlier step. Any other may be another defect.
+    /// A partial violation yields only to the same one, or to a whole one at an earlier step. Any other may be another defect.
     fn complete_partial(&mut self, repeat: &Failure) {
         let Some(partial) = self.failure.as_mut().filter(|failure| failure.is_partial) else { return };
         let is_same = repeat.step_result() == partial.step_result();
+        let is_earlier = repeat.step < partial.step && !repeat.is_partial;
 
-        if repeat.severity() == partial.severity() && (is_same || repeat.step < partial.step) {
+        if repeat.severity() == partial.severity() && (is_same || is_earlier) {
             partial.clone_from(repeat);
         } else if is_same {
             // The repeat did not wait as long for an index or a stream.

@@ -85,6 +85,7 @@ impl LogFollower {
         let exit =
             stream(command, &forward).await.inspect_err(|e| tracing::warn!("cannot follow the log: {e}"));
         self.0.lock().has_printed = false;
+        self.0.lock().has_partial_line = false;
         if exit.is_ok_and(|status| status.success()) {
             return began.elapsed();
         }
