@@ -167,13 +167,6 @@ fn a_case_with_fewer_wrong_steps_is_fixed_in_part() {
 }
 
 #[test]
-fn an_allowed_violation_passes_even_if_it_is_partial() {
-    let mut now = cases("a=1? b c");
-    now.expectations.allow = vec!["wrong-item".to_owned()];
-    assert_eq!(gate(&cases("a b c"), now, &SWEEP).verdict, Pass);
-}
-
-#[test]
 fn an_allowed_name_excuses_only_its_own_steps() {
     for (allowed, verdict) in [(SHAPE, Pass), (WARNING.1, Violation)] {
         let mut now = after_warning(&[(3, "count: 2")]);

@@ -127,36 +127,45 @@ fn a_warning_carries_the_wrong_results_of_other_steps() {
     assert!(sentence.contains("also has valid-request-rejected at step 3"), "{sentence}");
 }
 
-#[test]
-fn a_violation_is_partial_until_the_steps_before_it_are_decided() {
-    let rejected = r#"{"get": 1} => invalid"#;
-    let lost = r#"{"get": 1} => fail ! timeout"#;
-    let erring = r#"{"get": 1} => fail ! http-500"#;
-    // The second step of each attempt, the wrong steps, and whether those are partial.
-    for (attempts, expected, is_partial) in [
-        (&[rejected][..], &[3, 2][..], false),
-        (&[lost], &[3], true),
-        (&[lost, rejected], &[3, 2], false),
-        (&[lost, WRONG_READ], &[2], false),
-        (&[erring, erring], &[3, 2], true),
-        (&[erring, READ], &[3], false),
-        (&[erring, erring, erring], &[3, 2], false),
-    ] {
-        let run = attempts.iter().fold(Run::new(), |run, second| run.case("a", &[PUT, second, WRONG_READ]));
-        let CaseStatus::Failed(failure) = run.status("a") else { panic!("{attempts:?}") };
-
-        let steps: Vec<_> = failure.signature.steps().map(|wrong| wrong.step).collect();
-        assert_eq!((&steps[..], failure.is_partial), (expected, is_partial), "{attempts:?}");
+/// A request of an attempt that follows `PUT`.
+fn step_of(word: &str) -> &'static str {
+    match word {
+        "right" => READ,
+        "wrong" => WRONG_READ,
+        "other" => WRONG_CONDITION,
+        "rejected" => r#"{"get": 1} => invalid"#,
+        "lost" => r#"{"get": 1} => fail ! timeout"#,
+        "500" => r#"{"get": 1} => fail ! http-500"#,
+        _ => panic!("{word}"),
     }
 }
 
 #[test]
-fn a_repeat_with_another_outcome_neither_hides_nor_completes_a_partial_violation() {
-    let lost = r#"{"get": 1} => fail ! timeout"#;
-    for last in [READ, WRONG_CONDITION] {
-        let run = Run::new().case("a", &[PUT, lost, WRONG_READ]).case("a", &[PUT, READ, last]);
-        assert!(run.outcome("a").starts_with("3 wrong-item"));
-        assert!(matches!(run.status("a"), CaseStatus::Failed(failure) if failure.is_partial));
+fn a_violation_is_partial_until_the_steps_before_it_are_decided() {
+    for (attempts, wrong_steps, is_partial) in [
+        ("rejected wrong", &[3, 2][..], false),
+        ("lost wrong", &[3], true),
+        ("lost wrong, rejected wrong", &[3, 2], false),
+        ("lost wrong, wrong", &[2], false),
+        ("lost wrong, right other", &[3], true),
+        ("lost wrong, rejected right", &[3, 2], false),
+        ("500 wrong, right right", &[3], false),
+        ("500 wrong, right wrong", &[3], false),
+        ("500 wrong, 500 wrong", &[3, 2], true),
+        ("500 wrong, 500 wrong, 500 wrong", &[3, 2], false),
+        ("lost right wrong, 500 other, right right wrong", &[4], false),
+        ("500 lost wrong, 500 wrong, 500 wrong, 500 wrong", &[3, 2], false),
+    ] {
+        let mut run = Run::new();
+        for attempt in attempts.split(", ") {
+            let steps: Vec<_> = [PUT].into_iter().chain(attempt.split(' ').map(step_of)).collect();
+            run = run.case("a", &steps);
+        }
+        let CaseStatus::Failed(failure) = run.status("a") else { panic!("{attempts}") };
+
+        let steps: Vec<_> = failure.signature.steps().map(|wrong| wrong.step).collect();
+        assert_eq!((&steps[..], failure.is_partial), (wrong_steps, is_partial), "{attempts}");
+        assert_eq!(failure.signature.primary.name, "wrong-item", "{attempts}");
     }
 }
 

@@ -80,10 +80,7 @@ impl Gate {
         changes.new.retain(|change| !is_permitted_anomaly(&change.name, evaluation, permits));
 
         for case in case_outcomes(evaluation) {
-            if self.is_permitted_case(case, permits) {
-                // A defect that strikes only under faults stays partial.
-                changes.undecided.retain(|id| *id != case.id);
-            } else {
+            if !self.is_permitted_case(case, permits) {
                 self.compare_case(case, permits, &mut changes);
             }
         }

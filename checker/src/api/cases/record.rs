@@ -2,6 +2,7 @@
 
 use super::failure::{Failure, Severity};
 use super::replay::Ending;
+use super::signature::FailureSignature;
 use super::traits::Traits;
 use crate::api::role::{Attempt, Purpose};
 
@@ -65,9 +66,11 @@ impl CaseRecord {
 
         if let Some(failure) = &ending.failure {
             self.fail(failure);
-            if !ending.is_disturbed {
-                self.complete_partial(failure);
-            }
+        }
+        match ending.failure.as_ref().filter(|failure| failure.kind.is_violation()) {
+            Some(violation) if !ending.is_disturbed => self.complete_partial(violation),
+            None if ending.is_complete => self.complete_transient(ending.failure.as_ref()),
+            _ => {}
         }
         if let Some(error) = ending.error.as_ref().filter(|_| !ending.is_disturbed) {
             let primary = ending
@@ -78,11 +81,13 @@ impl CaseRecord {
         }
     }
 
-    /// A partial violation yields only to the same one, or to a whole one at an earlier step. Any other may be another defect.
+    /// A partial violation yields only to the same one, or to one at an earlier step. Any other may be another defect.
     fn complete_partial(&mut self, repeat: &Failure) {
         let Some(partial) = self.failure.as_mut().filter(|failure| failure.is_partial) else { return };
         let is_same = repeat.step_result() == partial.step_result();
-        let is_earlier = repeat.step < partial.step && !repeat.is_partial;
+        let has_recurred =
+            self.error.as_ref().is_some_and(|error| error.failure.signature() == repeat.signature());
+        let is_earlier = repeat.step < partial.step && (!repeat.is_partial || has_recurred);
 
         if repeat.severity() == partial.severity() && (is_same || is_earlier) {
             partial.clone_from(repeat);
@@ -91,6 +96,14 @@ impl CaseRecord {
             partial.other_steps.clone_from(&repeat.other_steps);
             partial.is_partial = repeat.is_partial;
         }
+    }
+
+    /// A partial violation stands although a complete repeat has none. That repeat decides the other steps.
+    fn complete_transient(&mut self, warning: Option<&Failure>) {
+        let Some(partial) = self.failure.as_mut().filter(|failure| failure.is_partial) else { return };
+        let warnings = warning.map(Failure::signature);
+        partial.other_steps = warnings.iter().flat_map(FailureSignature::steps).cloned().collect();
+        partial.is_partial = false;
     }
 
     fn add_trial(&mut self, purpose: Purpose, ending: &Ending) {

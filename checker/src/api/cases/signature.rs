@@ -23,7 +23,7 @@ pub struct FailureSignature {
     /// The first violation, or else the first warning.
     #[serde(flatten)]
     pub primary: StepResult,
-    /// The warnings of other steps. A violation has only those before it.
+    /// The warnings of other steps. An attempt ends at a violation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub other_steps: Vec<StepResult>,
 }
