@@ -149,11 +149,12 @@ fn a_violation_is_partial_until_the_steps_before_it_are_decided() {
         ("lost wrong, wrong", &[2], false),
         ("lost wrong, right other", &[3], true),
         ("lost wrong, rejected right", &[3, 2], false),
+        ("lost wrong, right rejected rejected", &[3], false),
         ("500 wrong, right right", &[3], false),
         ("500 wrong, right wrong", &[3], false),
         ("500 wrong, 500 wrong", &[3, 2], true),
         ("500 wrong, 500 wrong, 500 wrong", &[3, 2], false),
-        ("lost right wrong, 500 other, right right wrong", &[4], false),
+        ("lost right wrong, 500 other, 500 other, right right wrong", &[4], false),
         ("500 lost wrong, 500 wrong, 500 wrong, 500 wrong", &[3, 2], false),
     ] {
         let mut run = Run::new();

@@ -129,6 +129,7 @@ impl Ledger {
         let attempt = Arc::clone(&replay.attempt);
 
         let has_passing_error = replay.has_passing_error;
+        let repeats = self.error_repeats();
 
         let record = self.cases.entry(attempt.case.clone()).or_default();
         if attempt.purpose == Purpose::Test {
@@ -136,7 +137,7 @@ impl Ledger {
         }
         let ending = replay.end(&mut self.tables);
         let had_recovered = record.has_passing_error();
-        record.add(&attempt, &ending);
+        record.add(&attempt, &ending, repeats);
         let has_recovered = record.has_passing_error() && !had_recovered;
 
         self.attempts += 1;

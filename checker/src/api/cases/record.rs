@@ -52,7 +52,7 @@ impl<'a> Standing<'a> {
 }
 
 impl CaseRecord {
-    pub(super) fn add(&mut self, attempt: &Attempt, ending: &Ending) {
+    pub(super) fn add(&mut self, attempt: &Attempt, ending: &Ending, repeats: u32) {
         if attempt.purpose != Purpose::Test {
             return self.add_trial(attempt.purpose, ending);
         }
@@ -67,11 +67,6 @@ impl CaseRecord {
         if let Some(failure) = &ending.failure {
             self.fail(failure);
         }
-        match ending.failure.as_ref().filter(|failure| failure.kind.is_violation()) {
-            Some(violation) if !ending.is_disturbed => self.complete_partial(violation),
-            None if ending.is_complete => self.complete_transient(ending.failure.as_ref()),
-            _ => {}
-        }
         if let Some(error) = ending.error.as_ref().filter(|_| !ending.is_disturbed) {
             let primary = ending
                 .failure
@@ -79,15 +74,20 @@ impl CaseRecord {
                 .filter(|failure| failure.kind.is_violation() || failure.step < error.step);
             self.add_error(primary.unwrap_or(error), ending.is_calm);
         }
+
+        match ending.failure.as_ref().filter(|failure| failure.kind.is_violation()) {
+            Some(violation) if !ending.is_disturbed => self.complete_partial(violation, repeats),
+            None if ending.is_complete => self.complete_transient(ending.failure.as_ref()),
+            _ => {}
+        }
     }
 
-    /// A partial violation yields only to the same one, or to one at an earlier step. Any other may be another defect.
-    fn complete_partial(&mut self, repeat: &Failure) {
+    /// A partial violation yields only to the same one, or to a whole one at an earlier step. Any other may be another defect.
+    fn complete_partial(&mut self, repeat: &Failure, repeats: u32) {
+        let is_whole = self.is_whole(repeat, repeats);
         let Some(partial) = self.failure.as_mut().filter(|failure| failure.is_partial) else { return };
         let is_same = repeat.step_result() == partial.step_result();
-        let has_recurred =
-            self.error.as_ref().is_some_and(|error| error.failure.signature() == repeat.signature());
-        let is_earlier = repeat.step < partial.step && (!repeat.is_partial || has_recurred);
+        let is_earlier = repeat.step < partial.step && is_whole;
 
         if repeat.severity() == partial.severity() && (is_same || is_earlier) {
             partial.clone_from(repeat);
@@ -98,11 +98,13 @@ impl CaseRecord {
         }
     }
 
-    /// A partial violation stands although a complete repeat has none. That repeat decides the other steps.
+    /// A partial violation stands although a complete repeat has none. That repeat decides the steps before it.
     fn complete_transient(&mut self, warning: Option<&Failure>) {
         let Some(partial) = self.failure.as_mut().filter(|failure| failure.is_partial) else { return };
         let warnings = warning.map(Failure::signature);
         partial.other_steps = warnings.iter().flat_map(FailureSignature::steps).cloned().collect();
+        let violation = partial.step_result();
+        partial.other_steps.retain(|other| other.step < violation.step);
         partial.is_partial = false;
     }
 
@@ -163,11 +165,13 @@ impl CaseRecord {
     }
 
     /// A server error before a violation is decided once it recurs.
+    fn is_whole(&self, failure: &Failure, repeats: u32) -> bool {
+        !failure.is_partial
+            || self.recurring_error(repeats).is_some_and(|error| error.signature() == failure.signature())
+    }
+
     pub(super) fn is_partial(&self, repeats: u32) -> bool {
-        let recurring = self.recurring_error(repeats).map(Failure::signature);
-        self.failure
-            .as_ref()
-            .is_some_and(|failure| failure.is_partial && recurring != Some(failure.signature()))
+        self.failure.as_ref().is_some_and(|failure| !self.is_whole(failure, repeats))
     }
 
     pub(super) fn standing(&self, repeats: u32) -> Standing<'_> {
