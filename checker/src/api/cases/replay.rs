@@ -238,7 +238,8 @@ impl Replay {
         }
 
         if let Some(violation) = self.failure.as_mut().filter(|failure| failure.kind.is_violation()) {
-            violation.other_steps = self.warnings.values().cloned().collect();
+            let earlier = self.warnings.range(..violation.step);
+            violation.other_steps = earlier.map(|(_, result)| result.clone()).collect();
             violation.is_partial = is_disturbed || error.is_some();
         }
         for warning in
