@@ -124,7 +124,7 @@ fn a_warning_carries_the_wrong_results_of_other_steps() {
         [1, 3].map(|step| format!("valid-request-rejected at step {step}: outcome: ValidationException"));
     assert_eq!(failure.signature.to_string(), expected.join("; "));
     let sentence = failure.finding.unwrap().anomaly.explanation;
-    assert!(sentence.contains("also has valid-request-rejected at step 3"), "{sentence}");
+    assert!(sentence.contains(&format!("also has {}.", expected[1])), "{sentence}");
 }
 
 /// A request of an attempt that follows `PUT`.
