@@ -183,9 +183,11 @@ impl Stream {
     fn deliver_one(&mut self, delivery: &Delivery, tracked: impl Fn(&Item) -> bool) -> Option<WrongRecord> {
         let (record, sequence) = (Record::of(delivery), &delivery.sequence_number);
         let key = record.keys.clone();
-        let (mut skipped, mut iterator) = (None, delivery.iterator);
+        let mut skipped = None;
+        // An iterator can start in the wrong place only after a record that was read before.
+        let mut iterator = None;
         if let Some(last) = self.checkpoints.get_mut(&delivery.shard) {
-            iterator = iterator.or(last.iterator);
+            iterator = delivery.iterator.or(last.iterator);
             last.iterator = iterator;
             let repeats = delivery.iterator == Some(IteratorType::AtSequenceNumber);
             let misplaced = |expected: Option<&Record>| WrongRecord {

@@ -1,14 +1,16 @@
 //! One real table, and the upkeep that makes it fit for the next case.
 //!
 //! Items under a prefix harm no later case, so they are deleted in full batches. A case that needs an empty table gets one
-//! whose Scan was empty. A table is replaced if it cannot be emptied, or if a write without a response may still arrive.
+//! whose Scan was empty. A table is replaced if it cannot be emptied, if its stream cannot be resumed, or if a write
+//! without a response may still arrive.
 
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use growler_checker::internal::api::{
-    AttributeValue, Call, Change, Exchange, Item, Poll, Request, Role, Schema, Search, Text, Type, Write,
+    AttributeValue, Call, Change, Exchange, Item, IteratorType, Outcome, Poll, Request, Role, Schema, Search,
+    Text, Type, Write,
 };
 
 /// The most deletes in a BatchWriteItem.
@@ -153,9 +155,14 @@ impl Slot {
         } else if unverified.is_some() {
             Some(self.scan(unverified))
         } else {
-            (need.is_drained && !self.is_drained)
-                .then(|| Call::Poll(Poll { table: self.schema.name.clone(), ..Poll::default() }))
+            (need.is_drained && !self.is_drained).then(|| self.drain())
         }
+    }
+
+    /// An earlier case may have broken the open iterators, as a cancelled transaction does on moto.
+    fn drain(&self) -> Call {
+        let iterator = (self.state != State::Unused).then_some(IteratorType::AfterSequenceNumber);
+        Call::Poll(Poll { table: self.schema.name.clone(), iterator, deadline: None })
     }
 
     fn delete(&self, key: &Item) -> Write {
@@ -191,6 +198,9 @@ impl Slot {
             }
             Call::Write(_) => drop(self.strays.pop()),
             Call::BatchWrite(deletes) => drop(self.leftovers.drain(..deletes.len())),
+            Call::Poll(_) if self.state != State::Unused && !is_served(exchange) => {
+                self.state = State::Broken
+            }
             Call::Poll(_) => self.is_drained = true,
             Call::Search(Search { index: None, .. }) => self.note_items(exchange.scanned_items()),
             Call::Search(Search { index: Some(index), .. }) => match exchange.scanned_items() {
@@ -215,5 +225,45 @@ impl Slot {
             _ => State::Swept,
         };
         self.strays = keys;
+    }
+}
+
+fn is_served(exchange: &Exchange<'_>) -> bool {
+    matches!(exchange.outcome, Outcome::Response(response) if response.error().is_none())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::builtin::api::tables;
+
+    /// The iterator of the poll before a case, and the upkeep that follows this response to it.
+    fn drained(state: State, response: Value) -> (Option<IteratorType>, Option<Upkeep>) {
+        let schema = &tables::schemas()[0];
+        let mut slot = Slot { state, ..Slot::new(0, &schema.name, schema) };
+        let need = Need { is_drained: true, ..Need::default() };
+        let Some(Upkeep::Send(request, role)) = &slot.upkeep(Some(&need)) else { panic!("no request") };
+        let Call::Poll(poll) = &request.call else { panic!("{request:?}") };
+
+        let outcome = &Outcome::Response(serde_json::from_value(response).unwrap());
+        slot.complete(
+            &Exchange { op: 0, request, role, outcome, error: None, is_calm: true },
+            Duration::ZERO,
+        );
+        (poll.iterator, slot.upkeep(Some(&need)))
+    }
+
+    #[test]
+    fn a_case_inherits_no_iterator() {
+        assert!(matches!(drained(State::Used, json!({})), (Some(IteratorType::AfterSequenceNumber), None)));
+    }
+
+    #[test]
+    fn a_stream_that_cannot_be_resumed_is_replaced_once() {
+        let rejection = json!({"Error": "ValidationException"});
+        assert!(matches!(drained(State::Used, rejection.clone()), (_, Some(Upkeep::Replace))));
+        assert!(matches!(drained(State::Unused, rejection), (None, None)));
     }
 }
