@@ -144,10 +144,10 @@ fn step_of(word: &str) -> &'static str {
 fn a_violation_is_partial_until_the_steps_before_it_are_decided() {
     for (attempts, wrong_steps, is_partial) in [
         ("rejected wrong", &[3, 2][..], false),
-        ("lost wrong", &[3], true),
+        ("lost wrong", &[3, 2], true),
         ("lost wrong, rejected wrong", &[3, 2], false),
         ("lost wrong, wrong", &[2], false),
-        ("lost wrong, right other", &[3], true),
+        ("lost wrong, right other", &[3, 2], true),
         ("lost wrong, rejected right", &[3, 2], false),
         ("lost wrong, right rejected rejected", &[3], false),
         ("500 wrong, right right", &[3], false),
@@ -167,6 +167,30 @@ fn a_violation_is_partial_until_the_steps_before_it_are_decided() {
         let steps: Vec<_> = failure.signature.steps().map(|wrong| wrong.step).collect();
         assert_eq!((&steps[..], failure.is_partial), (wrong_steps, is_partial), "{attempts}");
         assert_eq!(failure.signature.primary.name, "wrong-item", "{attempts}");
+    }
+}
+
+#[test]
+fn a_step_that_always_times_out_before_a_violation_is_part_of_the_outcome() {
+    let steps = [PUT, r#"{"delete": 2} => info ! timeout"#, WRONG_READ];
+    let repeated = |run: Run, times| (0..times).fold(run, |run, _| run.case("a", &steps));
+    let erring = Run::new().case("a", &[PUT, r#"{"delete": 2} => info ! http-500"#, WRONG_READ]);
+
+    for (run, is_partial) in [
+        (repeated(Run::new(), 5), true),
+        (repeated(Run::new(), 6), false),
+        (repeated(erring, 6), false),
+        (repeated(Run::new().fault(), 6).fault(), true),
+    ] {
+        let CaseStatus::Failed(failure) = run.status("a") else { panic!("no failure") };
+        assert_eq!(failure.is_partial, is_partial);
+        assert_eq!(failure.signature.other_steps[0].to_string(), "no-result at step 2: timeout");
+
+        let counts = &run.evaluation().reports["api"].stats["cases"];
+        assert_eq!(
+            [&counts["undecided"], &counts["run"]],
+            [u8::from(is_partial), u8::from(!is_partial)].map(Value::from).each_ref()
+        );
     }
 }
 

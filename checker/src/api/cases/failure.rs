@@ -1,5 +1,6 @@
 //! A wrong response with the requests that led to it.
 
+use std::cmp::Ordering;
 use std::sync::Arc;
 
 use base64::Engine;
@@ -37,7 +38,7 @@ pub struct Failure {
     /// An index or stream lacked something at a deadline that is no bound.
     pub is_overdue: bool,
     /// It is a violation, and a step before it was not judged.
-    pub is_partial: bool,
+    pub(crate) follows_undecided_step: bool,
     /// These requests showed it again on fresh keys.
     pub is_reproduced: bool,
     /// None of them can be left out.
@@ -80,7 +81,7 @@ impl Failure {
             other_steps: Vec::new(),
             prefix: None,
             is_overdue: false,
-            is_partial: false,
+            follows_undecided_step: false,
             is_reproduced: false,
             is_minimal: false,
         }
@@ -119,6 +120,13 @@ impl Failure {
 
     pub(super) fn step_result(&self) -> StepResult {
         StepResult { name: self.kind.name().to_owned(), result: self.result(), step: self.step + 1 }
+    }
+
+    /// A violation lists the results before it, where its attempt ends. A first warning lists those after it.
+    pub(super) fn list_other_steps<'a>(&mut self, results: impl Iterator<Item = &'a StepResult>) {
+        let own = self.step + 1;
+        let side = if self.kind.is_violation() { Ordering::Less } else { Ordering::Greater };
+        self.other_steps = results.filter(|result| result.step.cmp(&own) == side).cloned().collect();
     }
 
     fn follows_server_error(&self) -> bool {
@@ -192,9 +200,9 @@ impl Failure {
 /// In which direction a list or a count is wrong.
 fn deviation(difference: &Difference) -> &'static str {
     match size(&difference.actual).cmp(&difference.expected.first().map_or(0, size)) {
-        std::cmp::Ordering::Less => "too few",
-        std::cmp::Ordering::Equal => "different",
-        std::cmp::Ordering::Greater => "too many",
+        Ordering::Less => "too few",
+        Ordering::Equal => "different",
+        Ordering::Greater => "too many",
     }
 }
 

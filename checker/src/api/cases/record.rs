@@ -1,10 +1,15 @@
 //! The outcome of a case, from all attempts at it.
 
+use std::collections::BTreeMap;
+
 use super::failure::{Failure, Severity};
 use super::replay::Ending;
-use super::signature::FailureSignature;
+use super::signature::{FailureSignature, NO_RESULT};
 use super::traits::Traits;
 use crate::api::role::{Attempt, Purpose};
+
+/// The fewest attempts in which a step must have no result. A busy server causes a few timeouts in a row.
+const NO_RESULT_REPEATS: u32 = 6;
 
 #[derive(Debug, Default)]
 pub struct CaseRecord {
@@ -18,6 +23,8 @@ pub struct CaseRecord {
     /// Whether all steps of one attempt were judged.
     is_complete: bool,
     error: Option<RecurringError>,
+    /// The violations that followed an undecided step.
+    partial_violations: BTreeMap<FailureSignature, Recurrence>,
     /// The last requests that showed its failure again.
     confirmed: Option<Failure>,
 }
@@ -27,9 +34,27 @@ pub struct CaseRecord {
 struct RecurringError {
     /// The error, or the failure that lists it among its other steps.
     failure: Failure,
+    recurrence: Recurrence,
+}
+
+/// The attempts that ended alike.
+#[derive(Debug, Default)]
+struct Recurrence {
     count: u32,
     /// Those that were free of faults.
     calm: u32,
+}
+
+impl Recurrence {
+    fn add(&mut self, is_calm: bool) {
+        self.count += 1;
+        self.calm += u32::from(is_calm);
+    }
+
+    /// Whether there are so many, about half of them without a fault.
+    fn reaches(&self, repeats: u32) -> bool {
+        self.count >= repeats && self.calm >= repeats / 2
+    }
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -68,24 +93,32 @@ impl CaseRecord {
             self.fail(failure);
         }
         if let Some(error) = ending.error.as_ref().filter(|_| !ending.is_disturbed) {
-            let primary = ending
-                .failure
-                .as_ref()
-                .filter(|failure| failure.kind.is_violation() || failure.step < error.step);
+            let primary = ending.failure.as_ref().filter(|failure| failure.step < error.step);
             self.add_error(primary.unwrap_or(error), ending.is_calm);
         }
 
         match ending.failure.as_ref().filter(|failure| failure.kind.is_violation()) {
-            Some(violation) if !ending.is_disturbed => self.complete_partial(violation, repeats),
+            Some(violation) => self.add_violation(violation, ending, repeats),
             None if ending.is_complete => self.complete_transient(ending.failure.as_ref()),
-            _ => {}
+            None => {}
+        }
+    }
+
+    fn add_violation(&mut self, violation: &Failure, ending: &Ending, repeats: u32) {
+        if violation.follows_undecided_step {
+            self.partial_violations.entry(violation.signature()).or_default().add(ending.is_calm);
+        }
+        if !ending.is_disturbed || self.is_whole(violation, repeats) {
+            self.complete_partial(violation, repeats);
         }
     }
 
     /// A partial violation yields only to the same one, or to a whole one at an earlier step. Any other may be another defect.
     fn complete_partial(&mut self, repeat: &Failure, repeats: u32) {
         let is_whole = self.is_whole(repeat, repeats);
-        let Some(partial) = self.failure.as_mut().filter(|failure| failure.is_partial) else { return };
+        let Some(partial) = self.failure.as_mut().filter(|failure| failure.follows_undecided_step) else {
+            return;
+        };
         let is_same = repeat.step_result() == partial.step_result();
         let is_earlier = repeat.step < partial.step && is_whole;
 
@@ -94,18 +127,18 @@ impl CaseRecord {
         } else if is_same {
             // The repeat did not wait as long for an index or a stream.
             partial.other_steps.clone_from(&repeat.other_steps);
-            partial.is_partial = repeat.is_partial;
+            partial.follows_undecided_step = repeat.follows_undecided_step;
         }
     }
 
     /// A partial violation stands although a complete repeat has none. That repeat decides the steps before it.
     fn complete_transient(&mut self, warning: Option<&Failure>) {
-        let Some(partial) = self.failure.as_mut().filter(|failure| failure.is_partial) else { return };
+        let Some(partial) = self.failure.as_mut().filter(|failure| failure.follows_undecided_step) else {
+            return;
+        };
         let warnings = warning.map(Failure::signature);
-        partial.other_steps = warnings.iter().flat_map(FailureSignature::steps).cloned().collect();
-        let violation = partial.step_result();
-        partial.other_steps.retain(|other| other.step < violation.step);
-        partial.is_partial = false;
+        partial.list_other_steps(warnings.iter().flat_map(FailureSignature::steps));
+        partial.follows_undecided_step = false;
     }
 
     fn add_trial(&mut self, purpose: Purpose, ending: &Ending) {
@@ -139,17 +172,13 @@ impl CaseRecord {
     }
 
     fn add_error(&mut self, failure: &Failure, is_calm: bool) {
-        match &mut self.error {
-            Some(earlier) if earlier.failure.signature() == failure.signature() => {
-                earlier.count += 1;
-                earlier.calm += u32::from(is_calm);
-                earlier.failure.is_reproduced = true;
-            }
-            _ => {
-                self.error =
-                    Some(RecurringError { failure: failure.clone(), count: 1, calm: is_calm.into() });
-            }
-        }
+        self.error.take_if(|earlier| earlier.failure.signature() != failure.signature());
+        let error = self.error.get_or_insert_with(|| RecurringError {
+            failure: failure.clone(),
+            recurrence: Recurrence::default(),
+        });
+        error.recurrence.add(is_calm);
+        error.failure.is_reproduced = error.recurrence.count > 1;
     }
 
     /// Whether a server error went away in another attempt.
@@ -157,17 +186,21 @@ impl CaseRecord {
         self.is_complete && self.error.is_some()
     }
 
-    /// A server error is the case's failure once it has come in so many `repeats`, about half of them without a fault.
+    /// A server error is the case's failure once it recurs.
     fn recurring_error(&self, repeats: u32) -> Option<&Failure> {
-        let error =
-            self.error.as_ref().filter(|error| error.count >= repeats && error.calm >= repeats / 2)?;
+        let error = self.error.as_ref().filter(|error| error.recurrence.reaches(repeats))?;
         Some(&error.failure)
     }
 
-    /// A server error before a violation is decided once it recurs.
+    /// A server error or a timeout before a violation is a part of the outcome once it recurs.
     fn is_whole(&self, failure: &Failure, repeats: u32) -> bool {
-        !failure.is_partial
-            || self.recurring_error(repeats).is_some_and(|error| error.signature() == failure.signature())
+        if !failure.follows_undecided_step {
+            return true;
+        }
+
+        let lacks_result = failure.other_steps.iter().any(|step| step.name == NO_RESULT);
+        let needed = if lacks_result { repeats.max(NO_RESULT_REPEATS) } else { repeats };
+        self.partial_violations.get(&failure.signature()).is_some_and(|recurrence| recurrence.reaches(needed))
     }
 
     pub(super) fn is_partial(&self, repeats: u32) -> bool {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::exchange::Exchange;
 use super::failure::{Failure, Irregularity};
 use super::past::{Past, Resting};
-use super::signature::StepResult;
+use super::signature::{NO_RESULT, StepResult};
 use crate::api::database::{Database, Verdict};
 use crate::api::feature::Features;
 use crate::api::mismatch::{Aspect, Difference, Kind, Mismatch};
@@ -40,7 +40,7 @@ pub struct Ending {
 enum StepState {
     Judged,
     ServerError(Box<Failure>),
-    Open,
+    Open(StepResult),
 }
 
 #[derive(Debug)]
@@ -178,7 +178,8 @@ impl Replay {
         if exchange.is_answered() && !is_waiting && !is_declined {
             StepState::Judged
         } else {
-            StepState::Open
+            let result = exchange.error.unwrap_or("declined").to_owned();
+            StepState::Open(StepResult { name: NO_RESULT.to_owned(), result, step: step + 1 })
         }
     }
 
@@ -228,25 +229,26 @@ impl Replay {
         }
 
         let judged = self.steps.values().filter(|state| matches!(state, StepState::Judged)).count();
-        let is_disturbed = self.steps.values().any(|state| matches!(state, StepState::Open));
+        let is_disturbed = self.steps.values().any(|state| matches!(state, StepState::Open(_)));
+        let has_violation = self.failure.as_ref().is_some_and(|failure| failure.kind.is_violation());
+        let mut results = self.warnings;
         let mut error = None;
-        for state in self.steps.into_values() {
-            if let StepState::ServerError(failure) = state {
-                self.warnings.insert(failure.step, failure.step_result());
-                error.get_or_insert(*failure);
+        for (step, state) in self.steps {
+            match state {
+                StepState::ServerError(failure) => {
+                    results.insert(step, failure.step_result());
+                    error.get_or_insert(*failure);
+                }
+                StepState::Open(result) if has_violation => _ = results.insert(step, result),
+                StepState::Open(_) | StepState::Judged => {}
             }
         }
 
-        if let Some(violation) = self.failure.as_mut().filter(|failure| failure.kind.is_violation()) {
-            let earlier = self.warnings.range(..violation.step);
-            violation.other_steps = earlier.map(|(_, result)| result.clone()).collect();
-            violation.is_partial = is_disturbed || error.is_some();
+        if let Some(failure) = &mut self.failure {
+            failure.follows_undecided_step = has_violation && (is_disturbed || error.is_some());
         }
-        for warning in
-            self.failure.iter_mut().chain(&mut error).filter(|failure| !failure.kind.is_violation())
-        {
-            let later = self.warnings.iter().filter(|(step, _)| **step > warning.step);
-            warning.other_steps = later.map(|(_, result)| result.clone()).collect();
+        for failure in self.failure.iter_mut().chain(&mut error) {
+            failure.list_other_steps(results.values());
         }
 
         let is_complete = judged == self.attempt.steps;

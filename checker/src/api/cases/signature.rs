@@ -4,11 +4,14 @@ use std::{fmt, iter};
 
 use serde::{Deserialize, Serialize};
 
+/// The name for a step before a violation that timed out, or that the server declined.
+pub(super) const NO_RESULT: &str = "no-result";
+
 /// The wrong result of one step of a case.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct StepResult {
-    /// The anomaly or warning.
+    /// The anomaly or warning, or `no-result`.
     pub name: String,
     /// The wrong result, without what differs between runs.
     pub result: String,
