@@ -29,6 +29,12 @@ impl Pattern {
 
     /// All occurrences, which may overlap.
     pub(super) fn find(&self, text: &str) -> Vec<Range<usize>> {
+        let mut places = self.find_from_beginning(text);
+        places.extend(self.find_after_ellipses(text));
+        places
+    }
+
+    fn find_from_beginning(&self, text: &str) -> Vec<Range<usize>> {
         if text.len() < CHARS_MIN || !text.contains(&self.anchor) {
             return Vec::new();
         }
@@ -39,28 +45,42 @@ impl Pattern {
             }
             first => text.match_indices(|c| Some(c) == first || begins_escape(c)).map(|(at, _)| at).collect(),
         };
-        starts.into_iter().filter_map(|start| Some(start..self.end_from(text, start)?)).collect()
+        starts.into_iter().filter_map(|start| Some(start..end_from(&self.secret, text, start)?)).collect()
     }
 
-    /// The end of the longest occurrence that begins at `start`. One that an ellipsis cuts short counts too.
-    fn end_from(&self, text: &str, start: usize) -> Option<usize> {
-        // `&amp;` may spell `&`, or be the secret's own five characters, so all readings are followed.
-        let mut ends = vec![start];
-        for (matched, c) in self.secret.chars().enumerate() {
-            let mut next = Vec::new();
-            for &end in &ends {
-                next.extend(spelling_lengths(c, &text[end..]).into_iter().map(|length| end + length));
+    /// The occurrences whose beginning an ellipsis has cut off.
+    fn find_after_ellipses(&self, text: &str) -> Vec<Range<usize>> {
+        let mut places = Vec::new();
+        for (at, ellipsis) in text.match_indices('…') {
+            let start = at + ellipsis.len();
+            for (cut, first) in self.secret.char_indices().rev().skip(CHARS_MIN - 1) {
+                if !spelling_lengths(first, &text[start..]).is_empty() {
+                    places.extend(end_from(&self.secret[cut..], text, start).map(|end| start..end));
+                }
             }
-            if next.is_empty() {
-                return ends.into_iter().find(|&end| matched >= CHARS_MIN && text[end..].starts_with('…'));
-            }
-
-            next.sort_unstable();
-            next.dedup();
-            ends = next;
         }
-        ends.pop()
+        places
     }
+}
+
+/// The end of the longest occurrence that begins at `start`. One that an ellipsis cuts short counts too.
+fn end_from(secret: &str, text: &str, start: usize) -> Option<usize> {
+    // `&amp;` may spell `&`, or be the secret's own five characters, so all readings are followed.
+    let mut ends = vec![start];
+    for (matched, c) in secret.chars().enumerate() {
+        let mut next = Vec::new();
+        for &end in &ends {
+            next.extend(spelling_lengths(c, &text[end..]).into_iter().map(|length| end + length));
+        }
+        if next.is_empty() {
+            return ends.into_iter().find(|&end| matched >= CHARS_MIN && text[end..].starts_with('…'));
+        }
+
+        next.sort_unstable();
+        next.dedup();
+        ends = next;
+    }
+    ends.pop()
 }
 
 fn begins_escape(c: char) -> bool {
@@ -136,4 +156,25 @@ pub(super) fn shell_decoded(word: &str) -> String {
     let joined = word.replace(r"'\''", "'").replace(r#"'"'"'"#, "'");
     let pieces: Vec<String> = joined.split(r"\\").map(|piece| piece.replace('\\', "")).collect();
     pieces.join(r"\")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_secret_is_found_wherever_an_ellipsis_cuts_it() {
+        let pattern = Pattern::new("0123456789&abcdefgh");
+        for (text, found) in [
+            ("got 012345678…", &["012345678"][..]),
+            ("got …89&abcdefgh, b", &["89&abcdefgh"]),
+            ("got …%26abcdefgh", &["%26abcdefgh"]),
+            ("got …6789&abcd…", &["6789&abcd"]),
+            ("got …bcdefgh", &[]),
+            ("got …23456789 and 89&abcdefgh", &[]),
+        ] {
+            let parts: Vec<_> = pattern.find(text).into_iter().map(|place| &text[place]).collect();
+            assert_eq!(parts, found, "{text}");
+        }
+    }
 }
