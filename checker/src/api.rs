@@ -34,11 +34,12 @@ mod wire;
 mod write;
 
 pub use cases::{
-    CaseRecord, Ending, Exchange, Failure, FailureSignature, Group, Irregularity, Ledger, Source, Standing,
-    StepResult, group_by_features, group_cases,
+    CaseRecord, Ending, Exchange, Failure, FailureRecord, FailureSignature, Group, Irregularity, Ledger,
+    Source, Standing, StepResult, group_by_features, group_cases, step_list,
 };
 pub use database::{Database, Verdict};
 pub use excerpts::Excerpts;
+pub(crate) use excerpts::excerpt;
 pub use expression::{Action, Comparator, Condition, Operand, Path, Segment};
 pub use feature::{Feature, Features};
 pub use mismatch::{Aspect, Difference, Kind, Mismatch};

@@ -15,6 +15,5 @@ mod record;
 pub use changes::{Change, Changes};
 pub use digest::Digest;
 pub(crate) use digest::{TEMPLATE, rerun_note};
-pub use failures::Failure;
 pub use gate::Gate;
 pub use record::{Record, case_outcomes};

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use growler_checker::internal::api::FailureSignature;
+use growler_checker::internal::api::FailureRecord;
 
 /// Which cases run, and which of their failures are shrunk. By default the sweep runs, and then random cases.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -10,7 +10,7 @@ pub struct CasePlan {
     /// These run first, beyond the end of the load if need be, but never beyond a cap.
     pub recorded: BTreeSet<String>,
     /// A case that fails in this way again is not shrunk.
-    pub known: BTreeMap<String, KnownFailure>,
+    pub known: BTreeMap<String, FailureRecord>,
     /// These never run.
     pub skipped: BTreeSet<String>,
     /// One of these may have crashed the server. They run alone, after the others.
@@ -19,13 +19,4 @@ pub struct CasePlan {
     pub only: Option<String>,
     /// Whether a baseline will record the run. It then tries the suspects, and hazards that are not yet recorded.
     pub is_recording: bool,
-}
-
-/// How a case failed before.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct KnownFailure {
-    /// Its wrong steps.
-    pub signature: FailureSignature,
-    /// Whether it was no violation. For an index or a stream, that means that it did not catch up.
-    pub is_warning: bool,
 }

@@ -64,7 +64,7 @@ pub use {builtin::register::neighbours, observer::Observer, shared_table::Shared
 pub mod internal {
     pub use crate::builtin::WORKLOADS;
     pub use crate::builtin::api::{REMOTE_SESSIONS, is_case, sweep_ids, with_cases};
-    pub use crate::case_plan::{CasePlan, KnownFailure};
+    pub use crate::case_plan::CasePlan;
     pub use crate::descriptor::cost::{Contribution, Cost, Footprint, Load, Spending, spending};
     pub use crate::descriptor::{Descriptor, TableKind, Unrecorded};
     pub use crate::deviation::{

@@ -22,5 +22,5 @@ pub use grouping::{Group, group_by_features, group_cases};
 pub use ledger::Ledger;
 pub use record::{CaseRecord, Standing};
 pub use replay::Ending;
-pub use signature::{FailureSignature, StepResult};
+pub use signature::{FailureRecord, FailureSignature, StepResult, step_list};
 pub use source::Source;

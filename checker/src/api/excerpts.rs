@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::mismatch::{Aspect, Difference};
 
-const RESULT_CHARS_MAX: usize = 300;
+const CHARS_MAX: usize = 300;
 
 /// Long results begin about so far before their first difference.
 const CONTEXT_CHARS: usize = 60;
@@ -20,9 +20,8 @@ impl Excerpts {
     /// `notation` writes a whole result.
     #[must_use]
     pub fn of(difference: &Difference, notation: fn(&Value) -> String) -> Self {
-        let actual: Vec<char> = notation(&difference.actual).chars().collect();
-        let expected: Vec<Vec<char>> =
-            difference.expected.iter().map(|value| notation(value).chars().collect()).collect();
+        let actual = notation(&difference.actual);
+        let expected: Vec<_> = difference.expected.iter().map(notation).collect();
         let skipped = skipped_chars(&expected, &actual);
 
         let bound = if difference.aspect == Aspect::PageSize { "at most " } else { "" };
@@ -32,26 +31,29 @@ impl Excerpts {
 }
 
 /// How much of their common beginning the results lose, so that clipping does not hide their difference.
-fn skipped_chars(expected: &[Vec<char>], actual: &[char]) -> usize {
-    let longest = expected.iter().map(Vec::len).fold(actual.len(), usize::max);
-    if longest <= RESULT_CHARS_MAX {
+fn skipped_chars(expected: &[String], actual: &str) -> usize {
+    let actual: Vec<char> = actual.chars().collect();
+    let longest = expected.iter().map(|result| result.chars().count()).fold(actual.len(), usize::max);
+    if longest <= CHARS_MAX {
         return 0;
     }
 
-    let common = expected.iter().map(|result| common_length(result, actual)).min().unwrap_or(0);
+    let common = expected.iter().map(|result| common_length(result, &actual)).min().unwrap_or(0);
     let latest = common.saturating_sub(CONTEXT_CHARS);
     let earliest = latest.saturating_sub(CONTEXT_CHARS);
     (earliest..latest).rfind(|at| actual[*at] == ',').unwrap_or(earliest)
 }
 
-fn common_length(one: &[char], other: &[char]) -> usize {
-    one.iter().zip(other).take_while(|(a, b)| a == b).count()
+fn common_length(one: &str, other: &[char]) -> usize {
+    one.chars().zip(other).take_while(|(a, b)| a == *b).count()
 }
 
-fn excerpt(result: &[char], skipped: usize) -> String {
+/// A request or a result without its first `skipped` characters, and clipped.
+pub(crate) fn excerpt(text: &str, skipped: usize) -> String {
+    let mut rest = text.chars().skip(skipped);
     let before = if skipped > 0 { "…" } else { "" };
-    let shown: String = result.iter().skip(skipped).take(RESULT_CHARS_MAX).collect();
-    let after = if result.len() > skipped + RESULT_CHARS_MAX { "…" } else { "" };
+    let shown: String = rest.by_ref().take(CHARS_MAX).collect();
+    let after = if rest.next().is_some() { "…" } else { "" };
     format!("{before}{shown}{after}")
 }
 

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::api::FailureSignature;
+use crate::api::{FailureRecord, FailureSignature};
 use crate::finding::Finding;
 
 /// The cases of one history.
@@ -69,4 +69,12 @@ pub struct CaseFailure {
     /// A finding for this case alone, with its sentence.
     #[serde(skip)]
     pub finding: Option<Finding>,
+}
+
+impl CaseFailure {
+    /// What a baseline stores of it.
+    #[must_use]
+    pub fn record(&self) -> FailureRecord {
+        FailureRecord { signature: self.signature.clone(), warning: !self.is_violation }
+    }
 }

@@ -74,10 +74,10 @@ fn first_failure(results: &Results) -> Option<(&str, bool)> {
     let shown = results.findings.first().and_then(case_of);
     let Some(changes) = &results.baseline else { return Some((shown?, false)) };
 
-    let violations = changes.unrecorded.iter().filter(|change| !change.is_warning());
+    let violations = changes.unrecorded.iter().filter(|change| !change.warning);
     let cases: Vec<_> = changes.new.iter().chain(violations).filter(|change| change.case.is_some()).collect();
     let change = cases.iter().find(|change| change.case.as_deref() == shown).or(cases.first())?;
-    Some((change.case.as_deref()?, change.is_warning()))
+    Some((change.case.as_deref()?, change.warning))
 }
 
 fn case_of(finding: &Finding) -> Option<&str> {

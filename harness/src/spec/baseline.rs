@@ -7,7 +7,7 @@ use anyhow::{anyhow, bail, ensure};
 use clap::Args;
 use growler_results::internal::{BaselineFile, Gate};
 use growler_results::run::RunError;
-use growler_workloads::internal::{CasePlan, KnownFailure, is_case, sweep_ids};
+use growler_workloads::internal::{CasePlan, is_case, sweep_ids};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -99,13 +99,9 @@ pub(super) fn check_case(id: &str, workload: &str) -> anyhow::Result<()> {
         return Ok(());
     }
 
-    let sweep = sweep_of(API);
-    let nearest = sweep.iter().rev().max_by_key(|other| common_length(id, other));
-    bail!("--case: there is no case `{id}`; the nearest is `{}`", nearest.unwrap_or(&""))
-}
-
-fn common_length(one: &str, other: &str) -> usize {
-    one.bytes().zip(other.bytes()).take_while(|(a, b)| a == b).count()
+    let similarities = sweep_ids().map(|other| (strsim::jaro_winkler(id, other), other));
+    let (_, nearest) = similarities.max_by(|one, other| one.0.total_cmp(&other.0)).unwrap_or_default();
+    bail!("--case: there is no case `{id}`; the nearest is `{nearest}`")
 }
 
 /// What the workload is told about its cases.
@@ -115,12 +111,9 @@ pub(crate) fn case_plan(gate: Option<&Gate>, only: Option<String>) -> CasePlan {
         return CasePlan { is_recording: only.is_none(), only, ..CasePlan::default() };
     };
 
-    let known = gate.record.failures.iter().map(|(id, failure)| {
-        (id.clone(), KnownFailure { signature: failure.signature.clone(), is_warning: failure.warning })
-    });
     CasePlan {
         recorded: gate.record.recorded.clone(),
-        known: known.collect(),
+        known: gate.record.failures.clone(),
         skipped: gate.record.skip.clone(),
         suspects: gate.record.suspects.clone(),
         only,

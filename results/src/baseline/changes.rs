@@ -2,10 +2,8 @@
 
 use std::fmt;
 
-use growler_checker::internal::api::{FailureSignature, StepResult};
+use growler_checker::internal::api::{FailureRecord, FailureSignature, StepResult, step_list};
 use serde::{Deserialize, Serialize};
-
-use super::failures::Failure;
 
 /// How the run of one workload differs from a baseline.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,15 +65,18 @@ pub struct Changes {
 pub struct Change {
     /// The anomaly or warning.
     pub name: String,
+    /// Whether the step that changed is only a warning. A step other than the primary one counts as such.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub warning: bool,
     /// The case, if it has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub case: Option<String>,
     /// How the case fails now.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub now: Option<Failure>,
+    pub now: Option<FailureRecord>,
     /// How it failed in the baseline.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub before: Option<Failure>,
+    pub before: Option<FailureRecord>,
 }
 
 impl Changes {
@@ -88,17 +89,7 @@ impl Changes {
     /// The failing cases that fail the gate.
     pub(crate) fn failing_cases(&self) -> impl Iterator<Item = &Change> {
         let new = self.new.iter().filter(|change| change.case.is_some() && !self.update);
-        new.chain(self.unrecorded.iter().filter(|change| self.strict && !change.is_warning()))
-    }
-}
-
-impl Change {
-    /// Whether the step that changed is only a warning. A step other than the primary one counts as such.
-    #[must_use]
-    pub fn is_warning(&self) -> bool {
-        self.now
-            .as_ref()
-            .is_some_and(|failure| failure.warning || self.name != failure.signature.primary.name)
+        new.chain(self.unrecorded.iter().filter(|change| self.strict && !change.warning))
     }
 }
 
@@ -117,12 +108,10 @@ impl fmt::Display for Change {
 /// It begins with the steps that changed, since a summary clips the rest.
 fn difference(now: &FailureSignature, before: &FailureSignature) -> String {
     if before.covers(now) {
-        let fixed: Vec<_> = before.steps_not_in(now).iter().map(ToString::to_string).collect();
-        format!("in part (was {})", fixed.join("; "))
+        format!("in part (was {})", step_list(before.steps_not_in(now)))
     } else if before.contains(&now.primary) {
-        let new: Vec<_> =
-            now.steps_not_in(before).iter().map(|step| with_earlier_result(step, before)).collect();
-        format!("{}, beside the recorded {} at step {}", new.join("; "), now.primary.name, now.primary.step)
+        let new = now.steps_not_in(before).into_iter().map(|step| with_earlier_result(step, before));
+        format!("{}, beside the recorded {} at step {}", step_list(new), now.primary.name, now.primary.step)
     } else {
         format!("{now} (was {before})")
     }

@@ -107,7 +107,7 @@ impl List {
 }
 
 fn lists(runs: &[Changes], is_update: bool) -> Vec<List> {
-    let is_strict = runs.iter().any(|run| run.strict && run.unrecorded.iter().any(|one| !one.is_warning()));
+    let is_strict = runs.iter().any(|run| run.strict && run.unrecorded.iter().any(|one| !one.warning));
     let lost = [entries(runs, |run| &run.unsupported), entries(runs, |run| &run.lost_features)].concat();
     let lost = lost.into_iter().map(|name| format!("{name}: no longer supported"));
     let gained =
@@ -238,7 +238,7 @@ fn advice(run: &Changes) -> Vec<String> {
 
 fn notes_on_cases(run: &Changes) -> Vec<String> {
     let mut notes = Vec::new();
-    if run.unrecorded.iter().any(|change| !change.is_warning()) {
+    if run.unrecorded.iter().any(|change| !change.warning) {
         let when = if run.strict { "because" } else { "only if" };
         notes.push(format!(
             "unrecorded violations fail the gate {when} the baseline has the whole sweep and no violation"

@@ -3,37 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::internal::IndexSort;
-use growler_checker::internal::api::{CaseFailure, FailureSignature};
+use growler_checker::internal::api::FailureRecord;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::case_set;
-
-/// How a case failed.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[non_exhaustive]
-pub struct Failure {
-    /// Its wrong steps.
-    #[serde(flatten)]
-    pub signature: FailureSignature,
-    /// Whether it was only a warning.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub warning: bool,
-}
-
-impl Failure {
-    pub(super) fn of(failure: &CaseFailure) -> Self {
-        Self { signature: failure.signature.clone(), warning: !failure.is_violation }
-    }
-}
 
 /// The cases that failed in one way.
 #[derive(Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub(super) struct FailedCases {
     #[serde(flatten)]
-    failure: Failure,
+    failure: FailureRecord,
     /// The cases, as patterns.
     #[serde(with = "case_set")]
     #[cfg_attr(feature = "schema", schemars(with = "Vec<String>"))]
@@ -41,10 +22,10 @@ pub(super) struct FailedCases {
 }
 
 pub(super) fn serialize<S: Serializer>(
-    by_case: &BTreeMap<String, Failure>,
+    by_case: &BTreeMap<String, FailureRecord>,
     serializer: S,
 ) -> Result<S::Ok, S::Error> {
-    let mut by_failure: BTreeMap<Failure, BTreeSet<String>> = BTreeMap::new();
+    let mut by_failure: BTreeMap<FailureRecord, BTreeSet<String>> = BTreeMap::new();
     for (id, failure) in by_case {
         by_failure.entry(failure.clone()).or_default().insert(id.clone());
     }
@@ -57,7 +38,7 @@ pub(super) fn serialize<S: Serializer>(
 
 pub(super) fn deserialize<'de, D: Deserializer<'de>>(
     deserializer: D,
-) -> Result<BTreeMap<String, Failure>, D::Error> {
+) -> Result<BTreeMap<String, FailureRecord>, D::Error> {
     let mut by_case = BTreeMap::new();
     for FailedCases { failure, cases } in Vec::deserialize(deserializer)? {
         for id in cases {

@@ -11,7 +11,6 @@ use growler_checker::internal::{IndexSort, Report};
 use serde::{Deserialize, Serialize};
 
 use super::changes::{Change, Changes};
-use super::failures::Failure;
 use super::marking;
 use super::record::{CHECK_OF_CASES, Record, case_outcomes, failure_of};
 
@@ -247,10 +246,13 @@ impl Gate {
             _ => return,
         };
 
+        let step = self.unexcused_step(case, permits).unwrap_or(&signature.primary);
+        let now = failure_of(case).map(CaseFailure::record);
         list.push(Change {
-            name: self.unexcused_step(case, permits).unwrap_or(&signature.primary).name.clone(),
+            name: step.name.clone(),
+            warning: now.as_ref().is_some_and(|now| now.warning || *step != signature.primary),
             case: Some(case.id.clone()),
-            now: failure_of(case).map(Failure::of),
+            now,
             before: before.cloned(),
         });
     }
@@ -275,7 +277,7 @@ impl Gate {
 
 /// Crashes come first, and warnings last.
 fn rank(change: &Change) -> (bool, bool) {
-    (change.name != SERVER_CRASH, change.is_warning())
+    (change.name != SERVER_CRASH, change.warning)
 }
 
 fn is_permitted_anomaly(name: &str, evaluation: &Evaluation, permits: &dyn Fn(&str) -> bool) -> bool {

@@ -6,12 +6,12 @@ use growler_checker::Evaluation;
 use growler_checker::anomaly::dynamodb::SERVER_CRASH;
 use growler_checker::anomaly::{NODE_CRASHED, SLO_MISSED};
 use growler_checker::finding::{Finding, Verification};
-use growler_checker::internal::api::{CaseFailure, CaseOutcome, CaseStatus, cases_of};
+use growler_checker::internal::api::{CaseFailure, CaseOutcome, CaseStatus, FailureRecord, cases_of};
 use growler_checker::internal::features::{FeatureStatus, FeatureSupport};
 use serde::{Deserialize, Serialize};
 
 use super::case_set;
-use super::failures::{self, Failure};
+use super::failures;
 
 pub(super) const CHECK_OF_CASES: &str = "api";
 
@@ -30,7 +30,7 @@ pub struct Record {
     /// The cases that failed.
     #[serde(with = "failures", skip_serializing_if = "BTreeMap::is_empty")]
     #[cfg_attr(feature = "schema", schemars(with = "Vec<failures::FailedCases>"))]
-    pub failures: BTreeMap<String, Failure>,
+    pub failures: BTreeMap<String, FailureRecord>,
     /// The cases that ran. Those that are not among `failures` passed.
     #[serde(with = "case_set", skip_serializing_if = "BTreeSet::is_empty")]
     #[cfg_attr(feature = "schema", schemars(with = "Vec<String>"))]
@@ -59,7 +59,7 @@ impl Record {
                 CaseStatus::Passed => _ = record.recorded.insert(id.clone()),
                 CaseStatus::Failed(failure) if !failure.is_partial => {
                     record.recorded.insert(id.clone());
-                    record.failures.insert(id.clone(), Failure::of(failure));
+                    record.failures.insert(id.clone(), failure.record());
                 }
                 CaseStatus::Unsupported => _ = record.unsupported.insert(id.clone()),
                 CaseStatus::Failed(_) | CaseStatus::Undecided | CaseStatus::Skipped => (),

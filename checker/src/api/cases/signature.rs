@@ -31,6 +31,23 @@ pub struct FailureSignature {
     pub other_steps: Vec<StepResult>,
 }
 
+/// How a case failed.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct FailureRecord {
+    /// Its wrong steps.
+    #[serde(flatten)]
+    pub signature: FailureSignature,
+    /// Whether it was only a warning. For an index or a stream, that means that it did not catch up.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub warning: bool,
+}
+
+pub fn step_list(steps: impl IntoIterator<Item = impl fmt::Display>) -> String {
+    let steps: Vec<_> = steps.into_iter().map(|step| step.to_string()).collect();
+    steps.join("; ")
+}
+
 impl FailureSignature {
     pub fn steps(&self) -> impl Iterator<Item = &StepResult> {
         iter::once(&self.primary).chain(&self.other_steps)
@@ -61,7 +78,6 @@ impl fmt::Display for StepResult {
 
 impl fmt::Display for FailureSignature {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let steps: Vec<_> = self.steps().map(StepResult::to_string).collect();
-        f.write_str(&steps.join("; "))
+        f.write_str(&step_list(self.steps()))
     }
 }

@@ -7,13 +7,10 @@ use serde::{Deserialize, Serialize};
 use crate::anomaly::Anomaly;
 use crate::api::{
     Aspect, Difference, Excerpts, ExpectedRecord, Feature, Features, Irregularity, Kind, Request, Schema,
-    Source, result_summary,
+    Source, excerpt, result_summary, step_list,
 };
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Cites, facts};
-
-/// Characters of a request that a sentence quotes.
-const QUOTED: usize = 300;
 
 facts! {
     enum ApiFacts {
@@ -57,15 +54,15 @@ impl Counterexample {
             Some(Irregularity::Rejected) => " (rejected)",
             Some(Irregularity::ServerError) => " (server error)",
         };
-        clip(self.requests[at].summary()) + remark
+        excerpt(&self.requests[at].summary(), 0) + remark
     }
 }
 
 impl Source {
     /// A counterexample shows one wrong step, but a baseline compares these too.
     fn other_steps_sentence(&self) -> Option<String> {
-        let steps: Vec<_> = self.other_steps.iter().map(ToString::to_string).collect();
-        (!steps.is_empty()).then(|| format!("The failing case also has {}.", steps.join("; ")))
+        let steps = step_list(&self.other_steps);
+        (!steps.is_empty()).then(|| format!("The failing case also has {steps}."))
     }
 
     fn sentence(&self) -> Option<String> {
@@ -171,11 +168,4 @@ pub(crate) fn compare(difference: &Difference) -> String {
     let member = difference.member.map(|at| format!(" for member {}", at + 1)).unwrap_or_default();
     let Excerpts { expected, actual } = Excerpts::of(difference, result_summary);
     format!("Expected the {subject}{member} to be {expected}, but got {actual}")
-}
-
-fn clip(mut text: String) -> String {
-    if let Some((end, _)) = text.char_indices().nth(QUOTED) {
-        text.replace_range(end.., "…");
-    }
-    text
 }

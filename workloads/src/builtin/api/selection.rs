@@ -3,12 +3,12 @@
 use std::borrow::Cow;
 
 use growler_checker::internal::api::{
-    Call, Change, Database, Failure, Kind, Manifest, Request, Schema, Text, Write,
+    Call, Change, Database, Failure, FailureRecord, Kind, Manifest, Request, Schema, Text, Write,
 };
 
 use super::case::Case;
 use super::{random, sweep, tables};
-use crate::case_plan::{CasePlan, KnownFailure};
+use crate::case_plan::CasePlan;
 
 pub(super) struct Selection {
     pub(super) plan: CasePlan,
@@ -27,7 +27,7 @@ pub(super) fn find(id: &str) -> Option<Cow<'static, Case>> {
     }
 }
 
-fn may_be_loss(known: &KnownFailure) -> bool {
+fn may_be_loss(known: &FailureRecord) -> bool {
     [Kind::WrongIndexEntry, Kind::WrongStreamContent]
         .map(Kind::name)
         .contains(&known.signature.primary.name.as_str())
@@ -159,7 +159,7 @@ impl Selection {
     /// Whether the full wait for its index or stream would tell nothing new.
     pub(super) fn expects_loss(&self, case: &Case) -> bool {
         match self.plan.known.get(&case.id) {
-            Some(known) => known.is_warning && may_be_loss(known),
+            Some(known) => known.warning && may_be_loss(known),
             None => self.knows_loss && !self.is_owed(case),
         }
     }
