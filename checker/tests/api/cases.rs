@@ -195,6 +195,20 @@ fn a_step_that_always_times_out_before_a_violation_is_part_of_the_outcome() {
 }
 
 #[test]
+fn a_repeated_record_is_blamed_only_on_an_iterator_that_the_case_opened() {
+    let poll = |iterator: Value| {
+        format!(r#"{{"poll": true}} => {}"#, json!({"Records": [[1, null, {"sk": 1, "a": 1}, iterator]]}))
+    };
+    let opened = poll(json!("AFTER_SEQUENCE_NUMBER"));
+
+    for (second, is_blamed) in [(&poll(Value::Null), false), (&opened, true)] {
+        let findings = Run::new().case("a", &[PUT, &opened, second]).findings();
+        let features = findings[0]["facts"]["features"].to_string();
+        assert_eq!(features.contains("AFTER_SEQUENCE_NUMBER"), is_blamed, "{features}");
+    }
+}
+
+#[test]
 fn a_request_that_the_server_declined_does_not_pass() {
     for step in [
         r#"{"transact_write": [{"delete": 1}]} => {"Error": "TransactionCanceledException", "CancellationReasons": [{"Code": "TransactionConflict"}]}"#,

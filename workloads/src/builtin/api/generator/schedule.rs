@@ -280,20 +280,61 @@ impl Schedule {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
+    use growler_checker::internal::api::{Attempt, Call, Exchange, Outcome, Role, Search};
+    use serde_json::json;
+
     use super::*;
     use crate::builtin::api::{sweep, tables};
     use crate::case_plan::CasePlan;
 
-    #[test]
-    fn near_a_cap_a_gate_starts_only_recorded_cases() {
-        let recorded = sweep::cases().iter().take(3).map(|case| case.id.clone()).collect();
+    fn gate_of(cases: usize) -> Schedule {
+        let recorded = sweep::cases().iter().take(cases).map(|case| case.id.clone()).collect();
         let plan = CasePlan { recorded, ..CasePlan::default() };
         let created =
             Vec::from_iter(tables::schemas().into_iter().map(|schema| (schema.name.clone(), schema)));
-        let mut schedule = Schedule::new(Selection::new(&plan, &created), 1, false);
+        Schedule::new(Selection::new(&plan, &created), 1, false)
+    }
+
+    /// An attempt with a timeout, and then a violation.
+    fn partial_attempt(ledger: &mut Ledger, case: &str, number: u64) -> Option<Ending> {
+        let schema = &tables::schemas()[0];
+        ledger.create(schema);
+        let request = &Arc::new(Call::Search(Search::scan(&schema.name)).into());
+        let attempt = Arc::new(Attempt { case: case.into(), number, steps: 2, ..Attempt::default() });
+        let miscounted = json!({"Reads": [{"Pages": [{"Items": [], "Count": 1}]}]});
+        let wrong = Outcome::Response(serde_json::from_value(miscounted).unwrap());
+
+        for (step, outcome, error) in [(0, &Outcome::Failed, Some("timeout")), (1, &wrong, None)] {
+            let role = &Role::Step { attempt: Arc::clone(&attempt), step };
+            ledger.observe(&Exchange { op: 0, request, role, outcome, error, is_calm: true });
+        }
+        ledger.close(number)
+    }
+
+    #[test]
+    fn near_a_cap_a_gate_starts_only_recorded_cases() {
+        let mut schedule = gate_of(3);
         assert!(schedule.len() > 3);
 
         schedule.near_cap();
         assert_eq!(schedule.len(), 3);
+    }
+
+    #[test]
+    fn a_partial_violation_is_repeated_until_it_is_whole() {
+        let mut schedule = gate_of(1);
+        schedule.end_load();
+
+        let mut ledger = Ledger::default();
+        let mut attempts = 0;
+        while let Some(task) = schedule.queue.remove(Rank::Recorded).pop() {
+            attempts += 1;
+            let ending = partial_attempt(&mut ledger, &task.case.id, attempts);
+            schedule.complete(task, ending.as_ref(), &ledger, Duration::ZERO);
+        }
+        assert_eq!(attempts, 6);
+        assert!(!ledger.is_partial(&sweep::cases()[0].id));
     }
 }
