@@ -67,6 +67,13 @@ impl Exchange<'_> {
         Some(read.pages.iter().flat_map(|page| &page.items).cloned().collect())
     }
 
+    /// Whether a poll returned records, and no error.
+    #[must_use]
+    pub fn has_records(&self) -> bool {
+        let Outcome::Response(response) = self.outcome else { return false };
+        !response.records.is_empty() && response.error().is_none()
+    }
+
     pub(super) fn has_lost_connection(&self) -> bool {
         matches!(self.error, Some("connection-lost" | "truncated-answer"))
     }

@@ -9,13 +9,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use growler_checker::internal::api::{
-    AttributeValue, Call, Change, Exchange, Item, IteratorType, Outcome, Poll, Request, Role, Schema, Search,
-    Text, Type, Write,
+    AttributeValue, Call, Change, Exchange, Item, IteratorType, Poll, Request, Role, Schema, Search, Text,
+    Type, Write,
 };
 
 /// The most deletes in a BatchWriteItem.
 const BATCH: usize = 25;
-/// Server errors after which a table is taken to be broken.
+/// Failed requests in a row after which a table is taken to be broken.
 const ERRORS_MAX: u32 = 3;
 
 /// What a case needs of one table.
@@ -159,9 +159,10 @@ impl Slot {
         }
     }
 
-    /// An earlier case may have broken the open iterators, as a cancelled transaction does on moto.
+    /// An earlier case may have broken the open iterators, as a cancelled transaction does on moto. A new one
+    /// repeats the last record, which shows that it skips none.
     fn drain(&self) -> Call {
-        let iterator = (self.state != State::Unused).then_some(IteratorType::AfterSequenceNumber);
+        let iterator = (self.state != State::Unused).then_some(IteratorType::AtSequenceNumber);
         Call::Poll(Poll { table: self.schema.name.clone(), iterator, deadline: None })
     }
 
@@ -185,7 +186,9 @@ impl Slot {
             return false;
         }
 
-        self.errors = if exchange.has_server_error() { self.errors + 1 } else { 0 };
+        let is_resumption = matches!(exchange.request.call, Call::Poll(Poll { iterator: Some(_), .. }));
+        let is_stuck = is_resumption && exchange.is_calm && !exchange.is_answered();
+        self.errors = if exchange.has_server_error() || is_stuck { self.errors + 1 } else { 0 };
 
         if !exchange.is_answered() && self.errors < ERRORS_MAX {
             return false;
@@ -198,9 +201,7 @@ impl Slot {
             }
             Call::Write(_) => drop(self.strays.pop()),
             Call::BatchWrite(deletes) => drop(self.leftovers.drain(..deletes.len())),
-            Call::Poll(_) if self.state != State::Unused && !is_served(exchange) => {
-                self.state = State::Broken
-            }
+            Call::Poll(_) if is_resumption && !exchange.has_records() => self.state = State::Broken,
             Call::Poll(_) => self.is_drained = true,
             Call::Search(Search { index: None, .. }) => self.note_items(exchange.scanned_items()),
             Call::Search(Search { index: Some(index), .. }) => match exchange.scanned_items() {
@@ -228,42 +229,47 @@ impl Slot {
     }
 }
 
-fn is_served(exchange: &Exchange<'_>) -> bool {
-    matches!(exchange.outcome, Outcome::Response(response) if response.error().is_none())
-}
-
 #[cfg(test)]
 mod tests {
+    use growler_checker::internal::api::Outcome;
     use serde_json::{Value, json};
 
     use super::*;
     use crate::builtin::api::tables;
 
-    /// The iterator of the poll before a case, and the upkeep that follows this response to it.
-    fn drained(state: State, response: Value) -> (Option<IteratorType>, Option<Upkeep>) {
+    fn response(body: Value) -> Outcome {
+        Outcome::Response(serde_json::from_value(body).unwrap())
+    }
+
+    /// The iterator of the polls before a case, and the upkeep that follows if all of them end in this way.
+    fn drained(state: State, outcome: &Outcome) -> (Option<IteratorType>, Option<Upkeep>) {
         let schema = &tables::schemas()[0];
         let mut slot = Slot { state, ..Slot::new(0, &schema.name, schema) };
         let need = Need { is_drained: true, ..Need::default() };
-        let Some(Upkeep::Send(request, role)) = &slot.upkeep(Some(&need)) else { panic!("no request") };
-        let Call::Poll(poll) = &request.call else { panic!("{request:?}") };
 
-        let outcome = &Outcome::Response(serde_json::from_value(response).unwrap());
-        slot.complete(
-            &Exchange { op: 0, request, role, outcome, error: None, is_calm: true },
-            Duration::ZERO,
-        );
-        (poll.iterator, slot.upkeep(Some(&need)))
+        let mut iterator = None;
+        for _ in 0..ERRORS_MAX {
+            let Some(Upkeep::Send(request, role)) = &slot.upkeep(Some(&need)) else { break };
+            let Call::Poll(poll) = &request.call else { panic!("{request:?}") };
+            iterator = poll.iterator;
+            let exchange = Exchange { op: 0, request, role, outcome, error: None, is_calm: true };
+            slot.complete(&exchange, Duration::ZERO);
+        }
+        (iterator, slot.upkeep(Some(&need)))
     }
 
     #[test]
     fn a_case_inherits_no_iterator() {
-        assert!(matches!(drained(State::Used, json!({})), (Some(IteratorType::AfterSequenceNumber), None)));
+        let repeated = response(json!({"Records": [{"Shard": "s", "SequenceNumber": "1"}]}));
+        assert!(matches!(drained(State::Used, &repeated), (Some(IteratorType::AtSequenceNumber), None)));
     }
 
     #[test]
     fn a_stream_that_cannot_be_resumed_is_replaced_once() {
-        let rejection = json!({"Error": "ValidationException"});
-        assert!(matches!(drained(State::Used, rejection.clone()), (_, Some(Upkeep::Replace))));
-        assert!(matches!(drained(State::Unused, rejection), (None, None)));
+        for outcome in [json!({"Error": "ValidationException"}), json!({"Records": []})].map(response) {
+            assert!(matches!(drained(State::Used, &outcome), (_, Some(Upkeep::Replace))));
+            assert!(matches!(drained(State::Unused, &outcome), (None, None)));
+        }
+        assert!(matches!(drained(State::Used, &Outcome::Failed), (_, Some(Upkeep::Replace))));
     }
 }
