@@ -31,14 +31,14 @@ pub struct Failure {
     pub requests: Vec<Arc<Request>>,
     /// The positions of the earlier requests that did not end as on DynamoDB.
     pub irregular: Vec<(usize, Irregularity)>,
-    /// The warnings of other steps, so that a known failure hides no new one.
+    /// The other wrong steps, so that a known failure hides no new one.
     pub other_steps: Vec<StepResult>,
     pub ops: Vec<u64>,
     pub prefix: Option<Text>,
     /// An index or stream lacked something at a deadline that is no bound.
     pub is_overdue: bool,
     /// It is a violation, and a step before it was not judged.
-    pub(crate) follows_undecided_step: bool,
+    pub follows_undecided_step: bool,
     /// These requests showed it again on fresh keys.
     pub is_reproduced: bool,
     /// None of them can be left out.

@@ -19,14 +19,14 @@ pub struct StepResult {
     pub step: usize,
 }
 
-/// The wrong steps of a case. They are the same in every run on an unchanged server.
+/// The wrong steps of a case. They are the same in every run on an unchanged server that responds in time.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct FailureSignature {
     /// The first violation, or else the first warning.
     #[serde(flatten)]
     pub primary: StepResult,
-    /// The warnings of other steps. An attempt ends at a violation.
+    /// The other steps with a warning or without a result. An attempt ends at a violation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub other_steps: Vec<StepResult>,
 }

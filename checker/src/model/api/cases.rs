@@ -187,7 +187,7 @@ fn report_coverage(cases: &Cases, summary: &mut Summary) {
         json!({
             "sweep": size,
             "run": run,
-            "failed": count(false, |status| matches!(status, CaseStatus::Failed(_))),
+            "failed": count(false, |status| is_decided(status) && *status != CaseStatus::Passed),
             "undecided": undecided,
             "skipped": skipped,
             "unsupported": unsupported,

@@ -153,7 +153,14 @@ impl Selection {
 
     pub(super) fn is_known(&self, id: &str, failure: &Failure) -> bool {
         let known = self.plan.known.get(id).filter(|_| self.plan.only.is_none());
-        known.is_some_and(|known| known.signature.covers(&failure.signature()))
+        let Some(known) = known else { return false };
+
+        let signature = failure.signature();
+        if failure.follows_undecided_step {
+            known.signature.contains(&signature.primary)
+        } else {
+            known.signature.covers(&signature)
+        }
     }
 
     /// Whether the full wait for its index or stream would tell nothing new.

@@ -35,7 +35,8 @@ pub(super) struct Schedule {
     places: u64,
     /// The undecided cases that run again after the load.
     postponed: Vec<Task>,
-    /// The cases that failed by a server error, and the repeats that this took. They run again if the number rises.
+    /// The cases that failed with a server error or a timeout, and the repeats that this took. They run again if the
+    /// number rises.
     erring: Vec<Task>,
     error_repeats: u32,
     /// What is left of a cap is kept for the recorded cases among the last.
@@ -250,7 +251,7 @@ impl Schedule {
                 self.has_new_failures = true;
                 if ledger.is_partial(&task.case.id) {
                     self.retry(task, ending, ledger);
-                } else if ending.is_some_and(|ending| ending.error.is_some()) {
+                } else if ending.is_some_and(|ending| ending.error.is_some() || ending.is_disturbed) {
                     self.erring.push(task);
                 }
             }
