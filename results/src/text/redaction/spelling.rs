@@ -11,6 +11,9 @@ pub(super) const CHARS_MIN: usize = 8;
 /// JSON in JSON in JSON puts so many before a quote.
 const BACKSLASHES_MAX: usize = 7;
 
+/// The length of four bytes in a URL, and of a surrogate pair in JSON.
+const ESCAPE_CHARS_MAX: usize = 12;
+
 /// A secret of at least [`CHARS_MIN`] characters.
 #[derive(Clone)]
 pub(super) struct Pattern {
@@ -30,7 +33,9 @@ impl Pattern {
     /// All occurrences, which may overlap.
     pub(super) fn find(&self, text: &str) -> Vec<Range<usize>> {
         let mut places = self.find_from_beginning(text);
-        places.extend(self.find_after_ellipses(text));
+        for start in starts_after_ellipses(text) {
+            places.extend(self.find_tails(text, start));
+        }
         places
     }
 
@@ -48,19 +53,22 @@ impl Pattern {
         starts.into_iter().filter_map(|start| Some(start..end_from(&self.secret, text, start)?)).collect()
     }
 
-    /// The occurrences whose beginning an ellipsis has cut off.
-    fn find_after_ellipses(&self, text: &str) -> Vec<Range<usize>> {
-        let mut places = Vec::new();
-        for (at, ellipsis) in text.match_indices('…') {
-            let start = at + ellipsis.len();
-            for (cut, first) in self.secret.char_indices().rev().skip(CHARS_MIN - 1) {
-                if !spelling_lengths(first, &text[start..]).is_empty() {
-                    places.extend(end_from(&self.secret[cut..], text, start).map(|end| start..end));
-                }
-            }
-        }
-        places
+    /// The occurrences of its last [`CHARS_MIN`] or more characters at `start`.
+    fn find_tails(&self, text: &str, start: usize) -> impl Iterator<Item = Range<usize>> {
+        let cuts = self.secret.char_indices().rev().skip(CHARS_MIN - 1);
+        let matching = cuts.filter(move |(_, first)| text[start..].starts_with(*first));
+        matching.filter_map(move |(cut, _)| Some(start..end_from(&self.secret[cut..], text, start)?))
     }
+}
+
+/// Where a secret may go on whose beginning was cut off. The cut may be inside an escape.
+fn starts_after_ellipses(text: &str) -> Vec<usize> {
+    let mut starts = Vec::new();
+    for (at, _) in text.match_indices('…') {
+        let following = text[at..].char_indices().skip(1).take(ESCAPE_CHARS_MAX + 1);
+        starts.extend(following.map(|(offset, _)| at + offset));
+    }
+    starts
 }
 
 /// The end of the longest occurrence that begins at `start`. One that an ellipsis cuts short counts too.
@@ -161,20 +169,20 @@ pub(super) fn shell_decoded(word: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::text::redaction::supplied::replaced;
 
     #[test]
     fn a_secret_is_found_wherever_an_ellipsis_cuts_it() {
         let pattern = Pattern::new("0123456789&abcdefgh");
-        for (text, found) in [
-            ("got 012345678…", &["012345678"][..]),
-            ("got …89&abcdefgh, b", &["89&abcdefgh"]),
-            ("got …%26abcdefgh", &["%26abcdefgh"]),
-            ("got …6789&abcd…", &["6789&abcd"]),
-            ("got …bcdefgh", &[]),
-            ("got …23456789 and 89&abcdefgh", &[]),
+        for (text, redacted) in [
+            ("got 012345678…", "got REDACTED…"),
+            ("got …89&abcdefgh, b", "got …REDACTED, b"),
+            ("got …mp;abcdefgh", "got …mp;REDACTED"),
+            ("got …6789%26abcd…", "got …REDACTED…"),
+            ("got …bcdefgh", "got …bcdefgh"),
+            ("got 89&abcdefgh", "got 89&abcdefgh"),
         ] {
-            let parts: Vec<_> = pattern.find(text).into_iter().map(|place| &text[place]).collect();
-            assert_eq!(parts, found, "{text}");
+            assert_eq!(replaced(text, pattern.find(text)), redacted);
         }
     }
 }
