@@ -84,7 +84,7 @@ impl LiveTables {
                 continue;
             }
             if is_rejection(&failure) {
-                return Ok(Some(format!("reading one failed with {}", failure.error)));
+                return Ok(Some(format!("reading one failed with {failure}")));
             }
             retrier.give_up_or_wait(client.home(), "DescribeStream", failure).await?;
         }
