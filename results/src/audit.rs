@@ -22,7 +22,7 @@ pub struct Audit {
     /// How each run differs from the baseline.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub changes: Vec<Changes>,
-    /// The command that reruns one failing case of `api`: a new one, if there is any.
+    /// The command that reruns one failing or undecided case of `api`: a new one, if there is any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rerun: Option<String>,
     /// The verdict and the guarantees.

@@ -14,6 +14,6 @@ mod record;
 
 pub use changes::{Change, Changes};
 pub use digest::Digest;
-pub(crate) use digest::{TEMPLATE, rerun_note};
+pub(crate) use digest::{TEMPLATE, left_undecided, rerun_note};
 pub use gate::Gate;
 pub use record::{Record, case_outcomes};

@@ -442,3 +442,15 @@ proptest! {
         prop_assert_eq!(&serde_json::from_value::<Record>(json!(stored)).unwrap(), &stored);
     }
 }
+
+#[test]
+fn an_update_names_the_cases_that_it_could_not_decide() {
+    let mut update = Gate::new("b.json".to_owned(), "w", None, &SWEEP.into());
+    update.update = true;
+    update.written = true;
+    let run = VerdictInput { baseline: Some(update), ..cases("a b=undecided c=1? random=undecided") };
+
+    let details = Digest::of(Results::decide(&run, &admits).baseline.as_slice()).unwrap().details();
+    let note = "not recorded: timeouts, errors or a cap left 2 cases undecided, such as b";
+    assert!(details.contains(&note.to_owned()), "{details:?}");
+}

@@ -55,6 +55,17 @@ pub enum CaseStatus {
     Failed(Box<CaseFailure>),
 }
 
+impl CaseStatus {
+    /// Whether the case began, but has no outcome that a baseline could record.
+    #[must_use]
+    pub fn is_undecided(&self) -> bool {
+        match self {
+            Self::Failed(failure) => failure.is_partial,
+            other => *other == Self::Undecided,
+        }
+    }
+}
+
 /// A wrong response in a case.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct CaseFailure {

@@ -52,9 +52,9 @@ fn record_crashes(path: &Path, gate: &Gate, results: &Results) -> Result<(), Run
     })
 }
 
-/// The command that reruns the failing case that matters most, and fails while it does.
+/// The command that reruns the failing or undecided case that matters most, and does not pass until that case does.
 pub(crate) fn rerun_command(test: &TestFile, results: &Results) -> Option<String> {
-    let (case, is_warning) = first_failure(results)?;
+    let (case, is_warning) = case_to_rerun(results)?;
     let mut arguments = Arguments::recorded(test).ok().filter(|arguments| !arguments.has("case"))?;
 
     for option in OF_WHOLE_RUNS {
@@ -70,9 +70,13 @@ pub(crate) fn rerun_command(test: &TestFile, results: &Results) -> Option<String
 }
 
 /// Its id, and whether it is a warning. If possible, it is the case that the first finding shows.
-fn first_failure(results: &Results) -> Option<(&str, bool)> {
+fn case_to_rerun(results: &Results) -> Option<(&str, bool)> {
     let shown = results.findings.first().and_then(case_of);
     let Some(changes) = &results.baseline else { return Some((shown?, false)) };
+
+    if let Some(undecided) = changes.undecided.first().filter(|_| results.verdict == Verdict::Unknown) {
+        return Some((undecided, false));
+    }
 
     let violations = changes.unrecorded.iter().filter(|change| !change.warning);
     let cases: Vec<_> = changes.new.iter().chain(violations).filter(|change| change.case.is_some()).collect();

@@ -64,6 +64,9 @@ fn recorded_cases_outlast_the_time_and_every_report_names_the_new_one() {
     assert!(unchanged.contains("b.json: 0 new") && unchanged.contains("the baseline lacks"), "{unchanged}");
     exits_with(2, here, &format!("{test} --max-requests 100 --baseline-update"));
     assert_eq!(json(&file), stored);
+    let capped: Value = serde_json::from_str(&report(here, "results.json")).unwrap();
+    let undecided = capped["baseline"]["undecided"][0].as_str().unwrap();
+    assert!(capped["rerun"].as_str().unwrap().contains(undecided), "{}", capped["rerun"]);
 
     let case = forget_violation(&mut stored["workloads"]["api"]);
     fs::write(&file, stored.to_string()).unwrap();

@@ -19,6 +19,8 @@ pub struct Changes {
     pub lost_features: Vec<String>,
     /// Recorded cases that the run did not decide.
     pub undecided: Vec<String>,
+    /// Cases of the sweep that the baseline lacks, and that the run began but did not decide.
+    pub unfinished: Vec<String>,
     /// Features that the server had in the baseline, and that it now neither served nor rejected.
     pub undecided_features: Vec<String>,
     /// Failures of random cases, and of cases that the baseline lacks. Violations come first.

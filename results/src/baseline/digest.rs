@@ -25,6 +25,10 @@ pub(crate) fn rerun_note(command: &str) -> String {
     format!("rerun one case: {command}")
 }
 
+pub(crate) fn left_undecided(cases: &str, example: &str) -> String {
+    format!("timeouts, errors or a cap left {cases} undecided, such as {example}")
+}
+
 /// What differs from a baseline, the most urgent first.
 #[derive(Debug, Serialize)]
 pub struct Digest {
@@ -230,6 +234,12 @@ fn advice(run: &Changes) -> Vec<String> {
     if has_losses && !run.update {
         notes.push("if the server is meant to support less, accept that with --baseline-update".to_owned());
     }
+    if !run.undecided.is_empty() {
+        notes.push(
+            "if a case stays undecided, raise the caps or --timeout, or list it under `skip` in the baseline"
+                .to_owned(),
+        );
+    }
     if !run.undecided_features.is_empty() {
         notes.push("to accept that a feature stays undecided, delete its entry from the baseline".to_owned());
     }
@@ -256,6 +266,10 @@ fn notes_on_cases(run: &Changes) -> Vec<String> {
             count(run.lacking as u64),
             counted(run.sweep, "case")
         ));
+    }
+    if let Some(first) = run.unfinished.first().filter(|_| run.written) {
+        notes
+            .push(format!("not recorded: {}", left_undecided(&counted(run.unfinished.len(), "case"), first)));
     }
     if run.skipped > 0 {
         notes.push(format!("the baseline skips {}", counted(run.skipped, "case")));

@@ -79,6 +79,9 @@ impl Gate {
         changes.new.retain(|change| !is_permitted_anomaly(&change.name, evaluation, permits));
 
         for case in case_outcomes(evaluation) {
+            if case.status.is_undecided() && !case.is_random && !self.record.recorded.contains(&case.id) {
+                changes.unfinished.push(case.id.clone());
+            }
             if !self.is_permitted_case(case, permits) {
                 self.compare_case(case, permits, &mut changes);
             }

@@ -32,7 +32,7 @@ use serde::{Deserialize, Serialize};
 use super::expectations::Admits;
 use super::sensitivity::shortfalls;
 use super::{RunEnd, Verdict, VerdictInput, findings, violation_notes};
-use crate::baseline::Changes;
+use crate::baseline::{Changes, left_undecided};
 use crate::text::words::{count, counted, join_and};
 
 /// One reason why a verdict is not `pass`.
@@ -138,10 +138,7 @@ fn gap_of_baseline(changes: &Changes) -> Option<Reason> {
 
     let first = changes.undecided.first()?;
     let cases = counted(changes.undecided.len(), "recorded case");
-    Some(Reason::new(
-        Verdict::Unknown,
-        format!("a cap or failed requests left {cases} undecided, such as {first}"),
-    ))
+    Some(Reason::new(Verdict::Unknown, left_undecided(&cases, first)))
 }
 
 fn undecided_features(changes: &Changes) -> Option<Reason> {

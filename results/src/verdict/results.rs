@@ -29,7 +29,7 @@ pub struct Results {
     /// How the run differs from its baseline.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub baseline: Option<Changes>,
-    /// The command that reruns one failing case of `api`: a new one, if there is any.
+    /// The command that reruns one failing or undecided case of `api`: a new one, if there is any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rerun: Option<String>,
     /// Other verdicts that apply, and that `verdict` outranks.

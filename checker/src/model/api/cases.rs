@@ -177,7 +177,7 @@ fn report_coverage(cases: &Cases, summary: &mut Summary) {
     };
     let size = cases.sweep_size;
     let run = count(false, is_decided);
-    let undecided = count(false, is_undecided);
+    let undecided = count(false, CaseStatus::is_undecided);
     let skipped = count(false, |status| *status == CaseStatus::Skipped);
     let unsupported = count(false, |status| *status == CaseStatus::Unsupported);
     let unreached = size.saturating_sub(run + undecided + skipped + unsupported);
@@ -212,12 +212,5 @@ fn report_coverage(cases: &Cases, summary: &mut Summary) {
 }
 
 fn is_decided(status: &CaseStatus) -> bool {
-    matches!(status, CaseStatus::Passed | CaseStatus::Failed(_)) && !is_undecided(status)
-}
-
-fn is_undecided(status: &CaseStatus) -> bool {
-    match status {
-        CaseStatus::Failed(failure) => failure.is_partial,
-        other => *other == CaseStatus::Undecided,
-    }
+    matches!(status, CaseStatus::Passed | CaseStatus::Failed(_)) && !status.is_undecided()
 }
