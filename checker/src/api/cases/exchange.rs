@@ -6,7 +6,7 @@ use crate::api::request::Request;
 use crate::api::response::{Outcome, Reason, Responses};
 use crate::api::role::Role;
 use crate::api::support::Support;
-use crate::api::value::Item;
+use crate::api::value::{Item, Text};
 
 #[derive(Debug, Clone, Copy)]
 pub struct Exchange<'a> {
@@ -67,11 +67,11 @@ impl Exchange<'_> {
         Some(read.pages.iter().flat_map(|page| &page.items).cloned().collect())
     }
 
-    /// Whether a poll returned records, and no error.
+    /// The shard and the sequence number of each record that a poll returned.
     #[must_use]
-    pub fn has_records(&self) -> bool {
-        let Outcome::Response(response) = self.outcome else { return false };
-        !response.records.is_empty() && response.error().is_none()
+    pub fn record_positions(&self) -> Vec<(Text, Text)> {
+        let Outcome::Response(response) = self.outcome else { return Vec::new() };
+        response.records.iter().map(|record| (record.shard.clone(), record.sequence_number.clone())).collect()
     }
 
     pub(super) fn has_lost_connection(&self) -> bool {

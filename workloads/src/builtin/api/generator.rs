@@ -9,6 +9,7 @@ mod queue;
 mod schedule;
 mod slot;
 mod steps;
+mod stream_position;
 
 use std::collections::VecDeque;
 use std::sync::Arc;

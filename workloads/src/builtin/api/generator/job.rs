@@ -87,6 +87,9 @@ impl Job {
         for slot in &mut self.slots {
             let is_written = exchange.request.writes().iter().any(|write| write.table == slot.schema.name);
             slot.may_get_late_write |= is_written && exchange.is_indeterminate();
+            if self.steps.is_some() && exchange.request.tables().any(|name| *name == slot.schema.name) {
+                slot.stream.note_records(exchange);
+            }
         }
         if self.is_parked() && !was_parked {
             shared.patience.parked += 1;

@@ -9,13 +9,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use growler_checker::internal::api::{
-    AttributeValue, Call, Change, Exchange, Item, IteratorType, Poll, Request, Role, Schema, Search, Text,
-    Type, Write,
+    AttributeValue, Call, Change, Exchange, Item, Request, Role, Schema, Search, Text, Type, Write,
 };
+
+use super::stream_position::StreamPosition;
 
 /// The most deletes in a BatchWriteItem.
 const BATCH: usize = 25;
-/// Failed requests in a row after which a table is taken to be broken.
+/// Server errors after which a table is taken to be broken.
 const ERRORS_MAX: u32 = 3;
 
 /// What a case needs of one table.
@@ -68,7 +69,7 @@ pub(super) struct Slot {
     pub(super) kept: Vec<Item>,
     kept_types: HashSet<Type>,
     empty_indexes: BTreeSet<Text>,
-    is_drained: bool,
+    pub(super) stream: StreamPosition,
     errors: u32,
 }
 
@@ -87,7 +88,7 @@ impl Slot {
             kept: Vec::new(),
             kept_types: HashSet::new(),
             empty_indexes: BTreeSet::new(),
-            is_drained: false,
+            stream: StreamPosition::default(),
             errors: 0,
         }
     }
@@ -106,7 +107,7 @@ impl Slot {
     pub(super) fn note_use(&mut self, mut keys: Vec<Item>, state: State, resting: Option<&Item>) {
         self.state = self.state.max(state);
         self.empty_indexes.clear();
-        self.is_drained = false;
+        self.stream.note_use();
 
         if let Some(item) = resting.filter(|item| {
             state == State::Used && item.values().any(|value| !self.kept_types.contains(&value.kind()))
@@ -135,7 +136,7 @@ impl Slot {
 
         let is_unfit =
             (need.is_empty && self.may_get_late_write) || (need.is_unused && self.state != State::Unused);
-        if is_unfit || self.state >= State::Broken {
+        if is_unfit || self.stream.is_lost() || self.state >= State::Broken {
             return Some(Upkeep::Replace);
         }
         self.clean_up(need).map(|call| Upkeep::Send(Arc::new(call.into()), Role::Upkeep))
@@ -154,16 +155,11 @@ impl Slot {
             Some(self.scan(None))
         } else if unverified.is_some() {
             Some(self.scan(unverified))
+        } else if need.is_drained {
+            self.stream.next_poll(&self.schema.name).map(Call::Poll)
         } else {
-            (need.is_drained && !self.is_drained).then(|| self.drain())
+            None
         }
-    }
-
-    /// An earlier case may have broken the open iterators, as a cancelled transaction does on moto. A new one
-    /// repeats the last record, which shows that it skips none.
-    fn drain(&self) -> Call {
-        let iterator = (self.state != State::Unused).then_some(IteratorType::AtSequenceNumber);
-        Call::Poll(Poll { table: self.schema.name.clone(), iterator, deadline: None })
     }
 
     fn delete(&self, key: &Item) -> Write {
@@ -186,9 +182,12 @@ impl Slot {
             return false;
         }
 
-        let is_resumption = matches!(exchange.request.call, Call::Poll(Poll { iterator: Some(_), .. }));
-        let is_stuck = is_resumption && exchange.is_calm && !exchange.is_answered();
-        self.errors = if exchange.has_server_error() || is_stuck { self.errors + 1 } else { 0 };
+        if matches!(exchange.request.call, Call::Poll(_)) {
+            self.stream.complete(exchange);
+            return false;
+        }
+
+        self.errors = if exchange.has_server_error() { self.errors + 1 } else { 0 };
 
         if !exchange.is_answered() && self.errors < ERRORS_MAX {
             return false;
@@ -201,8 +200,6 @@ impl Slot {
             }
             Call::Write(_) => drop(self.strays.pop()),
             Call::BatchWrite(deletes) => drop(self.leftovers.drain(..deletes.len())),
-            Call::Poll(_) if is_resumption && !exchange.has_records() => self.state = State::Broken,
-            Call::Poll(_) => self.is_drained = true,
             Call::Search(Search { index: None, .. }) => self.note_items(exchange.scanned_items()),
             Call::Search(Search { index: Some(index), .. }) => match exchange.scanned_items() {
                 Some(entries) if entries.is_empty() => _ = self.empty_indexes.insert(index.clone()),
@@ -226,50 +223,5 @@ impl Slot {
             _ => State::Swept,
         };
         self.strays = keys;
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use growler_checker::internal::api::Outcome;
-    use serde_json::{Value, json};
-
-    use super::*;
-    use crate::builtin::api::tables;
-
-    fn response(body: Value) -> Outcome {
-        Outcome::Response(serde_json::from_value(body).unwrap())
-    }
-
-    /// The iterator of the polls before a case, and the upkeep that follows if all of them end in this way.
-    fn drained(state: State, outcome: &Outcome) -> (Option<IteratorType>, Option<Upkeep>) {
-        let schema = &tables::schemas()[0];
-        let mut slot = Slot { state, ..Slot::new(0, &schema.name, schema) };
-        let need = Need { is_drained: true, ..Need::default() };
-
-        let mut iterator = None;
-        for _ in 0..ERRORS_MAX {
-            let Some(Upkeep::Send(request, role)) = &slot.upkeep(Some(&need)) else { break };
-            let Call::Poll(poll) = &request.call else { panic!("{request:?}") };
-            iterator = poll.iterator;
-            let exchange = Exchange { op: 0, request, role, outcome, error: None, is_calm: true };
-            slot.complete(&exchange, Duration::ZERO);
-        }
-        (iterator, slot.upkeep(Some(&need)))
-    }
-
-    #[test]
-    fn a_case_inherits_no_iterator() {
-        let repeated = response(json!({"Records": [{"Shard": "s", "SequenceNumber": "1"}]}));
-        assert!(matches!(drained(State::Used, &repeated), (Some(IteratorType::AtSequenceNumber), None)));
-    }
-
-    #[test]
-    fn a_stream_that_cannot_be_resumed_is_replaced_once() {
-        for outcome in [json!({"Error": "ValidationException"}), json!({"Records": []})].map(response) {
-            assert!(matches!(drained(State::Used, &outcome), (_, Some(Upkeep::Replace))));
-            assert!(matches!(drained(State::Unused, &outcome), (None, None)));
-        }
-        assert!(matches!(drained(State::Used, &Outcome::Failed), (_, Some(Upkeep::Replace))));
     }
 }
