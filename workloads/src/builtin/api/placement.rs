@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, HashSet};
 
 use growler_checker::internal::api::AttributeValue::{B, N, S};
 use growler_checker::internal::api::{
-    AttributeValue, Call, Condition, Get, Item, Operand, Request, Text, Write,
+    AttributeValue, Call, Condition, Get, Item, Operand, Request, Syntax, Text, Write,
 };
 
 use super::case::{Case, Scope, reads_across_partitions};
@@ -38,7 +38,13 @@ pub(super) fn takes_prefix(case: &Case) -> bool {
 }
 
 pub(super) fn needs_empty_tables(case: &Case) -> bool {
-    !takes_prefix(case) || case.steps.iter().any(reads_across_partitions)
+    !takes_prefix(case) || case.steps.iter().any(may_meet_other_items)
+}
+
+/// moto applies the WHERE of a SELECT to every item, so those of earlier cases would change the outcome.
+fn may_meet_other_items(request: &Request) -> bool {
+    let is_select = request.syntax == Syntax::Partiql && matches!(request.call, Call::Search(_));
+    is_select || reads_across_partitions(request)
 }
 
 fn admits_prefix(value: &AttributeValue) -> bool {
@@ -140,6 +146,20 @@ impl Placement<'_> {
             S(text) | N(text) => *text = format!("{prefix}{text}").into(),
             B(binary) => binary.0 = [prefix.as_bytes(), &binary.0].concat(),
             _ => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::builtin::api::selection;
+
+    #[test]
+    fn a_select_meets_no_item_of_another_case() {
+        for (syntax, is_isolated) in [("partiql", true), ("expression", false)] {
+            let case = selection::find(&format!("comparison/contains/dot/filter/{syntax}")).unwrap();
+            assert_eq!(needs_empty_tables(&case), is_isolated, "{syntax}");
         }
     }
 }
