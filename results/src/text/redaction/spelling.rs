@@ -56,7 +56,7 @@ impl Pattern {
     /// The occurrences of its last [`CHARS_MIN`] or more characters at `start`.
     fn find_tails(&self, text: &str, start: usize) -> impl Iterator<Item = Range<usize>> {
         let cuts = self.secret.char_indices().rev().skip(CHARS_MIN - 1);
-        let matching = cuts.filter(move |(_, first)| text[start..].starts_with(*first));
+        let matching = cuts.filter(move |(_, first)| !spelling_lengths(*first, &text[start..]).is_empty());
         matching.filter_map(move |(cut, _)| Some(start..end_from(&self.secret[cut..], text, start)?))
     }
 }
@@ -81,7 +81,7 @@ fn end_from(secret: &str, text: &str, start: usize) -> Option<usize> {
             next.extend(spelling_lengths(c, &text[end..]).into_iter().map(|length| end + length));
         }
         if next.is_empty() {
-            return ends.into_iter().find(|&end| matched >= CHARS_MIN && text[end..].starts_with('…'));
+            return ends.into_iter().find(|&end| matched >= CHARS_MIN && is_cut_off(&text[end..]));
         }
 
         next.sort_unstable();
@@ -89,6 +89,12 @@ fn end_from(secret: &str, text: &str, start: usize) -> Option<usize> {
         ends = next;
     }
     ends.pop()
+}
+
+/// Whether a text begins with an ellipsis, or with an escape that one cuts short.
+fn is_cut_off(rest: &str) -> bool {
+    let escape_chars = if rest.starts_with(begins_escape) { ESCAPE_CHARS_MAX } else { 0 };
+    rest.chars().take(escape_chars + 1).any(|c| c == '…')
 }
 
 fn begins_escape(c: char) -> bool {
@@ -177,6 +183,8 @@ mod tests {
         for (text, redacted) in [
             ("got 012345678…", "got REDACTED…"),
             ("got …89&abcdefgh, b", "got …REDACTED, b"),
+            ("got 0123456789%2…", "got REDACTED%2…"),
+            ("got …%26abcdefgh", "got …REDACTED"),
             ("got …mp;abcdefgh", "got …mp;REDACTED"),
             ("got …6789%26abcd…", "got …REDACTED…"),
             ("got …bcdefgh", "got …bcdefgh"),
