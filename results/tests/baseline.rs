@@ -454,3 +454,9 @@ fn an_update_names_the_cases_that_it_could_not_decide() {
     let note = "not recorded: timeouts, errors or a cap left 2 cases undecided, such as b";
     assert!(details.contains(&note.to_owned()), "{details:?}");
 }
+
+#[test]
+fn a_case_that_began_is_named_before_one_that_was_not_reached() {
+    let results = gate(&cases("a b c"), cases("b c=undecided"), &SWEEP);
+    assert_eq!(results.baseline.unwrap().undecided, ["c", "a"]);
+}

@@ -123,6 +123,12 @@ impl Features {
         Self(self.0 & Self::OPERATIONS)
     }
 
+    /// A poll consists of several requests, and the history does not say which one was rejected.
+    pub(crate) fn rejected_request(self) -> String {
+        let others = if self.has(Feature::GetRecords) { "DescribeStream, GetShardIterator or " } else { "" };
+        format!("{others}{self}")
+    }
+
     pub(super) fn without_operations(self) -> Self {
         Self(self.0 & !Self::OPERATIONS)
     }

@@ -17,9 +17,9 @@ pub struct Changes {
     pub unsupported: Vec<String>,
     /// Features that the server had in the baseline, and now lacks. They count as new.
     pub lost_features: Vec<String>,
-    /// Recorded cases that the run did not decide.
+    /// Recorded cases that the run did not decide. Those that it began come first.
     pub undecided: Vec<String>,
-    /// Cases of the sweep that the baseline lacks, and that the run began but did not decide.
+    /// Cases of the sweep that the run began but did not decide, sorted by id.
     pub unfinished: Vec<String>,
     /// Features that the server had in the baseline, and that it now neither served nor rejected.
     pub undecided_features: Vec<String>,

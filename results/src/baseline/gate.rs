@@ -79,13 +79,14 @@ impl Gate {
         changes.new.retain(|change| !is_permitted_anomaly(&change.name, evaluation, permits));
 
         for case in case_outcomes(evaluation) {
-            if case.status.is_undecided() && !case.is_random && !self.record.recorded.contains(&case.id) {
+            if case.status.is_undecided() && !case.is_random {
                 changes.unfinished.push(case.id.clone());
             }
             if !self.is_permitted_case(case, permits) {
                 self.compare_case(case, permits, &mut changes);
             }
         }
+        changes.undecided.index_sort_by_key(|id| changes.unfinished.binary_search(id).is_err());
         changes.new.index_sort_by_key(rank);
         changes.unrecorded.index_sort_by_key(rank);
         changes.added.index_sort_by_key(rank);

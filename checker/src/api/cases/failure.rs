@@ -38,7 +38,7 @@ pub struct Failure {
     /// An index or stream lacked something at a deadline that is no bound.
     pub is_overdue: bool,
     /// It is a violation, and a step before it was not judged.
-    pub follows_undecided_step: bool,
+    pub(crate) follows_undecided_step: bool,
     /// These requests showed it again on fresh keys.
     pub is_reproduced: bool,
     /// None of them can be left out.

@@ -140,10 +140,9 @@ pub fn headline(kind: Kind, features: Features) -> String {
         Kind::MissingTable => "A table is gone".to_owned(),
         Kind::ServerCrash => format!("The server crashed on {features}"),
         Kind::InvalidRequestAccepted(reason) => format!("A request with {} was accepted", reason.describe()),
-        Kind::ValidRequestRejected if features.has(Feature::GetRecords) => {
-            format!("A valid {features} was rejected, or the GetShardIterator or DescribeStream before it")
+        Kind::ValidRequestRejected => {
+            format!("A valid {} was rejected, or an option of it ignored", features.rejected_request())
         }
-        Kind::ValidRequestRejected => format!("A valid {features} was rejected, or an option of it ignored"),
         Kind::WrongErrorType(Some(reason)) => {
             format!("A request with {} got the wrong error", reason.describe())
         }

@@ -166,9 +166,10 @@ fn warning(failure: &Failure) -> (&'static str, String) {
         Kind::InvalidRequestAccepted(reason) => {
             ("invalid requests that were accepted", format!("{operation} with {}", reason.describe()))
         }
-        Kind::ValidRequestRejected => {
-            ("valid requests that were rejected", format!("{}: {actual}", failure.features))
-        }
+        Kind::ValidRequestRejected => (
+            "valid requests that were rejected",
+            format!("{}: {actual}", failure.features.rejected_request()),
+        ),
         Kind::WrongResponseShape => (
             "responses of another shape than DynamoDB's",
             format!("{operation}: {}", compare(&failure.difference)),

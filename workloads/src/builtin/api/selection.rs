@@ -153,14 +153,7 @@ impl Selection {
 
     pub(super) fn is_known(&self, id: &str, failure: &Failure) -> bool {
         let known = self.plan.known.get(id).filter(|_| self.plan.only.is_none());
-        let Some(known) = known else { return false };
-
-        let signature = failure.signature();
-        if failure.follows_undecided_step {
-            known.signature.contains(&signature.primary)
-        } else {
-            known.signature.covers(&signature)
-        }
+        known.is_some_and(|known| known.signature.contains(&failure.signature().primary))
     }
 
     /// Whether the full wait for its index or stream would tell nothing new.
