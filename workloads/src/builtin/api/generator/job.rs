@@ -161,13 +161,13 @@ fn need(task: &Task, slot: &Slot, ledger: &Ledger) -> Need {
             Call::Search(search) if search.table == slot.logical && need.is_empty => {
                 need.indexes.extend(search.index.clone().filter(|name| slot.schema.index(name).is_some()));
             }
-            Call::Poll(poll) => need.is_drained |= poll.table == slot.logical,
+            Call::Poll(poll) => need.reads_stream |= poll.table == slot.logical,
             _ => {}
         }
     }
 
     // The server remembers the stream records and the idempotency tokens of a key.
-    let is_remembered = need.is_drained || case.steps.iter().any(|step| step.token.is_some());
+    let is_remembered = need.reads_stream || case.steps.iter().any(|step| step.token.is_some());
     let mut writes = case.steps.iter().flat_map(Request::writes);
     let reuses_keys = is_remembered
         && !takes_prefix(case)

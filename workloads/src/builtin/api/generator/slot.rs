@@ -16,7 +16,7 @@ use super::stream_position::StreamPosition;
 
 /// The most deletes in a BatchWriteItem.
 const BATCH: usize = 25;
-/// Server errors after which a table is taken to be broken.
+/// Server errors in a row after which a table is taken to be broken.
 const ERRORS_MAX: u32 = 3;
 
 /// What a case needs of one table.
@@ -27,8 +27,8 @@ pub(super) struct Need {
     pub(super) is_unused: bool,
     /// The indexes that must be empty too.
     pub(super) indexes: BTreeSet<Text>,
-    /// Its stream has been read to the end.
-    pub(super) is_drained: bool,
+    /// The case reads its stream.
+    pub(super) reads_stream: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -155,7 +155,7 @@ impl Slot {
             Some(self.scan(None))
         } else if unverified.is_some() {
             Some(self.scan(unverified))
-        } else if need.is_drained {
+        } else if need.reads_stream {
             self.stream.next_poll(&self.schema.name).map(Call::Poll)
         } else {
             None

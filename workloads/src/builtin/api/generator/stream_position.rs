@@ -1,18 +1,19 @@
 //! How far a table's stream has been read, and the polls that resume it for the next case.
 //!
 //! An earlier case may have broken the open iterators, as a cancelled transaction does on moto. So each case gets new ones.
-//! They must repeat the last record, since iterators that start late would fail whichever case comes next.
+//! They must repeat the last record, since iterators that start late would fail whichever case comes next. If they do
+//! not, or its shard has closed, the table is replaced.
 
-use growler_checker::internal::api::{Exchange, IteratorType, Poll, Text};
+use growler_checker::internal::api::{Exchange, IteratorType, Outcome, Poll, Text};
 
-/// The polls within which the last record must come again. Empty pages may precede it. A job ends after eight failed
-/// requests, so this is fewer.
+/// The polls within which the last record must come again. Empty pages may precede it.
 const POLLS_MAX: u32 = 7;
 
 #[derive(Debug, Default)]
 pub(super) struct StreamPosition {
     /// Its shard and sequence number.
     last_record: Option<(Text, Text)>,
+    is_used: bool,
     phase: Phase,
     polls: u32,
 }
@@ -22,7 +23,7 @@ enum Phase {
     #[default]
     Opening,
     Reading,
-    Drained,
+    Resumed,
     Lost,
 }
 
@@ -31,6 +32,7 @@ impl StreamPosition {
     pub(super) fn note_use(&mut self) {
         self.phase = Phase::Opening;
         self.polls = 0;
+        self.is_used = true;
     }
 
     pub(super) fn note_records(&mut self, exchange: &Exchange<'_>) {
@@ -48,29 +50,32 @@ impl StreamPosition {
             Phase::Opening if self.last_record.is_some() => Some(IteratorType::AtSequenceNumber),
             Phase::Opening => Some(IteratorType::TrimHorizon),
             Phase::Reading => None,
-            Phase::Drained | Phase::Lost => return None,
+            Phase::Resumed | Phase::Lost => return None,
         };
         Some(Poll { table: table.clone(), iterator, deadline: None })
     }
 
-    /// Takes the result of its poll. Throttling and a refused connection say nothing about the stream.
+    /// Takes the result of its poll. One that fails during a fault says nothing about the stream.
     pub(super) fn complete(&mut self, exchange: &Exchange<'_>) {
-        let is_answered = exchange.is_answered();
-        self.polls +=
-            u32::from(is_answered || exchange.has_server_error() || exchange.error == Some("timeout"));
-        let is_exhausted = self.polls >= POLLS_MAX;
+        self.polls += u32::from(exchange.is_answered() || exchange.has_server_error() || exchange.is_calm);
+        let is_repeated =
+            self.last_record.as_ref().is_none_or(|last| exchange.record_positions().contains(last));
 
-        self.phase = match &self.last_record {
-            // A new table would do no better, so the case reports what is wrong.
-            None if is_answered || is_exhausted => Phase::Drained,
-            Some(last) if exchange.record_positions().contains(last) => Phase::Drained,
-            _ if is_exhausted => Phase::Lost,
-            _ if is_answered => Phase::Reading,
+        self.phase = match exchange.outcome {
+            Outcome::Response(response) if response.error().is_some() => self.given_up(),
+            Outcome::Response(_) if is_repeated => Phase::Resumed,
+            _ if self.polls >= POLLS_MAX => self.given_up(),
+            Outcome::Response(response) if !response.unfinished => Phase::Reading,
             _ => self.phase,
         };
-        if self.phase == Phase::Drained {
+        if self.phase == Phase::Resumed {
             self.note_records(exchange);
         }
+    }
+
+    /// A new table would do no better than an unused one, so there the case reports what is wrong.
+    fn given_up(&self) -> Phase {
+        if self.is_used { Phase::Lost } else { Phase::Resumed }
     }
 }
 
@@ -78,32 +83,35 @@ impl StreamPosition {
 mod tests {
     use std::sync::Arc;
 
-    use growler_checker::internal::api::{Call, Outcome, Role};
+    use growler_checker::internal::api::{Call, Role};
     use serde_json::json;
 
     use super::*;
 
-    /// Each word is the result of a poll: a record's number, `-` for an empty page, or an error. Returns the iterators.
+    /// An empty page, a rejection, an unfinished poll, a record's number or an error.
+    fn outcome_of(word: &str) -> Outcome {
+        let body = match word {
+            "-" => json!({}),
+            "rejected" => json!({"Error": "ValidationException"}),
+            "part" => json!({"Records": [{"Shard": "other", "SequenceNumber": "1"}], "Unfinished": true}),
+            "1" | "2" => json!({"Records": [{"Shard": "s", "SequenceNumber": word}]}),
+            _ => return Outcome::Failed,
+        };
+        Outcome::Response(serde_json::from_value(body).unwrap())
+    }
+
+    /// Returns the iterators of the polls with these results.
     fn resume(position: &mut StreamPosition, results: &str) -> Vec<IteratorType> {
-        position.note_use();
         let mut iterators = Vec::new();
         for word in results.split_whitespace() {
             let poll = position.next_poll(&"t".into()).unwrap();
             iterators.extend(poll.iterator);
 
-            let record = (word != "-").then(|| json!({"Shard": "s", "SequenceNumber": word}));
-            let response = serde_json::from_value(json!({"Records": Vec::from_iter(record)})).unwrap();
-            let error = Some(word).filter(|word| word.len() > 1);
-            let outcome = &if error.is_some() { Outcome::Failed } else { Outcome::Response(response) };
             let request = &Arc::new(Call::Poll(poll).into());
-            position.complete(&Exchange {
-                op: 0,
-                request,
-                role: &Role::Upkeep,
-                outcome,
-                error,
-                is_calm: false,
-            });
+            let outcome = &outcome_of(word);
+            let error = matches!(outcome, Outcome::Failed).then_some("timeout");
+            let is_calm = word != "fault";
+            position.complete(&Exchange { op: 0, request, role: &Role::Upkeep, outcome, error, is_calm });
         }
         iterators
     }
@@ -111,30 +119,34 @@ mod tests {
     #[test]
     fn a_case_gets_new_iterators_that_repeat_the_last_record() {
         for (results, opened, phase) in [
-            ("1", 1, Phase::Drained),
-            ("- - - 1", 1, Phase::Drained),
-            ("timeout 1", 2, Phase::Drained),
-            (&"2 ".repeat(POLLS_MAX as usize), 1, Phase::Lost),
-            (&"timeout ".repeat(POLLS_MAX as usize), POLLS_MAX as usize, Phase::Lost),
-            (&"ThrottlingException ".repeat(20), 20, Phase::Opening),
+            ("1", 1, Phase::Resumed),
+            ("- - - 1", 1, Phase::Resumed),
+            ("timeout part 1", 3, Phase::Resumed),
+            ("rejected", 1, Phase::Lost),
+            ("2 - - - - - -", 1, Phase::Lost),
+            (&"timeout ".repeat(7), 7, Phase::Lost),
+            (&"fault ".repeat(20), 20, Phase::Opening),
         ] {
             let mut position = StreamPosition::default();
             assert_eq!(resume(&mut position, "1"), [IteratorType::TrimHorizon]);
-            assert_eq!(
-                resume(&mut position, results),
-                vec![IteratorType::AtSequenceNumber; opened],
-                "{results}"
-            );
+
+            position.note_use();
+            let iterators = resume(&mut position, results);
+            assert_eq!(iterators, vec![IteratorType::AtSequenceNumber; opened], "{results}");
             assert_eq!(position.phase, phase, "{results}");
         }
     }
 
     #[test]
-    fn a_stream_that_never_gave_a_record_is_not_lost() {
-        for results in ["-", &"http-500 ".repeat(POLLS_MAX as usize)] {
+    fn an_unreadable_stream_is_lost_only_if_a_case_may_have_broken_it() {
+        for results in ["rejected", &"timeout ".repeat(7)] {
             let mut position = StreamPosition::default();
             resume(&mut position, results);
-            assert_eq!(position.phase, Phase::Drained, "{results}");
+            assert_eq!(position.phase, Phase::Resumed, "{results}");
+
+            position.note_use();
+            resume(&mut position, results);
+            assert!(position.is_lost(), "{results}");
         }
     }
 }
