@@ -37,14 +37,18 @@ pub(super) fn takes_prefix(case: &Case) -> bool {
     case.scope == Scope::Items || (case.polls() && partitions.all(admits_prefix))
 }
 
-pub(super) fn needs_empty_tables(case: &Case) -> bool {
-    !takes_prefix(case) || case.steps.iter().any(may_meet_other_items)
+/// Whether it names keys or reads items outside the partitions of a prefix.
+pub(super) fn uses_whole_tables(case: &Case) -> bool {
+    !takes_prefix(case) || case.steps.iter().any(reads_across_partitions)
 }
 
-/// moto applies the WHERE of a SELECT to every item, so those of earlier cases would change the outcome.
-fn may_meet_other_items(request: &Request) -> bool {
-    let is_select = request.syntax == Syntax::Partiql && matches!(request.call, Call::Search(_));
-    is_select || reads_across_partitions(request)
+/// moto applies the WHERE of a query to every item, so those of earlier cases would change the outcome.
+pub(super) fn needs_empty_tables(case: &Case) -> bool {
+    uses_whole_tables(case) || case.steps.iter().any(is_partiql_query)
+}
+
+fn is_partiql_query(request: &Request) -> bool {
+    request.syntax == Syntax::Partiql && matches!(request.call, Call::Search(_))
 }
 
 fn admits_prefix(value: &AttributeValue) -> bool {

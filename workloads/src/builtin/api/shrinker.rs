@@ -50,7 +50,7 @@ impl Shrinker {
 
         Self {
             id: case.id.clone(),
-            scope: if placement::needs_empty_tables(case) { Scope::Table } else { Scope::Items },
+            scope: if placement::uses_whole_tables(case) { Scope::Table } else { Scope::Items },
             current: best.clone(),
             best,
             failure: failure.clone(),

@@ -12,7 +12,9 @@ use super::pool::Pool;
 use super::queue::Task;
 use super::slot::{Need, Slot, State, Upkeep};
 use super::steps::Steps;
-use crate::builtin::api::placement::{Placement, Prefixes, needs_empty_tables, takes_prefix};
+use crate::builtin::api::placement::{
+    Placement, Prefixes, needs_empty_tables, takes_prefix, uses_whole_tables,
+};
 
 /// Requests of the upkeep that may fail in a row.
 const FAILURES_MAX: u32 = 8;
@@ -173,7 +175,7 @@ fn need(task: &Task, slot: &Slot, ledger: &Ledger) -> Need {
         && !takes_prefix(case)
         && writes.any(|write| ledger.has_written(&slot.schema.name, write));
 
-    need.is_unused = reuses_keys || (need.is_empty && task.purpose().needs_fresh_keys());
+    need.is_unused = reuses_keys || (uses_whole_tables(case) && task.purpose().needs_fresh_keys());
     need
 }
 
