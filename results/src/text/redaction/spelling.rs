@@ -94,7 +94,7 @@ fn end_from(secret: &str, text: &str, start: usize) -> Option<usize> {
 /// Whether a text begins with an ellipsis, or with an escape that one cuts short.
 fn is_cut_off(rest: &str) -> bool {
     let escape_chars = if rest.starts_with(begins_escape) { ESCAPE_CHARS_MAX } else { 0 };
-    rest.chars().take(escape_chars + 1).any(|c| c == '…')
+    rest.chars().take(escape_chars + 1).take_while(|c| !c.is_whitespace()).any(|c| c == '…')
 }
 
 fn begins_escape(c: char) -> bool {
@@ -185,6 +185,7 @@ mod tests {
             ("got …89&abcdefgh, b", "got …REDACTED, b"),
             ("got 0123456789%2…", "got REDACTED%2…"),
             ("got …%26abcdefgh", "got …REDACTED"),
+            ("'01234567' not…", "'01234567' not…"),
             ("got …mp;abcdefgh", "got …mp;REDACTED"),
             ("got …6789%26abcd…", "got …REDACTED…"),
             ("got …bcdefgh", "got …bcdefgh"),
