@@ -1,9 +1,10 @@
 //! `--baseline`, `--baseline-update` and `--case` from the command line. `results/tests/baseline.rs` has the rules.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
 
 use growler_results::internal::Record;
 use serde_json::{Value, json};
@@ -30,6 +31,20 @@ fn api_record(baseline: &Path) -> Record {
 /// A store whose bugs strike every time.
 fn defective_store() -> Store {
     Store::start(&["--nodes", "1", "--bug=update-reads-own-writes", "--bug=parentheses-ignored"])
+}
+
+/// Runs a Python program in front of a store, and returns it with its port.
+fn start_relay(program: &str, store: &Store, arguments: &[&str]) -> (Child, String) {
+    let (_, upstream) = store.url().rsplit_once(':').unwrap();
+    let mut relay = Command::new("python3")
+        .args(["-c", program, upstream])
+        .args(arguments)
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let port = BufReader::new(relay.stdout.take().unwrap()).lines().next().unwrap().unwrap();
+    (relay, port)
 }
 
 fn report(directory: &Path, name: &str) -> String {
@@ -202,13 +217,7 @@ fn a_lost_server_leaves_suspects_which_the_next_update_runs_alone() {
     let directory = tempfile::tempdir().unwrap();
     let here = directory.path();
     let store = Store::start(&["--nodes", "1"]);
-    let (_, upstream) = store.url().rsplit_once(':').unwrap();
-    let mut relay = Command::new("python3")
-        .args(["-c", include_str!("../support/crashing_relay.py"), upstream])
-        .stdout(Stdio::piped())
-        .spawn()
-        .unwrap();
-    let port = BufReader::new(relay.stdout.take().unwrap()).lines().next().unwrap().unwrap();
+    let (mut relay, port) = start_relay(include_str!("../support/crashing_relay.py"), &store, &[]);
 
     let test = format!(
         "test --endpoint http://127.0.0.1:{port} --workload api --time 5m --max-requests 1200 {FLOORS}"
@@ -237,4 +246,36 @@ fn a_lost_server_leaves_suspects_which_the_next_update_runs_alone() {
             "{case}"
         );
     }
+}
+
+#[test]
+fn a_case_is_not_blamed_for_an_iterator_that_an_earlier_one_broke() {
+    let mut record = Record::default();
+    let ids = growler_workloads::internal::sweep_ids().map(str::to_owned);
+    (record.recorded, record.skip) = ids.partition(|id| id.starts_with("stream/image/"));
+
+    for (iterator, table_count) in
+        [("AT_SEQUENCE_NUMBER", 1), ("AFTER_SEQUENCE_NUMBER", record.recorded.len())]
+    {
+        let directory = tempfile::tempdir().unwrap();
+        let here = directory.path();
+        fs::write(here.join("b.json"), json!({"workloads": {"api": record}}).to_string()).unwrap();
+        let store = Store::start(&["--nodes", "1"]);
+        let (mut relay, port) = start_relay(include_str!("../support/stream_relay.py"), &store, &[iterator]);
+
+        let test =
+            format!("test --endpoint http://127.0.0.1:{port} --workload api --time 1s --seed 1 {FLOORS}");
+        exits_with(0, here, &format!("{test} --baseline b.json"));
+        relay.wait().unwrap();
+
+        let history = report(here, "history.jsonl");
+        let steps = history.lines().filter(|line| line.contains(r#""case":"stream/image/"#));
+        let tables: BTreeSet<_> = steps.filter_map(polled_table).collect();
+        assert_eq!(tables.len(), table_count, "{iterator}: {tables:?}");
+    }
+}
+
+fn polled_table(line: &str) -> Option<String> {
+    let event: Value = line.parse().unwrap();
+    event["value"]["request"]["call"]["poll"]["table"].as_str().map(str::to_owned)
 }
