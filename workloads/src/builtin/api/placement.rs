@@ -42,7 +42,7 @@ pub(super) fn uses_whole_tables(case: &Case) -> bool {
     !takes_prefix(case) || case.steps.iter().any(reads_across_partitions)
 }
 
-/// moto applies the WHERE of a query to every item, so those of earlier cases would change the outcome.
+/// moto applies the WHERE of a PartiQL query to every item, so those of earlier cases would change the outcome.
 pub(super) fn needs_empty_tables(case: &Case) -> bool {
     uses_whole_tables(case) || case.steps.iter().any(is_partiql_query)
 }
@@ -164,6 +164,7 @@ mod tests {
         for (syntax, is_isolated) in [("partiql", true), ("expression", false)] {
             let case = selection::find(&format!("comparison/contains/dot/filter/{syntax}")).unwrap();
             assert_eq!(needs_empty_tables(&case), is_isolated, "{syntax}");
+            assert!(!uses_whole_tables(&case), "{syntax}");
         }
     }
 }

@@ -27,6 +27,11 @@ enum Phase {
     Lost,
 }
 
+/// Whether a request got a response, and a poll got one from every shard.
+pub(super) fn is_finished(exchange: &Exchange<'_>) -> bool {
+    matches!(exchange.outcome, Outcome::Response(response) if !response.unfinished)
+}
+
 impl StreamPosition {
     /// A case has used the table.
     pub(super) fn note_use(&mut self) {
@@ -55,9 +60,10 @@ impl StreamPosition {
         Some(Poll { table: table.clone(), iterator, deadline: None })
     }
 
-    /// Takes the result of its poll. One that fails during a fault says nothing about the stream.
+    /// Takes the result of its poll. Failures count only after the load: a fault may cause them, and the table's items must
+    /// stay for the final reads.
     pub(super) fn complete(&mut self, exchange: &Exchange<'_>) {
-        self.polls += u32::from(exchange.is_answered() || exchange.has_server_error() || exchange.is_calm);
+        self.polls += u32::from(is_finished(exchange) || exchange.is_calm);
         let is_repeated =
             self.last_record.as_ref().is_none_or(|last| exchange.record_positions().contains(last));
 
@@ -65,7 +71,7 @@ impl StreamPosition {
             Outcome::Response(response) if response.error().is_some() => self.given_up(),
             Outcome::Response(_) if is_repeated => Phase::Resumed,
             _ if self.polls >= POLLS_MAX => self.given_up(),
-            Outcome::Response(response) if !response.unfinished => Phase::Reading,
+            _ if is_finished(exchange) => Phase::Reading,
             _ => self.phase,
         };
         if self.phase == Phase::Resumed {
@@ -100,7 +106,7 @@ mod tests {
         Outcome::Response(serde_json::from_value(body).unwrap())
     }
 
-    /// Returns the iterators of the polls with these results.
+    /// Returns the iterators of the polls with these results. Those with a `!` come during a fault.
     fn resume(position: &mut StreamPosition, results: &str) -> Vec<IteratorType> {
         let mut iterators = Vec::new();
         for word in results.split_whitespace() {
@@ -108,9 +114,10 @@ mod tests {
             iterators.extend(poll.iterator);
 
             let request = &Arc::new(Call::Poll(poll).into());
+            let is_calm = !word.ends_with('!');
+            let word = word.trim_end_matches('!');
             let outcome = &outcome_of(word);
-            let error = matches!(outcome, Outcome::Failed).then_some("timeout");
-            let is_calm = word != "fault";
+            let error = matches!(outcome, Outcome::Failed).then_some(word);
             position.complete(&Exchange { op: 0, request, role: &Role::Upkeep, outcome, error, is_calm });
         }
         iterators
@@ -125,9 +132,14 @@ mod tests {
             ("rejected", 1, Phase::Lost),
             ("2 - - - - - -", 1, Phase::Lost),
             (&"timeout ".repeat(7), 7, Phase::Lost),
-            (&"fault ".repeat(20), 20, Phase::Opening),
+            (&"http-500 ".repeat(7), 7, Phase::Lost),
+            (&"timeout! http-500! ThrottlingException! part! ".repeat(7), 28, Phase::Opening),
         ] {
             let mut position = StreamPosition::default();
+            assert_eq!(resume(&mut position, "-"), [IteratorType::TrimHorizon]);
+            assert_eq!(position.phase, Phase::Resumed);
+
+            position.note_use();
             assert_eq!(resume(&mut position, "1"), [IteratorType::TrimHorizon]);
 
             position.note_use();
