@@ -161,8 +161,8 @@ mod tests {
 
     #[test]
     fn a_select_meets_no_item_of_another_case() {
-        for (syntax, is_isolated) in [("partiql", true), ("expression", false)] {
-            let case = selection::find(&format!("comparison/contains/dot/filter/{syntax}")).unwrap();
+        for (syntax, is_isolated) in [("partiql", true), ("parenthesized", false)] {
+            let case = selection::find(&format!("connective/or-in-not/011/filter/{syntax}")).unwrap();
             assert_eq!(needs_empty_tables(&case), is_isolated, "{syntax}");
             assert!(!uses_whole_tables(&case), "{syntax}");
         }
