@@ -14,6 +14,7 @@ use crate::support::schema::Schema;
 use crate::support::store::Store;
 use crate::support::{code, growler, json, latest, stderr, stdout};
 
+const FAULTY_RELAY: &str = include_str!("../support/faulty_relay.py");
 const FLOORS: &str = "--min-ok 1 --min-exposure 0 --min-sensitivity 0 --timeout 30s";
 
 /// Runs growler in `directory`, asserts its exit code, and returns its standard output and error.
@@ -261,7 +262,7 @@ fn a_case_is_not_blamed_for_an_iterator_that_an_earlier_one_broke() {
         let here = directory.path();
         fs::write(here.join("b.json"), json!({"workloads": {"api": record}}).to_string()).unwrap();
         let store = Store::start(&["--nodes", "1"]);
-        let (mut relay, port) = start_relay(include_str!("../support/stream_relay.py"), &store, &[iterator]);
+        let (mut relay, port) = start_relay(FAULTY_RELAY, &store, &["AT_SEQUENCE_NUMBER", iterator]);
 
         let test =
             format!("test --endpoint http://127.0.0.1:{port} --workload api --time 1s --seed 1 {FLOORS}");
@@ -278,4 +279,17 @@ fn a_case_is_not_blamed_for_an_iterator_that_an_earlier_one_broke() {
 fn polled_table(line: &str) -> Option<String> {
     let event: Value = line.parse().unwrap();
     event["value"]["request"]["call"]["poll"]["table"].as_str().map(str::to_owned)
+}
+
+#[test]
+fn a_select_that_leaves_its_partition_fails_only_the_case_that_fills_another() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = Store::start(&["--nodes", "1"]);
+    let (mut relay, port) = start_relay(FAULTY_RELAY, &store, &[r"AND \((.*)\)", r"AND \1"]);
+    let test = format!("test --endpoint http://127.0.0.1:{port} --workload api {FLOORS} --case");
+
+    exits_with(0, directory.path(), &format!("{test} connective/or/010/filter/partiql"));
+    let text = exits_with(1, directory.path(), &format!("{test} other-partition/filter/or/010/partiql"));
+    assert!(text.contains("wrong-read-result"), "{text}");
+    relay.wait().unwrap();
 }

@@ -13,6 +13,7 @@ mod limits;
 mod literals;
 mod members;
 mod notation;
+mod other_partitions;
 mod pages;
 mod samples;
 mod spellings;
@@ -42,6 +43,7 @@ const AREAS: &[fn(&mut Sweep)] = &[
     limits::add,
     literals::add,
     members::add,
+    other_partitions::add,
     pages::add,
     spellings::add,
     streams::add,

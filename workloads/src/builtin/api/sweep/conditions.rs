@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use growler_checker::internal::api::{
-    AttributeValue, Call, Change, Comparator, Condition, Operand, Request, Search, Style, Syntax, Type, Write,
+    AttributeValue, Call, Change, Comparator, Condition, Item, Operand, Request, Search, Style, Syntax, Type,
+    Write,
 };
 use itertools::iproduct;
 
@@ -60,6 +61,11 @@ fn tests() -> Vec<(&'static str, &'static str, Condition)> {
         ));
     }
     tests
+}
+
+/// Each operator once, with a string if it takes an operand.
+pub(super) fn string_tests() -> impl Iterator<Item = (&'static str, &'static str, Condition)> {
+    tests().into_iter().filter(|(_, operand, _)| ["S", "none"].contains(operand))
 }
 
 /// Has a condition evaluated once in each syntax. The response shows the result, so no read follows.
@@ -126,8 +132,7 @@ fn places(sweep: &mut Sweep) {
     let address = Address::first();
     let items = [("S", vec![address.store(sample(Type::S))]), ("no-item", Vec::new())];
 
-    let of_strings = tests().into_iter().filter(|(_, operand, _)| ["S", "none"].contains(operand));
-    for ((operator, operand, condition), (state, set_up)) in iproduct!(of_strings, &items) {
+    for ((operator, operand, condition), (state, set_up)) in iproduct!(string_tests(), &items) {
         let id = format!("condition/{operator}/{state}/{operand}");
         let update = address.write_if(touch(), condition.clone());
         let check =
@@ -305,11 +310,11 @@ fn paths(sweep: &mut Sweep) {
     }
 }
 
-/// The truth table of each formula.
-fn connectives(sweep: &mut Sweep) {
+/// Formulas over the attributes of [`truth_table`].
+pub(super) fn formulas() -> [(&'static str, Condition); 8] {
     use Condition::{And, Or};
     let holds = |name| equals(name, number("1"));
-    let formulas = [
+    [
         ("and", And(vec![holds("a"), holds("b"), holds("c")])),
         ("or", Or(vec![holds("a"), holds("b"), holds("c")])),
         ("and-in-or", Or(vec![holds("a"), And(vec![holds("b"), holds("c")])])),
@@ -321,11 +326,23 @@ fn connectives(sweep: &mut Sweep) {
             "between-in-and",
             And(vec![between("a", number("1"), number("2")), Or(vec![holds("b"), holds("c")])]),
         ),
-    ];
+    ]
+}
+
+/// An item for each assignment of 0 and 1 to `a`, `b` and `c`, named by those digits.
+pub(super) fn truth_table() -> Vec<(String, Item)> {
+    iproduct!(["0", "1"], ["0", "1"], ["0", "1"])
+        .map(|(a, b, c)| {
+            (format!("{a}{b}{c}"), item(&[("a", number(a)), ("b", number(b)), ("c", number(c))]))
+        })
+        .collect()
+}
+
+fn connectives(sweep: &mut Sweep) {
     let address = Address::first();
-    for ((name, formula), a, b, c) in iproduct!(formulas, ["0", "1"], ["0", "1"], ["0", "1"]) {
-        let id = format!("connective/{name}/{a}{b}{c}");
-        let put = address.put(item(&[("a", number(a)), ("b", number(b)), ("c", number(c))]));
+    for ((name, formula), (row, attributes)) in iproduct!(formulas(), truth_table()) {
+        let id = format!("connective/{name}/{row}");
+        let put = address.put(attributes);
         evaluate(sweep, &id, std::slice::from_ref(&put), &formula);
 
         let filter = Request { style: Style::Parenthesized, ..address.filter(formula).into() };

@@ -1,12 +1,13 @@
 """Relays requests to the port in its first argument until its input ends, and prints its own port.
 
-An iterator goes silent once it has delivered the last record of a case for the first time. The second argument is the
-type of iterator that the server opens in place of AT_SEQUENCE_NUMBER.
+In each request, it replaces the pattern in the second argument with the third. An iterator goes silent once it has
+delivered the last record of a case for the first time.
 """
 
 import http.client
 import http.server
 import json
+import re
 import sys
 import threading
 
@@ -38,7 +39,8 @@ class Relay(http.server.BaseHTTPRequestHandler):
 
         del self.headers["Content-Length"]
         upstream = http.client.HTTPConnection("127.0.0.1", int(sys.argv[1]))
-        upstream.request("POST", "/", request.replace(b"AT_SEQUENCE_NUMBER", sys.argv[2].encode()), dict(self.headers))
+        rewritten = re.sub(sys.argv[2].encode(), sys.argv[3].encode(), request)
+        upstream.request("POST", "/", rewritten, dict(self.headers))
         response = upstream.getresponse()
         return response.status, orphaned(response.read())
 
