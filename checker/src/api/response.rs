@@ -44,7 +44,7 @@ pub struct Response {
     pub(super) snapshots: Vec<Vec<Item>>,
     pub(super) records: Vec<Delivery>,
     /// The poll failed after these records.
-    pub unfinished: bool,
+    pub(super) unfinished: bool,
 }
 
 impl Response {

@@ -68,10 +68,12 @@ impl Exchange<'_> {
     }
 
     /// The shard and the sequence number of each record that a poll returned.
-    #[must_use]
-    pub fn record_positions(&self) -> Vec<(Text, Text)> {
-        let Outcome::Response(response) = self.outcome else { return Vec::new() };
-        response.records.iter().map(|record| (record.shard.clone(), record.sequence_number.clone())).collect()
+    pub fn record_positions(&self) -> impl Iterator<Item = (&Text, &Text)> {
+        let records = match self.outcome {
+            Outcome::Response(response) => response.records.as_slice(),
+            _ => &[],
+        };
+        records.iter().map(|record| (&record.shard, &record.sequence_number))
     }
 
     pub(super) fn has_lost_connection(&self) -> bool {
@@ -81,5 +83,11 @@ impl Exchange<'_> {
     #[must_use]
     pub fn is_answered(&self) -> bool {
         matches!(self.outcome, Outcome::Response(_))
+    }
+
+    /// Whether it got a response, and a poll got one from every shard.
+    #[must_use]
+    pub fn is_finished(&self) -> bool {
+        matches!(self.outcome, Outcome::Response(response) if !response.unfinished)
     }
 }

@@ -12,7 +12,6 @@ use super::pool::Pool;
 use super::queue::Task;
 use super::slot::{Need, Slot, State, Upkeep};
 use super::steps::Steps;
-use super::stream_position::is_finished;
 use crate::builtin::api::placement::{
     Placement, Prefixes, needs_empty_tables, takes_prefix, uses_whole_tables,
 };
@@ -84,7 +83,7 @@ impl Job {
             Some(steps) => steps.complete(exchange, &verdict, &mut shared.patience, shared.now),
             None => self.complete_upkeep(exchange, shared),
         };
-        self.failures = if is_finished(exchange) { 0 } else { self.failures + 1 };
+        self.failures = if exchange.is_finished() { 0 } else { self.failures + 1 };
         self.resumes = shared.now + wait + BACK_OFF * self.failures.saturating_sub(1);
 
         for slot in &mut self.slots {

@@ -136,7 +136,7 @@ impl Slot {
 
         let is_unfit =
             (need.is_empty && self.may_get_late_write) || (need.is_unused && self.state != State::Unused);
-        if is_unfit || self.stream.is_lost() || self.state >= State::Broken {
+        if is_unfit || self.state >= State::Broken {
             return Some(Upkeep::Replace);
         }
         self.clean_up(need).map(|call| Upkeep::Send(Arc::new(call.into()), Role::Upkeep))
@@ -183,7 +183,11 @@ impl Slot {
         }
 
         if matches!(exchange.request.call, Call::Poll(_)) {
-            self.stream.complete(exchange);
+            let is_lost = self.stream.complete(exchange).is_err();
+            // A new table would do no better than an unused one, so there the case reports what is wrong.
+            if is_lost && self.state != State::Unused {
+                self.state = State::Broken;
+            }
             return false;
         }
 
@@ -223,5 +227,99 @@ impl Slot {
             _ => State::Swept,
         };
         self.strays = keys;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use growler_checker::internal::api::{IteratorType, Outcome};
+    use serde_json::json;
+
+    use super::*;
+    use crate::builtin::api::tables;
+
+    fn unused_slot() -> Slot {
+        let schema = &tables::schemas()[0];
+        Slot::new(0, &schema.name, schema)
+    }
+
+    fn stream_upkeep(slot: &mut Slot) -> Option<Upkeep> {
+        slot.upkeep(Some(&Need { reads_stream: true, ..Need::default() }))
+    }
+
+    fn next_action(slot: &mut Slot) -> &'static str {
+        match stream_upkeep(slot) {
+            None => "start",
+            Some(Upkeep::Replace) => "replace",
+            Some(Upkeep::Send(..)) => "poll",
+        }
+    }
+
+    /// An empty page, a rejection, an unfinished poll, a record's number or an error.
+    fn outcome_of(word: &str) -> Outcome {
+        let body = match word {
+            "-" => json!({}),
+            "rejected" => json!({"Error": "ValidationException"}),
+            "part" => json!({"Records": [{"Shard": "other", "SequenceNumber": "1"}], "Unfinished": true}),
+            "1" | "2" => json!({"Records": [{"Shard": "s", "SequenceNumber": word}]}),
+            _ => return Outcome::Failed,
+        };
+        Outcome::Response(serde_json::from_value(body).unwrap())
+    }
+
+    /// Returns the iterators of the polls with these results. Those with a `!` come during a fault.
+    fn resume(slot: &mut Slot, results: &str) -> Vec<IteratorType> {
+        let mut iterators = Vec::new();
+        for word in results.split_whitespace() {
+            let Some(Upkeep::Send(request, role)) = &stream_upkeep(slot) else { panic!("{results}") };
+            let Call::Poll(poll) = &request.call else { panic!("{request:?}") };
+            iterators.extend(poll.iterator);
+
+            let is_calm = !word.ends_with('!');
+            let word = word.trim_end_matches('!');
+            let outcome = &outcome_of(word);
+            let error = matches!(outcome, Outcome::Failed).then_some(word);
+            slot.complete(&Exchange { op: 0, request, role, outcome, error, is_calm }, Duration::ZERO);
+        }
+        iterators
+    }
+
+    #[test]
+    fn a_case_gets_new_iterators_that_repeat_the_last_record() {
+        for (results, opened, action) in [
+            ("1", 1, "start"),
+            ("- - - 1", 1, "start"),
+            ("timeout part 1", 3, "start"),
+            ("rejected", 1, "replace"),
+            ("2 - - - - - -", 1, "replace"),
+            (&"timeout ".repeat(7), 7, "replace"),
+            (&"http-500 ".repeat(7), 7, "replace"),
+            (&"timeout! http-500! ThrottlingException! part! ".repeat(7), 28, "poll"),
+        ] {
+            let mut slot = unused_slot();
+            assert_eq!(resume(&mut slot, "-"), [IteratorType::TrimHorizon]);
+            assert_eq!(next_action(&mut slot), "start");
+
+            slot.note_use(Vec::new(), State::Used, None);
+            assert_eq!(resume(&mut slot, "1"), [IteratorType::TrimHorizon]);
+
+            slot.note_use(Vec::new(), State::Used, None);
+            let iterators = resume(&mut slot, results);
+            assert_eq!(iterators, vec![IteratorType::AtSequenceNumber; opened], "{results}");
+            assert_eq!(next_action(&mut slot), action, "{results}");
+        }
+    }
+
+    #[test]
+    fn an_unreadable_stream_is_replaced_only_if_a_case_may_have_broken_it() {
+        for results in ["rejected", &"timeout ".repeat(7)] {
+            let mut slot = unused_slot();
+            resume(&mut slot, results);
+            assert_eq!(next_action(&mut slot), "start", "{results}");
+
+            slot.note_use(Vec::new(), State::Used, None);
+            resume(&mut slot, results);
+            assert_eq!(next_action(&mut slot), "replace", "{results}");
+        }
     }
 }
