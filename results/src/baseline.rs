@@ -6,6 +6,7 @@
 
 mod case_set;
 mod changes;
+mod comparison;
 mod digest;
 mod failures;
 mod gate;

@@ -1,5 +1,7 @@
 //! What a baseline lets pass, and its file.
 
+mod timeouts;
+
 use std::collections::BTreeSet;
 use std::fs;
 
@@ -66,6 +68,7 @@ fn status(result: &str, op: u64) -> CaseStatus {
         signature: FailureSignature {
             primary: StepResult { name: name.to_owned(), result: result.replace('?', ""), step: 2 },
             other_steps: Vec::new(),
+            steps_without_result: BTreeSet::new(),
         },
         is_violation,
         is_partial: result.ends_with('?'),
@@ -138,7 +141,8 @@ fn wrong_steps(steps: &[(usize, &str, &str)]) -> VerdictInput {
         result: result.to_owned(),
         step,
     });
-    failure.signature = FailureSignature { primary: steps.next().unwrap(), other_steps: steps.collect() };
+    failure.signature.primary = steps.next().unwrap();
+    failure.signature.other_steps = steps.collect();
     run_with("api", Vec::new(), Some(outcomes))
 }
 

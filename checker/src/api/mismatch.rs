@@ -61,14 +61,18 @@ impl Kind {
     /// Whether data is wrong. Otherwise the server differs only in what is valid, or in the shape of a response.
     #[must_use]
     pub fn is_violation(self) -> bool {
-        !matches!(
-            self,
-            Self::InvalidRequestAccepted(_)
-                | Self::ValidRequestRejected
-                | Self::WrongErrorType(_)
-                | Self::WrongResponseShape
-        )
+        !is_warning_name(self.name())
     }
+}
+
+pub(super) fn is_warning_name(name: &str) -> bool {
+    matches!(
+        name,
+        names::INVALID_REQUEST_ACCEPTED
+            | names::VALID_REQUEST_REJECTED
+            | names::WRONG_ERROR_TYPE
+            | names::WRONG_RESPONSE_SHAPE
+    )
 }
 
 /// A part of a response. Items are canonical, and an empty one counts as none except in `EmptyMaps`.

@@ -144,10 +144,10 @@ fn step_of(word: &str) -> &'static str {
 fn a_violation_is_partial_until_the_steps_before_it_are_decided() {
     for (attempts, wrong_steps, is_partial) in [
         ("rejected wrong", &[3, 2][..], false),
-        ("lost wrong", &[3, 2], true),
+        ("lost wrong", &[3], true),
         ("lost wrong, rejected wrong", &[3, 2], false),
         ("lost wrong, wrong", &[2], false),
-        ("lost wrong, right other", &[3, 2], true),
+        ("lost wrong, right other", &[3], true),
         ("lost wrong, rejected right", &[3, 2], false),
         ("lost wrong, right rejected rejected", &[3], false),
         ("500 wrong, right right", &[3], false),
@@ -167,6 +167,7 @@ fn a_violation_is_partial_until_the_steps_before_it_are_decided() {
         let steps: Vec<_> = failure.signature.steps().map(|wrong| wrong.step).collect();
         assert_eq!((&steps[..], failure.is_partial), (wrong_steps, is_partial), "{attempts}");
         assert_eq!(failure.signature.primary.name, "wrong-item", "{attempts}");
+        assert!(is_partial || failure.signature.steps_without_result.is_empty(), "{attempts}");
     }
 }
 
@@ -184,7 +185,9 @@ fn a_step_that_always_times_out_before_a_violation_is_part_of_the_outcome() {
     ] {
         let CaseStatus::Failed(failure) = run.status("a") else { panic!("no failure") };
         assert_eq!(failure.is_partial, is_partial);
-        assert_eq!(failure.signature.other_steps[0].to_string(), "no-result at step 2: timeout");
+        assert_eq!(failure.signature.steps_without_result, [2].into());
+        assert!(failure.signature.other_steps.is_empty());
+        assert!(failure.finding.unwrap().anomaly.explanation.contains("also has no result at step 2."));
 
         let counts = &run.evaluation().reports["api"].stats["cases"];
         assert_eq!(

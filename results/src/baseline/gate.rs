@@ -1,4 +1,4 @@
-//! Compares a run with its baseline. Only this module decides what is new.
+//! Compares a run with its baseline. Only this module and its [`Comparison`] decide what is new.
 
 use std::collections::BTreeSet;
 
@@ -11,6 +11,7 @@ use growler_checker::internal::{IndexSort, Report};
 use serde::{Deserialize, Serialize};
 
 use super::changes::{Change, Changes};
+use super::comparison::{Comparison, is_regression, lacks_recorded_result};
 use super::marking;
 use super::record::{CHECK_OF_CASES, Record, case_outcomes, failure_of};
 
@@ -86,7 +87,9 @@ impl Gate {
                 self.compare_case(case, permits, &mut changes);
             }
         }
-        changes.undecided.index_sort_by_key(|id| changes.unfinished.binary_search(id).is_err());
+        changes.undecided.index_sort_by_key(|id| {
+            changes.unfinished.binary_search(id).is_err() && !observed.recorded.contains(id)
+        });
         changes.new.index_sort_by_key(rank);
         changes.unrecorded.index_sort_by_key(rank);
         changes.added.index_sort_by_key(rank);
@@ -117,7 +120,7 @@ impl Gate {
         if self.knows_step(case, &failure.signature.primary) {
             return BaselineStatus::Known;
         }
-        match self.case_status(case, failure) {
+        match self.case_status(case) {
             BaselineStatus::Unrecorded if is_strict && failure.is_violation => BaselineStatus::New,
             status => status,
         }
@@ -127,22 +130,26 @@ impl Gate {
         self.record.failures.get(&case.id).is_some_and(|known| known.signature.contains(step))
     }
 
-    /// The first step that is neither recorded nor permitted.
+    /// The first step that is new and not permitted.
     fn unexcused_step<'c>(
         &self,
         case: &'c CaseOutcome,
         permits: &dyn Fn(&str) -> bool,
     ) -> Option<&'c StepResult> {
         let failure = failure_of(case)?;
-        let mut steps = failure.signature.steps();
-        steps.find(|step| !self.knows_step(case, step) && !is_permitted_step(failure, step, permits))
+        let now = &failure.signature;
+        let before = self.record.failures.get(&case.id);
+
+        let mut new = now
+            .steps()
+            .filter(|step| before.is_none_or(|before| is_regression(step, now, &before.signature)));
+        new.find(|step| !is_permitted_step(failure, step, permits))
     }
 
     /// In a recorded case, a permitted step does not excuse another step that is new.
     fn is_permitted_case(&self, case: &CaseOutcome, permits: &dyn Fn(&str) -> bool) -> bool {
         let Some(failure) = failure_of(case) else { return false };
-        let is_comparable = self.record.recorded.contains(&case.id) && !failure.is_partial;
-        if is_comparable && self.case_status(case, failure) != BaselineStatus::Known {
+        if self.has_regressed(case) && !failure.is_partial {
             self.unexcused_step(case, permits).is_none()
         } else {
             is_permitted_step(failure, &failure.signature.primary, permits)
@@ -165,13 +172,24 @@ impl Gate {
         }
     }
 
-    fn case_status(&self, case: &CaseOutcome, failure: &CaseFailure) -> BaselineStatus {
-        if self.record.failures.get(&case.id).is_some_and(|known| known.signature.covers(&failure.signature))
-        {
+    /// None unless the case fails both now and in the baseline.
+    fn comparison(&self, case: &CaseOutcome) -> Option<Comparison> {
+        let before = self.record.failures.get(&case.id)?;
+        Some(Comparison::of(failure_of(case)?, &before.signature))
+    }
+
+    /// Whether a failing case did better in the baseline.
+    fn has_regressed(&self, case: &CaseOutcome) -> bool {
+        self.record.recorded.contains(&case.id)
+            && matches!(self.comparison(case), None | Some(Comparison::Worse))
+    }
+
+    fn case_status(&self, case: &CaseOutcome) -> BaselineStatus {
+        if matches!(self.comparison(case), Some(Comparison::Same | Comparison::Better)) {
             BaselineStatus::Known
         } else if self.update && !case.is_random {
             BaselineStatus::Accepted
-        } else if self.record.recorded.contains(&case.id) {
+        } else if self.has_regressed(case) {
             BaselineStatus::New
         } else {
             BaselineStatus::Unrecorded
@@ -189,7 +207,7 @@ impl Gate {
 
         // A skipped case may stand for any defect, which a random case could meet.
         let is_clean = skip.is_empty() && !self.record.has_violation();
-        let missing = recorded.difference(&observed.recorded).cloned();
+        let missing = recorded.iter().filter(|id| !self.is_decided(id, observed)).cloned();
         let (unsupported, undecided) = missing.partition(|id| observed.unsupported.contains(id));
 
         Changes {
@@ -206,6 +224,14 @@ impl Gate {
             update: self.update,
             written: self.written,
             ..Changes::default()
+        }
+    }
+
+    /// Whether the run decided as much of a recorded case as the baseline did.
+    fn is_decided(&self, id: &str, observed: &Record) -> bool {
+        match (observed.failures.get(id), self.record.failures.get(id)) {
+            (Some(now), Some(before)) => !lacks_recorded_result(&now.signature, &before.signature),
+            _ => observed.recorded.contains(id),
         }
     }
 
@@ -237,16 +263,12 @@ impl Gate {
         let before = self.record.failures.get(&case.id);
         let (list, signature) = match (&case.status, before) {
             (CaseStatus::Passed, Some(before)) => (&mut changes.fixed, &before.signature),
-            // It counts as undecided.
-            (CaseStatus::Failed(failure), _)
-                if failure.is_partial && self.knows_step(case, &failure.signature.primary) =>
-            {
-                return;
-            }
-            (CaseStatus::Failed(failure), Some(before)) if failure.signature == before.signature => {
-                return changes.known_cases += 1;
-            }
-            (CaseStatus::Failed(failure), _) => (self.list_of(case, failure, changes), &failure.signature),
+            (CaseStatus::Failed(failure), _) => match self.comparison(case) {
+                // The coverage lists it.
+                Some(Comparison::Undecided) => return,
+                Some(Comparison::Same) => return changes.known_cases += 1,
+                _ => (self.list_of(case, failure, changes), &failure.signature),
+            },
             _ => return,
         };
 
@@ -268,11 +290,11 @@ impl Gate {
         failure: &CaseFailure,
         changes: &'c mut Changes,
     ) -> &'c mut Vec<Change> {
-        match self.case_status(case, failure) {
+        match self.case_status(case) {
             // Its other recorded steps are now right.
             BaselineStatus::Known => &mut changes.fixed,
             BaselineStatus::Unrecorded => &mut changes.unrecorded,
-            _ if self.record.recorded.contains(&case.id) => &mut changes.new,
+            _ if self.has_regressed(case) => &mut changes.new,
             _ if self.written && !failure.is_partial => &mut changes.added,
             _ => &mut changes.unrecorded,
         }

@@ -1,6 +1,7 @@
 //! A wrong response with the requests that led to it.
 
 use std::cmp::Ordering;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use base64::Engine;
@@ -33,6 +34,8 @@ pub struct Failure {
     pub irregular: Vec<(usize, Irregularity)>,
     /// The other wrong steps, so that a known failure hides no new one.
     pub other_steps: Vec<StepResult>,
+    /// The steps before a violation that timed out or were declined, from 1.
+    pub(crate) steps_without_result: BTreeSet<usize>,
     pub ops: Vec<u64>,
     pub prefix: Option<Text>,
     /// An index or stream lacked something at a deadline that is no bound.
@@ -79,6 +82,7 @@ impl Failure {
             ops,
             irregular: Vec::new(),
             other_steps: Vec::new(),
+            steps_without_result: BTreeSet::new(),
             prefix: None,
             is_overdue: false,
             follows_undecided_step: false,
@@ -115,7 +119,11 @@ impl Failure {
 
     #[must_use]
     pub fn signature(&self) -> FailureSignature {
-        FailureSignature { primary: self.step_result(), other_steps: self.other_steps.clone() }
+        FailureSignature {
+            primary: self.step_result(),
+            other_steps: self.other_steps.clone(),
+            steps_without_result: self.steps_without_result.clone(),
+        }
     }
 
     pub(super) fn step_result(&self) -> StepResult {

@@ -7,7 +7,6 @@ use super::failure::Failure;
 use super::ledger::Ledger;
 use super::record::{CaseRecord, Standing};
 use super::rules::{Failing, cover};
-use super::signature::StepResult;
 use super::traits::{Symptom, Trait, Traits};
 use crate::api::feature::{Feature, Features};
 use crate::api::mismatch::Kind;
@@ -25,8 +24,8 @@ pub struct Group<'a> {
     pub traits: Vec<String>,
     /// A passing case whose id differs from the example's in one part.
     pub neighbour: Option<&'a Text>,
-    /// Those of the example's case.
-    pub other_steps: &'a [StepResult],
+    /// That of the example's case, before shrinking.
+    pub failure: &'a Failure,
 }
 
 #[derive(Clone, Copy)]
@@ -176,7 +175,7 @@ impl<'a> Cluster<'a> {
 
         Group {
             example,
-            other_steps: &failure.other_steps,
+            failure,
             cases: self.members.iter().map(|member| member.id).collect(),
             traits: self.traits.iter().map(ToString::to_string).collect(),
             neighbour: neighbours

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::failure::{Failure, Severity};
 use super::replay::Ending;
-use super::signature::{FailureSignature, NO_RESULT};
+use super::signature::FailureSignature;
 use super::traits::Traits;
 use crate::api::role::{Attempt, Purpose};
 
@@ -127,6 +127,7 @@ impl CaseRecord {
         } else if is_same {
             // The repeat did not wait as long for an index or a stream.
             partial.other_steps.clone_from(&repeat.other_steps);
+            partial.steps_without_result.clone_from(&repeat.steps_without_result);
             partial.follows_undecided_step = repeat.follows_undecided_step;
         }
     }
@@ -138,6 +139,7 @@ impl CaseRecord {
         };
         let warnings = warning.map(Failure::signature);
         partial.list_other_steps(warnings.iter().flat_map(FailureSignature::steps));
+        partial.steps_without_result.clear();
         partial.follows_undecided_step = false;
     }
 
@@ -198,7 +200,7 @@ impl CaseRecord {
             return true;
         }
 
-        let lacks_result = failure.other_steps.iter().any(|step| step.name == NO_RESULT);
+        let lacks_result = !failure.steps_without_result.is_empty();
         let needed = if lacks_result { repeats.max(NO_RESULT_REPEATS) } else { repeats };
         self.partial_violations.get(&failure.signature()).is_some_and(|recurrence| recurrence.reaches(needed))
     }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::exchange::Exchange;
 use super::failure::{Failure, Irregularity};
 use super::past::{Past, Resting};
-use super::signature::{NO_RESULT, StepResult};
+use super::signature::StepResult;
 use crate::api::database::{Database, Verdict};
 use crate::api::feature::Features;
 use crate::api::mismatch::{Aspect, Difference, Kind, Mismatch};
@@ -40,7 +40,7 @@ pub struct Ending {
 enum StepState {
     Judged,
     ServerError(Box<Failure>),
-    Open(StepResult),
+    Open,
 }
 
 #[derive(Debug)]
@@ -178,8 +178,7 @@ impl Replay {
         if exchange.is_answered() && !is_waiting && !is_declined {
             StepState::Judged
         } else {
-            let result = exchange.error.unwrap_or("declined").to_owned();
-            StepState::Open(StepResult { name: NO_RESULT.to_owned(), result, step: step + 1 })
+            StepState::Open
         }
     }
 
@@ -229,8 +228,7 @@ impl Replay {
         }
 
         let judged = self.steps.values().filter(|state| matches!(state, StepState::Judged)).count();
-        let is_disturbed = self.steps.values().any(|state| matches!(state, StepState::Open(_)));
-        let has_violation = self.failure.as_ref().is_some_and(|failure| failure.kind.is_violation());
+        let mut steps_without_result = BTreeSet::new();
         let mut results = self.warnings;
         let mut error = None;
         for (step, state) in self.steps {
@@ -239,13 +237,15 @@ impl Replay {
                     results.insert(step, failure.step_result());
                     error.get_or_insert(*failure);
                 }
-                StepState::Open(result) if has_violation => _ = results.insert(step, result),
-                StepState::Open(_) | StepState::Judged => {}
+                StepState::Open => _ = steps_without_result.insert(step + 1),
+                StepState::Judged => {}
             }
         }
 
-        if let Some(failure) = &mut self.failure {
-            failure.follows_undecided_step = has_violation && (is_disturbed || error.is_some());
+        let is_disturbed = !steps_without_result.is_empty();
+        if let Some(violation) = self.failure.as_mut().filter(|failure| failure.kind.is_violation()) {
+            violation.follows_undecided_step = is_disturbed || error.is_some();
+            violation.steps_without_result = steps_without_result;
         }
         for failure in self.failure.iter_mut().chain(&mut error) {
             failure.list_other_steps(results.values());

@@ -1,17 +1,17 @@
 //! How a case failed, in the form that two runs compare and a baseline stores.
 
+use std::collections::BTreeSet;
 use std::{fmt, iter};
 
 use serde::{Deserialize, Serialize};
 
-/// The name for a step before a violation that timed out, or that the server declined.
-pub(super) const NO_RESULT: &str = "no-result";
+use crate::api::mismatch::is_warning_name;
 
 /// The wrong result of one step of a case.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct StepResult {
-    /// The anomaly or warning, or `no-result`.
+    /// The anomaly or warning.
     pub name: String,
     /// The wrong result, without what differs between runs.
     pub result: String,
@@ -26,9 +26,12 @@ pub struct FailureSignature {
     /// The first violation, or else the first warning.
     #[serde(flatten)]
     pub primary: StepResult,
-    /// The other steps with a warning or without a result. An attempt ends at a violation.
+    /// The other steps with a warning. An attempt ends at a violation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub other_steps: Vec<StepResult>,
+    /// The steps before a violation that timed out, or that the server declined.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub steps_without_result: BTreeSet<usize>,
 }
 
 /// How a case failed.
@@ -48,7 +51,22 @@ pub fn step_list(steps: impl IntoIterator<Item = impl fmt::Display>) -> String {
     steps.join("; ")
 }
 
+/// Lists the wrong steps, and then those without a result.
+pub(super) fn full_step_list<'a>(
+    wrong: impl Iterator<Item = &'a StepResult>,
+    without_result: &BTreeSet<usize>,
+) -> String {
+    let without_result = without_result.iter().map(|step| format!("no result at step {step}"));
+    step_list(wrong.map(StepResult::to_string).chain(without_result))
+}
+
 impl FailureSignature {
+    /// The step of the violation that ended the attempt, if one did.
+    #[must_use]
+    pub fn violation_step(&self) -> Option<usize> {
+        (!is_warning_name(&self.primary.name)).then_some(self.primary.step)
+    }
+
     pub fn steps(&self) -> impl Iterator<Item = &StepResult> {
         iter::once(&self.primary).chain(&self.other_steps)
     }
@@ -78,6 +96,6 @@ impl fmt::Display for StepResult {
 
 impl fmt::Display for FailureSignature {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&step_list(self.steps()))
+        f.write_str(&full_step_list(self.steps(), &self.steps_without_result))
     }
 }

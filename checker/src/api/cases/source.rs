@@ -1,8 +1,11 @@
 //! Where a finding comes from.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
-use super::signature::StepResult;
+use super::failure::Failure;
+use super::signature::{StepResult, full_step_list};
 use crate::api::value::Text;
 
 /// The cases that a counterexample stands for.
@@ -19,4 +22,26 @@ pub struct Source {
     /// The other steps of the first case that were wrong too.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub other_steps: Vec<StepResult>,
+    /// Its steps that timed out or were declined.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub steps_without_result: BTreeSet<usize>,
+}
+
+impl Source {
+    /// `failure` is that of the first case.
+    pub(crate) fn new(cases: Vec<Text>, failure: &Failure) -> Self {
+        Self {
+            cases,
+            traits: Vec::new(),
+            neighbour: None,
+            other_steps: failure.other_steps.clone(),
+            steps_without_result: failure.steps_without_result.clone(),
+        }
+    }
+
+    /// A counterexample shows one wrong step, but a baseline compares these too.
+    pub(crate) fn other_steps_sentence(&self) -> Option<String> {
+        let steps = full_step_list(self.other_steps.iter(), &self.steps_without_result);
+        (!steps.is_empty()).then(|| format!("The failing case also has {steps}."))
+    }
 }

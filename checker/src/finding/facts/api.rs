@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::anomaly::Anomaly;
 use crate::api::{
     Aspect, Difference, Excerpts, ExpectedRecord, Feature, Features, Irregularity, Kind, Request, Schema,
-    Source, excerpt, result_summary, step_list,
+    Source, excerpt, result_summary,
 };
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Cites, facts};
@@ -59,12 +59,6 @@ impl Counterexample {
 }
 
 impl Source {
-    /// A counterexample shows one wrong step, but a baseline compares these too.
-    fn other_steps_sentence(&self) -> Option<String> {
-        let steps = step_list(&self.other_steps);
-        (!steps.is_empty()).then(|| format!("The failing case also has {steps}."))
-    }
-
     fn sentence(&self) -> Option<String> {
         let failing = match &self.cases[..] {
             [] => return None,

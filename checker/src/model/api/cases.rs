@@ -112,11 +112,11 @@ fn is_calm(operation: &Operation<'_>, faults: Option<[u64; 2]>) -> bool {
 fn report_failures<'a>(ledger: &'a Ledger, summary: &mut Summary) -> BTreeMap<&'a Text, &'a Failure> {
     let mut examples = BTreeMap::new();
     for group in group_cases(ledger) {
+        let cases = group.cases.iter().copied().cloned().collect();
         let source = Source {
-            cases: group.cases.iter().copied().cloned().collect(),
             traits: group.traits,
             neighbour: group.neighbour.cloned(),
-            other_steps: group.other_steps.to_vec(),
+            ..Source::new(cases, group.failure)
         };
         summary.add(group.example, group.cases.len() as u64, None, Some(source));
 
@@ -159,12 +159,7 @@ fn own_finding(
     summary: &Summary,
     narrator: &Narrator<'_, '_>,
 ) -> Finding {
-    let source = Source {
-        cases: vec![id.clone()],
-        traits: Vec::new(),
-        neighbour: None,
-        other_steps: failure.other_steps.clone(),
-    };
+    let source = Source::new(vec![id.clone()], failure);
     let mut finding = summary.finding(record.example(failure), None, Some(source));
     "api".clone_into(&mut finding.check);
     finding.explain(narrator);

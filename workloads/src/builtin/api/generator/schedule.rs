@@ -283,7 +283,7 @@ impl Schedule {
 mod tests {
     use std::sync::Arc;
 
-    use growler_checker::internal::api::{Attempt, Call, Exchange, Outcome, Role, Search};
+    use growler_checker::internal::api::{Attempt, Call, Exchange, FailureRecord, Outcome, Role, Search};
     use serde_json::json;
 
     use super::*;
@@ -298,20 +298,36 @@ mod tests {
         Schedule::new(Selection::new(&plan, &created), 1, false)
     }
 
-    /// An attempt with a timeout, and then a violation.
-    fn partial_attempt(ledger: &mut Ledger, case: &str, number: u64) -> Option<Ending> {
+    /// An attempt of Scans on an empty table, each with its step and its count or error.
+    fn attempt(ledger: &mut Ledger, case: &str, scans: [(usize, Result<u32, &str>); 2]) -> Option<Ending> {
         let schema = &tables::schemas()[0];
         ledger.create(schema);
         let request = &Arc::new(Call::Search(Search::scan(&schema.name)).into());
-        let attempt = Arc::new(Attempt { case: case.into(), number, steps: 2, ..Attempt::default() });
-        let miscounted = json!({"Reads": [{"Pages": [{"Items": [], "Count": 1}]}]});
-        let wrong = Outcome::Response(serde_json::from_value(miscounted).unwrap());
+        let attempt = Arc::new(Attempt { case: case.into(), steps: 2, ..Attempt::default() });
 
-        for (step, outcome, error) in [(0, &Outcome::Failed, Some("timeout")), (1, &wrong, None)] {
+        for (step, count) in scans {
             let role = &Role::Step { attempt: Arc::clone(&attempt), step };
-            ledger.observe(&Exchange { op: 0, request, role, outcome, error, is_calm: true });
+            let outcome = &count.map_or(Outcome::Failed, empty_page);
+            ledger.observe(&Exchange { op: 0, request, role, outcome, error: count.err(), is_calm: true });
         }
-        ledger.close(number)
+        ledger.close(attempt.number)
+    }
+
+    fn empty_page(count: u32) -> Outcome {
+        let body = json!({"Reads": [{"Pages": [{"Items": [], "Count": count}]}]});
+        Outcome::Response(serde_json::from_value(body).unwrap())
+    }
+
+    /// Ends each attempt at a recorded case with a timeout and a violation. Returns their number.
+    fn fail_after_timeouts(schedule: &mut Schedule, ledger: &mut Ledger) -> u32 {
+        schedule.refill(ledger, None, true, Duration::ZERO);
+        let mut attempts = 0;
+        while let Some(task) = schedule.queue.remove(Rank::Recorded).pop() {
+            attempts += 1;
+            let ending = attempt(ledger, &task.case.id, [(0, Err("timeout")), (1, Ok(1))]);
+            schedule.complete(task, ending.as_ref(), ledger, Duration::ZERO);
+        }
+        attempts
     }
 
     #[test]
@@ -329,13 +345,33 @@ mod tests {
         schedule.end_load();
 
         let mut ledger = Ledger::default();
-        let mut attempts = 0;
-        while let Some(task) = schedule.queue.remove(Rank::Recorded).pop() {
-            attempts += 1;
-            let ending = partial_attempt(&mut ledger, &task.case.id, attempts);
-            schedule.complete(task, ending.as_ref(), &ledger, Duration::ZERO);
+        let id = &sweep::cases()[0].id;
+        assert_eq!(fail_after_timeouts(&mut schedule, &mut ledger), 6);
+        assert!(!ledger.is_partial(id));
+
+        for _ in 0..5 {
+            attempt(&mut ledger, "flaky", [(0, Err("http-500")), (0, Ok(0))]);
         }
-        assert_eq!(attempts, 6);
-        assert!(!ledger.is_partial(&sweep::cases()[0].id));
+        assert!(ledger.is_partial(id), "a flaky server needs more repeats");
+        assert_eq!(fail_after_timeouts(&mut schedule, &mut ledger), 2);
+        assert!(!ledger.is_partial(id));
+    }
+
+    #[test]
+    fn a_failure_needs_shrinking_only_if_its_primary_step_is_new() {
+        let id = &sweep::cases()[0].id;
+        let ending = attempt(&mut Ledger::default(), id, [(0, Err("http-500")), (1, Ok(1))]);
+        let failure = ending.unwrap().failure.unwrap();
+        assert_eq!(failure.other_steps.len(), 1);
+
+        for (step, is_new) in [(2, false), (3, true)] {
+            let mut signature = failure.signature();
+            signature.primary.step = step;
+            signature.other_steps.clear();
+
+            let mut schedule = gate_of(1);
+            schedule.selection.plan.known.insert(id.clone(), FailureRecord { signature, warning: false });
+            assert_eq!(schedule.is_new(id, &failure), is_new, "{step}");
+        }
     }
 }
