@@ -85,7 +85,7 @@ pub enum BaselineStatus {
     New,
     /// It is new, and the run is an update of the baseline.
     Accepted,
-    /// Its cases are random, or the baseline lacks them.
+    /// Its cases are random, or the baseline lacks a result to compare them with.
     Unrecorded,
     /// The baseline records it.
     Known,

@@ -27,9 +27,9 @@ pub struct Changes {
     pub unrecorded: Vec<Change>,
     /// Whether the violations among those fail the gate, because the baseline has the whole sweep and no violation.
     pub strict: bool,
-    /// Failures of cases that an update records for the first time. They are no regressions.
+    /// Failures of cases or steps that an update records for the first time. They are no regressions.
     pub added: Vec<Change>,
-    /// Cases that failed, and now pass or have only some of their wrong steps left.
+    /// Cases that failed, and now pass, have only some of their wrong steps left, or have gained a result.
     pub fixed: Vec<Change>,
     /// Features that the server lacked in the baseline, and now has. They count as fixed.
     pub gained_features: Vec<String>,
@@ -110,10 +110,15 @@ impl fmt::Display for Change {
 /// It begins with the steps that changed, since a summary clips the rest.
 fn difference(now: &FailureSignature, before: &FailureSignature) -> String {
     if before.covers(now) {
-        format!("in part (was {})", step_list(before.steps_not_in(now)))
+        format!("in part (was {})", step_list(before.steps_not_in(now), before.results_only_in(now)))
     } else if before.contains(&now.primary) {
         let new = now.steps_not_in(before).into_iter().map(|step| with_earlier_result(step, before));
-        format!("{}, beside the recorded {} at step {}", step_list(new), now.primary.name, now.primary.step)
+        format!(
+            "{}, beside the recorded {} at step {}",
+            step_list(new, now.results_only_in(before)),
+            now.primary.name,
+            now.primary.step
+        )
     } else {
         format!("{now} (was {before})")
     }

@@ -3,12 +3,13 @@
 //! A step without a result may hide a failure, and changes what the later steps can show. So a slower or faster machine can
 //! give another failure on an unchanged server.
 
+use growler_checker::anomaly::dynamodb::SERVER_CRASH;
 use growler_checker::internal::api::{CaseFailure, FailureSignature, StepResult};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Comparison {
     Same,
-    /// Only some of its wrong steps are left.
+    /// Only some of its wrong steps are left, or a step has gained a result.
     Better,
     Worse,
     /// The run left a step undecided.
@@ -20,35 +21,30 @@ pub(super) enum Comparison {
 impl Comparison {
     pub(super) fn of(failure: &CaseFailure, before: &FailureSignature) -> Self {
         let now = &failure.signature;
-        if failure.is_partial || lacks_recorded_result(now, before) {
-            return if has_earlier_violation(now, before) { Self::Worse } else { Self::Undecided };
-        }
-
-        if now.steps().any(|step| is_regression(step, now, before)) {
+        if now.steps().any(|step| is_regression(step, failure, before)) {
             Self::Worse
-        } else if !before.covers(now) {
-            Self::Unrecorded
-        } else if now.covers(before) {
+        } else if failure.is_partial || now.results_only_in(before).next().is_some() {
+            Self::Undecided
+        } else if now == before {
             Self::Same
-        } else {
+        } else if before.covers(now) {
             Self::Better
+        } else {
+            Self::Unrecorded
         }
     }
 }
 
-/// Whether a step has no result now, unlike in the baseline.
-pub(super) fn lacks_recorded_result(now: &FailureSignature, before: &FailureSignature) -> bool {
-    !now.steps_without_result.is_subset(&before.steps_without_result)
-}
+/// Whether a wrong step is new, and no undecided step in either run explains that.
+pub(super) fn is_regression(wrong: &StepResult, failure: &CaseFailure, before: &FailureSignature) -> bool {
+    let now = &failure.signature;
+    let is_unrecorded = before.results_only_in(now).any(|step| *step <= wrong.step);
+    let is_undecided = failure.is_partial || now.results_only_in(before).any(|step| *step <= wrong.step);
 
-/// The baseline says nothing from the first step on that has a result only now.
-pub(super) fn is_regression(wrong: &StepResult, now: &FailureSignature, before: &FailureSignature) -> bool {
-    let mut gained = before.steps_without_result.difference(&now.steps_without_result);
-    !before.contains(wrong) && gained.all(|step| wrong.step < *step)
-}
+    // An undecided step may change the recorded violation, or let the attempt go past it. It excuses no earlier one.
+    let is_earlier_violation =
+        *wrong == now.primary && before.violation_step().is_none_or(|step| wrong.step < step);
+    let is_explained = is_unrecorded || (is_undecided && !is_earlier_violation);
 
-/// An undecided step may change the recorded violation, or let the attempt go past it. It cannot cause an earlier one.
-fn has_earlier_violation(now: &FailureSignature, before: &FailureSignature) -> bool {
-    let is_earlier = before.violation_step().is_none_or(|step| now.primary.step < step);
-    is_earlier && is_regression(&now.primary, now, before)
+    !before.contains(wrong) && (!is_explained || wrong.name == SERVER_CRASH)
 }

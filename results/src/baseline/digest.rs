@@ -140,14 +140,14 @@ fn lists(runs: &[Changes], is_update: bool) -> Vec<List> {
         },
         List {
             label: "unrecorded",
-            meaning: "failures of random cases, and of cases that the baseline lacks",
+            meaning: "failures of random cases, and of cases or steps that the baseline lacks",
             is_urgent: is_strict,
             is_routine: !is_strict,
             entries: entries(runs, |run| &run.unrecorded),
         },
         List {
             label: "added",
-            meaning: "failures of cases that the baseline lacked",
+            meaning: "failures of cases or steps that the baseline lacked",
             is_urgent: false,
             is_routine: true,
             entries: entries(runs, |run| &run.added),

@@ -11,7 +11,7 @@ use growler_checker::internal::{IndexSort, Report};
 use serde::{Deserialize, Serialize};
 
 use super::changes::{Change, Changes};
-use super::comparison::{Comparison, is_regression, lacks_recorded_result};
+use super::comparison::{Comparison, is_regression};
 use super::marking;
 use super::record::{CHECK_OF_CASES, Record, case_outcomes, failure_of};
 
@@ -64,15 +64,36 @@ impl Gate {
         }
     }
 
+    /// Whether a failing case lacks the result of a step that the baseline has.
+    fn has_lost_result(&self, case: &CaseOutcome) -> bool {
+        let Some(now) = failure_of(case).map(|failure| &failure.signature) else { return false };
+        match self.record.failures.get(&case.id) {
+            Some(before) => now.results_only_in(&before.signature).next().is_some(),
+            None => self.record.recorded.contains(&case.id) && !now.steps_without_result.is_empty(),
+        }
+    }
+
+    /// The cases of the sweep that a run began but did not decide, sorted by id.
+    fn unfinished(&self, evaluation: &Evaluation) -> Vec<String> {
+        let sweep = case_outcomes(evaluation).filter(|case| !case.is_random);
+        let unfinished = sweep.filter(|case| case.status.is_undecided() || self.has_lost_result(case));
+        unfinished.map(|case| case.id.clone()).collect()
+    }
+
     /// Marks the findings of a run that `observed` this, and lists the changes. What `permits` accepts by name is not listed.
+    ///
+    /// Unfinished cases are removed from `observed`, so that they replace no fuller outcome in a later baseline.
     pub(crate) fn compare(
         &self,
         evaluation: &mut Evaluation,
-        observed: &Record,
+        observed: &mut Record,
         features: &FeatureSupport,
         permits: &dyn Fn(&str) -> bool,
     ) -> Changes {
-        let mut changes = self.coverage(observed);
+        let unfinished = self.unfinished(evaluation);
+        observed.retain_outcomes(|id| unfinished.binary_search_by_key(&id, String::as_str).is_err());
+
+        let mut changes = Changes { unfinished, ..self.coverage(observed) };
         self.compare_anomalies(observed, &mut changes);
         changes.lost_features = self.changed_features(features, true, FeatureStatus::Missing);
         changes.undecided_features = self.changed_features(features, true, FeatureStatus::Undecided);
@@ -80,16 +101,11 @@ impl Gate {
         changes.new.retain(|change| !is_permitted_anomaly(&change.name, evaluation, permits));
 
         for case in case_outcomes(evaluation) {
-            if case.status.is_undecided() && !case.is_random {
-                changes.unfinished.push(case.id.clone());
-            }
             if !self.is_permitted_case(case, permits) {
                 self.compare_case(case, permits, &mut changes);
             }
         }
-        changes.undecided.index_sort_by_key(|id| {
-            changes.unfinished.binary_search(id).is_err() && !observed.recorded.contains(id)
-        });
+        changes.undecided.index_sort_by_key(|id| changes.unfinished.binary_search(id).is_err());
         changes.new.index_sort_by_key(rank);
         changes.unrecorded.index_sort_by_key(rank);
         changes.added.index_sort_by_key(rank);
@@ -120,8 +136,11 @@ impl Gate {
         if self.knows_step(case, &failure.signature.primary) {
             return BaselineStatus::Known;
         }
+        let is_decided = self.comparison(case) != Some(Comparison::Undecided);
         match self.case_status(case) {
-            BaselineStatus::Unrecorded if is_strict && failure.is_violation => BaselineStatus::New,
+            BaselineStatus::Unrecorded if is_strict && is_decided && failure.is_violation => {
+                BaselineStatus::New
+            }
             status => status,
         }
     }
@@ -130,26 +149,26 @@ impl Gate {
         self.record.failures.get(&case.id).is_some_and(|known| known.signature.contains(step))
     }
 
-    /// The first step that is new and not permitted.
+    /// The first step that is neither recorded nor permitted. If the case has regressed, only its regressions count.
     fn unexcused_step<'c>(
         &self,
         case: &'c CaseOutcome,
         permits: &dyn Fn(&str) -> bool,
     ) -> Option<&'c StepResult> {
         let failure = failure_of(case)?;
-        let now = &failure.signature;
-        let before = self.record.failures.get(&case.id);
-
-        let mut new = now
-            .steps()
-            .filter(|step| before.is_none_or(|before| is_regression(step, now, &before.signature)));
-        new.find(|step| !is_permitted_step(failure, step, permits))
+        let mut steps: Vec<_> =
+            failure.signature.steps().filter(|step| !self.knows_step(case, step)).collect();
+        if let Some(before) = self.record.failures.get(&case.id).filter(|_| self.has_regressed(case)) {
+            steps.retain(|step| is_regression(step, failure, &before.signature));
+        }
+        steps.into_iter().find(|step| !is_permitted_step(failure, step, permits))
     }
 
     /// In a recorded case, a permitted step does not excuse another step that is new.
     fn is_permitted_case(&self, case: &CaseOutcome, permits: &dyn Fn(&str) -> bool) -> bool {
         let Some(failure) = failure_of(case) else { return false };
-        if self.has_regressed(case) && !failure.is_partial {
+        let is_comparable = self.record.recorded.contains(&case.id) && !failure.is_partial;
+        if is_comparable && self.case_status(case) != BaselineStatus::Known {
             self.unexcused_step(case, permits).is_none()
         } else {
             is_permitted_step(failure, &failure.signature.primary, permits)
@@ -205,9 +224,9 @@ impl Gate {
         }
         let lacking = self.sweep.saturating_sub(covered.len());
 
-        // A skipped case may stand for any defect, which a random case could meet.
-        let is_clean = skip.is_empty() && !self.record.has_violation();
-        let missing = recorded.iter().filter(|id| !self.is_decided(id, observed)).cloned();
+        // A skipped case or a step without a result may stand for any defect, which a random case could meet.
+        let is_clean = skip.is_empty() && !self.record.has_violation() && !self.record.lacks_result();
+        let missing = recorded.difference(&observed.recorded).cloned();
         let (unsupported, undecided) = missing.partition(|id| observed.unsupported.contains(id));
 
         Changes {
@@ -224,14 +243,6 @@ impl Gate {
             update: self.update,
             written: self.written,
             ..Changes::default()
-        }
-    }
-
-    /// Whether the run decided as much of a recorded case as the baseline did.
-    fn is_decided(&self, id: &str, observed: &Record) -> bool {
-        match (observed.failures.get(id), self.record.failures.get(id)) {
-            (Some(now), Some(before)) => !lacks_recorded_result(&now.signature, &before.signature),
-            _ => observed.recorded.contains(id),
         }
     }
 

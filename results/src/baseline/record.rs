@@ -109,6 +109,10 @@ impl Record {
         self.unsupported.retain(|id| keep(id));
     }
 
+    pub(super) fn lacks_result(&self) -> bool {
+        self.failures.values().any(|failure| !failure.signature.steps_without_result.is_empty())
+    }
+
     pub(super) fn has_violation(&self) -> bool {
         !self.anomalies.is_empty() || self.failures.values().any(|failure| !failure.warning)
     }

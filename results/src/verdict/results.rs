@@ -148,11 +148,13 @@ impl Results {
         let mut evaluation = input.whole_evaluation();
         let permits = |name: &str| input.expectations.permit(name, admits);
         let features = input.feature_support();
-        let observed =
+        let mut observed =
             if input.run.is_some() { Record::of(&evaluation, &features) } else { Record::default() };
         evaluation.reports.values_mut().for_each(findings::shorten);
-        let changes =
-            input.baseline.as_ref().map(|gate| gate.compare(&mut evaluation, &observed, &features, &permits));
+        let changes = input
+            .baseline
+            .as_ref()
+            .map(|gate| gate.compare(&mut evaluation, &mut observed, &features, &permits));
 
         let reports = &evaluation.reports;
 

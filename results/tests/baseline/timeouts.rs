@@ -12,8 +12,13 @@ fn attempt(text: &str) -> VerdictInput {
             "ok" => {}
             "timeout" => _ = steps_without_result.insert(step),
             "warning" => wrong.push(StepResult { name: SHAPE.to_owned(), result, step }),
+            "crash" => wrong.insert(0, StepResult { name: "server-crash".to_owned(), result, step }),
             _ => wrong.insert(0, StepResult { name: "wrong-item".to_owned(), result, step }),
         }
+    }
+
+    if wrong.is_empty() {
+        return cases("a b c");
     }
 
     let primary = wrong.remove(0);
@@ -25,7 +30,7 @@ fn attempt(text: &str) -> VerdictInput {
 }
 
 #[test]
-fn a_timeout_is_neither_a_regression_nor_a_fix() {
+fn a_timeout_in_one_run_is_no_regression() {
     for (before, now, verdict, expected) in [
         ("timeout x", "timeout x", Pass, "0 new, 1 known"),
         ("timeout x", "timeout y", Violation, "1 new, 0 known"),
@@ -38,8 +43,13 @@ fn a_timeout_is_neither_a_regression_nor_a_fix() {
         ("ok x", "ok timeout y?", Unknown, "0 new, 1 undecided, 0 known"),
         ("ok ok x", "timeout y", Violation, "1 new, 1 undecided, 0 known"),
         ("warning ok ok", "warning timeout y", Violation, "1 new, 1 undecided, 0 known"),
+        ("ok ok x", "warning timeout x", Violation, "1 new, 1 undecided, 0 known"),
+        ("ok ok x", "timeout warning x", Unknown, "0 new, 1 undecided, 0 known"),
+        ("ok ok", "timeout x", Violation, "1 new, 1 undecided, 0 known"),
+        ("x", "ok timeout y", Violation, "1 new, 0 known"),
         // The baseline has it.
-        ("timeout x", "ok x", Pass, "0 new, 1 known"),
+        ("timeout x", "ok x", Pass, "0 new, 1 fixed, 0 known"),
+        ("timeout x", "crash", Violation, "1 new, 0 known"),
         ("timeout x", "warning x", Pass, "0 new, 1 unrecorded, 0 known"),
         ("timeout x", "y", Pass, "0 new, 1 unrecorded, 0 known"),
         ("timeout ok x", "ok y", Pass, "0 new, 1 unrecorded, 0 known"),
@@ -53,18 +63,27 @@ fn a_timeout_is_neither_a_regression_nor_a_fix() {
 
 #[test]
 fn an_allowed_name_excuses_no_timeout() {
-    let mut now = attempt("timeout x");
-    now.expectations.allow = vec!["wrong-item".to_owned()];
-    assert_eq!(gate(&attempt("ok x"), now, &SWEEP).verdict, Unknown);
+    for before in ["ok x", "ok ok"] {
+        let mut now = attempt("timeout x");
+        now.expectations.allow = vec!["wrong-item".to_owned()];
+        assert_eq!(gate(&attempt(before), now, &SWEEP).verdict, Unknown, "{before}");
+    }
 }
 
 #[test]
 fn an_update_may_gain_a_result_but_not_lose_one() {
-    for (before, now, verdict) in [("timeout x", "warning x", Pass), ("warning x", "timeout x", Unknown)] {
+    for (before, now, verdict) in
+        [("timeout x", "warning x", Pass), ("x", "ok timeout y", Pass), ("warning x", "timeout x", Unknown)]
+    {
         let mut gate = Gate::new("b.json".to_owned(), "w", Some(record(&attempt(before))), &SWEEP.into());
         gate.update = true;
         let results = Results::decide(&VerdictInput { baseline: Some(gate), ..attempt(now) }, &admits);
         assert_eq!(results.verdict, verdict, "{before} → {now}");
+        assert_eq!(
+            results.observed.recorded.contains("a"),
+            verdict == Pass,
+            "an audit stores it: {before} → {now}"
+        );
     }
 }
 
@@ -74,4 +93,24 @@ fn steps_without_a_result_are_stored() {
     let stored = json!(recorded);
     assert_eq!(stored["failures"][0]["steps_without_result"], json!([2]));
     assert_eq!(serde_json::from_value::<Record>(stored).unwrap(), recorded);
+}
+
+#[test]
+fn a_timeout_beside_an_overdue_stream_fails_no_strict_gate() {
+    for (before, now, verdict) in [("ok x", "timeout y", Unknown), ("timeout x", "ok y", Pass)] {
+        let mut recorded = record(&attempt(before));
+        recorded.failures.get_mut("a").unwrap().warning = true;
+
+        let gate = Gate::new("b.json".to_owned(), "w", Some(recorded), &SWEEP.into());
+        let results = Results::decide(&VerdictInput { baseline: Some(gate), ..attempt(now) }, &admits);
+        assert_eq!(results.verdict, verdict, "{before} → {now}");
+    }
+}
+
+#[test]
+fn an_unrecorded_step_is_listed_under_its_own_name() {
+    let mut now = attempt("warning x");
+    now.expectations.allow = vec!["wrong-item".to_owned()];
+    let change = gate(&attempt("timeout x"), now, &SWEEP).baseline.unwrap().unrecorded.remove(0);
+    assert_eq!((change.name.as_str(), change.warning), (SHAPE, true));
 }

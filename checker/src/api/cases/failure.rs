@@ -34,7 +34,7 @@ pub struct Failure {
     pub irregular: Vec<(usize, Irregularity)>,
     /// The other wrong steps, so that a known failure hides no new one.
     pub other_steps: Vec<StepResult>,
-    /// The steps before a violation that timed out or were declined, from 1.
+    /// The steps before a violation that had no result, from 1.
     pub(crate) steps_without_result: BTreeSet<usize>,
     pub ops: Vec<u64>,
     pub prefix: Option<Text>,

@@ -29,7 +29,7 @@ pub struct FailureSignature {
     /// The other steps with a warning. An attempt ends at a violation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub other_steps: Vec<StepResult>,
-    /// The steps before a violation that timed out, or that the server declined.
+    /// The steps before a violation that had no result, such as a write that timed out.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub steps_without_result: BTreeSet<usize>,
 }
@@ -46,18 +46,14 @@ pub struct FailureRecord {
     pub warning: bool,
 }
 
-pub fn step_list(steps: impl IntoIterator<Item = impl fmt::Display>) -> String {
-    let steps: Vec<_> = steps.into_iter().map(|step| step.to_string()).collect();
-    steps.join("; ")
-}
-
 /// Lists the wrong steps, and then those without a result.
-pub(super) fn full_step_list<'a>(
-    wrong: impl Iterator<Item = &'a StepResult>,
-    without_result: &BTreeSet<usize>,
+pub fn step_list<'a>(
+    wrong: impl IntoIterator<Item = impl fmt::Display>,
+    without_result: impl IntoIterator<Item = &'a usize>,
 ) -> String {
-    let without_result = without_result.iter().map(|step| format!("no result at step {step}"));
-    step_list(wrong.map(StepResult::to_string).chain(without_result))
+    let mut steps: Vec<_> = wrong.into_iter().map(|step| step.to_string()).collect();
+    steps.extend(without_result.into_iter().map(|step| format!("no result at step {step}")));
+    steps.join("; ")
 }
 
 impl FailureSignature {
@@ -81,6 +77,15 @@ impl FailureSignature {
         self.steps().filter(|step| !other.contains(step)).collect()
     }
 
+    /// The steps that lack a result in this failure, and have one in the `other`.
+    pub fn results_only_in<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a usize> {
+        self.steps_without_result.difference(&other.steps_without_result).filter(|step| other.reaches(**step))
+    }
+
+    fn reaches(&self, step: usize) -> bool {
+        self.violation_step().is_none_or(|last| step <= last)
+    }
+
     /// Whether nothing is wrong in the `other` failure that is not wrong in this one, in the same way.
     #[must_use]
     pub fn covers(&self, other: &Self) -> bool {
@@ -96,6 +101,6 @@ impl fmt::Display for StepResult {
 
 impl fmt::Display for FailureSignature {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&full_step_list(self.steps(), &self.steps_without_result))
+        f.write_str(&step_list(self.steps(), &self.steps_without_result))
     }
 }

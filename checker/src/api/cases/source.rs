@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::failure::Failure;
-use super::signature::{StepResult, full_step_list};
+use super::signature::{StepResult, step_list};
 use crate::api::value::Text;
 
 /// The cases that a counterexample stands for.
@@ -22,7 +22,7 @@ pub struct Source {
     /// The other steps of the first case that were wrong too.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub other_steps: Vec<StepResult>,
-    /// Its steps that timed out or were declined.
+    /// Its steps that had no result.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub steps_without_result: BTreeSet<usize>,
 }
@@ -41,7 +41,7 @@ impl Source {
 
     /// A counterexample shows one wrong step, but a baseline compares these too.
     pub(crate) fn other_steps_sentence(&self) -> Option<String> {
-        let steps = full_step_list(self.other_steps.iter(), &self.steps_without_result);
+        let steps = step_list(&self.other_steps, &self.steps_without_result);
         (!steps.is_empty()).then(|| format!("The failing case also has {steps}."))
     }
 }
