@@ -78,6 +78,11 @@ fn case_to_rerun(results: &Results) -> Option<(&str, bool)> {
         return Some((undecided, false));
     }
 
+    if let Some(change) = changes.incomparable_cases().next().filter(|_| results.verdict == Verdict::Unknown)
+    {
+        return Some((change.case.as_deref()?, change.warning));
+    }
+
     let violations = changes.unrecorded.iter().filter(|change| !change.warning);
     let cases: Vec<_> = changes.new.iter().chain(violations).filter(|change| change.case.is_some()).collect();
     let change = cases.iter().find(|change| change.case.as_deref() == shown).or(cases.first())?;

@@ -88,6 +88,11 @@ impl Changes {
         (has_new && !self.update) || self.failing_cases().next().is_some()
     }
 
+    /// The recorded cases that fail differently, but only where the baseline lacks a result. They may be regressions.
+    pub fn incomparable_cases(&self) -> impl Iterator<Item = &Change> {
+        self.unrecorded.iter().filter(|change| change.before.is_some() && !self.update)
+    }
+
     /// The failing cases that fail the gate.
     pub(crate) fn failing_cases(&self) -> impl Iterator<Item = &Change> {
         let new = self.new.iter().filter(|change| change.case.is_some() && !self.update);

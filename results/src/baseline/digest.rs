@@ -248,7 +248,7 @@ fn advice(run: &Changes) -> Vec<String> {
 
 fn notes_on_cases(run: &Changes) -> Vec<String> {
     let mut notes = Vec::new();
-    if run.unrecorded.iter().any(|change| !change.warning) {
+    if run.unrecorded.iter().any(|change| !change.warning && change.before.is_none()) {
         let when = if run.strict { "because" } else { "only if" };
         notes.push(format!(
             "unrecorded violations fail the gate {when} the baseline has the whole sweep and no violation"

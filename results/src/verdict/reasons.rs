@@ -94,6 +94,7 @@ pub(super) fn reasons(
     if !refuted && !in_vain {
         let has_known = found.iter().any(|finding| finding.passes_baseline());
         reasons.extend(changes.and_then(gap_of_baseline));
+        reasons.extend(changes.and_then(incomparable_cases));
         reasons.extend(changes.and_then(undecided_features));
         gaps.extend(
             gaps_of_run(input, has_known, admits).into_iter().map(|why| Reason::new(Verdict::Vacuous, why)),
@@ -139,6 +140,16 @@ fn gap_of_baseline(changes: &Changes) -> Option<Reason> {
     let first = changes.undecided.first()?;
     let cases = counted(changes.undecided.len(), "recorded case");
     Some(Reason::new(Verdict::Unknown, left_undecided(&cases, first)))
+}
+
+fn incomparable_cases(changes: &Changes) -> Option<Reason> {
+    let first = changes.incomparable_cases().next()?.case.as_ref()?;
+    let cases = counted(changes.incomparable_cases().count(), "recorded case");
+    let text = format!(
+        "{cases} failed differently, such as {first}, but a step had timed out in the baseline; \
+         if that is no regression, record it with --baseline-update"
+    );
+    Some(Reason::new(Verdict::Unknown, text))
 }
 
 fn undecided_features(changes: &Changes) -> Option<Reason> {

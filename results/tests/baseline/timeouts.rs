@@ -50,14 +50,18 @@ fn a_timeout_in_one_run_is_no_regression() {
         // The baseline has it.
         ("timeout x", "ok x", Pass, "0 new, 1 fixed, 0 known"),
         ("timeout x", "crash", Violation, "1 new, 0 known"),
-        ("timeout x", "warning x", Pass, "0 new, 1 unrecorded, 0 known"),
-        ("timeout x", "y", Pass, "0 new, 1 unrecorded, 0 known"),
-        ("timeout ok x", "ok y", Pass, "0 new, 1 unrecorded, 0 known"),
+        ("timeout x", "warning x", Unknown, "0 new, 1 unrecorded, 0 known"),
+        ("timeout x", "y", Unknown, "0 new, 1 unrecorded, 0 known"),
+        ("timeout ok x", "ok y", Unknown, "0 new, 1 unrecorded, 0 known"),
         ("ok timeout x", "y", Violation, "1 new, 0 known"),
         ("ok timeout x", "warning ok x", Violation, "1 new, 0 known"),
     ] {
         let results = gate(&attempt(before), attempt(now), &SWEEP);
         assert_eq!((results.verdict, totals(&results).as_str()), (verdict, expected), "{before} → {now}");
+
+        let xml = junit::render(&results, &TestFile::default()).unwrap();
+        assert_eq!(xml.contains("<failure"), verdict == Violation, "{xml}");
+        assert_eq!(xml.contains("<error"), verdict == Unknown, "{xml}");
     }
 }
 
@@ -96,14 +100,14 @@ fn steps_without_a_result_are_stored() {
 }
 
 #[test]
-fn a_timeout_beside_an_overdue_stream_fails_no_strict_gate() {
-    for (before, now, verdict) in [("ok x", "timeout y", Unknown), ("timeout x", "ok y", Pass)] {
+fn a_timeout_beside_an_overdue_stream_is_no_violation_of_a_strict_gate() {
+    for (before, now) in [("ok x", "timeout y"), ("timeout x", "ok y")] {
         let mut recorded = record(&attempt(before));
         recorded.failures.get_mut("a").unwrap().warning = true;
 
         let gate = Gate::new("b.json".to_owned(), "w", Some(recorded), &SWEEP.into());
         let results = Results::decide(&VerdictInput { baseline: Some(gate), ..attempt(now) }, &admits);
-        assert_eq!(results.verdict, verdict, "{before} → {now}");
+        assert_eq!(results.verdict, Unknown, "{before} → {now}");
     }
 }
 
