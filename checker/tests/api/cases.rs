@@ -187,7 +187,14 @@ fn a_step_that_always_times_out_before_a_violation_is_part_of_the_outcome() {
         assert_eq!(failure.is_partial, is_partial);
         assert_eq!(failure.signature.steps_without_result, [2].into());
         assert!(failure.signature.other_steps.is_empty());
-        assert!(failure.finding.unwrap().anomaly.explanation.contains("also has no result at step 2."));
+        assert!(
+            failure
+                .finding
+                .unwrap()
+                .anomaly
+                .explanation
+                .contains("also has no result at step 2. Such a step")
+        );
 
         let counts = &run.evaluation().reports["api"].stats["cases"];
         assert_eq!(

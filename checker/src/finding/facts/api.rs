@@ -98,11 +98,16 @@ impl ApiFacts {
         let Self::Mismatch { kind, reproduced, counterexample, .. } = self;
         let cases = counterexample.source.as_ref().and_then(Source::sentence);
         let other_steps = counterexample.source.as_ref().and_then(Source::other_steps_sentence);
+        let lacks_result =
+            counterexample.source.as_ref().is_some_and(|source| !source.steps_without_result.is_empty());
         let certainty = match kind {
             _ if *reproduced => None,
             Kind::ValidRequestRejected => None,
             Kind::ServerCrash => {
                 Some("No other request was in flight, and the server then stopped responding.")
+            }
+            _ if lacks_result => {
+                Some("Such a step may or may not be applied, so these requests were not confirmed or shrunk.")
             }
             _ => {
                 Some("This was not reproduced, so it may depend on a fault, on timing or on other requests.")
