@@ -295,7 +295,7 @@ pub(crate) struct TestOptions {
     #[arg(help_heading = VERDICT, hide_short_help = true)]
     pub(crate) recovery: Duration,
 
-    /// The run is vacuous with fewer `ok` operations than this
+    /// The run is vacuous with fewer `ok` operations than this, unless its baseline records cases of `api`
     #[arg(long, default_value_t = 500, value_name = "N")]
     #[arg(help_heading = VERDICT, hide_short_help = true)]
     pub(crate) min_ok: u64,

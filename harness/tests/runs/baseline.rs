@@ -293,3 +293,17 @@ fn a_select_that_leaves_its_partition_fails_only_the_case_that_fills_another() {
     assert!(text.contains("wrong-read-result"), "{text}");
     relay.wait().unwrap();
 }
+
+#[test]
+fn a_gate_needs_no_more_requests_than_its_recorded_cases() {
+    let directory = tempfile::tempdir().unwrap();
+    let here = directory.path();
+    let baseline = json!({"workloads": {"api": {"recorded": ["connective/or/010/put/legacy"]}}});
+    fs::write(here.join("b.json"), baseline.to_string()).unwrap();
+    let store = Store::start(&["--nodes", "1"]);
+    let test = format!("test --endpoint {} --workload api --time 1s --rate 20 --timeout 30s", store.url());
+
+    exits_with(0, here, &format!("{test} --baseline b.json"));
+    let first_update = exits_with(3, here, &format!("{test} --baseline new.json --baseline-update"));
+    assert!(first_update.contains("--min-ok requires 500"), "{first_update}");
+}
