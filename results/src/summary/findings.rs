@@ -84,6 +84,12 @@ fn add_evidence(diagnostic: &mut Diagnostic, contents: &Contents<'_>, (check, an
         diagnostic.evidence = excerpt.rows;
     }
 
+    if let Some(Facts::Register(facts)) =
+        finding.map(|finding| &finding.facts).filter(|_| diagnostic.is_self_evident)
+    {
+        diagnostic.notes.extend(facts.repeated_write());
+    }
+
     let also_fits = finding.map(|finding| &finding.also_fits).filter(|names| !names.is_empty());
     diagnostic
         .notes
