@@ -290,3 +290,16 @@ fn a_missed_recovery_shows_the_time_after_the_heal_for_its_partition() {
     assert_in_order(&text, &parts);
     assert!(!text.contains("p0"), "{text}");
 }
+
+#[test]
+fn a_fault_without_evidence_is_called_unconfirmed() {
+    for (at_ms, clause) in
+        [(7_500, "During kill n2 (unconfirmed)"), (9_500, "after kill n2 (unconfirmed) ended")]
+    {
+        let crash = Crash { node: "n3".to_owned(), at_ns: at_ms * MS, reason: "exit status 2".to_owned() };
+        let (_out, run) = ended(RunEnd { crashed: vec![crash], ..RunEnd::default() });
+        let plan = fs::read_to_string(run.plan_json()).unwrap();
+        fs::write(run.plan_json(), plan.replace("installed", "indeterminate")).unwrap();
+        assert_in_order(&page(&run), &[clause]);
+    }
+}

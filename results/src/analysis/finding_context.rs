@@ -12,7 +12,7 @@ use crate::files::contents::Contents;
 use crate::files::leaders::Tenure;
 use crate::files::phase_kind::PhaseKind;
 use crate::narrative::{Step, tell};
-use crate::plan::{FaultEntry, TOLD};
+use crate::plan::{FaultEntry, FaultOutcome, TOLD};
 use crate::text::visible::visible;
 use crate::text::words::{displayed, duration, join_and, sentence_case};
 use crate::verdict::{Crash, RecoveryMiss, WHOLE};
@@ -102,7 +102,7 @@ impl<'a> Situation<'a> {
             (false, false, _) => format!("during {}, with {} in between", titles(&during), titles(&between)),
             (true, false, _) => format!("between the operations: {}", titles(&between)),
             (true, true, Some((fault, ns))) if *ns <= RECENT_NS => {
-                format!("{} after {} ended", duration(*ns), title(fault))
+                format!("{} after {} ended", duration(*ns), qualified_title(fault))
             }
             (true, true, _) if self.knows_all_faults => "no fault was active".to_owned(),
             (true, true, _) => return None,
@@ -125,10 +125,16 @@ pub(crate) fn title(fault: &FaultEntry) -> String {
     }
 }
 
+/// A fault without evidence may never have happened, and would be a false clue.
+fn qualified_title(fault: &FaultEntry) -> String {
+    let is_unconfirmed = fault.outcome == Some(FaultOutcome::Indeterminate) && fault.fault != TOLD;
+    title(fault) + if is_unconfirmed { " (unconfirmed)" } else { "" }
+}
+
 /// `kill n1, pause n2 and 3 more faults`.
 pub(crate) fn titles(faults: &[&FaultEntry]) -> String {
     let named = if faults.len() > 3 { 2 } else { faults.len() };
-    let mut titles: Vec<String> = faults[..named].iter().map(|fault| title(fault)).collect();
+    let mut titles: Vec<String> = faults[..named].iter().map(|fault| qualified_title(fault)).collect();
     titles.extend((faults.len() > named).then(|| format!("{} more faults", faults.len() - named)));
     titles.dedup();
     join_and(&titles, "and")
