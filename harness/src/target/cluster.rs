@@ -229,6 +229,11 @@ impl OwnCluster {
         self.nodes.file.nodes.iter().filter_map(probe).collect()
     }
 
+    /// When a crashed node died, if its agent saw that.
+    pub(crate) fn crash_time(&self, node: &str) -> Option<std::time::Instant> {
+        self.nodes.agents.get()?.crash_time(node)
+    }
+
     /// The exits so far that neither a disk fault nor a membership change excuses.
     pub(crate) fn exits(&self) -> Vec<Exit> {
         let exits = self.nodes.processes.unexpected_exits();

@@ -248,8 +248,10 @@ async fn a_crash_is_seen_and_no_heal_hides_it() {
     let host = Host::new();
     let node = host.start(PATIENCE).await;
 
+    let before = std::time::Instant::now();
     kill(read_pid(&host.path("pid")).unwrap(), Signal::SIGKILL).unwrap();
     eventually("the crash is seen", || node.state() == ProcessState::Dead);
+    assert!(node.went_down().unwrap() >= before);
     assert!(node.status().unexplained_exit.is_some());
 
     assert!(node.stop(false, START.to_owned()).await.is_err());

@@ -96,3 +96,32 @@ fn a_partition_over_ssh_finds_stale_reads_and_leaves_nothing_behind() {
 
     assert_eq!(fs::read_to_string(out.join("left")).unwrap(), "", "{log}");
 }
+
+#[test]
+fn a_node_that_does_not_restart_has_crashed_at_its_restart() {
+    if is_skipped() {
+        return;
+    }
+
+    let directory = tempfile::tempdir().unwrap();
+    let out = directory.path();
+    write_cluster_and_plan(out);
+    // A member of etcd exits if it has lost its data.
+    let cluster = fs::read_to_string(out.join("ssh.toml")).unwrap();
+    fs::write(out.join("ssh.toml"), cluster.replace("cd && ", "cd && rm -rf growler-etcd && ")).unwrap();
+
+    let test = TestRun::new("runs")
+        .options("--cluster ssh.toml --allow-remote --plan plan.json --seed 1 --workload register")
+        .option("--client", format!("exec /usr/bin/python3 '{ROOT}/examples/clients/etcd_client.py'"))
+        .options("--time 30s --rate 20 --concurrency 3 --recovery 2s");
+    let output = shell(SCRIPT).args(test.arguments()).current_dir(out).env("TMPDIR", out).output().unwrap();
+    let log = stdout(&output) + &stderr(&output);
+
+    let run = latest(&out.join("runs"));
+    let crash = support::json(&run.join("test.json"))["end"]["crashed"][0].take();
+    assert_eq!(crash["node"], "n3", "{log}");
+
+    let restart_ns = support::json(&run.join("plan.json"))["faults"][1]["planned"][1].as_u64().unwrap();
+    let load_end_ns = restart_ns + 16_000_000_000;
+    assert!((restart_ns..load_end_ns).contains(&crash["at_ns"].as_u64().unwrap()), "{log}");
+}

@@ -105,6 +105,12 @@ impl RemoteNode {
         if state.was_started && state.session.status().is_down { ProcessState::Dead } else { state.process }
     }
 
+    /// When the node last went down, if its current agent saw that.
+    #[must_use]
+    pub fn went_down(&self) -> Option<Instant> {
+        self.shared.state.lock().session.went_down()
+    }
+
     /// The effects whose heal has not been verified.
     #[must_use]
     pub fn effects(&self) -> Vec<Effect> {

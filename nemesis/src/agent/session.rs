@@ -57,6 +57,8 @@ struct Calls {
 pub(super) struct Session {
     pub(super) opened: Opened,
     status: Mutex<Status>,
+    /// When the agent last reported that its node had gone down.
+    went_down: Mutex<Option<Instant>>,
     calls: Mutex<Calls>,
     outbox: mpsc::UnboundedSender<DriverMessage>,
     end: watch::Sender<Option<End>>,
@@ -81,6 +83,7 @@ impl Session {
         let (outbox, messages) = mpsc::unbounded_channel();
         let session = Arc::new(Self {
             status: Mutex::new(opened.status.clone()),
+            went_down: Mutex::default(),
             opened,
             calls: Mutex::default(),
             outbox,
@@ -92,6 +95,18 @@ impl Session {
 
     pub(super) fn status(&self) -> Status {
         self.status.lock().clone()
+    }
+
+    fn set_status(&self, new: Status) {
+        let mut status = self.status.lock();
+        if new.is_down && !status.is_down {
+            *self.went_down.lock() = Some(Instant::now());
+        }
+        *status = new;
+    }
+
+    pub(super) fn went_down(&self) -> Option<Instant> {
+        *self.went_down.lock()
     }
 
     pub(super) fn end(&self) -> Option<End> {
@@ -167,11 +182,11 @@ impl Session {
             match message {
                 Some(AgentMessage::Heartbeat { sent, status }) => {
                     heard = Instant::now();
-                    *self.status.lock() = status;
+                    self.set_status(status);
                     let _ = self.outbox.send(DriverMessage::Renew { sent });
                 }
                 Some(AgentMessage::Response { id, result, status }) => {
-                    *self.status.lock() = status;
+                    self.set_status(status);
                     if let Some(caller) = self.calls.lock().pending.remove(&id) {
                         let _ = caller.send(result);
                     }

@@ -1,7 +1,9 @@
 //! The end of a run's faults. One that growler could not heal excuses recovery, availability and convergence, and nothing else.
 
 use std::collections::BTreeSet;
+use std::time::Instant;
 
+use growler_nemesis::cluster::ClusterError;
 use growler_nemesis::{NOT_REACHED, NemesisReport, Outcome, Plan};
 use growler_results::test_file::Recovery;
 use growler_results::verdict::Crash;
@@ -9,6 +11,7 @@ use growler_workloads::workload::Mode;
 use tokio::task::JoinHandle;
 
 use crate::run::Run;
+use crate::spec::ClusterFile;
 use crate::target::{FailedHeals, System};
 
 impl Run {
@@ -45,11 +48,23 @@ impl Run {
             report.crashed.retain(|crash| !cluster.holds_down(&crash.node));
         }
 
-        let at_ns = self.clock.now_ns();
-        let crashes = report.crashed.into_iter().map(|e| Crash { node: e.node, at_ns, reason: e.reason });
-        self.notes.crashes.extend(crashes);
+        let has_agents = self.spec.target.cluster().is_some_and(ClusterFile::has_agents);
+        for ClusterError { node, reason, .. } in report.crashed {
+            match system.own_cluster().filter(|_| has_agents) {
+                Some(cluster) => self.note_remote_crash(&node, cluster.crash_time(&node), &reason),
+                // The exit of the local process corrects this time.
+                None => self.notes.crashes.push(Crash { node, at_ns: self.clock.now_ns(), reason }),
+            }
+        }
         self.say_skipped(&report.plan);
         self.notes.plan = Some(report.plan);
+    }
+
+    fn note_remote_crash(&mut self, node: &str, time: Option<Instant>, reason: &str) {
+        let at_ns = self.clock.at_ns(time.unwrap_or_else(Instant::now));
+        let caveat =
+            if time.is_none() { " (it was found down then, and may have crashed earlier)" } else { "" };
+        self.notes.crashes.push(Crash { node: node.to_owned(), at_ns, reason: format!("{reason}{caveat}") });
     }
 
     /// Prints why faults that were due were skipped, once for each kind and reason.
@@ -67,9 +82,8 @@ impl Run {
         let since_ns = failed.since.map_or(0, |since| self.clock.at_ns(since));
         self.test.timings.recoveries.retain(|recovery| recovery.healed_ns < since_ns);
 
-        for node in failed.crashed {
-            let reason = "it was started again, and then went down".to_owned();
-            self.notes.crashes.push(Crash { node, at_ns: self.clock.now_ns(), reason });
+        for (node, time) in failed.crashed {
+            self.note_remote_crash(&node, time, "it was started again, and then went down");
         }
         if failed.unhealed.is_empty() {
             self.notes.environment.push("a heal failed at first, but no fault is left".to_owned());

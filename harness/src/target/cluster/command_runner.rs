@@ -75,8 +75,8 @@ struct NodeRecord {
     was_restarted: bool,
     /// `start` succeeded during the current heal, but the node stayed down.
     has_failed_to_start: bool,
-    /// The same happened although `start` had worked before, so the node is to blame.
-    has_crashed_at_start: bool,
+    /// When the same first happened although `start` had worked before, so the node is to blame.
+    crashed_at_start: Option<Instant>,
     origin: Origin,
     /// The length of its log when it was last started.
     log_offset: u64,

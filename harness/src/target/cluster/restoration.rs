@@ -16,8 +16,8 @@ pub(crate) struct FailedHeals {
     pub(crate) since: Option<Instant>,
     /// Those that another attempt did not heal either, each with the command that heals it.
     pub(crate) unhealed: Vec<String>,
-    /// The nodes whose death they do not excuse.
-    pub(crate) crashed: Vec<NodeName>,
+    /// The nodes whose death they do not excuse, each with its time if that is known.
+    pub(crate) crashed: Vec<(NodeName, Option<Instant>)>,
 }
 
 impl OwnCluster {

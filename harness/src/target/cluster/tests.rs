@@ -227,7 +227,7 @@ async fn a_crashed_node_counts_as_unavailable_and_is_not_excused() {
     assert!(nodes.kill("n3").await.unwrap_err().reason.contains("max-unavailable"));
     assert!(nodes.kill("n2").await.unwrap_err().reason.contains("already down"));
     nodes.start("n2").await.unwrap();
-    assert_eq!(nodes.finish_heals(&[]).await.unwrap().crashed, ["n2"]);
+    assert_eq!(nodes.finish_heals(&[]).await.unwrap().crashed, [("n2".to_owned(), None)]);
 }
 
 #[tokio::test]
@@ -266,6 +266,9 @@ async fn a_node_that_stays_down_has_crashed_if_its_start_command_worked_before()
         hosts.corrupt();
 
         nodes.start("n2").await.unwrap_err();
-        assert_eq!(nodes.finish_heals(&[]).await.unwrap().crashed.len(), crashes);
+        let failed = std::time::Instant::now();
+        let crashed = nodes.finish_heals(&[]).await.unwrap().crashed;
+        assert_eq!(crashed.len(), crashes);
+        assert!(crashed.iter().all(|(_, time)| time.unwrap() <= failed));
     }
 }

@@ -32,6 +32,8 @@ pub(super) struct Record {
     probe: Option<(Instant, JoinHandle<bool>)>,
     /// The latest process whose exit was reported.
     reported_exit: Option<u32>,
+    /// When a heal last started it.
+    restarted: Option<Instant>,
 }
 
 impl AgentNode {
@@ -101,6 +103,13 @@ impl Agents {
         self.nodes.get(node).map_or(ProcessState::Dead, |node| node.remote.state())
     }
 
+    /// A node that crashes at its restart may never be seen running.
+    pub(in crate::target::cluster) fn crash_time(&self, node: &str) -> Option<Instant> {
+        let node = self.nodes.get(node)?;
+        let went_down = node.remote.went_down()?;
+        node.record.lock().restarted.max(Some(went_down))
+    }
+
     pub(in crate::target::cluster) fn pid(&self, node: &str) -> Option<u32> {
         self.nodes.get(node)?.remote.status().pid
     }
@@ -168,6 +177,7 @@ impl Agents {
 
         let is_first = !node.record.lock().has_run;
         if node.remote.effects().contains(&Effect::Down) {
+            node.record.lock().restarted = Some(Instant::now());
             self.undo(&place.own.node, Effect::Down).await?;
             // A retry must not hide what may have been a crash.
             if node.remote.take_stayed_down() {

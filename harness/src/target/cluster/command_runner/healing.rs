@@ -3,6 +3,8 @@
 //! A command that timed out or lost its connection may still arrive. Its heal therefore first waits for its effect, for one
 //! `deadline` at most.
 
+use std::time::Instant;
+
 use async_trait::async_trait;
 use growler_nemesis::cluster::{NodeName, ProcessState};
 
@@ -241,13 +243,15 @@ impl CommandRunner {
 
         self.record(node).is_starting = true;
         self.send("start", command, &mut in_flight.start).await?;
+        let started = Instant::now();
         let verified = self.verify(node, command, ProcessState::Running).await;
         let stayed_down = verified.is_err() && self.observe(node).await.is_surely_down();
 
         let is_unexplained = stayed_down && !self.has_custom_fault(node);
         let mut record = self.record(node);
-        record.has_crashed_at_start |=
-            is_unexplained && (record.was_restarted || record.origin == Origin::Started);
+        if is_unexplained && (record.was_restarted || record.origin == Origin::Started) {
+            record.crashed_at_start.get_or_insert(started);
+        }
         record.was_restarted = verified.is_ok();
         record.has_failed_to_start |= stayed_down;
         verified
@@ -280,15 +284,15 @@ impl CommandRunner {
         }
     }
 
-    /// The nodes that went down after their restart, although no open fault can explain that.
-    pub(in crate::target::cluster) async fn crashed_after_restart(&self) -> Vec<NodeName> {
+    /// The nodes that went down after their restart, although no open fault can explain that, and when if that is known.
+    pub(in crate::target::cluster) async fn crashed_after_restart(&self) -> Vec<(NodeName, Option<Instant>)> {
         let mut crashed = Vec::new();
         for node in self.places.keys() {
             let is_faulted = self.open_entry(node).is_some() || self.has_custom_fault(node);
             let should_run = self.record(node).was_restarted && !is_faulted;
-            let has_crashed_at_start = std::mem::take(&mut self.record(node).has_crashed_at_start);
-            if has_crashed_at_start || (should_run && self.observe(node).await.is_surely_down()) {
-                crashed.push(node.clone());
+            let crashed_at_start = self.record(node).crashed_at_start.take();
+            if crashed_at_start.is_some() || (should_run && self.observe(node).await.is_surely_down()) {
+                crashed.push((node.clone(), crashed_at_start));
             }
         }
         crashed
