@@ -55,6 +55,12 @@ pub(crate) async fn finish(mut run: Run) -> Finished {
         covered.is_err() || loaded.may_hide_findings(&evaluation, guard.memory.reason().is_some());
     let gaps = covered.err().or(excluded.err());
 
+    if evaluation.findings().next().is_some() {
+        // Those warnings explain why a run finds nothing.
+        let unseen = run.spec.unseen_bugs();
+        run.notes.warnings.retain(|warning| !unseen.contains(warning));
+    }
+
     let mut input = VerdictInput {
         stats: loaded.recording.outcomes.counts(),
         failures: loaded.recording.outcomes.failures(),
