@@ -234,6 +234,12 @@ impl Run {
         })
     }
 
+    /// Those warnings explain why a run finds nothing, so they would mislead beside a finding.
+    fn withdraw_unseen_bugs(&mut self) {
+        let unseen = self.spec.unseen_bugs();
+        self.notes.warnings.retain(|warning| !unseen.contains(warning));
+    }
+
     /// Goes through all phases, and judges.
     async fn finish(mut self) -> Finished {
         self.write_test();

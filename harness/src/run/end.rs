@@ -56,9 +56,7 @@ pub(crate) async fn finish(mut run: Run) -> Finished {
     let gaps = covered.err().or(excluded.err());
 
     if evaluation.findings().next().is_some() {
-        // Those warnings explain why a run finds nothing.
-        let unseen = run.spec.unseen_bugs();
-        run.notes.warnings.retain(|warning| !unseen.contains(warning));
+        run.withdraw_unseen_bugs();
     }
 
     let mut input = VerdictInput {

@@ -28,7 +28,7 @@ mod trial;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use async_trait::async_trait;
@@ -230,7 +230,7 @@ impl OwnCluster {
     }
 
     /// When a crashed node died, if its agent saw that.
-    pub(crate) fn crash_time(&self, node: &str) -> Option<std::time::Instant> {
+    pub(crate) fn crash_time(&self, node: &str) -> Option<Instant> {
         self.nodes.agents.get()?.crash_time(node)
     }
 

@@ -7,7 +7,7 @@ use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use growler_nemesis::cluster::ProcessState;
 use growler_nemesis::internal::{AgentConfig, ConnectError, Effect, Facility, NodeSpec, RemoteNode};
@@ -248,7 +248,7 @@ async fn a_crash_is_seen_and_no_heal_hides_it() {
     let host = Host::new();
     let node = host.start(PATIENCE).await;
 
-    let before = std::time::Instant::now();
+    let before = Instant::now();
     kill(read_pid(&host.path("pid")).unwrap(), Signal::SIGKILL).unwrap();
     eventually("the crash is seen", || node.state() == ProcessState::Dead);
     assert!(node.went_down().unwrap() >= before);
