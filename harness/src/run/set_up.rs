@@ -57,8 +57,9 @@ impl Run {
         }
         self.test.outside_cpu = cpu.and_then(CpuSampler::stop);
         self.notes.warnings.extend(leaders.stop().await);
+        self.note_late_crashes(system);
         for crash in system.crashes(&self.clock) {
-            // The nemesis may have seen the same crash, but knows neither its time nor its cause.
+            // The nemesis may have seen the same crash, but may know neither its time nor its cause.
             match self.notes.crashes.iter_mut().find(|known| known.node == crash.node) {
                 Some(known) => {
                     known.at_ns = known.at_ns.min(crash.at_ns);

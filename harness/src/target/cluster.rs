@@ -229,6 +229,11 @@ impl OwnCluster {
         self.nodes.file.nodes.iter().filter_map(probe).collect()
     }
 
+    /// The nodes whose agents have found them dead without a fault.
+    pub(crate) fn crashed_under_agents(&self) -> Vec<NodeName> {
+        self.nodes.agents.get().map(|agents| agents.crashed()).unwrap_or_default()
+    }
+
     /// When a crashed node died, if its agent saw that.
     pub(crate) fn crash_time(&self, node: &str) -> Option<Instant> {
         self.nodes.agents.get()?.crash_time(node)

@@ -98,7 +98,7 @@ fn a_partition_over_ssh_finds_stale_reads_and_leaves_nothing_behind() {
 }
 
 #[test]
-fn a_node_that_does_not_restart_has_crashed_at_its_restart() {
+fn a_crash_after_the_last_heal_is_reported_with_its_time() {
     if is_skipped() {
         return;
     }
@@ -106,14 +106,14 @@ fn a_node_that_does_not_restart_has_crashed_at_its_restart() {
     let directory = tempfile::tempdir().unwrap();
     let out = directory.path();
     write_cluster_and_plan(out);
-    // A member of etcd exits if it has lost its data.
+    let dies_after_restart = "--fork $(test -d growler-etcd && echo timeout -s KILL 10) etcd";
     let cluster = fs::read_to_string(out.join("ssh.toml")).unwrap();
-    fs::write(out.join("ssh.toml"), cluster.replace("cd && ", "cd && rm -rf growler-etcd && ")).unwrap();
+    fs::write(out.join("ssh.toml"), cluster.replace("--fork etcd", dies_after_restart)).unwrap();
 
     let test = TestRun::new("runs")
         .options("--cluster ssh.toml --allow-remote --plan plan.json --seed 1 --workload register")
         .option("--client", format!("exec /usr/bin/python3 '{ROOT}/examples/clients/etcd_client.py'"))
-        .options("--time 30s --rate 20 --concurrency 3 --recovery 2s");
+        .options("--time 45s --rate 20 --concurrency 3 --recovery 2s");
     let output = shell(SCRIPT).args(test.arguments()).current_dir(out).env("TMPDIR", out).output().unwrap();
     let log = stdout(&output) + &stderr(&output);
 
@@ -122,6 +122,7 @@ fn a_node_that_does_not_restart_has_crashed_at_its_restart() {
     assert_eq!(crash["node"], "n3", "{log}");
 
     let restart_ns = support::json(&run.join("plan.json"))["faults"][1]["planned"][1].as_u64().unwrap();
-    let load_end_ns = restart_ns + 16_000_000_000;
-    assert!((restart_ns..load_end_ns).contains(&crash["at_ns"].as_u64().unwrap()), "{log}");
+    let death_ns = restart_ns + 10_000_000_000;
+    let load_end_ns = restart_ns + 31_000_000_000;
+    assert!((death_ns..load_end_ns).contains(&crash["at_ns"].as_u64().unwrap()), "{log}");
 }

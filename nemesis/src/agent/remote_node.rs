@@ -51,6 +51,8 @@ struct State {
     was_started: bool,
     /// Whether `start` has succeeded without effect, since this was last taken.
     stayed_down: bool,
+    /// When the node last went down under an earlier agent.
+    went_down: Option<Instant>,
     /// When an agent last confirmed a change.
     changed: Option<Instant>,
     /// The command of the next start, and whether that runs the other version.
@@ -76,6 +78,7 @@ impl RemoteNode {
             log: LogStatus::default(),
             process: ProcessState::Running,
             was_started: false,
+            went_down: None,
             stayed_down: false,
             changed: None,
             start: (config.spec.start.clone(), false),
@@ -105,10 +108,10 @@ impl RemoteNode {
         if state.was_started && state.session.status().is_down { ProcessState::Dead } else { state.process }
     }
 
-    /// When the node last went down, if its current agent saw that.
+    /// When the node last went down, if an agent saw that.
     #[must_use]
     pub fn went_down(&self) -> Option<Instant> {
-        self.shared.state.lock().session.went_down()
+        self.shared.state.lock().went_down()
     }
 
     /// The effects whose heal has not been verified.
@@ -351,6 +354,10 @@ impl State {
         status
     }
 
+    fn went_down(&self) -> Option<Instant> {
+        self.session.went_down().or(self.went_down)
+    }
+
     fn replace_session(&mut self, session: Arc<Session>) {
         let opened = &session.opened;
         let healed_ago = opened.healed_ago.filter(|_| opened.effects.is_empty());
@@ -365,6 +372,7 @@ impl State {
         self.log.interruptions += 1;
         self.failure = None;
         // The host may have been rebooted.
+        self.went_down = self.went_down();
         self.was_started &= !opened.status.is_down;
         self.session = session;
     }

@@ -99,7 +99,7 @@ impl Session {
 
     fn set_status(&self, new: Status) {
         let mut status = self.status.lock();
-        if new.is_down && !status.is_down {
+        if status.pid.is_some() && new.pid.is_none() {
             *self.went_down.lock() = Some(Instant::now());
         }
         *status = new;

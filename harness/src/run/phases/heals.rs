@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::time::Instant;
 
-use growler_nemesis::cluster::ClusterError;
 use growler_nemesis::{NOT_REACHED, NemesisReport, Outcome, Plan};
 use growler_results::test_file::Recovery;
 use growler_results::verdict::Crash;
@@ -11,8 +10,7 @@ use growler_workloads::workload::Mode;
 use tokio::task::JoinHandle;
 
 use crate::run::Run;
-use crate::spec::ClusterFile;
-use crate::target::{FailedHeals, System};
+use crate::target::{FailedHeals, OwnCluster, System};
 
 impl Run {
     /// Waits for the last heal and the recovery after it, and notes both.
@@ -48,23 +46,26 @@ impl Run {
             report.crashed.retain(|crash| !cluster.holds_down(&crash.node));
         }
 
-        let has_agents = self.spec.target.cluster().is_some_and(ClusterFile::has_agents);
-        for ClusterError { node, reason, .. } in report.crashed {
-            match system.own_cluster().filter(|_| has_agents) {
-                Some(cluster) => self.note_remote_crash(&node, cluster.crash_time(&node), &reason),
-                // The exit of the local process corrects this time.
-                None => self.notes.crashes.push(Crash { node, at_ns: self.clock.now_ns(), reason }),
-            }
+        for crash in report.crashed {
+            self.note_crash(system, crash.node, crash.reason);
         }
         self.say_skipped(&report.plan);
         self.notes.plan = Some(report.plan);
     }
 
-    fn note_remote_crash(&mut self, node: &str, time: Option<Instant>, reason: &str) {
+    /// The nemesis looks for crashes only until its last heal.
+    pub(in crate::run) fn note_late_crashes(&mut self, system: &System) {
+        for node in system.own_cluster().into_iter().flat_map(OwnCluster::crashed_under_agents) {
+            if self.notes.crashes.iter().all(|known| known.node != node) {
+                self.note_crash(system, node, "its agent found it dead".to_owned());
+            }
+        }
+    }
+
+    fn note_crash(&mut self, system: &System, node: String, reason: String) {
+        let time = system.own_cluster().and_then(|cluster| cluster.crash_time(&node));
         let at_ns = self.clock.at_ns(time.unwrap_or_else(Instant::now));
-        let caveat =
-            if time.is_none() { " (it was found down then, and may have crashed earlier)" } else { "" };
-        self.notes.crashes.push(Crash { node: node.to_owned(), at_ns, reason: format!("{reason}{caveat}") });
+        self.notes.crashes.push(Crash { node, at_ns, reason });
     }
 
     /// Prints why faults that were due were skipped, once for each kind and reason.
@@ -83,7 +84,9 @@ impl Run {
         self.test.timings.recoveries.retain(|recovery| recovery.healed_ns < since_ns);
 
         for (node, time) in failed.crashed {
-            self.note_remote_crash(&node, time, "it was started again, and then went down");
+            let at_ns = self.clock.at_ns(time.unwrap_or_else(Instant::now));
+            let reason = "it was started again, and then went down, at that time or earlier".to_owned();
+            self.notes.crashes.push(Crash { node, at_ns, reason });
         }
         if failed.unhealed.is_empty() {
             self.notes.environment.push("a heal failed at first, but no fault is left".to_owned());

@@ -32,7 +32,7 @@ pub(super) struct Record {
     probe: Option<(Instant, JoinHandle<bool>)>,
     /// The latest process whose exit was reported.
     reported_exit: Option<u32>,
-    /// When a heal last started it.
+    /// When its last restart ended.
     restarted: Option<Instant>,
 }
 
@@ -41,6 +41,12 @@ impl AgentNode {
     pub(super) fn responds(&self) -> impl Future<Output = bool> + use<> {
         let request = crate::target::probe_client::direct().get(&self.endpoint).timeout(RESPONSE_TIMEOUT);
         async { request.send().await.is_ok_and(|response| !matches!(response.status().as_u16(), 502..=504)) }
+    }
+
+    fn is_dead_member(&self) -> bool {
+        let is_dead = self.remote.was_started() && self.remote.status().is_down;
+        let record = self.record.lock();
+        is_dead && record.has_run && !record.is_leaving
     }
 
     fn with_log_hint(&self, why: &str) -> String {
@@ -106,8 +112,14 @@ impl Agents {
     /// A node that crashes at its restart may never be seen running.
     pub(in crate::target::cluster) fn crash_time(&self, node: &str) -> Option<Instant> {
         let node = self.nodes.get(node)?;
-        let went_down = node.remote.went_down()?;
-        node.record.lock().restarted.max(Some(went_down))
+        let went_down = node.remote.went_down();
+        went_down.max(node.record.lock().restarted)
+    }
+
+    /// The members that are dead although growler has started them.
+    pub(in crate::target::cluster) fn crashed(&self) -> Vec<String> {
+        let dead = self.nodes.iter().filter(|(_, node)| node.is_dead_member());
+        dead.map(|(name, _)| name.clone()).filter(|name| !self.holds_down(name)).collect()
     }
 
     pub(in crate::target::cluster) fn pid(&self, node: &str) -> Option<u32> {
@@ -177,8 +189,8 @@ impl Agents {
 
         let is_first = !node.record.lock().has_run;
         if node.remote.effects().contains(&Effect::Down) {
-            node.record.lock().restarted = Some(Instant::now());
             self.undo(&place.own.node, Effect::Down).await?;
+            node.record.lock().restarted = Some(Instant::now());
             // A retry must not hide what may have been a crash.
             if node.remote.take_stayed_down() {
                 return Err(

@@ -243,14 +243,13 @@ impl CommandRunner {
 
         self.record(node).is_starting = true;
         self.send("start", command, &mut in_flight.start).await?;
-        let started = Instant::now();
         let verified = self.verify(node, command, ProcessState::Running).await;
         let stayed_down = verified.is_err() && self.observe(node).await.is_surely_down();
 
         let is_unexplained = stayed_down && !self.has_custom_fault(node);
         let mut record = self.record(node);
         if is_unexplained && (record.was_restarted || record.origin == Origin::Started) {
-            record.crashed_at_start.get_or_insert(started);
+            record.crashed_at_start.get_or_insert_with(Instant::now);
         }
         record.was_restarted = verified.is_ok();
         record.has_failed_to_start |= stayed_down;
