@@ -142,6 +142,16 @@ pub(crate) struct Load {
 }
 
 impl TestSpec {
+    /// Whether it only has to finish the cases of its baseline, which take fewer requests than the run that recorded them.
+    pub(crate) fn needs_only_recorded_cases(&self) -> bool {
+        let has_cases = self.baseline.as_ref().is_some_and(|gate| !gate.record.recorded.is_empty());
+        has_cases && self.options.min_ok <= options::MIN_OK_DEFAULT
+    }
+
+    pub(crate) fn min_ok(&self) -> u64 {
+        if self.needs_only_recorded_cases() { 0 } else { self.options.min_ok }
+    }
+
     /// The program's own client and model, if it has them.
     pub(crate) fn linked(&self) -> Option<&Linked> {
         self.client.as_ref()?.linked()

@@ -22,6 +22,8 @@ use super::values::{
 use super::waits::Waits;
 use crate::linked::{self, Linked};
 
+pub(super) const MIN_OK_DEFAULT: u64 = 500;
+
 const TARGET: &str = "Target (default: the bundled store)";
 const LOAD: &str = "Load";
 const FAULTS: &str = "Faults";
@@ -295,8 +297,8 @@ pub(crate) struct TestOptions {
     #[arg(help_heading = VERDICT, hide_short_help = true)]
     pub(crate) recovery: Duration,
 
-    /// The run is vacuous with fewer `ok` operations than this, unless its baseline records cases of `api`
-    #[arg(long, default_value_t = 500, value_name = "N")]
+    /// The run is vacuous with fewer `ok` operations than this
+    #[arg(long, default_value_t = MIN_OK_DEFAULT, value_name = "N")]
     #[arg(help_heading = VERDICT, hide_short_help = true)]
     pub(crate) min_ok: u64,
 

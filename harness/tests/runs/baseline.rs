@@ -303,7 +303,9 @@ fn a_gate_needs_no_more_requests_than_its_recorded_cases() {
     let store = Store::start(&["--nodes", "1"]);
     let test = format!("test --endpoint {} --workload api --time 1s --rate 20 --timeout 30s", store.url());
 
-    exits_with(0, here, &format!("{test} --baseline b.json"));
+    let gate = exits_with(0, here, &format!("{test} --baseline b.json"));
+    assert!(!gate.contains("--min-ok"), "{gate}");
+    exits_with(3, here, &format!("{test} --baseline b.json --min-ok 501"));
     let first_update = exits_with(3, here, &format!("{test} --baseline new.json --baseline-update"));
     assert!(first_update.contains("--min-ok requires 500"), "{first_update}");
 }

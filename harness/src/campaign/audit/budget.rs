@@ -20,7 +20,9 @@ pub(super) struct Budget<'s> {
 impl<'s> Budget<'s> {
     pub(super) fn new(specs: &'s [TestSpec], rounds: usize) -> Self {
         let rate = specs.first().and_then(|spec| spec.load.rate);
-        Self { needs: specs.iter().map(Need::of).collect(), rate, rounds: rounds as f64 }
+        // Recorded cases need the share that the audit which recorded them had.
+        let needs = specs.iter().map(|spec| Need::of(spec, spec.options.min_ok)).collect();
+        Self { needs, rate, rounds: rounds as f64 }
     }
 
     /// The load, in seconds, that the most demanding run needs at this rate.

@@ -55,14 +55,14 @@ pub(crate) struct Need<'s> {
 }
 
 impl<'s> Need<'s> {
-    pub(crate) fn of(spec: &'s TestSpec) -> Self {
+    pub(crate) fn of(spec: &'s TestSpec, min_ok: u64) -> Self {
         let (options, load) = (&spec.options, &spec.load);
         let builtin = descriptor(spec.workload.name).map(|workload| workload.contribution);
         let mut each = match builtin {
             Some(each) if spec.client.is_none() => each,
             _ => Contribution { ok: builtin.map_or(1.0, |each| each.ok.min(1.0)), contended: 0.0 },
         };
-        let mut samples = (trials(options.min_ok, each.ok), format!("--min-ok {}", options.min_ok));
+        let mut samples = (trials(min_ok, each.ok), format!("--min-ok {min_ok}"));
         for objective in &options.slo {
             let needed =
                 sampled_share(spec, objective).map(|share| trials(objective.samples_needed(), share));

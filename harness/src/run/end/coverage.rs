@@ -82,14 +82,11 @@ fn with_requirements(run: &Run, mut covered: Coverage) -> Coverage {
         let unhindered = run.test.timings.stopped_early.is_none() && run.notes.shortage.is_none();
         ending.ours = run.spec.target.store().is_some() && run.spec.client.is_none() && unhindered;
     }
-
-    // Recorded cases must all finish, which takes fewer requests than the run that recorded them sent.
-    let has_recorded_cases = run.spec.baseline.as_ref().is_some_and(|gate| !gate.record.recorded.is_empty());
-    if has_recorded_cases {
+    if run.spec.needs_only_recorded_cases() {
         covered.never_ok.clear();
     }
     Coverage {
-        min_ok: if has_recorded_cases { 0 } else { options.min_ok },
+        min_ok: run.spec.min_ok(),
         min_exposure: can_race(run, &covered).then_some(options.min_exposure),
         min_sensitivity: options.min_sensitivity,
         cut: cut(run),
