@@ -213,7 +213,7 @@ impl Run {
         let test = description::test_file(&spec, started);
         let mut notes = Notes { warnings: spec.faults.warnings.clone(), ..Notes::default() };
         notes.warnings.extend(folder.latest_elsewhere());
-        for unseen in spec.unseen_bugs() {
+        for unseen in spec.unseen_bugs(&[]) {
             progress.say(&unseen);
             notes.warnings.push(unseen);
         }
@@ -234,10 +234,11 @@ impl Run {
         })
     }
 
-    /// Those warnings explain why a run finds nothing, so they would mislead beside a finding.
-    fn withdraw_unseen_bugs(&mut self) {
-        let unseen = self.spec.unseen_bugs();
-        self.notes.warnings.retain(|warning| !unseen.contains(warning));
+    /// Withdraws the warnings of the planted bugs that have shown after all.
+    fn note_seen_bugs(&mut self, found: &[&str]) {
+        let warned = self.spec.unseen_bugs(&[]);
+        let unseen = self.spec.unseen_bugs(found);
+        self.notes.warnings.retain(|warning| !warned.contains(warning) || unseen.contains(warning));
     }
 
     /// Goes through all phases, and judges.

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use growler_checker::Evaluation;
-use growler_checker::finding::{Note, NoteKind};
+use growler_checker::finding::{Finding, Note, NoteKind};
 use growler_checker::history::{History, pair};
 use growler_checker::internal::{Plan, Report};
 use growler_checker::verdict::Validity;
@@ -55,9 +55,8 @@ pub(crate) async fn finish(mut run: Run) -> Finished {
         covered.is_err() || loaded.may_hide_findings(&evaluation, guard.memory.reason().is_some());
     let gaps = covered.err().or(excluded.err());
 
-    if evaluation.findings().next().is_some() {
-        run.withdraw_unseen_bugs();
-    }
+    let found: Vec<_> = evaluation.findings().flat_map(Finding::names).collect();
+    run.note_seen_bugs(&found);
 
     let mut input = VerdictInput {
         stats: loaded.recording.outcomes.counts(),

@@ -4,16 +4,22 @@
 //! that growler misses the bug, so the run says what is lacking. It is not an error: that a bug stays hidden where it must
 //! is a test too.
 
+use growler_checker::anomaly::admits;
 use growler_store::bugs::{Bug, BugInfo};
 
 use super::TestSpec;
 
 impl TestSpec {
-    /// A sentence for each planted bug that lacks something to be seen.
-    pub(crate) fn unseen_bugs(&self) -> Vec<String> {
-        let planted = self.target.store().into_iter().flat_map(|store| &store.bugs);
-        planted.filter_map(|name| about(name.parse::<Bug>().ok()?.info(), self)).collect()
+    /// A sentence for each planted bug that lacks something to be seen, unless one of its anomalies was `found`.
+    pub(crate) fn unseen_bugs(&self, found: &[&str]) -> Vec<String> {
+        let names = self.target.store().into_iter().flat_map(|store| &store.bugs);
+        let planted = names.filter_map(|name| Some(name.parse::<Bug>().ok()?.info()));
+        planted.filter(|bug| !has_shown(bug, found)).filter_map(|bug| about(bug, self)).collect()
     }
+}
+
+fn has_shown(bug: &BugInfo, found: &[&str]) -> bool {
+    bug.expect.iter().any(|expected| found.iter().any(|name| admits(expected, name)))
 }
 
 fn about(bug: &BugInfo, spec: &TestSpec) -> Option<String> {
@@ -60,9 +66,13 @@ mod tests {
 
     /// What a run with these options says of its planted bugs.
     fn said(arguments: &[&str]) -> Vec<String> {
+        spec(arguments).unseen_bugs(&[])
+    }
+
+    fn spec(arguments: &[&str]) -> TestSpec {
         let command = TestOptions::augment_args(Command::new("test").no_binary_name(true));
         let matches = command.try_get_matches_from(arguments).unwrap();
-        TestSpec::of(&TestOptions::from_arg_matches(&matches).unwrap()).unwrap().unseen_bugs()
+        TestSpec::of(&TestOptions::from_arg_matches(&matches).unwrap()).unwrap()
     }
 
     #[test]
@@ -76,6 +86,14 @@ mod tests {
                 assert!(quiet.contains("cannot be triggered with --workload"), "{}: {quiet}", bug.name);
             }
         }
+    }
+
+    #[test]
+    fn a_finding_ends_only_the_warning_of_its_own_bug() {
+        let spec = spec(&["--bug", "ack-before-quorum", "--bug", "stream-record-lost"]);
+        let both = spec.unseen_bugs(&[]);
+        assert_eq!(both.len(), 2);
+        assert_eq!(spec.unseen_bugs(&["lost-write"]), both[1..]);
     }
 
     #[test]
