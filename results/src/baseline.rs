@@ -4,6 +4,7 @@
 //! A [`Record`] holds what one workload found. A run's [`Gate`] compares the run with it, which marks each finding and gives
 //! the [`Changes`]. The verdict follows from those two, and every report shows the same [`Digest`] of them.
 
+mod case_rules;
 mod case_set;
 mod changes;
 mod comparison;

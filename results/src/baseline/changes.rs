@@ -23,9 +23,9 @@ pub struct Changes {
     pub unfinished: Vec<String>,
     /// Features that the server had in the baseline, and that it now neither served nor rejected.
     pub undecided_features: Vec<String>,
-    /// Failures of random cases, and of cases or steps that the baseline lacks. Violations come first.
+    /// Failures of random cases, and of cases or steps that the baseline lacks. Steps come first, and then violations.
     pub unrecorded: Vec<Change>,
-    /// Whether the violations among those fail the gate, because the baseline has the whole sweep and no violation.
+    /// Whether the violations among those fail the gate, because the baseline has every step of the sweep and no violation.
     pub strict: bool,
     /// Failures of cases or steps that an update records for the first time. They are no regressions.
     pub added: Vec<Change>,

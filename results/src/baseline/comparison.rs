@@ -12,6 +12,8 @@ pub(super) enum Comparison {
     /// Only some of its wrong steps are left, or a step has gained a result.
     Better,
     Worse,
+    /// It is worse only in ways that `--allow` accepts.
+    Permitted,
     /// The run left a step undecided.
     Undecided,
     /// It is worse only where the baseline lacks a result.
@@ -19,9 +21,10 @@ pub(super) enum Comparison {
 }
 
 impl Comparison {
-    pub(super) fn of(failure: &CaseFailure, before: &FailureSignature) -> Self {
+    /// `unexcused` are its wrong steps that are neither recorded nor permitted.
+    pub(super) fn of(failure: &CaseFailure, before: &FailureSignature, unexcused: &[&StepResult]) -> Self {
         let now = &failure.signature;
-        if now.steps().any(|step| is_regression(step, failure, before)) {
+        if unexcused.iter().any(|step| is_regression(step, failure, before)) {
             Self::Worse
         } else if failure.is_partial || now.results_only_in(before).next().is_some() {
             Self::Undecided
@@ -29,13 +32,15 @@ impl Comparison {
             Self::Same
         } else if before.covers(now) {
             Self::Better
+        } else if unexcused.is_empty() {
+            Self::Permitted
         } else {
             Self::Unrecorded
         }
     }
 }
 
-/// Whether a wrong step is new, and no undecided step in either run explains that.
+/// Whether no undecided step in either run explains a wrong step that the baseline lacks.
 pub(super) fn is_regression(wrong: &StepResult, failure: &CaseFailure, before: &FailureSignature) -> bool {
     let now = &failure.signature;
     let is_unrecorded = before.results_only_in(now).any(|step| *step <= wrong.step);
@@ -46,5 +51,5 @@ pub(super) fn is_regression(wrong: &StepResult, failure: &CaseFailure, before: &
         *wrong == now.primary && before.violation_step().is_none_or(|step| wrong.step < step);
     let is_explained = is_unrecorded || (is_undecided && !is_earlier_violation);
 
-    !before.contains(wrong) && (!is_explained || wrong.name == SERVER_CRASH)
+    !is_explained || wrong.name == SERVER_CRASH
 }

@@ -112,6 +112,7 @@ impl List {
 
 fn lists(runs: &[Changes], is_update: bool) -> Vec<List> {
     let is_strict = runs.iter().any(|run| run.strict && run.unrecorded.iter().any(|one| !one.warning));
+    let has_incomparable = runs.iter().any(|run| run.incomparable_cases().next().is_some());
     let lost = [entries(runs, |run| &run.unsupported), entries(runs, |run| &run.lost_features)].concat();
     let lost = lost.into_iter().map(|name| format!("{name}: no longer supported"));
     let gained =
@@ -141,8 +142,8 @@ fn lists(runs: &[Changes], is_update: bool) -> Vec<List> {
         List {
             label: "unrecorded",
             meaning: "failures of random cases, and of cases or steps that the baseline lacks",
-            is_urgent: is_strict,
-            is_routine: !is_strict,
+            is_urgent: is_strict || has_incomparable,
+            is_routine: !is_strict && !has_incomparable,
             entries: entries(runs, |run| &run.unrecorded),
         },
         List {

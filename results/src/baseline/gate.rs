@@ -1,19 +1,19 @@
-//! Compares a run with its baseline. Only this module and its [`Comparison`] decide what is new.
+//! Compares a run with its baseline. Only this module and its [`CaseRules`] decide what is new.
 
 use std::collections::BTreeSet;
 
 use growler_checker::Evaluation;
 use growler_checker::anomaly::dynamodb::SERVER_CRASH;
-use growler_checker::finding::{BaselineStatus, Finding};
-use growler_checker::internal::api::{CaseFailure, CaseOutcome, CaseStatus, StepResult, cases_of};
+use growler_checker::finding::BaselineStatus;
+use growler_checker::internal::api::{CaseFailure, CaseOutcome, cases_of};
 use growler_checker::internal::features::{FeatureStatus, FeatureSupport};
 use growler_checker::internal::{IndexSort, Report};
 use serde::{Deserialize, Serialize};
 
+use super::case_rules::CaseRules;
 use super::changes::{Change, Changes};
-use super::comparison::{Comparison, is_regression};
 use super::marking;
-use super::record::{CHECK_OF_CASES, Record, case_outcomes, failure_of};
+use super::record::{CHECK_OF_CASES, Record, case_outcomes};
 
 /// The baseline of a run, as it was when the run began. With it, `growler check` needs no other file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -64,22 +64,6 @@ impl Gate {
         }
     }
 
-    /// Whether a failing case lacks the result of a step that the baseline has.
-    fn has_lost_result(&self, case: &CaseOutcome) -> bool {
-        let Some(now) = failure_of(case).map(|failure| &failure.signature) else { return false };
-        match self.record.failures.get(&case.id) {
-            Some(before) => now.results_only_in(&before.signature).next().is_some(),
-            None => self.record.recorded.contains(&case.id) && !now.steps_without_result.is_empty(),
-        }
-    }
-
-    /// The cases of the sweep that a run began but did not decide, sorted by id.
-    fn unfinished(&self, evaluation: &Evaluation) -> Vec<String> {
-        let sweep = case_outcomes(evaluation).filter(|case| !case.is_random);
-        let unfinished = sweep.filter(|case| case.status.is_undecided() || self.has_lost_result(case));
-        unfinished.map(|case| case.id.clone()).collect()
-    }
-
     /// Marks the findings of a run that `observed` this, and lists the changes. What `permits` accepts by name is not listed.
     ///
     /// Unfinished cases are removed from `observed`, so that they replace no fuller outcome in a later baseline.
@@ -90,7 +74,8 @@ impl Gate {
         features: &FeatureSupport,
         permits: &dyn Fn(&str) -> bool,
     ) -> Changes {
-        let unfinished = self.unfinished(evaluation);
+        let rules = CaseRules { record: &self.record, update: self.update, written: self.written, permits };
+        let unfinished = rules.unfinished(evaluation);
         observed.retain_outcomes(|id| unfinished.binary_search_by_key(&id, String::as_str).is_err());
 
         let mut changes = Changes { unfinished, ..self.coverage(observed) };
@@ -101,20 +86,20 @@ impl Gate {
         changes.new.retain(|change| !is_permitted_anomaly(&change.name, evaluation, permits));
 
         for case in case_outcomes(evaluation) {
-            if !self.is_permitted_case(case, permits) {
-                self.compare_case(case, permits, &mut changes);
+            if !rules.is_permitted_case(case) {
+                rules.compare_case(case, &mut changes);
             }
         }
         changes.undecided.index_sort_by_key(|id| changes.unfinished.binary_search(id).is_err());
         changes.new.index_sort_by_key(rank);
-        changes.unrecorded.index_sort_by_key(rank);
+        changes.unrecorded.index_sort_by_key(|change| (change.before.is_none(), rank(change)));
         changes.added.index_sort_by_key(rank);
 
-        self.mark(evaluation, changes.strict);
+        self.mark(evaluation, &rules, changes.strict);
         changes
     }
 
-    fn mark(&self, evaluation: &mut Evaluation, is_strict: bool) {
+    fn mark(&self, evaluation: &mut Evaluation, rules: &CaseRules<'_>, is_strict: bool) {
         let all = cases_of(evaluation).cloned().unwrap_or_default();
         for (check, report) in &mut evaluation.reports {
             let cases = if check == CHECK_OF_CASES { all.outcomes.as_slice() } else { &[] };
@@ -126,52 +111,8 @@ impl Gate {
             }
 
             let of_case =
-                |case: &CaseOutcome, failure: &CaseFailure| self.finding_status(case, failure, is_strict);
+                |case: &CaseOutcome, failure: &CaseFailure| rules.finding_status(case, failure, is_strict);
             marking::mark(report, cases, &|name| self.anomaly_status(name), &of_case);
-        }
-    }
-
-    /// A case's finding shows its primary step. If only another one differs, the case is new but its finding is not.
-    fn finding_status(&self, case: &CaseOutcome, failure: &CaseFailure, is_strict: bool) -> BaselineStatus {
-        if self.knows_step(case, &failure.signature.primary) {
-            return BaselineStatus::Known;
-        }
-        let is_decided = self.comparison(case) != Some(Comparison::Undecided);
-        match self.case_status(case) {
-            BaselineStatus::Unrecorded if is_strict && is_decided && failure.is_violation => {
-                BaselineStatus::New
-            }
-            status => status,
-        }
-    }
-
-    fn knows_step(&self, case: &CaseOutcome, step: &StepResult) -> bool {
-        self.record.failures.get(&case.id).is_some_and(|known| known.signature.contains(step))
-    }
-
-    /// The first step that is neither recorded nor permitted. If the case has regressed, only its regressions count.
-    fn unexcused_step<'c>(
-        &self,
-        case: &'c CaseOutcome,
-        permits: &dyn Fn(&str) -> bool,
-    ) -> Option<&'c StepResult> {
-        let failure = failure_of(case)?;
-        let mut steps: Vec<_> =
-            failure.signature.steps().filter(|step| !self.knows_step(case, step)).collect();
-        if let Some(before) = self.record.failures.get(&case.id).filter(|_| self.has_regressed(case)) {
-            steps.retain(|step| is_regression(step, failure, &before.signature));
-        }
-        steps.into_iter().find(|step| !is_permitted_step(failure, step, permits))
-    }
-
-    /// In a recorded case, a permitted step does not excuse another step that is new.
-    fn is_permitted_case(&self, case: &CaseOutcome, permits: &dyn Fn(&str) -> bool) -> bool {
-        let Some(failure) = failure_of(case) else { return false };
-        let is_comparable = self.record.recorded.contains(&case.id) && !failure.is_partial;
-        if is_comparable && self.case_status(case) != BaselineStatus::Known {
-            self.unexcused_step(case, permits).is_none()
-        } else {
-            is_permitted_step(failure, &failure.signature.primary, permits)
         }
     }
 
@@ -188,30 +129,6 @@ impl Gate {
             BaselineStatus::Accepted
         } else {
             BaselineStatus::New
-        }
-    }
-
-    /// None unless the case fails both now and in the baseline.
-    fn comparison(&self, case: &CaseOutcome) -> Option<Comparison> {
-        let before = self.record.failures.get(&case.id)?;
-        Some(Comparison::of(failure_of(case)?, &before.signature))
-    }
-
-    /// Whether a failing case did better in the baseline.
-    fn has_regressed(&self, case: &CaseOutcome) -> bool {
-        self.record.recorded.contains(&case.id)
-            && matches!(self.comparison(case), None | Some(Comparison::Worse))
-    }
-
-    fn case_status(&self, case: &CaseOutcome) -> BaselineStatus {
-        if matches!(self.comparison(case), Some(Comparison::Same | Comparison::Better)) {
-            BaselineStatus::Known
-        } else if self.update && !case.is_random {
-            BaselineStatus::Accepted
-        } else if self.has_regressed(case) {
-            BaselineStatus::New
-        } else {
-            BaselineStatus::Unrecorded
         }
     }
 
@@ -269,47 +186,6 @@ impl Gate {
         let changed = recorded.filter(|(name, _)| features.get(*name) == Some(&status));
         changed.map(|(name, _)| name.clone()).collect()
     }
-
-    fn compare_case(&self, case: &CaseOutcome, permits: &dyn Fn(&str) -> bool, changes: &mut Changes) {
-        let before = self.record.failures.get(&case.id);
-        let (list, signature) = match (&case.status, before) {
-            (CaseStatus::Passed, Some(before)) => (&mut changes.fixed, &before.signature),
-            (CaseStatus::Failed(failure), _) => match self.comparison(case) {
-                // The coverage lists it.
-                Some(Comparison::Undecided) => return,
-                Some(Comparison::Same) => return changes.known_cases += 1,
-                _ => (self.list_of(case, failure, changes), &failure.signature),
-            },
-            _ => return,
-        };
-
-        let step = self.unexcused_step(case, permits).unwrap_or(&signature.primary);
-        let now = failure_of(case).map(CaseFailure::record);
-        list.push(Change {
-            name: step.name.clone(),
-            warning: now.as_ref().is_some_and(|now| now.warning || *step != signature.primary),
-            case: Some(case.id.clone()),
-            now,
-            before: before.cloned(),
-        });
-    }
-
-    /// Where a case belongs that did not fail exactly as recorded.
-    fn list_of<'c>(
-        &self,
-        case: &CaseOutcome,
-        failure: &CaseFailure,
-        changes: &'c mut Changes,
-    ) -> &'c mut Vec<Change> {
-        match self.case_status(case) {
-            // Its other recorded steps are now right.
-            BaselineStatus::Known => &mut changes.fixed,
-            BaselineStatus::Unrecorded => &mut changes.unrecorded,
-            _ if self.has_regressed(case) => &mut changes.new,
-            _ if self.written && !failure.is_partial => &mut changes.added,
-            _ => &mut changes.unrecorded,
-        }
-    }
 }
 
 /// Crashes come first, and warnings last.
@@ -320,9 +196,4 @@ fn rank(change: &Change) -> (bool, bool) {
 fn is_permitted_anomaly(name: &str, evaluation: &Evaluation, permits: &dyn Fn(&str) -> bool) -> bool {
     let mut findings = evaluation.findings().filter(|finding| finding.name() == name);
     findings.all(|finding| finding.names().any(permits))
-}
-
-fn is_permitted_step(failure: &CaseFailure, step: &StepResult, permits: &dyn Fn(&str) -> bool) -> bool {
-    let finding = failure.finding.iter().filter(|_| *step == failure.signature.primary);
-    permits(&step.name) || finding.flat_map(Finding::names).any(permits)
 }

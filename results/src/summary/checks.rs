@@ -50,7 +50,7 @@ fn outcome(results: &Results, check: &CheckResult) -> String {
         !check.anomalies.is_empty() && check.anomalies.iter().all(|a| results.allowed.contains(&a.kind));
     let excuse = match &results.baseline {
         // A case or a feature can fail the gate without a finding.
-        Some(changes) if changes.is_worse() => "",
+        Some(changes) if changes.is_worse() || changes.incomparable_cases().next().is_some() => "",
         Some(_) => ", without failing the gate",
         None => ", as allowed",
     };

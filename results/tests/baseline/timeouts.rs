@@ -118,3 +118,12 @@ fn an_unrecorded_step_is_listed_under_its_own_name() {
     let change = gate(&attempt("timeout x"), now, &SWEEP).baseline.unwrap().unrecorded.remove(0);
     assert_eq!((change.name.as_str(), change.warning), (SHAPE, true));
 }
+
+#[test]
+fn an_allowed_step_does_not_decide_those_after_a_timeout() {
+    for (before, steps) in [("ok ok x", "warning timeout y"), ("ok timeout x", "warning y")] {
+        let mut now = attempt(steps);
+        now.expectations.allow = vec![SHAPE.to_owned()];
+        assert_eq!(gate(&attempt(before), now, &SWEEP).verdict, Unknown, "{before} → {steps}");
+    }
+}
