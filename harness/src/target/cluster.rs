@@ -231,7 +231,7 @@ impl OwnCluster {
 
     /// The nodes whose agents have found them dead without a fault.
     pub(crate) fn crashed_under_agents(&self) -> Vec<NodeName> {
-        self.nodes.agents.get().map(|agents| agents.crashed()).unwrap_or_default()
+        self.nodes.agents.get().map(Agents::crashed).unwrap_or_default()
     }
 
     /// When a crashed node died, if its agent saw that.
