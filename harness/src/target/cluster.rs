@@ -229,12 +229,17 @@ impl OwnCluster {
         self.nodes.file.nodes.iter().filter_map(probe).collect()
     }
 
-    /// The nodes whose agents have found them dead without a fault.
+    /// The nodes whose agents have found them dead, although growler has started them.
     pub(crate) fn crashed_under_agents(&self) -> Vec<NodeName> {
         self.nodes.agents.get().map(Agents::crashed).unwrap_or_default()
     }
 
-    /// When a crashed node died, if its agent saw that.
+    /// Whether a custom fault of this node has not ended. It may have stopped the node.
+    pub(crate) fn has_custom_fault(&self, node: &str) -> bool {
+        self.nodes.runner.has_custom_fault(node)
+    }
+
+    /// When a crashed node died, if it has an agent.
     pub(crate) fn crash_time(&self, node: &str) -> Option<Instant> {
         self.nodes.agents.get()?.crash_time(node)
     }

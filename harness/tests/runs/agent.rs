@@ -251,7 +251,7 @@ async fn a_crash_is_seen_and_no_heal_hides_it() {
     let before = Instant::now();
     kill(read_pid(&host.path("pid")).unwrap(), Signal::SIGKILL).unwrap();
     eventually("the crash is seen", || node.state() == ProcessState::Dead);
-    assert!(node.went_down().unwrap() >= before);
+    assert!(node.last_alive().unwrap() >= before);
     assert!(node.status().unexplained_exit.is_some());
 
     assert!(node.stop(false, START.to_owned()).await.is_err());
@@ -407,6 +407,37 @@ async fn staying_down_is_a_crash_only_if_start_has_worked_before() {
     node.start().await.unwrap();
     node.stop(false, START.to_owned()).await.unwrap();
     node.select_start(dies.to_owned(), false);
+    let restart = Instant::now();
     node.heal(Effect::Down).await.unwrap();
     assert_eq!(node.state(), ProcessState::Dead);
+    assert!(node.last_alive().unwrap() >= restart);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_crash_and_its_time_outlast_the_connection() {
+    let host = Host::new();
+    let node = host.start(PATIENCE).await;
+    kill(read_pid(&host.path("pid")).unwrap(), Signal::SIGKILL).unwrap();
+    eventually("the crash is seen", || node.state() == ProcessState::Dead);
+    let time = node.last_alive();
+
+    kill(host.agent(), Signal::SIGKILL).unwrap();
+    eventually("another agent has the node", || node.expiry().is_some() && node.is_connected());
+    assert_eq!((node.state(), node.last_alive()), (ProcessState::Dead, time));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failed_rollback_is_no_crash() {
+    let host = Host::new();
+    let node = host.start(PATIENCE).await;
+    node.stop(false, START.to_owned()).await.unwrap();
+    node.select_start(START.to_owned(), true);
+    node.heal(Effect::Down).await.unwrap();
+
+    fs::write(host.path("broken"), "").unwrap();
+    assert!(node.heal(Effect::Upgraded).await.is_err());
+    assert!(!host.runs() && !node.was_started());
+
+    fs::remove_file(host.path("broken")).unwrap();
+    node.close().await;
 }

@@ -51,8 +51,8 @@ struct State {
     was_started: bool,
     /// Whether `start` has succeeded without effect, since this was last taken.
     stayed_down: bool,
-    /// When the node last went down under an earlier agent.
-    went_down: Option<Instant>,
+    /// The end of its last start, or its death under an earlier agent.
+    last_alive: Option<Instant>,
     /// When an agent last confirmed a change.
     changed: Option<Instant>,
     /// The command of the next start, and whether that runs the other version.
@@ -78,7 +78,7 @@ impl RemoteNode {
             log: LogStatus::default(),
             process: ProcessState::Running,
             was_started: false,
-            went_down: None,
+            last_alive: None,
             stayed_down: false,
             changed: None,
             start: (config.spec.start.clone(), false),
@@ -108,10 +108,10 @@ impl RemoteNode {
         if state.was_started && state.session.status().is_down { ProcessState::Dead } else { state.process }
     }
 
-    /// When the node last went down, if an agent saw that.
+    /// When a dead node went down. If it was never seen running after its start, this is the end of that start.
     #[must_use]
-    pub fn went_down(&self) -> Option<Instant> {
-        self.shared.state.lock().went_down()
+    pub fn last_alive(&self) -> Option<Instant> {
+        self.shared.state.lock().last_alive()
     }
 
     /// The effects whose heal has not been verified.
@@ -217,6 +217,7 @@ impl RemoteNode {
         };
 
         let mut state = self.shared.state.lock();
+        state.last_alive = Some(Instant::now());
         state.stayed_down |= response == Response::StayedDown;
         state.was_started |= response.into_started()?;
         if state.process == ProcessState::Dead {
@@ -264,6 +265,7 @@ impl RemoteNode {
         match effect {
             // Whatever the journal says: a reboot may have erased it.
             Effect::Down => self.start().await?,
+            Effect::Upgraded => self.roll_back().await?,
             _ => _ = self.call(Request::Heal(effect)).await?,
         }
 
@@ -274,6 +276,16 @@ impl RemoteNode {
             state.process = ProcessState::Running;
         }
         Ok(())
+    }
+
+    /// The agent stops the node for this, so one that stays down after a failure has not crashed.
+    async fn roll_back(&self) -> Result<(), String> {
+        let was_down = self.status().is_down;
+        let response = self.call(Request::Heal(Effect::Upgraded)).await;
+        if response.is_err() && !was_down && self.status().pid.is_none() {
+            self.shared.state.lock().was_started = false;
+        }
+        response.map(drop)
     }
 
     async fn await_session(&self) {
@@ -354,8 +366,8 @@ impl State {
         status
     }
 
-    fn went_down(&self) -> Option<Instant> {
-        self.session.went_down().or(self.went_down)
+    fn last_alive(&self) -> Option<Instant> {
+        self.session.went_down().max(self.last_alive)
     }
 
     fn replace_session(&mut self, session: Arc<Session>) {
@@ -371,9 +383,11 @@ impl State {
         self.log = totals.log;
         self.log.interruptions += 1;
         self.failure = None;
-        // The host may have been rebooted.
-        self.went_down = self.went_down();
-        self.was_started &= !opened.status.is_down;
+        self.last_alive = self.last_alive();
+
+        // A node that went down with its host or its container has not crashed.
+        let has_died_alone = totals.is_down && opened.boot_id == self.session.opened.boot_id;
+        self.was_started &= has_died_alone || !opened.status.is_down;
         self.session = session;
     }
 }

@@ -137,8 +137,13 @@ async fn open(directory: &Path, spec: &NodeSpec) -> Result<(File, Host, Opened),
     host.service.discover().await?;
 
     let entries = host.journal.entries();
-    let opened =
-        Opened { status: host.status(), effects: entries.effects(), healed_ago: entries.healed_ago() };
+    let boot_id = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok();
+    let opened = Opened {
+        status: host.status(),
+        effects: entries.effects(),
+        healed_ago: entries.healed_ago(),
+        boot_id,
+    };
     Ok((lock, host, opened))
 }
 

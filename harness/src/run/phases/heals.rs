@@ -63,6 +63,10 @@ impl Run {
     }
 
     fn note_crash(&mut self, system: &System, node: String, reason: String) {
+        if system.own_cluster().is_some_and(|cluster| cluster.has_custom_fault(&node)) {
+            return;
+        }
+
         let time = system.own_cluster().and_then(|cluster| cluster.crash_time(&node));
         let at_ns = self.clock.at_ns(time.unwrap_or_else(Instant::now));
         self.notes.crashes.push(Crash { node, at_ns, reason });

@@ -128,6 +128,11 @@ impl Membership for Nodes {
     }
 
     async fn replace(&self, node: &str, members: &[NodeName]) -> Result<(), ClusterError> {
+        // Even a replacement that fails may leave it unable to start.
+        if let Some(agents) = self.agents.get() {
+            agents.expect_join(node);
+        }
+
         let data = self.place(node)?.data.clone();
         // The directory may be a file system that this process serves.
         let emptied = tokio::task::spawn_blocking(move || empty(Path::new(&data))).await;

@@ -32,8 +32,6 @@ pub(super) struct Record {
     probe: Option<(Instant, JoinHandle<bool>)>,
     /// The latest process whose exit was reported.
     reported_exit: Option<u32>,
-    /// When its last restart ended.
-    restarted: Option<Instant>,
 }
 
 impl AgentNode {
@@ -44,7 +42,8 @@ impl AgentNode {
     }
 
     fn is_dead_member(&self) -> bool {
-        let is_dead = self.remote.was_started() && self.remote.status().is_down;
+        // Without its agent, the host may be shutting down.
+        let is_dead = self.remote.is_connected() && self.remote.was_started() && self.remote.status().is_down;
         let record = self.record.lock();
         is_dead && record.has_run && !record.is_leaving
     }
@@ -109,11 +108,8 @@ impl Agents {
         self.nodes.get(node).map_or(ProcessState::Dead, |node| node.remote.state())
     }
 
-    /// A node that crashes at its restart may never be seen running.
     pub(in crate::target::cluster) fn crash_time(&self, node: &str) -> Option<Instant> {
-        let node = self.nodes.get(node)?;
-        let went_down = node.remote.went_down();
-        went_down.max(node.record.lock().restarted)
+        self.nodes.get(node)?.remote.last_alive()
     }
 
     /// The members that are dead although growler has started them.
@@ -190,7 +186,6 @@ impl Agents {
         let is_first = !node.record.lock().has_run;
         if node.remote.effects().contains(&Effect::Down) {
             self.undo(&place.own.node, Effect::Down).await?;
-            node.record.lock().restarted = Some(Instant::now());
             // A retry must not hide what may have been a crash.
             if node.remote.take_stayed_down() {
                 return Err(

@@ -263,7 +263,7 @@ impl CommandRunner {
             && (was_seen_dead || self.contact(node).await == Contact::Responds)
     }
 
-    fn has_custom_fault(&self, node: &str) -> bool {
+    pub(in crate::target::cluster) fn has_custom_fault(&self, node: &str) -> bool {
         self.file.faults.keys().any(|name| self.journal.command(&self.custom_entry(name, node)).is_some())
     }
 
