@@ -298,6 +298,8 @@ pub(crate) struct TestOptions {
     pub(crate) recovery: Duration,
 
     /// The run is vacuous with fewer `ok` operations than this
+    ///
+    /// If a baseline records cases of `api`, only a value above the default applies.
     #[arg(long, default_value_t = MIN_OK_DEFAULT, value_name = "N")]
     #[arg(help_heading = VERDICT, hide_short_help = true)]
     pub(crate) min_ok: u64,
