@@ -12,6 +12,7 @@ pub mod facts;
 mod narrator;
 mod note;
 mod op;
+pub(crate) mod register_parts;
 mod rule_fields;
 pub(crate) mod wording;
 

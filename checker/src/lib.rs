@@ -93,6 +93,7 @@ pub mod internal {
     pub use crate::evaluation::{
         DISCARDED_RESULT, Finished, Obstacle, Plan, Progress, obstacles, obstacles_with_baseline, with_run,
     };
+    pub use crate::finding::register_parts::repeated_write;
     pub use crate::finding::wording::who;
     pub use crate::finding::{Op, facts};
     pub use crate::history::json_line::numbers::{as_given, unmarked};

@@ -90,10 +90,9 @@ mod tests {
 
     #[test]
     fn a_finding_ends_only_the_warning_of_its_own_bug() {
-        let spec = spec(&["--bug", "ack-before-quorum", "--bug", "stream-record-lost"]);
-        let both = spec.unseen_bugs(&[]);
-        assert_eq!(both.len(), 2);
-        assert_eq!(spec.unseen_bugs(&["lost-write"]), both[1..]);
+        let spec = spec(&["--bug", "ack-before-quorum"]);
+        assert_eq!(spec.unseen_bugs(&["wrong-item"]).len(), 1);
+        assert!(spec.unseen_bugs(&["lost-write"]).is_empty());
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 use growler_checker::finding::{Facts, Finding, Verification};
 use growler_checker::internal::api::remarks;
+use growler_checker::internal::repeated_write;
 use growler_checker::verdict::Anomaly;
 
 use super::diagnostic::Diagnostic;
@@ -87,7 +88,7 @@ fn add_evidence(diagnostic: &mut Diagnostic, contents: &Contents<'_>, (check, an
     if let Some(Facts::Register(facts)) =
         finding.map(|finding| &finding.facts).filter(|_| diagnostic.is_self_evident)
     {
-        diagnostic.notes.extend(facts.repeated_write());
+        diagnostic.notes.extend(repeated_write(facts));
     }
 
     let also_fits = finding.map(|finding| &finding.also_fits).filter(|names| !names.is_empty());

@@ -398,21 +398,7 @@ fn version(value: &Value) -> String {
     if value.is_null() { "the item's absence".to_owned() } else { shown(Some(value)) }
 }
 
-impl RegisterFacts {
-    /// The sentence about a write that was applied twice, if the proof shows only its effects.
-    #[must_use]
-    pub fn repeated_write(&self) -> Option<String> {
-        match self {
-            Self::ReplacedTwice { value, between: Some(_), .. } => Some(applied_twice(value)),
-            Self::RolledBack { missed, seen_before: Some(_), failed: None, .. } => {
-                Some(applied_twice(&missed.observed))
-            }
-            _ => None,
-        }
-    }
-}
-
-fn applied_twice(value: &Value) -> String {
+pub(in crate::finding) fn applied_twice(value: &Value) -> String {
     let write =
         if value.is_null() { "delete".to_owned() } else { format!("write of {}", shown(Some(value))) };
     format!("The {write} was indeterminate or retried, and appears to have been applied twice.")

@@ -1,0 +1,15 @@
+//! The parts of a register's finding that a summary shows beside its operations.
+
+use super::facts::register::{RegisterFacts, applied_twice};
+
+/// The sentence about a write that was applied twice, if the proof shows only its effects.
+#[must_use]
+pub fn repeated_write(facts: &RegisterFacts) -> Option<String> {
+    match facts {
+        RegisterFacts::ReplacedTwice { value, between: Some(_), .. } => Some(applied_twice(value)),
+        RegisterFacts::RolledBack { missed, seen_before: Some(_), failed: None, .. } => {
+            Some(applied_twice(&missed.observed))
+        }
+        _ => None,
+    }
+}
