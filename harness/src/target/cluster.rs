@@ -234,9 +234,9 @@ impl OwnCluster {
         self.nodes.agents.get().map(Agents::crashed).unwrap_or_default()
     }
 
-    /// Whether a custom fault of this node has not ended. It may have stopped the node.
-    pub(crate) fn has_custom_fault(&self, node: &str) -> bool {
-        self.nodes.runner.has_custom_fault(node)
+    /// Whether a node with an agent died during a custom fault that has not ended, and which may have stopped it.
+    pub(crate) fn died_in_custom_fault(&self, node: &str) -> bool {
+        self.crash_time(node).is_some_and(|time| self.nodes.runner.has_custom_fault_since(node, time))
     }
 
     /// When a crashed node died, if it has an agent.

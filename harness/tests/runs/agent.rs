@@ -421,13 +421,17 @@ async fn a_crash_and_its_time_outlast_the_connection() {
     eventually("the crash is seen", || node.state() == ProcessState::Dead);
     let time = node.last_alive();
 
+    // The agent must be heard well after that, or else its host may be shutting down.
+    tokio::time::sleep(Duration::from_secs(6)).await;
+    assert!(node.is_down().await.unwrap());
+
     kill(host.agent(), Signal::SIGKILL).unwrap();
     eventually("another agent has the node", || node.expiry().is_some() && node.is_connected());
     assert_eq!((node.state(), node.last_alive()), (ProcessState::Dead, time));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_failed_rollback_is_no_crash() {
+async fn a_failed_rollback_leaves_an_outage_to_heal() {
     let host = Host::new();
     let node = host.start(PATIENCE).await;
     node.stop(false, START.to_owned()).await.unwrap();
@@ -436,8 +440,11 @@ async fn a_failed_rollback_is_no_crash() {
 
     fs::write(host.path("broken"), "").unwrap();
     assert!(node.heal(Effect::Upgraded).await.is_err());
-    assert!(!host.runs() && !node.was_started());
+    assert!(!host.runs() && node.effects().contains(&Effect::Down));
 
     fs::remove_file(host.path("broken")).unwrap();
-    node.close().await;
+    node.heal(Effect::Upgraded).await.unwrap();
+    node.heal(Effect::Down).await.unwrap();
+    assert!(node.effects().is_empty());
+    eventually("the node runs", || host.runs());
 }

@@ -228,8 +228,6 @@ pub(super) struct Opened {
     pub(super) effects: Vec<Effect>,
     /// How long ago the host last healed a fault by itself.
     pub(super) healed_ago: Option<Duration>,
-    /// It changes when the host reboots.
-    pub(super) boot_id: Option<String>,
 }
 
 /// Why there is no session with an agent.

@@ -20,6 +20,8 @@ const FIRST_BACKOFF: Duration = Duration::from_millis(250);
 const BACKOFF_MAX: Duration = Duration::from_secs(3);
 /// How long one attempt to heal waits for a new session.
 const RECONNECT_WAIT: Duration = Duration::from_secs(2);
+/// An agent that is lost this soon after its node has probably been shut down with it.
+const SHUTDOWN_GRACE: Duration = Duration::from_secs(5);
 
 /// A node that an agent controls. Dropping it ends the lease.
 pub struct RemoteNode {
@@ -105,7 +107,7 @@ impl RemoteNode {
     #[must_use]
     pub fn state(&self) -> ProcessState {
         let state = self.shared.state.lock();
-        if state.was_started && state.session.status().is_down { ProcessState::Dead } else { state.process }
+        if state.is_dead_on_live_host() { ProcessState::Dead } else { state.process }
     }
 
     /// When a dead node went down. If it was never seen running after its start, this is the end of that start.
@@ -278,12 +280,13 @@ impl RemoteNode {
         Ok(())
     }
 
-    /// The agent stops the node for this, so one that stays down after a failure has not crashed.
+    /// The agent stops the node for this, so a failure may leave an outage to be healed.
     async fn roll_back(&self) -> Result<(), String> {
         let was_down = self.status().is_down;
         let response = self.call(Request::Heal(Effect::Upgraded)).await;
         if response.is_err() && !was_down && self.status().pid.is_none() {
-            self.shared.state.lock().was_started = false;
+            self.select_start(self.shared.config.spec.start.clone(), false);
+            self.shared.state.lock().effects.insert(Effect::Down, Origin::LatestSession);
         }
         response.map(drop)
     }
@@ -370,6 +373,14 @@ impl State {
         self.session.went_down().max(self.last_alive)
     }
 
+    /// Whether a node that this run has started is down, and its host or container did not go down with it.
+    fn is_dead_on_live_host(&self) -> bool {
+        let has_outlived_node =
+            self.last_alive().is_some_and(|death| self.session.last_report() >= death + SHUTDOWN_GRACE);
+        let is_host_up = self.session.end().is_none() || has_outlived_node;
+        self.was_started && self.session.status().is_down && is_host_up
+    }
+
     fn replace_session(&mut self, session: Arc<Session>) {
         let opened = &session.opened;
         let healed_ago = opened.healed_ago.filter(|_| opened.effects.is_empty());
@@ -384,10 +395,8 @@ impl State {
         self.log.interruptions += 1;
         self.failure = None;
         self.last_alive = self.last_alive();
-
-        // A node that went down with its host or its container has not crashed.
-        let has_died_alone = totals.is_down && opened.boot_id == self.session.opened.boot_id;
-        self.was_started &= has_died_alone || !opened.status.is_down;
+        // The host may have been rebooted.
+        self.was_started &= self.is_dead_on_live_host() || !opened.status.is_down;
         self.session = session;
     }
 }

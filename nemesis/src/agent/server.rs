@@ -137,13 +137,8 @@ async fn open(directory: &Path, spec: &NodeSpec) -> Result<(File, Host, Opened),
     host.service.discover().await?;
 
     let entries = host.journal.entries();
-    let boot_id = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok();
-    let opened = Opened {
-        status: host.status(),
-        effects: entries.effects(),
-        healed_ago: entries.healed_ago(),
-        boot_id,
-    };
+    let opened =
+        Opened { status: host.status(), effects: entries.effects(), healed_ago: entries.healed_ago() };
     Ok((lock, host, opened))
 }
 

@@ -59,6 +59,7 @@ pub(super) struct Session {
     status: Mutex<Status>,
     /// When the agent last reported that its node had gone down.
     went_down: Mutex<Option<Instant>>,
+    last_report: Mutex<Instant>,
     calls: Mutex<Calls>,
     outbox: mpsc::UnboundedSender<DriverMessage>,
     end: watch::Sender<Option<End>>,
@@ -84,6 +85,7 @@ impl Session {
         let session = Arc::new(Self {
             status: Mutex::new(opened.status.clone()),
             went_down: Mutex::default(),
+            last_report: Mutex::new(Instant::now()),
             opened,
             calls: Mutex::default(),
             outbox,
@@ -103,6 +105,12 @@ impl Session {
             *self.went_down.lock() = Some(Instant::now());
         }
         *status = new;
+        *self.last_report.lock() = Instant::now();
+    }
+
+    /// When the agent last sent its status.
+    pub(super) fn last_report(&self) -> Instant {
+        *self.last_report.lock()
     }
 
     pub(super) fn went_down(&self) -> Option<Instant> {

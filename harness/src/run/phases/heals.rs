@@ -63,7 +63,7 @@ impl Run {
     }
 
     fn note_crash(&mut self, system: &System, node: String, reason: String) {
-        if system.own_cluster().is_some_and(|cluster| cluster.has_custom_fault(&node)) {
+        if system.own_cluster().is_some_and(|cluster| cluster.died_in_custom_fault(&node)) {
             return;
         }
 

@@ -138,6 +138,8 @@ pub(super) struct CommandRunner {
     turns: Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<InFlight>>>>,
     /// The `duration` of each custom fault, and when that is over.
     durations: Mutex<BTreeMap<String, (u64, Instant)>>,
+    /// When each custom fault last began, by its name in the journal.
+    custom_starts: Mutex<BTreeMap<String, Instant>>,
     pub(super) heals: Arc<HealTracker>,
     existence: Mutex<Existence>,
     pub(super) shortage: StartShortage,
@@ -158,6 +160,7 @@ impl CommandRunner {
             records: Mutex::default(),
             turns: Mutex::default(),
             durations: Mutex::default(),
+            custom_starts: Mutex::default(),
             heals: Arc::default(),
             existence: Mutex::default(),
             shortage: StartShortage::default(),

@@ -272,3 +272,17 @@ async fn a_node_that_stays_down_has_crashed_if_its_start_command_worked_before()
         assert!(crashed.iter().all(|(_, time)| time.unwrap() <= failed));
     }
 }
+
+#[tokio::test]
+async fn a_custom_fault_explains_no_earlier_death() {
+    let hosts = Hosts::new([Host::RUNNING; 3], 0, 0.0);
+    let nodes = nodes(&file(STATUSES[1]), &hosts, Journal::default());
+    let before = std::time::Instant::now();
+    nodes.begin().await.unwrap();
+    nodes.runner.begin_custom("cut", &nodes.places["n1"]).await.unwrap();
+    let after = std::time::Instant::now();
+
+    for (node, time, is_explained) in [("n1", before, false), ("n1", after, true), ("n2", after, false)] {
+        assert_eq!(nodes.runner.has_custom_fault_since(node, time), is_explained, "{node}");
+    }
+}

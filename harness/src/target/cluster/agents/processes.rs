@@ -42,8 +42,7 @@ impl AgentNode {
     }
 
     fn is_dead_member(&self) -> bool {
-        // Without its agent, the host may be shutting down.
-        let is_dead = self.remote.is_connected() && self.remote.was_started() && self.remote.status().is_down;
+        let is_dead = self.remote.state() == ProcessState::Dead;
         let record = self.record.lock();
         is_dead && record.has_run && !record.is_leaving
     }

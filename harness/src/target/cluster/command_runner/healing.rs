@@ -263,8 +263,15 @@ impl CommandRunner {
             && (was_seen_dead || self.contact(node).await == Contact::Responds)
     }
 
-    pub(in crate::target::cluster) fn has_custom_fault(&self, node: &str) -> bool {
-        self.file.faults.keys().any(|name| self.journal.command(&self.custom_entry(name, node)).is_some())
+    fn has_custom_fault(&self, node: &str) -> bool {
+        self.has_custom_fault_since(node, Instant::now())
+    }
+
+    /// Whether a custom fault of this node had begun by this time, and has not ended.
+    pub(in crate::target::cluster) fn has_custom_fault_since(&self, node: &str, time: Instant) -> bool {
+        let entries = self.file.faults.keys().map(|name| self.custom_entry(name, node));
+        let mut open = entries.filter(|entry| self.journal.command(entry).is_some());
+        open.any(|entry| self.custom_starts.lock().get(&entry).is_none_or(|began| *began <= time))
     }
 
     async fn heal_custom(&self, entry: &str, name: &str, place: &Variables) -> Result<(), String> {

@@ -142,6 +142,9 @@ impl CommandRunner {
 
         let mut in_flight = self.turn(&entry).await;
         in_flight.is_masked = self.journal.command(&entry).is_some();
+        if !in_flight.is_masked {
+            self.custom_starts.lock().insert(entry.clone(), Instant::now());
+        }
         self.write_ahead(&entry, &render("end", &place, &fault.end)?)?;
         self.send("begin", &begin, &mut in_flight.injection).await
     }
