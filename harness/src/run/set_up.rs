@@ -58,6 +58,7 @@ impl Run {
         self.test.outside_cpu = cpu.and_then(CpuSampler::stop);
         self.notes.warnings.extend(leaders.stop().await);
         self.note_late_crashes(system);
+        self.excuse_lost_hosts(system).await;
         for crash in system.crashes(&self.clock) {
             // The nemesis may have seen the same crash, but may know neither its time nor its cause.
             match self.notes.crashes.iter_mut().find(|known| known.node == crash.node) {

@@ -239,6 +239,12 @@ impl OwnCluster {
         self.crash_time(node).is_some_and(|time| self.nodes.runner.has_custom_fault_since(node, time))
     }
 
+    /// Whether a dead node's agent was lost with it, as when its host is shut down.
+    pub(crate) async fn died_with_agent(&self, node: &str) -> bool {
+        let Some(agents) = self.nodes.agents.get() else { return false };
+        agents.died_with_agent(node).await
+    }
+
     /// When a crashed node died, if it has an agent.
     pub(crate) fn crash_time(&self, node: &str) -> Option<Instant> {
         self.nodes.agents.get()?.crash_time(node)

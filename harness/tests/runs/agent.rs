@@ -420,10 +420,7 @@ async fn a_crash_and_its_time_outlast_the_connection() {
     kill(read_pid(&host.path("pid")).unwrap(), Signal::SIGKILL).unwrap();
     eventually("the crash is seen", || node.state() == ProcessState::Dead);
     let time = node.last_alive();
-
-    // The agent must be heard well after that, or else its host may be shutting down.
-    tokio::time::sleep(Duration::from_secs(6)).await;
-    assert!(node.is_down().await.unwrap());
+    assert!(!node.died_with_agent().await);
 
     kill(host.agent(), Signal::SIGKILL).unwrap();
     eventually("another agent has the node", || node.expiry().is_some() && node.is_connected());
@@ -441,10 +438,23 @@ async fn a_failed_rollback_leaves_an_outage_to_heal() {
     fs::write(host.path("broken"), "").unwrap();
     assert!(node.heal(Effect::Upgraded).await.is_err());
     assert!(!host.runs() && node.effects().contains(&Effect::Down));
+    assert!(node.heal(Effect::Upgraded).await.is_err());
 
     fs::remove_file(host.path("broken")).unwrap();
     node.heal(Effect::Upgraded).await.unwrap();
-    node.heal(Effect::Down).await.unwrap();
     assert!(node.effects().is_empty());
     eventually("the node runs", || host.runs());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_whose_agent_goes_silent_has_died_with_it() {
+    let host = Host::new();
+    let node = host.start(PATIENCE).await;
+    kill(read_pid(&host.path("pid")).unwrap(), Signal::SIGKILL).unwrap();
+    eventually("the death is seen", || node.status().pid.is_none());
+
+    kill(host.agent(), Signal::SIGSTOP).unwrap();
+    let has_died_with_agent = node.died_with_agent().await;
+    kill(host.agent(), Signal::SIGCONT).unwrap();
+    assert!(has_died_with_agent);
 }

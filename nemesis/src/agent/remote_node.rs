@@ -116,6 +116,16 @@ impl RemoteNode {
         self.shared.state.lock().last_alive()
     }
 
+    /// Whether the agent was lost with its dead node. If the death is recent, it waits to see that.
+    pub async fn died_with_agent(&self) -> bool {
+        let Some(death) = self.last_alive() else { return false };
+        sleep(SHUTDOWN_GRACE.saturating_sub(death.elapsed())).await;
+        let _ = timeout(SHUTDOWN_GRACE, self.call(Request::Look)).await;
+
+        let state = self.shared.state.lock();
+        !state.was_started || !state.has_outlived_node()
+    }
+
     /// The effects whose heal has not been verified.
     #[must_use]
     pub fn effects(&self) -> Vec<Effect> {
@@ -288,7 +298,15 @@ impl RemoteNode {
             self.select_start(self.shared.config.spec.start.clone(), false);
             self.shared.state.lock().effects.insert(Effect::Down, Origin::LatestSession);
         }
-        response.map(drop)
+        response?;
+
+        // After such a failure, the agent has nothing left to roll back.
+        let is_upgrade = self.shared.state.lock().start.1;
+        if !is_upgrade && self.effects().contains(&Effect::Down) {
+            self.start().await?;
+            self.shared.state.lock().effects.remove(&Effect::Down);
+        }
+        Ok(())
     }
 
     async fn await_session(&self) {
@@ -375,10 +393,12 @@ impl State {
 
     /// Whether a node that this run has started is down, and its host or container did not go down with it.
     fn is_dead_on_live_host(&self) -> bool {
-        let has_outlived_node =
-            self.last_alive().is_some_and(|death| self.session.last_report() >= death + SHUTDOWN_GRACE);
-        let is_host_up = self.session.end().is_none() || has_outlived_node;
+        let is_host_up = self.session.end().is_none() || self.has_outlived_node();
         self.was_started && self.session.status().is_down && is_host_up
+    }
+
+    fn has_outlived_node(&self) -> bool {
+        self.last_alive().is_some_and(|death| self.session.last_report() >= death + SHUTDOWN_GRACE)
     }
 
     fn replace_session(&mut self, session: Arc<Session>) {
@@ -396,7 +416,7 @@ impl State {
         self.failure = None;
         self.last_alive = self.last_alive();
         // The host may have been rebooted.
-        self.was_started &= self.is_dead_on_live_host() || !opened.status.is_down;
+        self.was_started &= self.is_dead_on_live_host() || opened.status.pid.is_some();
         self.session = session;
     }
 }

@@ -62,6 +62,21 @@ impl Run {
         }
     }
 
+    /// A node whose host was shut down has not crashed.
+    pub(in crate::run) async fn excuse_lost_hosts(&mut self, system: &System) {
+        let Some(cluster) = system.own_cluster() else { return };
+        for crash in std::mem::take(&mut self.notes.crashes) {
+            if cluster.died_with_agent(&crash.node).await {
+                let node = crash.node;
+                self.notes
+                    .warnings
+                    .push(format!("{node} went down with its agent: it crashed, or its host was shut down"));
+            } else {
+                self.notes.crashes.push(crash);
+            }
+        }
+    }
+
     fn note_crash(&mut self, system: &System, node: String, reason: String) {
         if system.own_cluster().is_some_and(|cluster| cluster.died_in_custom_fault(&node)) {
             return;

@@ -111,6 +111,11 @@ impl Agents {
         self.nodes.get(node)?.remote.last_alive()
     }
 
+    pub(in crate::target::cluster) async fn died_with_agent(&self, node: &str) -> bool {
+        let Some(node) = self.nodes.get(node) else { return false };
+        node.remote.died_with_agent().await
+    }
+
     /// The members that are dead although growler has started them.
     pub(in crate::target::cluster) fn crashed(&self) -> Vec<String> {
         let dead = self.nodes.iter().filter(|(_, node)| node.is_dead_member());
