@@ -9,6 +9,7 @@
 //! The next session needs the node's lock, which the agent and its watchdog hold while they heal.
 
 #[cfg(target_os = "linux")]
+mod deaths;
 mod host;
 #[cfg(target_os = "linux")]
 mod lease;

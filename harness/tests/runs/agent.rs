@@ -251,7 +251,7 @@ async fn a_crash_is_seen_and_no_heal_hides_it() {
     let before = Instant::now();
     kill(read_pid(&host.path("pid")).unwrap(), Signal::SIGKILL).unwrap();
     eventually("the crash is seen", || node.state() == ProcessState::Dead);
-    assert!(node.last_alive().unwrap() >= before);
+    assert!(node.last_death().unwrap() >= before);
     assert!(node.status().unexplained_exit.is_some());
 
     assert!(node.stop(false, START.to_owned()).await.is_err());
@@ -410,7 +410,8 @@ async fn staying_down_is_a_crash_only_if_start_has_worked_before() {
     let restart = Instant::now();
     node.heal(Effect::Down).await.unwrap();
     assert_eq!(node.state(), ProcessState::Dead);
-    assert!(node.last_alive().unwrap() >= restart);
+    assert!(node.last_death().unwrap() >= restart);
+    assert!(!node.died_with_agent().await);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -419,12 +420,13 @@ async fn a_crash_and_its_time_outlast_the_connection() {
     let node = host.start(PATIENCE).await;
     kill(read_pid(&host.path("pid")).unwrap(), Signal::SIGKILL).unwrap();
     eventually("the crash is seen", || node.state() == ProcessState::Dead);
-    let time = node.last_alive();
+    let time = node.last_death();
     assert!(!node.died_with_agent().await);
 
     kill(host.agent(), Signal::SIGKILL).unwrap();
     eventually("another agent has the node", || node.expiry().is_some() && node.is_connected());
-    assert_eq!((node.state(), node.last_alive()), (ProcessState::Dead, time));
+    assert_eq!((node.state(), node.last_death()), (ProcessState::Dead, time));
+    assert!(!node.died_with_agent().await);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -451,7 +453,7 @@ async fn a_node_whose_agent_goes_silent_has_died_with_it() {
     let host = Host::new();
     let node = host.start(PATIENCE).await;
     kill(read_pid(&host.path("pid")).unwrap(), Signal::SIGKILL).unwrap();
-    eventually("the death is seen", || node.status().pid.is_none());
+    eventually("the death is seen", || node.state() == ProcessState::Dead);
 
     kill(host.agent(), Signal::SIGSTOP).unwrap();
     let has_died_with_agent = node.died_with_agent().await;

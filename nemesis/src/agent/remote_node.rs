@@ -9,6 +9,7 @@ use tokio::sync::Notify;
 use tokio::task::AbortHandle;
 use tokio::time::{sleep, timeout};
 
+use super::deaths::SHUTDOWN_GRACE;
 use super::protocol::{
     ConnectError, Counters, Effect, Facility, Filter, LogStatus, Request, Response, Sockets, Status,
 };
@@ -20,8 +21,6 @@ const FIRST_BACKOFF: Duration = Duration::from_millis(250);
 const BACKOFF_MAX: Duration = Duration::from_secs(3);
 /// How long one attempt to heal waits for a new session.
 const RECONNECT_WAIT: Duration = Duration::from_secs(2);
-/// An agent that is lost this soon after its node has probably been shut down with it.
-const SHUTDOWN_GRACE: Duration = Duration::from_secs(5);
 
 /// A node that an agent controls. Dropping it ends the lease.
 pub struct RemoteNode {
@@ -53,8 +52,10 @@ struct State {
     was_started: bool,
     /// Whether `start` has succeeded without effect, since this was last taken.
     stayed_down: bool,
-    /// The end of its last start, or its death under an earlier agent.
-    last_alive: Option<Instant>,
+    /// When it last died under an earlier agent.
+    last_death: Option<Instant>,
+    /// Whether an earlier agent saw it crash.
+    has_crashed: bool,
     /// When an agent last confirmed a change.
     changed: Option<Instant>,
     /// The command of the next start, and whether that runs the other version.
@@ -80,7 +81,8 @@ impl RemoteNode {
             log: LogStatus::default(),
             process: ProcessState::Running,
             was_started: false,
-            last_alive: None,
+            last_death: None,
+            has_crashed: false,
             stayed_down: false,
             changed: None,
             start: (config.spec.start.clone(), false),
@@ -107,23 +109,23 @@ impl RemoteNode {
     #[must_use]
     pub fn state(&self) -> ProcessState {
         let state = self.shared.state.lock();
-        if state.is_dead_on_live_host() { ProcessState::Dead } else { state.process }
+        if state.was_started && state.session.status().is_down { ProcessState::Dead } else { state.process }
     }
 
     /// When a dead node went down. If it was never seen running after its start, this is the end of that start.
     #[must_use]
-    pub fn last_alive(&self) -> Option<Instant> {
-        self.shared.state.lock().last_alive()
+    pub fn last_death(&self) -> Option<Instant> {
+        self.shared.state.lock().last_death()
     }
 
     /// Whether the agent was lost with its dead node. If the death is recent, it waits to see that.
     pub async fn died_with_agent(&self) -> bool {
-        let Some(death) = self.last_alive() else { return false };
-        sleep(SHUTDOWN_GRACE.saturating_sub(death.elapsed())).await;
-        let _ = timeout(SHUTDOWN_GRACE, self.call(Request::Look)).await;
-
-        let state = self.shared.state.lock();
-        !state.was_started || !state.has_outlived_node()
+        let deaths = self.shared.session().deaths();
+        if let Some(death) = deaths.unexplained.filter(|_| !deaths.is_crash) {
+            sleep(SHUTDOWN_GRACE.saturating_sub(death.elapsed())).await;
+            let _ = timeout(SHUTDOWN_GRACE, self.call(Request::Look)).await;
+        }
+        !self.shared.state.lock().has_crashed()
     }
 
     /// The effects whose heal has not been verified.
@@ -229,9 +231,9 @@ impl RemoteNode {
         };
 
         let mut state = self.shared.state.lock();
-        state.last_alive = Some(Instant::now());
         state.stayed_down |= response == Response::StayedDown;
         state.was_started |= response.into_started()?;
+        state.session.note_start();
         if state.process == ProcessState::Dead {
             state.process = ProcessState::Running;
         }
@@ -305,6 +307,8 @@ impl RemoteNode {
         if !is_upgrade && self.effects().contains(&Effect::Down) {
             self.start().await?;
             self.shared.state.lock().effects.remove(&Effect::Down);
+        } else if !was_down {
+            self.shared.session().note_start();
         }
         Ok(())
     }
@@ -387,18 +391,12 @@ impl State {
         status
     }
 
-    fn last_alive(&self) -> Option<Instant> {
-        self.session.went_down().max(self.last_alive)
+    fn last_death(&self) -> Option<Instant> {
+        self.session.deaths().last.or(self.last_death)
     }
 
-    /// Whether a node that this run has started is down, and its host or container did not go down with it.
-    fn is_dead_on_live_host(&self) -> bool {
-        let is_host_up = self.session.end().is_none() || self.has_outlived_node();
-        self.was_started && self.session.status().is_down && is_host_up
-    }
-
-    fn has_outlived_node(&self) -> bool {
-        self.last_alive().is_some_and(|death| self.session.last_report() >= death + SHUTDOWN_GRACE)
+    fn has_crashed(&self) -> bool {
+        self.has_crashed || self.session.deaths().is_crash
     }
 
     fn replace_session(&mut self, session: Arc<Session>) {
@@ -414,9 +412,10 @@ impl State {
         self.log = totals.log;
         self.log.interruptions += 1;
         self.failure = None;
-        self.last_alive = self.last_alive();
+        self.last_death = self.last_death();
+        self.has_crashed = self.has_crashed();
         // The host may have been rebooted.
-        self.was_started &= self.is_dead_on_live_host() || opened.status.pid.is_some();
+        self.was_started &= self.has_crashed || !opened.status.is_down;
         self.session = session;
     }
 }

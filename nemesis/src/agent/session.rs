@@ -16,6 +16,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
+use super::deaths::Deaths;
 use super::protocol::{
     AgentMessage, ConnectError, DriverMessage, NodeSpec, Opened, Request, Response, Status, VERSION, encode,
 };
@@ -57,9 +58,7 @@ struct Calls {
 pub(super) struct Session {
     pub(super) opened: Opened,
     status: Mutex<Status>,
-    /// When the agent last reported that its node had gone down.
-    went_down: Mutex<Option<Instant>>,
-    last_report: Mutex<Instant>,
+    deaths: Mutex<Deaths>,
     calls: Mutex<Calls>,
     outbox: mpsc::UnboundedSender<DriverMessage>,
     end: watch::Sender<Option<End>>,
@@ -84,8 +83,7 @@ impl Session {
         let (outbox, messages) = mpsc::unbounded_channel();
         let session = Arc::new(Self {
             status: Mutex::new(opened.status.clone()),
-            went_down: Mutex::default(),
-            last_report: Mutex::new(Instant::now()),
+            deaths: Mutex::default(),
             opened,
             calls: Mutex::default(),
             outbox,
@@ -101,20 +99,19 @@ impl Session {
 
     fn set_status(&self, new: Status) {
         let mut status = self.status.lock();
-        if status.pid.is_some() && new.pid.is_none() {
-            *self.went_down.lock() = Some(Instant::now());
-        }
+        self.deaths.lock().note_status(&status, &new, Instant::now());
         *status = new;
-        *self.last_report.lock() = Instant::now();
     }
 
-    /// When the agent last sent its status.
-    pub(super) fn last_report(&self) -> Instant {
-        *self.last_report.lock()
+    /// The agent has started its node, which may have died at once.
+    pub(super) fn note_start(&self) {
+        if self.status().is_down {
+            self.deaths.lock().note_death_at_start(Instant::now());
+        }
     }
 
-    pub(super) fn went_down(&self) -> Option<Instant> {
-        *self.went_down.lock()
+    pub(super) fn deaths(&self) -> Deaths {
+        *self.deaths.lock()
     }
 
     pub(super) fn end(&self) -> Option<End> {

@@ -108,7 +108,7 @@ impl Agents {
     }
 
     pub(in crate::target::cluster) fn crash_time(&self, node: &str) -> Option<Instant> {
-        self.nodes.get(node)?.remote.last_alive()
+        self.nodes.get(node)?.remote.last_death()
     }
 
     pub(in crate::target::cluster) async fn died_with_agent(&self, node: &str) -> bool {

@@ -1,0 +1,62 @@
+//! When an agent saw its node die, and whether it outlived the node. Only then was that a crash, and no shutdown of the host.
+
+use std::time::{Duration, Instant};
+
+use super::protocol::Status;
+
+/// An agent that is lost this soon after its node has probably been shut down with it.
+pub(super) const SHUTDOWN_GRACE: Duration = Duration::from_secs(5);
+
+/// What one session has seen.
+#[derive(Debug, Default, Clone, Copy)]
+pub(super) struct Deaths {
+    /// The latest, whatever its cause.
+    pub(super) last: Option<Instant>,
+    /// The first that no fault caused.
+    pub(super) unexplained: Option<Instant>,
+    /// Whether the agent still reported when the grace after that one was over.
+    pub(super) is_crash: bool,
+}
+
+impl Deaths {
+    pub(super) fn note_status(&mut self, old: &Status, new: &Status, now: Instant) {
+        if old.pid.is_some() && new.pid.is_none() {
+            self.last = Some(now);
+        }
+        if new.unexplained_exit.is_some() {
+            self.unexplained.get_or_insert(now);
+        }
+        self.is_crash |= self.unexplained.is_some_and(|death| now >= death + SHUTDOWN_GRACE);
+    }
+
+    /// The node was started, but may never have been seen running.
+    pub(super) fn note_death_at_start(&mut self, now: Instant) {
+        self.last = Some(now);
+        self.unexplained.get_or_insert(now);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_crash_is_an_unexplained_death_that_the_agent_outlives() {
+        // A status for each second: running, killed by a fault, or dead without one.
+        for (statuses, last, is_crash) in
+            [("rkkkkkkk", 1, false), ("rddddd", 1, false), ("rdddddd", 1, true), ("rdrdrdrd", 7, true)]
+        {
+            let start = Instant::now();
+            let mut deaths = Deaths::default();
+            let mut old = Status::default();
+            for (second, letter) in (0..).zip(statuses.chars()) {
+                let pid = (letter == 'r').then_some(1);
+                let new = Status { pid, unexplained_exit: (letter == 'd').then_some(1), ..Status::default() };
+                deaths.note_status(&old, &new, start + Duration::from_secs(second));
+                old = new;
+            }
+            assert_eq!(deaths.last, Some(start + Duration::from_secs(last)), "{statuses}");
+            assert_eq!(deaths.is_crash, is_crash, "{statuses}");
+        }
+    }
+}
