@@ -8,8 +8,8 @@
 //! A session has one lease. When that ends, the agent heals everything and exits, so a late request finds nobody to apply it.
 //! The next session needs the node's lock, which the agent and its watchdog hold while they heal.
 
-#[cfg(target_os = "linux")]
 mod deaths;
+#[cfg(target_os = "linux")]
 mod host;
 #[cfg(target_os = "linux")]
 mod lease;

@@ -14,11 +14,18 @@ pub(super) struct Deaths {
     pub(super) last: Option<Instant>,
     /// The first that no fault caused.
     pub(super) unexplained: Option<Instant>,
-    /// Whether the agent still reported when the grace after that one was over.
-    pub(super) is_crash: bool,
+    last_report: Option<Instant>,
 }
 
 impl Deaths {
+    pub(super) fn has_crash(&self) -> bool {
+        self.has_outlived(self.unexplained)
+    }
+
+    pub(super) fn has_outlived(&self, death: Option<Instant>) -> bool {
+        death.is_some_and(|death| self.last_report >= Some(death + SHUTDOWN_GRACE))
+    }
+
     pub(super) fn note_status(&mut self, old: &Status, new: &Status, now: Instant) {
         if old.pid.is_some() && new.pid.is_none() {
             self.last = Some(now);
@@ -26,7 +33,7 @@ impl Deaths {
         if new.unexplained_exit.is_some() {
             self.unexplained.get_or_insert(now);
         }
-        self.is_crash |= self.unexplained.is_some_and(|death| now >= death + SHUTDOWN_GRACE);
+        self.last_report = Some(now);
     }
 
     /// The node was started, but may never have been seen running.
@@ -51,12 +58,16 @@ mod tests {
             let mut old = Status::default();
             for (second, letter) in (0..).zip(statuses.chars()) {
                 let pid = (letter == 'r').then_some(1);
-                let new = Status { pid, unexplained_exit: (letter == 'd').then_some(1), ..Status::default() };
+                let new = Status {
+                    pid,
+                    unexplained_exit: (letter == 'd').then_some(1).or(old.unexplained_exit),
+                    ..Status::default()
+                };
                 deaths.note_status(&old, &new, start + Duration::from_secs(second));
                 old = new;
             }
             assert_eq!(deaths.last, Some(start + Duration::from_secs(last)), "{statuses}");
-            assert_eq!(deaths.is_crash, is_crash, "{statuses}");
+            assert_eq!(deaths.has_crash(), is_crash, "{statuses}");
         }
     }
 }

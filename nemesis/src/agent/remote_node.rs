@@ -109,7 +109,7 @@ impl RemoteNode {
     #[must_use]
     pub fn state(&self) -> ProcessState {
         let state = self.shared.state.lock();
-        if state.was_started && state.session.status().is_down { ProcessState::Dead } else { state.process }
+        if state.is_dead_on_live_host() { ProcessState::Dead } else { state.process }
     }
 
     /// When a dead node went down. If it was never seen running after its start, this is the end of that start.
@@ -121,7 +121,7 @@ impl RemoteNode {
     /// Whether the agent was lost with its dead node. If the death is recent, it waits to see that.
     pub async fn died_with_agent(&self) -> bool {
         let deaths = self.shared.session().deaths();
-        if let Some(death) = deaths.unexplained.filter(|_| !deaths.is_crash) {
+        if let Some(death) = deaths.unexplained.filter(|_| !deaths.has_crash()) {
             sleep(SHUTDOWN_GRACE.saturating_sub(death.elapsed())).await;
             let _ = timeout(SHUTDOWN_GRACE, self.call(Request::Look)).await;
         }
@@ -395,8 +395,15 @@ impl State {
         self.session.deaths().last.or(self.last_death)
     }
 
+    /// Whether a node that this run has started is down, and its agent was not lost with it.
+    fn is_dead_on_live_host(&self) -> bool {
+        let is_host_up =
+            self.session.end().is_none() || self.session.deaths().has_outlived(self.last_death());
+        self.was_started && self.session.status().is_down && is_host_up
+    }
+
     fn has_crashed(&self) -> bool {
-        self.has_crashed || self.session.deaths().is_crash
+        self.has_crashed || self.session.deaths().has_crash()
     }
 
     fn replace_session(&mut self, session: Arc<Session>) {
@@ -415,7 +422,7 @@ impl State {
         self.last_death = self.last_death();
         self.has_crashed = self.has_crashed();
         // The host may have been rebooted.
-        self.was_started &= self.has_crashed || !opened.status.is_down;
+        self.was_started &= self.is_dead_on_live_host() || !opened.status.is_down;
         self.session = session;
     }
 }

@@ -105,7 +105,7 @@ impl Session {
 
     /// The agent has started its node, which may have died at once.
     pub(super) fn note_start(&self) {
-        if self.status().is_down {
+        if self.status().pid.is_none() {
             self.deaths.lock().note_death_at_start(Instant::now());
         }
     }

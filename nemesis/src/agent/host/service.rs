@@ -311,7 +311,11 @@ impl Service {
             lookup => lookup?,
         };
         let response = match before {
-            Lookup::Alive(_) => Response::Unchanged,
+            Lookup::Alive(_) => {
+                // It has survived any attempt to stop it, so that explains no later exit.
+                self.seen.lock().stopped = None;
+                Response::Unchanged
+            }
             before => {
                 self.journal.update(|entries| entries.is_upgraded = is_upgrade)?;
                 let launched = self.launch(command, before).await;
