@@ -12,7 +12,7 @@ pub(super) const SHUTDOWN_GRACE: Duration = Duration::from_secs(5);
 pub(super) struct Deaths {
     /// The latest, whatever its cause.
     pub(super) last: Option<Instant>,
-    /// The first that no fault caused.
+    /// The first that no fault caused, since growler last started the node.
     pub(super) unexplained: Option<Instant>,
     last_report: Option<Instant>,
 }
@@ -30,7 +30,7 @@ impl Deaths {
         if old.pid.is_some() && new.pid.is_none() {
             self.last = Some(now);
         }
-        if new.unexplained_exit.is_some() {
+        if new.unexplained_exit != old.unexplained_exit {
             self.unexplained.get_or_insert(now);
         }
         self.last_report = Some(now);

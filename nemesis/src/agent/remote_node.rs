@@ -233,6 +233,9 @@ impl RemoteNode {
         let mut state = self.shared.state.lock();
         state.stayed_down |= response == Response::StayedDown;
         state.was_started |= response.into_started()?;
+        // Growler restarts no crashed node, so an earlier exit was harmless, like that of a member that left.
+        state.has_crashed = false;
+        state.session.forget_unexplained_death();
         state.session.note_start();
         if state.process == ProcessState::Dead {
             state.process = ProcessState::Running;
@@ -294,9 +297,9 @@ impl RemoteNode {
 
     /// The agent stops the node for this, so a failure may leave an outage to be healed.
     async fn roll_back(&self) -> Result<(), String> {
-        let was_down = self.status().is_down;
+        let was_running = self.status().pid.is_some();
         let response = self.call(Request::Heal(Effect::Upgraded)).await;
-        if response.is_err() && !was_down && self.status().pid.is_none() {
+        if response.is_err() && was_running && self.status().pid.is_none() {
             self.select_start(self.shared.config.spec.start.clone(), false);
             self.shared.state.lock().effects.insert(Effect::Down, Origin::LatestSession);
         }
@@ -307,7 +310,7 @@ impl RemoteNode {
         if !is_upgrade && self.effects().contains(&Effect::Down) {
             self.start().await?;
             self.shared.state.lock().effects.remove(&Effect::Down);
-        } else if !was_down {
+        } else if was_running {
             self.shared.session().note_start();
         }
         Ok(())
@@ -397,9 +400,16 @@ impl State {
 
     /// Whether a node that this run has started is down, and its agent was not lost with it.
     fn is_dead_on_live_host(&self) -> bool {
-        let is_host_up =
-            self.session.end().is_none() || self.session.deaths().has_outlived(self.last_death());
+        let is_host_up = self.session.end().is_none() || self.has_outlived_node();
         self.was_started && self.session.status().is_down && is_host_up
+    }
+
+    /// Whether the node does not run, and the agent that saw it die went on reporting.
+    fn has_outlived_node(&self) -> bool {
+        let deaths = self.session.deaths();
+        let is_outlived =
+            if deaths.last.is_some() { deaths.has_outlived(deaths.last) } else { self.has_crashed };
+        is_outlived && self.session.status().pid.is_none()
     }
 
     fn has_crashed(&self) -> bool {
@@ -422,7 +432,7 @@ impl State {
         self.last_death = self.last_death();
         self.has_crashed = self.has_crashed();
         // The host may have been rebooted.
-        self.was_started &= self.is_dead_on_live_host() || !opened.status.is_down;
+        self.was_started &= self.has_outlived_node() || !opened.status.is_down;
         self.session = session;
     }
 }

@@ -110,6 +110,10 @@ impl Session {
         }
     }
 
+    pub(super) fn forget_unexplained_death(&self) {
+        self.deaths.lock().unexplained = None;
+    }
+
     pub(super) fn deaths(&self) -> Deaths {
         *self.deaths.lock()
     }

@@ -43,6 +43,8 @@ struct Seen {
     claim: Option<File>,
     /// The main process that was last asked to stop.
     stopped: Option<Process>,
+    /// Until when that explains its exit, if it has survived.
+    stop_expiry: Option<Instant>,
     /// The latest one that ended without that.
     unexplained_exit: Option<u32>,
     /// The host's other processes at the latest stop. None of them can be the restarted node.
@@ -142,7 +144,8 @@ impl Service {
 
     fn remember(&self, lookup: Lookup) -> Result<(), ConnectError> {
         let mut seen = self.seen.lock();
-        if let Some(ended) = seen.main.take().filter(|ended| Some(*ended) != seen.stopped) {
+        let stopped = seen.stopped.filter(|_| seen.stop_expiry.is_none_or(|expiry| Instant::now() < expiry));
+        if let Some(ended) = seen.main.take().filter(|ended| Some(*ended) != stopped) {
             seen.unexplained_exit = Some(ended.pid);
         }
 
@@ -240,6 +243,7 @@ impl Service {
         self.check_signals()?;
 
         self.seen.lock().stopped = Some(main);
+        self.seen.lock().stop_expiry = None;
         let mut bystanders = Process::all();
         let tree = main.tree();
         bystanders.retain(|process| !tree.contains(process));
@@ -312,8 +316,8 @@ impl Service {
         };
         let response = match before {
             Lookup::Alive(_) => {
-                // It has survived any attempt to stop it, so that explains no later exit.
-                self.seen.lock().stopped = None;
+                // A stop that seemed to fail may still take effect, but does not explain an exit for ever.
+                self.seen.lock().stop_expiry = Some(Instant::now() + self.spec.shutdown_timeout);
                 Response::Unchanged
             }
             before => {
