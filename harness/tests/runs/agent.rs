@@ -453,11 +453,13 @@ async fn a_node_whose_agent_goes_silent_has_died_with_it() {
     let host = Host::new();
     let node = host.start(PATIENCE).await;
 
-    // An exit before its last start does not count.
+    // An earlier exit counts until it is forgotten.
     kill(read_pid(&host.path("pid")).unwrap(), Signal::SIGKILL).unwrap();
     eventually("the exit is seen", || node.state() == ProcessState::Dead);
     assert!(!node.died_with_agent().await);
     node.start().await.unwrap();
+    assert!(!node.died_with_agent().await);
+    node.forget_exits();
 
     kill(read_pid(&host.path("pid")).unwrap(), Signal::SIGKILL).unwrap();
     eventually("the death is seen", || node.state() == ProcessState::Dead);

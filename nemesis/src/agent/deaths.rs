@@ -12,7 +12,7 @@ pub(super) const SHUTDOWN_GRACE: Duration = Duration::from_secs(5);
 pub(super) struct Deaths {
     /// The latest, whatever its cause.
     pub(super) last: Option<Instant>,
-    /// The first that no fault caused, since growler last started the node.
+    /// The first that no fault caused, apart from harmless ones.
     pub(super) unexplained: Option<Instant>,
     last_report: Option<Instant>,
 }

@@ -128,6 +128,13 @@ impl RemoteNode {
         !self.shared.state.lock().has_crashed()
     }
 
+    /// Its exits so far were harmless, like that of a member that has left.
+    pub fn forget_exits(&self) {
+        let mut state = self.shared.state.lock();
+        state.has_crashed = false;
+        state.session.forget_unexplained_death();
+    }
+
     /// The effects whose heal has not been verified.
     #[must_use]
     pub fn effects(&self) -> Vec<Effect> {
@@ -233,9 +240,6 @@ impl RemoteNode {
         let mut state = self.shared.state.lock();
         state.stayed_down |= response == Response::StayedDown;
         state.was_started |= response.into_started()?;
-        // Growler restarts no crashed node, so an earlier exit was harmless, like that of a member that left.
-        state.has_crashed = false;
-        state.session.forget_unexplained_death();
         state.session.note_start();
         if state.process == ProcessState::Dead {
             state.process = ProcessState::Running;

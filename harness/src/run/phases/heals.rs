@@ -68,9 +68,9 @@ impl Run {
         for crash in std::mem::take(&mut self.notes.crashes) {
             if cluster.died_with_agent(&crash.node).await {
                 let node = crash.node;
-                self.notes
-                    .warnings
-                    .push(format!("{node} went down with its agent: it crashed, or its host was shut down"));
+                self.notes.warnings.push(format!(
+                    "{node} may have crashed, but went down with its agent or after a failed stop"
+                ));
             } else {
                 self.notes.crashes.push(crash);
             }

@@ -32,6 +32,8 @@ pub(super) struct Record {
     probe: Option<(Instant, JoinHandle<bool>)>,
     /// The latest process whose exit was reported.
     reported_exit: Option<u32>,
+    /// Its state has shown a crash, which the nemesis then reports.
+    has_shown_crash: bool,
 }
 
 impl AgentNode {
@@ -41,10 +43,11 @@ impl AgentNode {
         async { request.send().await.is_ok_and(|response| !matches!(response.status().as_u16(), 502..=504)) }
     }
 
-    fn is_dead_member(&self) -> bool {
+    fn is_dead_without_fault(&self) -> bool {
         let is_dead = self.remote.state() == ProcessState::Dead;
+        let is_held_down = self.remote.effects().contains(&Effect::Down);
         let record = self.record.lock();
-        is_dead && record.has_run && !record.is_leaving
+        is_dead && !is_held_down && record.has_run && !record.is_leaving
     }
 
     fn with_log_hint(&self, why: &str) -> String {
@@ -104,7 +107,12 @@ impl AgentNode {
 
 impl Agents {
     pub(in crate::target::cluster) fn state(&self, node: &str) -> ProcessState {
-        self.nodes.get(node).map_or(ProcessState::Dead, |node| node.remote.state())
+        let Some(node) = self.nodes.get(node) else { return ProcessState::Dead };
+        let state = node.remote.state();
+        if node.is_dead_without_fault() {
+            node.record.lock().has_shown_crash = true;
+        }
+        state
     }
 
     pub(in crate::target::cluster) fn crash_time(&self, node: &str) -> Option<Instant> {
@@ -118,8 +126,8 @@ impl Agents {
 
     /// The members that are dead although growler has started them.
     pub(in crate::target::cluster) fn crashed(&self) -> Vec<String> {
-        let dead = self.nodes.iter().filter(|(_, node)| node.is_dead_member());
-        dead.map(|(name, _)| name.clone()).filter(|name| !self.holds_down(name)).collect()
+        let dead = self.nodes.iter().filter(|(_, node)| node.is_dead_without_fault());
+        dead.map(|(name, _)| name.clone()).collect()
     }
 
     pub(in crate::target::cluster) fn pid(&self, node: &str) -> Option<u32> {
@@ -164,6 +172,9 @@ impl Agents {
         let node = self.node(name)?;
         let addresses = node.remote.status().addresses;
 
+        if !node.record.lock().has_shown_crash {
+            node.remote.forget_exits();
+        }
         runner.note_starting(name);
         let started = node.end_outage(self.try_start(runner, node, place)).await;
         // If it is still down, it now counts like a node that failed by itself.
@@ -338,7 +349,8 @@ impl Agents {
     /// A node has left for good.
     pub(in crate::target::cluster) fn forget(&self, node: &str) {
         let node = &self.nodes[node];
-        *node.record.lock() = Record::default();
+        let has_shown_crash = node.record.lock().has_shown_crash;
+        *node.record.lock() = Record { has_shown_crash, ..Record::default() };
         node.remote.retire();
     }
 
