@@ -245,6 +245,11 @@ impl OwnCluster {
         agents.died_with_agent(node).await
     }
 
+    /// The members that a new agent has found down since the last call, and when each was last seen running.
+    pub(crate) fn take_losses(&self) -> Vec<(NodeName, Instant)> {
+        self.nodes.agents.get().map(Agents::take_losses).unwrap_or_default()
+    }
+
     /// When a crashed node died, if it has an agent.
     pub(crate) fn crash_time(&self, node: &str) -> Option<Instant> {
         self.nodes.agents.get()?.crash_time(node)

@@ -426,6 +426,7 @@ async fn a_crash_and_its_time_outlast_the_connection() {
     kill(host.agent(), Signal::SIGKILL).unwrap();
     eventually("another agent has the node", || node.expiry().is_some() && node.is_connected());
     assert_eq!((node.state(), node.last_death()), (ProcessState::Dead, time));
+    assert_eq!(node.take_loss(), None);
     assert!(!node.died_with_agent().await);
 }
 
@@ -468,4 +469,17 @@ async fn a_node_whose_agent_goes_silent_has_died_with_it() {
     let has_died_with_agent = node.died_with_agent().await;
     kill(host.agent(), Signal::SIGCONT).unwrap();
     assert!(has_died_with_agent);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_goes_down_with_its_agent_is_lost() {
+    let host = Host::new();
+    let node = host.start(PATIENCE).await;
+    kill(host.agent(), Signal::SIGSTOP).unwrap();
+    kill(read_pid(&host.path("pid")).unwrap(), Signal::SIGKILL).unwrap();
+    eventually("the node is dead", || matches!(host.state(), None | Some('Z')));
+    kill(host.agent(), Signal::SIGKILL).unwrap();
+
+    eventually("the next agent finds it down", || node.take_loss().is_some());
+    assert!(!node.was_started() && node.take_loss().is_none());
 }

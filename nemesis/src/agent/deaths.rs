@@ -14,7 +14,7 @@ pub(super) struct Deaths {
     pub(super) last: Option<Instant>,
     /// The first that no fault caused, apart from harmless ones.
     pub(super) unexplained: Option<Instant>,
-    last_report: Option<Instant>,
+    pub(super) last_report: Option<Instant>,
 }
 
 impl Deaths {

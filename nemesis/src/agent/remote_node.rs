@@ -56,6 +56,8 @@ struct State {
     last_death: Option<Instant>,
     /// Whether an earlier agent saw it crash.
     has_crashed: bool,
+    /// When it went down with an earlier agent, since this was last taken.
+    loss: Option<Instant>,
     /// When an agent last confirmed a change.
     changed: Option<Instant>,
     /// The command of the next start, and whether that runs the other version.
@@ -83,6 +85,7 @@ impl RemoteNode {
             was_started: false,
             last_death: None,
             has_crashed: false,
+            loss: None,
             stayed_down: false,
             changed: None,
             start: (config.spec.start.clone(), false),
@@ -126,6 +129,12 @@ impl RemoteNode {
             let _ = timeout(SHUTDOWN_GRACE, self.call(Request::Look)).await;
         }
         !self.shared.state.lock().has_crashed()
+    }
+
+    /// When the node was last seen running, if it has gone down with its agent since the last call.
+    #[must_use]
+    pub fn take_loss(&self) -> Option<Instant> {
+        self.shared.state.lock().loss.take()
     }
 
     /// Its exits so far were harmless, like that of a member that has left.
@@ -435,8 +444,20 @@ impl State {
         self.failure = None;
         self.last_death = self.last_death();
         self.has_crashed = self.has_crashed();
-        // The host may have been rebooted.
-        self.was_started &= self.has_outlived_node() || !opened.status.is_down;
+        if opened.status.is_down && !self.has_outlived_node() {
+            self.note_loss();
+        }
         self.session = session;
+    }
+
+    /// The node went down with its agent, so the host may have been rebooted.
+    fn note_loss(&mut self) {
+        self.was_started = false;
+
+        let deaths = self.session.deaths();
+        let last_seen = if self.session.status().pid.is_some() { deaths.last_report } else { deaths.last };
+        if !self.effects.contains_key(&Effect::Down) {
+            self.loss = self.loss.or(last_seen);
+        }
     }
 }

@@ -57,24 +57,30 @@ impl Run {
     pub(in crate::run) fn note_late_crashes(&mut self, system: &System) {
         for node in system.own_cluster().into_iter().flat_map(OwnCluster::crashed_under_agents) {
             if self.notes.crashes.iter().all(|known| known.node != node) {
-                self.note_crash(system, node, "its agent found it dead".to_owned());
+                self.note_crash(system, node, "its process crashed".to_owned());
             }
         }
     }
 
-    /// A node whose host was shut down has not crashed.
+    /// A node whose host may have been shut down is not to blame, but the run cannot pass either.
     pub(in crate::run) async fn excuse_lost_hosts(&mut self, system: &System) {
         let Some(cluster) = system.own_cluster() else { return };
         for crash in std::mem::take(&mut self.notes.crashes) {
             if cluster.died_with_agent(&crash.node).await {
-                let node = crash.node;
-                self.notes.warnings.push(format!(
-                    "{node} may have crashed, but went down with its agent or after a failed stop"
-                ));
+                self.note_lost_node(&crash.node, crash.at_ns);
             } else {
                 self.notes.crashes.push(crash);
             }
         }
+
+        for (node, time) in cluster.take_losses() {
+            self.note_lost_node(&node, self.clock.at_ns(time));
+        }
+    }
+
+    fn note_lost_node(&mut self, node: &str, at_ns: u64) {
+        self.test.timings.recoveries.retain(|recovery| !recovery.missed() || recovery.deadline_ns < at_ns);
+        self.note_troubles(vec![format!("{node} went down with its agent or after a failed stop, so growler cannot tell whether it crashed")]);
     }
 
     fn note_crash(&mut self, system: &System, node: String, reason: String) {

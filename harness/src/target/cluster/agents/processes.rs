@@ -36,6 +36,12 @@ pub(super) struct Record {
     has_shown_crash: bool,
 }
 
+impl Record {
+    fn should_run(&self) -> bool {
+        self.has_run && !self.is_leaving
+    }
+}
+
 impl AgentNode {
     /// A forwarded port or a gateway may be there for a dead node, so only the node's own response counts.
     pub(super) fn responds(&self) -> impl Future<Output = bool> + use<> {
@@ -46,8 +52,7 @@ impl AgentNode {
     fn is_dead_without_fault(&self) -> bool {
         let is_dead = self.remote.state() == ProcessState::Dead;
         let is_held_down = self.remote.effects().contains(&Effect::Down);
-        let record = self.record.lock();
-        is_dead && !is_held_down && record.has_run && !record.is_leaving
+        is_dead && !is_held_down && self.record.lock().should_run()
     }
 
     fn with_log_hint(&self, why: &str) -> String {
@@ -122,6 +127,15 @@ impl Agents {
     pub(in crate::target::cluster) async fn died_with_agent(&self, node: &str) -> bool {
         let Some(node) = self.nodes.get(node) else { return false };
         node.remote.died_with_agent().await
+    }
+
+    pub(in crate::target::cluster) fn take_losses(&self) -> Vec<(String, Instant)> {
+        let mut losses = Vec::new();
+        for (name, node) in &self.nodes {
+            let loss = node.remote.take_loss().filter(|_| node.record.lock().should_run());
+            losses.extend(loss.map(|time| (name.clone(), time)));
+        }
+        losses
     }
 
     /// The members that are dead although growler has started them.
@@ -277,8 +291,13 @@ impl Agents {
         let mut notes = Vec::new();
         for (name, node) in &self.nodes {
             let Some(pid) = node.remote.status().unexplained_exit else { continue };
+            // That is reported as a crash.
+            if node.is_dead_without_fault() {
+                continue;
+            }
+
             let mut record = node.record.lock();
-            if record.has_run && !record.is_leaving && record.reported_exit.replace(pid) != Some(pid) {
+            if record.should_run() && record.reported_exit.replace(pid) != Some(pid) {
                 notes.push(format!(
                     "process {pid} of {name} ended without a fault: it crashed, or somebody else stopped it"
                 ));
