@@ -245,9 +245,10 @@ impl OwnCluster {
         agents.died_with_agent(node).await
     }
 
-    /// The members that a new agent has found down since the last call, and when each was last seen running.
-    pub(crate) fn take_losses(&self) -> Vec<(NodeName, Instant)> {
-        self.nodes.agents.get().map(Agents::take_losses).unwrap_or_default()
+    /// The members that have gone down with their agents, and when each was last seen running.
+    pub(crate) async fn take_losses(&self) -> Vec<(NodeName, Instant)> {
+        let Some(agents) = self.nodes.agents.get() else { return Vec::new() };
+        agents.take_losses().await
     }
 
     /// When a crashed node died, if it has an agent.

@@ -7,6 +7,14 @@ use super::protocol::Status;
 /// An agent that is lost this soon after its node has probably been shut down with it.
 pub(super) const SHUTDOWN_GRACE: Duration = Duration::from_secs(5);
 
+/// When a lost agent last saw its node running.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Sighting {
+    pub(super) time: Instant,
+    /// None if the agent still saw it die.
+    pub(super) pid: Option<u32>,
+}
+
 /// What one session has seen.
 #[derive(Debug, Default, Clone, Copy)]
 pub(super) struct Deaths {
@@ -14,6 +22,8 @@ pub(super) struct Deaths {
     pub(super) last: Option<Instant>,
     /// The first that no fault caused, apart from harmless ones.
     pub(super) unexplained: Option<Instant>,
+    /// The first process that it saw running.
+    pub(super) first_pid: Option<u32>,
     pub(super) last_report: Option<Instant>,
 }
 
@@ -27,6 +37,7 @@ impl Deaths {
     }
 
     pub(super) fn note_status(&mut self, old: &Status, new: &Status, now: Instant) {
+        self.first_pid = self.first_pid.or(old.pid).or(new.pid);
         if old.pid.is_some() && new.pid.is_none() {
             self.last = Some(now);
         }

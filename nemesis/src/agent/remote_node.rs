@@ -9,7 +9,7 @@ use tokio::sync::Notify;
 use tokio::task::AbortHandle;
 use tokio::time::{sleep, timeout};
 
-use super::deaths::SHUTDOWN_GRACE;
+use super::deaths::{SHUTDOWN_GRACE, Sighting};
 use super::protocol::{
     ConnectError, Counters, Effect, Facility, Filter, LogStatus, Request, Response, Sockets, Status,
 };
@@ -58,6 +58,8 @@ struct State {
     has_crashed: bool,
     /// When it went down with an earlier agent, since this was last taken.
     loss: Option<Instant>,
+    /// What the last agent saw, until this one knows the state of the node.
+    unconfirmed: Option<Sighting>,
     /// When an agent last confirmed a change.
     changed: Option<Instant>,
     /// The command of the next start, and whether that runs the other version.
@@ -86,6 +88,7 @@ impl RemoteNode {
             last_death: None,
             has_crashed: false,
             loss: None,
+            unconfirmed: None,
             stayed_down: false,
             changed: None,
             start: (config.spec.start.clone(), false),
@@ -134,7 +137,17 @@ impl RemoteNode {
     /// When the node was last seen running, if it has gone down with its agent since the last call.
     #[must_use]
     pub fn take_loss(&self) -> Option<Instant> {
-        self.shared.state.lock().loss.take()
+        let mut state = self.shared.state.lock();
+        state.detect_loss();
+        state.loss.take()
+    }
+
+    /// When the node was last seen running, if it has no agent now.
+    #[must_use]
+    pub fn unseen_since(&self) -> Option<Instant> {
+        let state = self.shared.state.lock();
+        state.session.end()?;
+        Some(state.last_sighting()?.time)
     }
 
     /// Its exits so far were harmless, like that of a member that has left.
@@ -444,20 +457,34 @@ impl State {
         self.failure = None;
         self.last_death = self.last_death();
         self.has_crashed = self.has_crashed();
-        if opened.status.is_down && !self.has_outlived_node() {
-            self.note_loss();
-        }
+        // The host may have been rebooted.
+        self.was_started &= self.has_outlived_node() || !opened.status.is_down;
+        self.detect_loss();
+        self.unconfirmed = self.unconfirmed.or(self.last_sighting());
         self.session = session;
     }
 
-    /// The node went down with its agent, so the host may have been rebooted.
-    fn note_loss(&mut self) {
-        self.was_started = false;
+    /// None if a fault or a crash already explains that the next agent may not find the process.
+    fn last_sighting(&self) -> Option<Sighting> {
+        let is_faulted =
+            [Effect::Down, Effect::Upgraded].iter().any(|effect| self.effects.contains_key(effect));
+        if is_faulted || self.has_outlived_node() {
+            return None;
+        }
 
         let deaths = self.session.deaths();
-        let last_seen = if self.session.status().pid.is_some() { deaths.last_report } else { deaths.last };
-        if !self.effects.contains_key(&Effect::Down) {
-            self.loss = self.loss.or(last_seen);
+        let pid = self.session.status().pid;
+        let time = if pid.is_some() { deaths.last_report } else { deaths.last };
+        Some(Sighting { time: time?, pid })
+    }
+
+    /// The node went down with an earlier agent unless this one finds the same process.
+    fn detect_loss(&mut self) {
+        let status = self.session.status();
+        let found = self.session.deaths().first_pid.or(status.pid);
+        let Some(sighting) = self.unconfirmed.take_if(|_| found.is_some() || status.is_down) else { return };
+        if found.is_none() || found != sighting.pid {
+            self.loss.get_or_insert(sighting.time);
         }
     }
 }

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use futures_util::FutureExt;
 use growler_nemesis::cluster::{ClusterError, ProcessState, Shutdown};
 use growler_nemesis::internal::Effect;
+use parking_lot::MutexGuard;
 use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
@@ -34,6 +35,8 @@ pub(super) struct Record {
     reported_exit: Option<u32>,
     /// Its state has shown a crash, which the nemesis then reports.
     has_shown_crash: bool,
+    /// When it went down with its agent, although it should have run.
+    loss: Option<Instant>,
 }
 
 impl Record {
@@ -53,6 +56,27 @@ impl AgentNode {
         let is_dead = self.remote.state() == ProcessState::Dead;
         let is_held_down = self.remote.effects().contains(&Effect::Down);
         is_dead && !is_held_down && self.record.lock().should_run()
+    }
+
+    /// A loss counts only if the node should have run then, so it is collected before its part changes.
+    fn record_with_loss(&self) -> MutexGuard<'_, Record> {
+        let loss = self.remote.take_loss();
+        let mut record = self.record.lock();
+        if record.should_run() {
+            record.loss = record.loss.or(loss);
+        }
+        record
+    }
+
+    /// When it was last seen running, if neither an agent nor its endpoint responds.
+    async fn silent_since(&self) -> Option<Instant> {
+        let since = self.remote.unseen_since()?;
+        (!self.accepts_connections().await).then_some(since)
+    }
+
+    async fn accepts_connections(&self) -> bool {
+        let Ok(address) = resolve(&self.endpoint).await else { return false };
+        matches!(timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await, Ok(Ok(_)))
     }
 
     fn with_log_hint(&self, why: &str) -> String {
@@ -129,11 +153,18 @@ impl Agents {
         node.remote.died_with_agent().await
     }
 
-    pub(in crate::target::cluster) fn take_losses(&self) -> Vec<(String, Instant)> {
+    /// Ends a run or a window of a watch. A node that is still down stays lost in the next.
+    pub(in crate::target::cluster) async fn take_losses(&self) -> Vec<(String, Instant)> {
         let mut losses = Vec::new();
         for (name, node) in &self.nodes {
-            let loss = node.remote.take_loss().filter(|_| node.record.lock().should_run());
+            let silence = node.silent_since().await;
+            let is_down = node.remote.status().is_down;
+
+            let mut record = node.record_with_loss();
+            let loss = record.loss.or(silence.filter(|_| record.should_run()));
             losses.extend(loss.map(|time| (name.clone(), time)));
+            record.loss = loss.filter(|_| is_down && record.should_run());
+            record.has_shown_crash = false;
         }
         losses
     }
@@ -291,11 +322,6 @@ impl Agents {
         let mut notes = Vec::new();
         for (name, node) in &self.nodes {
             let Some(pid) = node.remote.status().unexplained_exit else { continue };
-            // That is reported as a crash.
-            if node.is_dead_without_fault() {
-                continue;
-            }
-
             let mut record = node.record.lock();
             if record.should_run() && record.reported_exit.replace(pid) != Some(pid) {
                 notes.push(format!(
@@ -309,9 +335,7 @@ impl Agents {
     /// Waits until the node's endpoint accepts a connection. False if the node dies first.
     async fn await_listener(node: &AgentNode) -> bool {
         while node.remote.state() != ProcessState::Dead {
-            if let Ok(address) = resolve(&node.endpoint).await
-                && let Ok(Ok(_)) = timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await
-            {
+            if node.accepts_connections().await {
                 return true;
             }
             sleep(POLL).await;
@@ -353,23 +377,24 @@ impl Agents {
 
     /// The node has become ready.
     pub(in crate::target::cluster) fn note_run(&self, node: &str) {
-        self.nodes[node].record.lock().has_run = true;
+        self.nodes[node].record_with_loss().has_run = true;
     }
 
     /// A node is about to join, or to join again. That start may fail, and is then repeated.
     pub(in crate::target::cluster) fn expect_join(&self, node: &str) {
-        self.nodes[node].record.lock().has_run = false;
+        self.nodes[node].record_with_loss().has_run = false;
     }
 
     pub(in crate::target::cluster) fn expect_exit(&self, node: &str) {
-        self.nodes[node].record.lock().is_leaving = true;
+        self.nodes[node].record_with_loss().is_leaving = true;
     }
 
     /// A node has left for good.
     pub(in crate::target::cluster) fn forget(&self, node: &str) {
         let node = &self.nodes[node];
-        let has_shown_crash = node.record.lock().has_shown_crash;
-        *node.record.lock() = Record { has_shown_crash, ..Record::default() };
+        let mut record = node.record_with_loss();
+        *record = Record { has_shown_crash: record.has_shown_crash, loss: record.loss, ..Record::default() };
+        drop(record);
         node.remote.retire();
     }
 
