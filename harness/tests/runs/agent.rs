@@ -472,14 +472,20 @@ async fn a_node_whose_agent_goes_silent_has_died_with_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_goes_down_with_its_agent_is_lost() {
-    let host = Host::new();
-    let node = host.start(PATIENCE).await;
-    kill(host.agent(), Signal::SIGSTOP).unwrap();
-    kill(read_pid(&host.path("pid")).unwrap(), Signal::SIGKILL).unwrap();
-    eventually("the node is dead", || matches!(host.state(), None | Some('Z')));
-    kill(host.agent(), Signal::SIGKILL).unwrap();
+async fn a_node_that_goes_down_with_its_agent_is_lost_unless_a_fault_explains_that() {
+    for is_excused in [false, true] {
+        let host = Host::new();
+        let node = host.start(PATIENCE).await;
+        kill(host.agent(), Signal::SIGSTOP).unwrap();
+        kill(read_pid(&host.path("pid")).unwrap(), Signal::SIGKILL).unwrap();
+        eventually("the node is dead", || matches!(host.state(), None | Some('Z')));
+        kill(host.agent(), Signal::SIGKILL).unwrap();
 
-    eventually("the next agent finds it down", || node.take_loss().is_some());
-    assert!(!node.was_started() && node.take_loss().is_none());
+        eventually("the agent is lost", || node.expiry().is_some());
+        if is_excused {
+            node.excuse_loss();
+        }
+        eventually("the next agent finds it down", || !node.was_started());
+        assert_eq!(node.take_loss().is_none(), is_excused);
+    }
 }

@@ -1,5 +1,7 @@
 //! A node behind an agent, across sessions: reconnects, and remembers each effect until an agent confirms its heal.
 
+mod loss;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -60,6 +62,8 @@ struct State {
     loss: Option<Instant>,
     /// What the last agent saw, until this one knows the state of the node.
     unconfirmed: Option<Sighting>,
+    /// A fault explains a loss up to this time.
+    excused_until: Option<Instant>,
     /// When an agent last confirmed a change.
     changed: Option<Instant>,
     /// The command of the next start, and whether that runs the other version.
@@ -89,6 +93,7 @@ impl RemoteNode {
             has_crashed: false,
             loss: None,
             unconfirmed: None,
+            excused_until: None,
             stayed_down: false,
             changed: None,
             start: (config.spec.start.clone(), false),
@@ -132,22 +137,6 @@ impl RemoteNode {
             let _ = timeout(SHUTDOWN_GRACE, self.call(Request::Look)).await;
         }
         !self.shared.state.lock().has_crashed()
-    }
-
-    /// When the node was last seen running, if it has gone down with its agent since the last call.
-    #[must_use]
-    pub fn take_loss(&self) -> Option<Instant> {
-        let mut state = self.shared.state.lock();
-        state.detect_loss();
-        state.loss.take()
-    }
-
-    /// When the node was last seen running, if it has no agent now.
-    #[must_use]
-    pub fn unseen_since(&self) -> Option<Instant> {
-        let state = self.shared.state.lock();
-        state.session.end()?;
-        Some(state.last_sighting()?.time)
     }
 
     /// Its exits so far were harmless, like that of a member that has left.
@@ -462,29 +451,6 @@ impl State {
         self.detect_loss();
         self.unconfirmed = self.unconfirmed.or(self.last_sighting());
         self.session = session;
-    }
-
-    /// None if a fault or a crash already explains that the next agent may not find the process.
-    fn last_sighting(&self) -> Option<Sighting> {
-        let is_faulted =
-            [Effect::Down, Effect::Upgraded].iter().any(|effect| self.effects.contains_key(effect));
-        if is_faulted || self.has_outlived_node() {
-            return None;
-        }
-
-        let deaths = self.session.deaths();
-        let pid = self.session.status().pid;
-        let time = if pid.is_some() { deaths.last_report } else { deaths.last };
-        Some(Sighting { time: time?, pid })
-    }
-
-    /// The node went down with an earlier agent unless this one finds the same process.
-    fn detect_loss(&mut self) {
-        let status = self.session.status();
-        let found = self.session.deaths().first_pid.or(status.pid);
-        let Some(sighting) = self.unconfirmed.take_if(|_| found.is_some() || status.is_down) else { return };
-        if found.is_none() || found != sighting.pid {
-            self.loss.get_or_insert(sighting.time);
-        }
+        self.detect_loss();
     }
 }

@@ -12,9 +12,6 @@ use tokio::task::JoinHandle;
 use crate::run::Run;
 use crate::target::{FailedHeals, OwnCluster, System};
 
-/// How long before its death a node may have been seen for the last time.
-const SIGHTING_LAG_NS: u64 = 1_000_000_000;
-
 impl Run {
     /// Waits for the last heal and the recovery after it, and notes both.
     pub(super) async fn await_heals(
@@ -77,22 +74,8 @@ impl Run {
         }
 
         for (node, time) in cluster.take_losses().await {
-            let at_ns = self.clock.at_ns(time);
-            if !self.is_in_custom_fault(at_ns) {
-                self.note_lost_node(&node, at_ns);
-            }
+            self.note_lost_node(&node, self.clock.at_ns(time));
         }
-    }
-
-    /// Such a fault may be meant to reboot a host.
-    fn is_in_custom_fault(&self, last_seen_ns: u64) -> bool {
-        let faults = self.notes.plan.iter().flat_map(|plan| &plan.faults);
-        let mut windows = faults
-            .filter(|fault| fault.fault == "custom")
-            .filter_map(|fault| Some(fault.planned[0]..=fault.actual?[1]));
-        windows.any(|window| {
-            window.contains(&last_seen_ns) || window.contains(&(last_seen_ns + SIGHTING_LAG_NS))
-        })
     }
 
     fn note_lost_node(&mut self, node: &str, at_ns: u64) {
