@@ -474,6 +474,7 @@ async fn a_node_whose_agent_goes_silent_has_died_with_it() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_goes_down_with_its_agent_is_lost_unless_a_fault_explains_that() {
     for is_excused in [false, true] {
+        let before = Instant::now();
         let host = Host::new();
         let node = host.start(PATIENCE).await;
         kill(host.agent(), Signal::SIGSTOP).unwrap();
@@ -482,9 +483,8 @@ async fn a_node_that_goes_down_with_its_agent_is_lost_unless_a_fault_explains_th
         kill(host.agent(), Signal::SIGKILL).unwrap();
 
         eventually("the agent is lost", || node.expiry().is_some());
-        if is_excused {
-            node.excuse_loss();
-        }
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        node.excuse_loss(if is_excused { before } else { Instant::now() });
         eventually("the next agent finds it down", || !node.was_started());
         assert_eq!(node.take_loss().is_none(), is_excused);
     }

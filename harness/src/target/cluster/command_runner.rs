@@ -336,6 +336,10 @@ impl CommandRunner {
         }
     }
 
+    pub(super) fn custom_start(&self, name: &str, node: &str) -> Option<Instant> {
+        self.custom_starts.lock().get(&self.custom_entry(name, node)).copied()
+    }
+
     /// The variables of a custom fault's commands.
     pub(super) fn custom_place(&self, name: &str, place: &Variables) -> Variables {
         let seconds = self.durations.lock().get(name).map_or(1, |(seconds, _)| *seconds);

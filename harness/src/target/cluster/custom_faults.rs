@@ -37,16 +37,13 @@ impl CustomFaults for Nodes {
     }
 
     async fn begin_on(&self, name: &str, node: &str) -> Result<(), ClusterError> {
-        if let Some(agents) = self.agents.get() {
-            agents.begin_custom(name, node);
-        }
         self.runner.begin_custom(name, self.place(node)?).await.map_err(|why| error("begin", name, &why))
     }
 
     async fn end_on(&self, name: &str, node: &str) -> Result<(), ClusterError> {
         self.runner.end_custom(name, node).await.map_err(|why| error("end", name, &why))?;
-        if let Some(agents) = self.agents.get() {
-            agents.end_custom(name, node);
+        if let Some((agents, began)) = self.agents.get().zip(self.runner.custom_start(name, node)) {
+            agents.end_custom(name, node, began);
         }
         Ok(())
     }

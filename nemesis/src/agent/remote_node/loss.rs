@@ -1,8 +1,11 @@
 //! Notices a node that went down with its agent, as when its host is rebooted.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use super::{Effect, RemoteNode, Sighting, State};
+
+/// How long before its death a node may have been seen for the last time.
+const SIGHTING_LAG: Duration = Duration::from_secs(1);
 
 impl RemoteNode {
     /// When the node was last seen running, if it has gone down with its agent since the last call.
@@ -21,12 +24,13 @@ impl RemoteNode {
         Some(state.last_sighting()?.time)
     }
 
-    /// A fault that ends now explains any loss that has not been taken, even one that is noticed later.
-    pub fn excuse_loss(&self) {
+    /// A fault that ends now explains a loss since it `began`, even one that is noticed later.
+    pub fn excuse_loss(&self, began: Instant) {
+        let period = began.checked_sub(SIGHTING_LAG).unwrap_or(began)..=Instant::now();
         let mut state = self.shared.state.lock();
-        state.loss = None;
-        state.unconfirmed = None;
-        state.excused_until = Some(Instant::now());
+        state.loss.take_if(|time| period.contains(time));
+        state.unconfirmed.take_if(|sighting| period.contains(&sighting.time));
+        state.excused = Some(period);
     }
 }
 
@@ -41,11 +45,11 @@ impl State {
 
         let deaths = self.session.deaths();
         let pid = self.session.status().pid;
-        let time = if pid.is_some() { deaths.last_report } else { deaths.last };
-        if time <= self.excused_until {
+        let time = if pid.is_some() { deaths.last_report } else { deaths.last }?;
+        if self.excused.as_ref().is_some_and(|period| period.contains(&time)) {
             return None;
         }
-        Some(Sighting { time: time?, pid })
+        Some(Sighting { time, pid })
     }
 
     /// The node went down with an earlier agent unless this one finds the same process.
