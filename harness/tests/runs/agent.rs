@@ -480,11 +480,14 @@ async fn a_node_that_goes_down_with_its_agent_is_lost_unless_a_fault_explains_th
         kill(host.agent(), Signal::SIGSTOP).unwrap();
         kill(read_pid(&host.path("pid")).unwrap(), Signal::SIGKILL).unwrap();
         eventually("the node is dead", || matches!(host.state(), None | Some('Z')));
+        host.go_offline();
         kill(host.agent(), Signal::SIGKILL).unwrap();
 
         eventually("the agent is lost", || node.expiry().is_some());
         tokio::time::sleep(Duration::from_secs(2)).await;
         node.excuse_loss(if is_excused { before } else { Instant::now() });
+        node.excuse_loss(Instant::now());
+        fs::remove_file(host.path("offline")).unwrap();
         eventually("the next agent finds it down", || !node.was_started());
         assert_eq!(node.take_loss().is_none(), is_excused);
     }

@@ -63,8 +63,8 @@ struct State {
     loss: Option<Instant>,
     /// What the last agent saw, until this one knows the state of the node.
     unconfirmed: Option<Sighting>,
-    /// A fault explains a loss in this period.
-    excused: Option<RangeInclusive<Instant>>,
+    /// A fault explains a loss in these periods.
+    excused: Vec<RangeInclusive<Instant>>,
     /// When an agent last confirmed a change.
     changed: Option<Instant>,
     /// The command of the next start, and whether that runs the other version.
@@ -94,7 +94,7 @@ impl RemoteNode {
             has_crashed: false,
             loss: None,
             unconfirmed: None,
-            excused: None,
+            excused: Vec::new(),
             stayed_down: false,
             changed: None,
             start: (config.spec.start.clone(), false),

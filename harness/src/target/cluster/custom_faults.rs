@@ -37,6 +37,9 @@ impl CustomFaults for Nodes {
     }
 
     async fn begin_on(&self, name: &str, node: &str) -> Result<(), ClusterError> {
+        if let Some(agents) = self.agents.get() {
+            agents.collect_losses(name, node);
+        }
         self.runner.begin_custom(name, self.place(node)?).await.map_err(|why| error("begin", name, &why))
     }
 

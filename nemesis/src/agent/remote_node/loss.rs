@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use super::{Effect, RemoteNode, Sighting, State};
+use super::{Effect, RemoteNode, SHUTDOWN_GRACE, Sighting, State};
 
 /// How long before its death a node may have been seen for the last time.
 const SIGHTING_LAG: Duration = Duration::from_secs(1);
@@ -30,7 +30,12 @@ impl RemoteNode {
         let mut state = self.shared.state.lock();
         state.loss.take_if(|time| period.contains(time));
         state.unconfirmed.take_if(|sighting| period.contains(&sighting.time));
-        state.excused = Some(period);
+
+        // No later sighting can fall into a period that ended well before the agent's last report.
+        let deaths = state.session.deaths();
+        let oldest = deaths.last_report.and_then(|report| report.checked_sub(SHUTDOWN_GRACE));
+        state.excused.retain(|earlier| Some(*earlier.end()) >= oldest);
+        state.excused.push(period);
     }
 }
 
@@ -46,7 +51,7 @@ impl State {
         let deaths = self.session.deaths();
         let pid = self.session.status().pid;
         let time = if pid.is_some() { deaths.last_report } else { deaths.last }?;
-        if self.excused.as_ref().is_some_and(|period| period.contains(&time)) {
+        if self.excused.iter().any(|period| period.contains(&time)) {
             return None;
         }
         Some(Sighting { time, pid })

@@ -153,12 +153,25 @@ impl Agents {
         node.remote.died_with_agent().await
     }
 
+    /// Keeps the losses so far, which the next custom fault must not excuse.
+    pub(in crate::target::cluster) fn collect_losses(&self, fault: &str, node: &str) {
+        for target in self.custom_targets(fault, node) {
+            drop(target.record_with_loss());
+        }
+    }
+
     /// A custom fault may be meant to reboot its hosts.
-    pub(in crate::target::cluster) fn end_custom(&self, fault: &str, target: &str, began: Instant) {
-        for (name, node) in &self.nodes {
-            if name == target || !self.file.has_per_node_fault(fault) {
-                node.remote.excuse_loss(began);
-            }
+    pub(in crate::target::cluster) fn end_custom(&self, fault: &str, node: &str, began: Instant) {
+        for target in self.custom_targets(fault, node) {
+            target.remote.excuse_loss(began);
+        }
+    }
+
+    fn custom_targets(&self, fault: &str, node: &str) -> Vec<&AgentNode> {
+        if self.file.has_per_node_fault(fault) {
+            Vec::from_iter(self.nodes.get(node))
+        } else {
+            self.nodes.values().collect()
         }
     }
 
