@@ -78,8 +78,8 @@ fn case_to_rerun(results: &Results) -> Option<(&str, bool)> {
         return Some((undecided, false));
     }
 
-    let changed = changes.unrecorded.iter().find(|change| change.before.is_some() && !changes.update);
-    if let Some(change) = changed.filter(|_| results.verdict == Verdict::Unknown) {
+    if let Some(change) = changes.incomparable_cases().next().filter(|_| results.verdict == Verdict::Unknown)
+    {
         return Some((change.case.as_deref()?, change.warning));
     }
 

@@ -89,7 +89,7 @@ impl Changes {
     }
 
     /// The recorded cases that fail differently, but only where the baseline lacks a result. They may be regressions.
-    pub(crate) fn incomparable_cases(&self) -> impl Iterator<Item = &Change> {
+    pub fn incomparable_cases(&self) -> impl Iterator<Item = &Change> {
         self.unrecorded.iter().filter(|change| change.before.is_some() && !self.update)
     }
 
