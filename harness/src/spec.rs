@@ -142,14 +142,21 @@ pub(crate) struct Load {
 }
 
 impl TestSpec {
-    /// Whether it only has to finish the cases of its baseline, which take fewer requests than the run that recorded them.
-    pub(crate) fn needs_only_recorded_cases(&self) -> bool {
-        let has_cases = self.baseline.as_ref().is_some_and(|gate| !gate.record.recorded.is_empty());
-        has_cases && self.options.min_ok <= options::MIN_OK_DEFAULT
+    /// Whether it has to finish the cases of a baseline, which take fewer requests than the run that recorded them.
+    pub(crate) fn has_recorded_cases(&self) -> bool {
+        self.baseline.as_ref().is_some_and(|gate| !gate.record.recorded.is_empty())
     }
 
     pub(crate) fn min_ok(&self) -> u64 {
-        if self.needs_only_recorded_cases() { 0 } else { self.options.min_ok }
+        if self.has_recorded_cases() {
+            self.options.min_ok.unwrap_or(0)
+        } else {
+            self.min_ok_without_baseline()
+        }
+    }
+
+    pub(crate) fn min_ok_without_baseline(&self) -> u64 {
+        self.options.min_ok.unwrap_or(values::MIN_OK_DEFAULT)
     }
 
     /// The program's own client and model, if it has them.

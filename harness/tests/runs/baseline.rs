@@ -305,8 +305,8 @@ fn a_gate_needs_no_more_requests_than_its_recorded_cases() {
 
     let gate = exits_with(0, here, &format!("{test} --baseline b.json"));
     assert!(!gate.contains("--min-ok"), "{gate}");
-    let raised = exits_with(3, here, &format!("{test} --baseline b.json --min-ok 501"));
-    assert!(raised.contains("--min-ok requires 501"), "{raised}");
+    let given = exits_with(3, here, &format!("{test} --baseline b.json --min-ok 500"));
+    assert!(given.contains("--min-ok requires 500"), "{given}");
     let first_update = exits_with(3, here, &format!("{test} --baseline new.json --baseline-update"));
     assert!(first_update.contains("--min-ok requires 500"), "{first_update}");
 }

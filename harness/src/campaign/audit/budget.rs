@@ -21,7 +21,7 @@ impl<'s> Budget<'s> {
     pub(super) fn new(specs: &'s [TestSpec], rounds: usize) -> Self {
         let rate = specs.first().and_then(|spec| spec.load.rate);
         // Recorded cases need the share that the audit which recorded them had.
-        let needs = specs.iter().map(|spec| Need::of(spec, spec.options.min_ok)).collect();
+        let needs = specs.iter().map(|spec| Need::of(spec, spec.min_ok_without_baseline())).collect();
         Self { needs, rate, rounds: rounds as f64 }
     }
 

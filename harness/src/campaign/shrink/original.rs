@@ -173,7 +173,7 @@ impl Original {
         let load =
             candidate.time.div_duration_f64(first.time) * candidate.clients as f64 / first.clients as f64;
         let options = &self.spec.options;
-        for (name, floor) in [("min-ok", options.min_ok), ("min-exposure", options.min_exposure)] {
+        for (name, floor) in [("min-ok", self.spec.min_ok()), ("min-exposure", options.min_exposure)] {
             if load < 1.0 && floor > 0 {
                 arguments.set(name, &(floor as f64 * load).ceil());
             }

@@ -83,7 +83,7 @@ impl Pacer {
         Self {
             requested: Pace { rate, window: spec.load.time, keys: spec.load.keys, pauses: false },
             carried_keys: carried_keys.into(),
-            operations_min: 3.0 * spec.options.min_ok.max(10) as f64,
+            operations_min: 3.0 * spec.min_ok().max(10) as f64,
             prices: [1.0, units, units],
         }
     }

@@ -82,7 +82,7 @@ fn with_requirements(run: &Run, mut covered: Coverage) -> Coverage {
         let unhindered = run.test.timings.stopped_early.is_none() && run.notes.shortage.is_none();
         ending.ours = run.spec.target.store().is_some() && run.spec.client.is_none() && unhindered;
     }
-    if run.spec.needs_only_recorded_cases() {
+    if run.spec.has_recorded_cases() {
         covered.never_ok.clear();
     }
     Coverage {
