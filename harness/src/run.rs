@@ -19,6 +19,7 @@ mod descriptors;
 mod driver;
 mod dry_run;
 mod end;
+mod exits;
 mod fail_fast;
 mod faults;
 mod health;
@@ -123,6 +124,8 @@ struct Notes {
     plan: Option<Plan>,
     /// Nodes that died unasked, or did not start again from their own data.
     crashes: Vec<Crash>,
+    /// Whether agents had started all nodes before the load.
+    has_started_remote_nodes: bool,
     /// What the machine ran out of: then nobody is blamed for a death or a silence.
     shortage: Option<String>,
     /// The steps after the load that did not finish, and that `growler check` or `growler report` can repeat.
@@ -215,7 +218,6 @@ impl Run {
         notes.warnings.extend(folder.latest_elsewhere());
         for unseen in spec.unseen_bugs(&[]) {
             progress.say(&unseen);
-            notes.warnings.push(unseen);
         }
         Ok(Self {
             spec,
@@ -232,13 +234,6 @@ impl Run {
             custom: None,
             window: None,
         })
-    }
-
-    /// Withdraws the warnings of the planted bugs that have shown after all.
-    fn note_seen_bugs(&mut self, found: &[&str]) {
-        let warned = self.spec.unseen_bugs(&[]);
-        let unseen = self.spec.unseen_bugs(found);
-        self.notes.warnings.retain(|warning| !warned.contains(warning) || unseen.contains(warning));
     }
 
     /// Goes through all phases, and judges.

@@ -17,7 +17,7 @@ mod shortage;
 mod status;
 
 pub(crate) use bundled::{AdminClient, Bundled, BundledOptions, FatalError, SECRET};
-pub(crate) use cluster::{FailedHeals, OwnCluster, Trial, enter_namespaces};
+pub(crate) use cluster::{FailedHeals, JudgedExit, Judgement, OwnCluster, Trial, enter_namespaces};
 pub(crate) use connector::Connector;
 pub(crate) use endpoints::{Endpoints, with_advice_to_wait};
 pub(crate) use excuses::Excuses;

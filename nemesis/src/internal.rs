@@ -1,5 +1,6 @@
 //! What growler's other crates need beyond the public API. It may change in any release.
 
+pub use crate::agent::exit_log::{ExitKind, RemoteExit};
 pub use crate::agent::plans::{fit_to_agents, split_links};
 pub use crate::agent::protocol::{
     ConnectError, Effect, Facility, Filter, LogStatus, Loss, NodeSpec, PeerRule, Sockets, Status,

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use growler_checker::Evaluation;
-use growler_checker::finding::{Finding, Note, NoteKind};
+use growler_checker::finding::{Finding, Note};
 use growler_checker::history::{History, pair};
 use growler_checker::internal::{Plan, Report};
 use growler_checker::verdict::Validity;
@@ -56,7 +56,7 @@ pub(crate) async fn finish(mut run: Run) -> Finished {
     let gaps = covered.err().or(excluded.err());
 
     let found: Vec<_> = evaluation.findings().flat_map(Finding::names).collect();
-    run.note_seen_bugs(&found);
+    run.notes.warnings.splice(0..0, run.spec.unseen_bugs(&found));
 
     let mut input = VerdictInput {
         stats: loaded.recording.outcomes.counts(),
@@ -299,12 +299,7 @@ fn take_notes(run: &mut Run) -> Vec<Note> {
     let mut notes = std::mem::take(&mut run.notes.typed);
     notes.extend(run.notes.warnings.drain(..).map(Note::remark));
     notes.extend(run.notes.plan.as_ref().and_then(super::power_losses::note));
-    if run.spec.target.cluster().is_some_and(ClusterFile::has_agents) {
-        let text = "agents watch only for `alarms`, and for the death of a node that growler has started";
-        notes.push(Note::new(NoteKind::NodesNotWatched, text));
-    } else if !run.spec.target.runs_nodes() {
-        notes.push(Note::new(NoteKind::NodesNotWatched, RunEnd::UNWATCHED));
-    }
+    notes.extend(run.unwatched_nodes());
     notes
 }
 

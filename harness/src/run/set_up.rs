@@ -50,6 +50,8 @@ impl Run {
     pub(crate) async fn use_system(&mut self, system: &System, began: u64) {
         self.test.system = system.describe();
         self.test.nodes = system.nodes();
+        self.notes.has_started_remote_nodes =
+            system.own_cluster().is_some_and(OwnCluster::has_started_remote_nodes);
         let leaders = LeaderSampler::start(system.leader_probes(), self.folder.path(), self.clock);
         let cpu = CpuSampler::start(system, self.clock);
         if let Err(e) = self.with_driver(system, began).await {
@@ -57,19 +59,7 @@ impl Run {
         }
         self.test.outside_cpu = cpu.and_then(CpuSampler::stop);
         self.notes.warnings.extend(leaders.stop().await);
-        self.note_late_crashes(system);
-        self.excuse_lost_hosts(system).await;
-        for crash in system.crashes(&self.clock) {
-            // The nemesis may have seen the same crash, but may know neither its time nor its cause.
-            match self.notes.crashes.iter_mut().find(|known| known.node == crash.node) {
-                Some(known) => {
-                    known.at_ns = known.at_ns.min(crash.at_ns);
-                    known.reason = format!("{}; {}", without_log(&known.reason), crash.reason);
-                }
-                None => self.notes.crashes.push(crash),
-            }
-        }
-        self.notes.warnings.extend(system.excused());
+        self.note_exits(system).await;
         if let Some(logs) = system.own_cluster().map(OwnCluster::take_log_health) {
             self.notes.environment.extend(logs.error);
             self.notes.typed.extend(logs.notes);
@@ -182,23 +172,5 @@ impl Run {
         let missed = self.test.timings.recoveries.iter().filter(|recovery| recovery.missed());
         let hindrances: Option<Vec<_>> = missed.map(|recovery| driver.hindrance(recovery)).collect();
         self.notes.shortage = self.notes.shortage.take().or_else(|| hindrances?.pop());
-    }
-}
-
-/// The reason for a crash without its closing reference to the log, which the next reason repeats.
-fn without_log(reason: &str) -> &str {
-    let references = ["; see /", "; its log is nodes/"].iter().filter_map(|start| reason.rfind(start));
-    &reason[..references.max().unwrap_or(reason.len())]
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_the_reference_to_the_log_is_dropped() {
-        assert_eq!(without_log("it exited; see /runs/a/nodes/n1/node.log"), "it exited");
-        assert_eq!(without_log("a; b; its log is nodes/n1/node.log"), "a; b");
-        assert_eq!(without_log("its process crashed"), "its process crashed");
     }
 }

@@ -11,12 +11,14 @@ mod agents;
 mod command_runner;
 mod custom_faults;
 mod heal;
+mod interventions;
 mod journal;
 mod layout;
 mod membership;
 mod node_state;
 mod paths;
 mod processes;
+mod remote_exits;
 mod restoration;
 mod sandbox;
 mod starts;
@@ -50,9 +52,11 @@ use crate::spec::{ClusterFile, Condition, Lifecycle, Variables};
 use agents::{Agents, Attempt};
 use command_runner::CommandRunner;
 use heal::{Heal, HealReport};
+use interventions::Action;
 use journal::Journal;
 use layout::{choose_ports, commands, links, own_endpoints, places};
 use paths::PlainPaths;
+pub(crate) use remote_exits::{JudgedExit, Judgement};
 pub(crate) use restoration::FailedHeals;
 use sandbox::Sandbox;
 pub(crate) use sandbox::enter_namespaces;
@@ -158,6 +162,7 @@ impl OwnCluster {
             excuses,
             sandbox,
         });
+        nodes.expect_first_starts();
         nodes.connect_before_set_up().await?;
         let connect_to = |node: &NodeName| nodes.network.as_ref()?.address(CLIENTS, node);
         let endpoints = endpoints
@@ -229,38 +234,13 @@ impl OwnCluster {
         self.nodes.file.nodes.iter().filter_map(probe).collect()
     }
 
-    /// The nodes whose agents have found them dead, although growler has started them.
-    pub(crate) fn crashed_under_agents(&self) -> Vec<NodeName> {
-        self.nodes.agents.get().map(Agents::crashed).unwrap_or_default()
-    }
-
-    /// Whether a node with an agent died during a custom fault that has not ended, and which may have stopped it.
-    pub(crate) fn died_in_custom_fault(&self, node: &str) -> bool {
-        self.crash_time(node).is_some_and(|time| self.nodes.runner.has_custom_fault_since(node, time))
-    }
-
-    /// Whether a dead node's agent was lost with it, as when its host is shut down.
-    pub(crate) async fn died_with_agent(&self, node: &str) -> bool {
-        let Some(agents) = self.nodes.agents.get() else { return false };
-        agents.died_with_agent(node).await
-    }
-
-    /// The members that have gone down with their agents, and when each was last seen running.
-    pub(crate) async fn take_losses(&self) -> Vec<(NodeName, Instant)> {
-        let Some(agents) = self.nodes.agents.get() else { return Vec::new() };
-        agents.take_losses().await
-    }
-
-    /// When a crashed node died, if it has an agent.
-    pub(crate) fn crash_time(&self, node: &str) -> Option<Instant> {
-        self.nodes.agents.get()?.crash_time(node)
-    }
-
     /// The exits so far that neither a disk fault nor a membership change excuses.
     pub(crate) fn exits(&self) -> Vec<Exit> {
         let exits = self.nodes.processes.unexpected_exits();
-        let changes = self.nodes.changes.lock();
-        exits.into_iter().filter(|exit| !self.nodes.excuses.covers(exit) && !changes.excuses(exit)).collect()
+        exits
+            .into_iter()
+            .filter(|exit| !self.nodes.excuses.covers(exit) && !self.nodes.is_during_change(exit))
+            .collect()
     }
 
     /// Each node's first alarm line that no disk fault excuses, and when it was captured.
@@ -274,12 +254,8 @@ impl OwnCluster {
         Arc::clone(&self.nodes.excuses)
     }
 
-    /// The failures that disk faults have excused, or that only an agent saw, a note for each node.
+    /// The failures that disk faults have excused, a note for each node.
     pub(crate) fn excused(&self) -> Vec<String> {
-        if let Some(agents) = self.nodes.agents.get() {
-            return agents.take_exits();
-        }
-
         let Nodes { file, excuses, processes, .. } = &*self.nodes;
         let exits = processes.unexpected_exits();
         file.nodes.iter().filter_map(|(name, node)| excuses.summary(name, &exits, &node.alarms)).collect()
@@ -316,6 +292,15 @@ impl Nodes {
         }
     }
 
+    /// Agents watch their nodes before those are ready, and `set-up` may restart them.
+    fn expect_first_starts(&self) {
+        if self.file.has_agents() {
+            for node in self.places.keys() {
+                self.runner.interventions.begin(Some(node), Action::Join, Instant::now());
+            }
+        }
+    }
+
     async fn begin(&self) -> anyhow::Result<()> {
         self.runner.set_up().await.map_err(anyhow::Error::msg)?;
         self.connect_after_set_up().await?;
@@ -324,6 +309,7 @@ impl Nodes {
             started?;
         }
         if let (Some(command), Some((node, _))) = (&self.file.after_start, founders.next()) {
+            let _command = self.runner.interventions.command(None);
             self.runner.run("after-start", self.place(node)?, command).await.map_err(anyhow::Error::msg)?;
         }
         Ok(())

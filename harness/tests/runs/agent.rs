@@ -1,5 +1,6 @@
 //! `growler agent` on this machine: leases, the watchdog, the lock and the handshake. No test here touches a firewall.
 
+mod exits;
 mod identity;
 mod logs;
 
@@ -7,9 +8,8 @@ use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use growler_nemesis::cluster::ProcessState;
 use growler_nemesis::internal::{AgentConfig, ConnectError, Effect, Facility, NodeSpec, RemoteNode};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -244,22 +244,6 @@ async fn a_second_run_is_kept_off_the_node_under_any_name() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_crash_is_seen_and_no_heal_hides_it() {
-    let host = Host::new();
-    let node = host.start(PATIENCE).await;
-
-    let before = Instant::now();
-    kill(read_pid(&host.path("pid")).unwrap(), Signal::SIGKILL).unwrap();
-    eventually("the crash is seen", || node.state() == ProcessState::Dead);
-    assert!(node.last_death().unwrap() >= before);
-    assert!(node.status().unexplained_exit.is_some());
-
-    assert!(node.stop(false, START.to_owned()).await.is_err());
-    node.close().await;
-    assert!(node.effects().is_empty() && !host.runs());
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn the_agent_refuses_a_node_that_contains_it() {
     let host = Host::new();
     let mut config = host.config(PATIENCE);
@@ -376,119 +360,4 @@ async fn a_node_is_restarted_although_pid_fails_while_it_is_down() {
     fs::remove_file(host.path("pid")).unwrap();
     node.heal(Effect::Down).await.unwrap();
     eventually("the node runs", || host.runs());
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_heal_completes_a_slow_shutdown() {
-    let host = Host::new();
-    let mut config = host.config(PATIENCE);
-    config.spec.shutdown = Some("true".to_owned());
-    config.spec.shutdown_timeout = Duration::from_millis(10);
-    let node = RemoteNode::connect(config).await.unwrap();
-    node.start().await.unwrap();
-    let draining = node.status().pid;
-
-    assert!(node.stop(true, START.to_owned()).await.is_err());
-    node.heal(Effect::Down).await.unwrap();
-    assert_ne!(node.status().pid, draining);
-    assert_eq!(node.status().unexplained_exit, None);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn staying_down_is_a_crash_only_if_start_has_worked_before() {
-    let host = Host::new();
-    let node = RemoteNode::connect(host.config(PATIENCE)).await.unwrap();
-    let dies = "echo $$ >pid";
-
-    node.select_start(dies.to_owned(), false);
-    assert!(node.start().await.is_err() && node.take_stayed_down());
-
-    node.select_start(START.to_owned(), false);
-    node.start().await.unwrap();
-    node.stop(false, START.to_owned()).await.unwrap();
-    node.select_start(dies.to_owned(), false);
-    let restart = Instant::now();
-    node.heal(Effect::Down).await.unwrap();
-    assert_eq!(node.state(), ProcessState::Dead);
-    assert!(node.last_death().unwrap() >= restart);
-    assert!(!node.died_with_agent().await);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_crash_and_its_time_outlast_the_connection() {
-    let host = Host::new();
-    let node = host.start(PATIENCE).await;
-    kill(read_pid(&host.path("pid")).unwrap(), Signal::SIGKILL).unwrap();
-    eventually("the crash is seen", || node.state() == ProcessState::Dead);
-    let time = node.last_death();
-    assert!(!node.died_with_agent().await);
-
-    kill(host.agent(), Signal::SIGKILL).unwrap();
-    eventually("another agent has the node", || node.expiry().is_some() && node.is_connected());
-    assert_eq!((node.state(), node.last_death()), (ProcessState::Dead, time));
-    assert_eq!(node.take_loss(), None);
-    assert!(!node.died_with_agent().await);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_failed_rollback_leaves_an_outage_to_heal() {
-    let host = Host::new();
-    let node = host.start(PATIENCE).await;
-    node.stop(false, START.to_owned()).await.unwrap();
-    node.select_start(START.to_owned(), true);
-    node.heal(Effect::Down).await.unwrap();
-
-    fs::write(host.path("broken"), "").unwrap();
-    assert!(node.heal(Effect::Upgraded).await.is_err());
-    assert!(!host.runs() && node.effects().contains(&Effect::Down));
-    assert!(node.heal(Effect::Upgraded).await.is_err());
-
-    fs::remove_file(host.path("broken")).unwrap();
-    node.heal(Effect::Upgraded).await.unwrap();
-    assert!(node.effects().is_empty());
-    eventually("the node runs", || host.runs());
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_node_whose_agent_goes_silent_has_died_with_it() {
-    let host = Host::new();
-    let node = host.start(PATIENCE).await;
-
-    // An earlier exit counts until it is forgotten.
-    kill(read_pid(&host.path("pid")).unwrap(), Signal::SIGKILL).unwrap();
-    eventually("the exit is seen", || node.state() == ProcessState::Dead);
-    assert!(!node.died_with_agent().await);
-    node.start().await.unwrap();
-    assert!(!node.died_with_agent().await);
-    node.forget_exits();
-
-    kill(read_pid(&host.path("pid")).unwrap(), Signal::SIGKILL).unwrap();
-    eventually("the death is seen", || node.state() == ProcessState::Dead);
-
-    kill(host.agent(), Signal::SIGSTOP).unwrap();
-    let has_died_with_agent = node.died_with_agent().await;
-    kill(host.agent(), Signal::SIGCONT).unwrap();
-    assert!(has_died_with_agent);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_goes_down_with_its_agent_is_lost_unless_a_fault_explains_that() {
-    for is_excused in [false, true] {
-        let before = Instant::now();
-        let host = Host::new();
-        let node = host.start(PATIENCE).await;
-        kill(host.agent(), Signal::SIGSTOP).unwrap();
-        kill(read_pid(&host.path("pid")).unwrap(), Signal::SIGKILL).unwrap();
-        eventually("the node is dead", || matches!(host.state(), None | Some('Z')));
-        host.go_offline();
-        kill(host.agent(), Signal::SIGKILL).unwrap();
-
-        eventually("the agent is lost", || node.expiry().is_some());
-        tokio::time::sleep(Duration::from_secs(2)).await;
-        node.excuse_loss(if is_excused { before } else { Instant::now() });
-        node.excuse_loss(Instant::now());
-        fs::remove_file(host.path("offline")).unwrap();
-        eventually("the next agent finds it down", || !node.was_started());
-        assert_eq!(node.take_loss().is_none(), is_excused);
-    }
 }

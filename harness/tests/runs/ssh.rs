@@ -55,6 +55,20 @@ fn write_cluster_and_plan(directory: &Path) {
     fs::write(directory.join("plan.json"), plan.to_string()).unwrap();
 }
 
+/// Tests etcd with the files in this directory, and returns the output.
+fn find_violation(out: &Path, client_options: &str, options: &str) -> String {
+    let client = format!("exec /usr/bin/python3 '{ROOT}/examples/clients/etcd_client.py' {client_options}");
+    let test = TestRun::new("runs")
+        .options("--cluster ssh.toml --allow-remote --plan plan.json --seed 1 --workload register")
+        .option("--client", client)
+        .options(options);
+
+    let output = shell(SCRIPT).args(test.arguments()).current_dir(out).env("TMPDIR", out).output().unwrap();
+    let log = stdout(&output) + &stderr(&output);
+    assert_eq!(code(output.status), 1, "{log}");
+    log
+}
+
 fn anomaly_types(results: &Value) -> Vec<&str> {
     let checks = results["checks"].as_object().unwrap().values();
     let anomalies = checks.filter_map(|check| check["anomalies"].as_array()).flatten();
@@ -72,18 +86,9 @@ fn a_partition_over_ssh_finds_stale_reads_and_leaves_nothing_behind() {
     let out = directory.path();
     write_cluster_and_plan(out);
 
-    let test = TestRun::new("runs")
-        .options("--cluster ssh.toml --allow-remote --plan plan.json --seed 1 --workload register")
-        .option(
-            "--client",
-            format!("exec /usr/bin/python3 '{ROOT}/examples/clients/etcd_client.py' --serializable"),
-        )
-        .options(
-            "--time 15s --rate 60 --concurrency 6 --keys 2 --timeout 1s --recovery 60s --check-time 60s",
-        );
-    let output = shell(SCRIPT).args(test.arguments()).current_dir(out).env("TMPDIR", out).output().unwrap();
-    let log = stdout(&output) + &stderr(&output);
-    assert_eq!(code(output.status), 1, "{log}");
+    let options =
+        "--time 15s --rate 60 --concurrency 6 --keys 2 --timeout 1s --recovery 60s --check-time 60s";
+    let log = find_violation(out, "--serializable", options);
 
     let run = latest(&out.join("runs"));
     let results = support::json(&run.join("results.json"));
@@ -110,12 +115,7 @@ fn a_crash_after_the_last_heal_is_reported_with_its_time() {
     let cluster = fs::read_to_string(out.join("ssh.toml")).unwrap();
     fs::write(out.join("ssh.toml"), cluster.replace("--fork etcd", dies_after_restart)).unwrap();
 
-    let test = TestRun::new("runs")
-        .options("--cluster ssh.toml --allow-remote --plan plan.json --seed 1 --workload register")
-        .option("--client", format!("exec /usr/bin/python3 '{ROOT}/examples/clients/etcd_client.py'"))
-        .options("--time 45s --rate 20 --concurrency 3 --recovery 2s");
-    let output = shell(SCRIPT).args(test.arguments()).current_dir(out).env("TMPDIR", out).output().unwrap();
-    let log = stdout(&output) + &stderr(&output);
+    let log = find_violation(out, "", "--time 45s --rate 20 --concurrency 3 --recovery 2s");
 
     let run = latest(&out.join("runs"));
     let crash = support::json(&run.join("test.json"))["end"]["crashed"][0].take();

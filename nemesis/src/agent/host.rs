@@ -5,7 +5,7 @@ mod firewall;
 pub(super) mod journal;
 mod logs;
 mod namespace;
-pub(super) mod process;
+mod process;
 mod ruleset;
 mod service;
 pub(super) mod shell;
@@ -27,6 +27,7 @@ pub(super) struct Host {
     pub(super) logs: LogFollower,
     clock: Clock,
     ssh_port: Option<u16>,
+    boot_id: Option<String>,
 }
 
 impl Host {
@@ -40,16 +41,20 @@ impl Host {
             clock: Clock::new(&spec.name, Arc::clone(&service), Arc::clone(&journal)),
             logs: LogFollower::default(),
             ssh_port: process::ssh_port(),
+            boot_id: std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok(),
             journal,
             service,
         }
     }
 
     pub(super) fn status(&self) -> Status {
+        let entries = self.journal.entries();
         Status {
-            pid: self.service.pid(),
+            process: self.service.main(),
+            boot_id: self.boot_id.clone(),
             is_down: self.service.is_down(),
-            unexplained_exit: self.service.unexplained_exit(),
+            is_held_down: entries.restart.is_some(),
+            stopped: entries.stopped,
             log: self.logs.status(),
             addresses: self.service.addresses(),
             ssh_port: self.ssh_port,

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::cluster::{ClockSetting, NodeName};
 
 /// Both sides must have the same. Raise the protocol's number when a message changes.
-pub(super) const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (protocol 4)");
+pub(super) const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (protocol 5)");
 
 /// A node, as its agent knows it. The commands are rendered, and run on the host.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -132,15 +132,26 @@ pub struct LogStatus {
     pub has_partial_line: bool,
 }
 
+/// A process on a host, by its id and its start time, since ids are reused.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Process {
+    pub(super) pid: u32,
+    pub(super) started: u64,
+}
+
 /// What the agent last saw of its node.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Status {
     /// The main process, if it is alive.
-    pub pid: Option<u32>,
+    pub(super) process: Option<Process>,
+    /// After a reboot, a process may have both the id and the start time of an earlier one.
+    pub(super) boot_id: Option<String>,
     /// Whether the node is known to be down. With neither this nor a process, its state is unknown.
     pub is_down: bool,
-    /// The latest main process that ended without a fault.
-    pub unexplained_exit: Option<u32>,
+    /// Whether an agent has yet to restart it.
+    pub(super) is_held_down: bool,
+    /// The main process that an agent last stopped, or is stopping.
+    pub(super) stopped: Option<Process>,
     /// How its `logs` command fares.
     pub log: LogStatus,
     /// The addresses in its network namespace.
@@ -149,6 +160,14 @@ pub struct Status {
     pub ssh_port: Option<u16>,
     /// What was dropped, by peer, with the counters' names of `Network::counters`.
     pub counters: Counters,
+}
+
+impl Status {
+    /// The id of the main process, if it is alive.
+    #[must_use]
+    pub fn pid(&self) -> Option<u32> {
+        self.process.map(|process| process.pid)
+    }
 }
 
 #[derive(Debug, Serialize, Deserialize)]

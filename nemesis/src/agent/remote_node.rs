@@ -1,9 +1,6 @@
 //! A node behind an agent, across sessions: reconnects, and remembers each effect until an agent confirms its heal.
 
-mod loss;
-
 use std::collections::BTreeMap;
-use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -12,7 +9,7 @@ use tokio::sync::Notify;
 use tokio::task::AbortHandle;
 use tokio::time::{sleep, timeout};
 
-use super::deaths::{SHUTDOWN_GRACE, Sighting};
+use super::exit_log::{ExitLog, RemoteExit};
 use super::protocol::{
     ConnectError, Counters, Effect, Facility, Filter, LogStatus, Request, Response, Sockets, Status,
 };
@@ -24,6 +21,9 @@ const FIRST_BACKOFF: Duration = Duration::from_millis(250);
 const BACKOFF_MAX: Duration = Duration::from_secs(3);
 /// How long one attempt to heal waits for a new session.
 const RECONNECT_WAIT: Duration = Duration::from_secs(2);
+/// How long a request for the latest status may delay its caller.
+const REFRESH_WAIT: Duration = Duration::from_secs(5);
+const CONFIRMATION_POLL: Duration = Duration::from_millis(50);
 
 /// A node that an agent controls. Dropping it ends the lease.
 pub struct RemoteNode {
@@ -34,6 +34,7 @@ pub struct RemoteNode {
 struct Shared {
     config: AgentConfig,
     state: Mutex<State>,
+    exits: Arc<Mutex<ExitLog>>,
     reconnected: Notify,
 }
 
@@ -51,20 +52,8 @@ struct State {
     effects: BTreeMap<Effect, Origin>,
     /// The state that the latest request verified.
     process: ProcessState,
-    /// Whether this run has started the node. Only then is its death a crash: others may stop their own nodes.
-    was_started: bool,
     /// Whether `start` has succeeded without effect, since this was last taken.
     stayed_down: bool,
-    /// When it last died under an earlier agent.
-    last_death: Option<Instant>,
-    /// Whether an earlier agent saw it crash.
-    has_crashed: bool,
-    /// When it went down with an earlier agent, since this was last taken.
-    loss: Option<Instant>,
-    /// What the last agent saw, until this one knows the state of the node.
-    unconfirmed: Option<Sighting>,
-    /// A fault explains a loss in these periods.
-    excused: Vec<RangeInclusive<Instant>>,
     /// When an agent last confirmed a change.
     changed: Option<Instant>,
     /// The command of the next start, and whether that runs the other version.
@@ -80,7 +69,8 @@ enum Origin {
 impl RemoteNode {
     /// Starts the agent, and takes the node's lock. Its effects are then those that earlier runs have left.
     pub async fn connect(config: AgentConfig) -> Result<Self, ConnectError> {
-        let session = Session::open(&config).await?;
+        let exits = Arc::new(Mutex::new(ExitLog::new(config.spec.shutdown_timeout)));
+        let session = Session::open(&config, &exits).await?;
         let state = State {
             effects: session.opened.effects.iter().map(|effect| (*effect, Origin::EarlierSession)).collect(),
             session,
@@ -89,18 +79,12 @@ impl RemoteNode {
             counters: Counters::new(),
             log: LogStatus::default(),
             process: ProcessState::Running,
-            was_started: false,
-            last_death: None,
-            has_crashed: false,
-            loss: None,
-            unconfirmed: None,
-            excused: Vec::new(),
             stayed_down: false,
             changed: None,
             start: (config.spec.start.clone(), false),
         };
 
-        let shared = Arc::new(Shared { config, state: Mutex::new(state), reconnected: Notify::new() });
+        let shared = Arc::new(Shared { config, state: Mutex::new(state), exits, reconnected: Notify::new() });
         let reconnecting = tokio::spawn(Arc::clone(&shared).stay_connected()).abort_handle();
         Ok(Self { shared, reconnecting })
     }
@@ -121,30 +105,29 @@ impl RemoteNode {
     #[must_use]
     pub fn state(&self) -> ProcessState {
         let state = self.shared.state.lock();
-        if state.is_dead_on_live_host() { ProcessState::Dead } else { state.process }
+        let exits = self.shared.exits.lock();
+        // The nemesis gives a dead node up, but one whose host reboots may come back.
+        let is_dead = state.session.status().is_down && exits.was_started() && !exits.is_lost();
+        if is_dead { ProcessState::Dead } else { state.process }
     }
 
-    /// When a dead node went down. If it was never seen running after its start, this is the end of that start.
-    #[must_use]
-    pub fn last_death(&self) -> Option<Instant> {
-        self.shared.state.lock().last_death()
+    /// Asks for the latest status. If the agent is slow or lost, the last one stays.
+    pub async fn refresh(&self) {
+        let _ = timeout(REFRESH_WAIT, self.call(Request::Look)).await;
     }
 
-    /// Whether the agent was lost with its dead node. If the death is recent, it waits to see that.
-    pub async fn died_with_agent(&self) -> bool {
-        let deaths = self.shared.session().deaths();
-        if let Some(death) = deaths.unexplained.filter(|_| !deaths.has_crash()) {
-            sleep(SHUTDOWN_GRACE.saturating_sub(death.elapsed())).await;
-            let _ = timeout(SHUTDOWN_GRACE, self.call(Request::Look)).await;
+    /// Waits, without a limit, until an agent has confirmed what became of the node before `end`.
+    pub async fn confirm_exits(&self, end: Instant) {
+        self.refresh().await;
+        while !self.shared.exits.lock().is_complete(end) {
+            sleep(CONFIRMATION_POLL).await;
         }
-        !self.shared.state.lock().has_crashed()
     }
 
-    /// Its exits so far were harmless, like that of a member that has left.
-    pub fn forget_exits(&self) {
-        let mut state = self.shared.state.lock();
-        state.has_crashed = false;
-        state.session.forget_unexplained_death();
+    /// Takes its exits before `end`. The last is repeated while the node is down.
+    #[must_use]
+    pub fn take_exits(&self, end: Instant) -> Vec<RemoteExit> {
+        self.shared.exits.lock().take(end)
     }
 
     /// The effects whose heal has not been verified.
@@ -184,7 +167,7 @@ impl RemoteNode {
     /// Whether this run has started the node.
     #[must_use]
     pub fn was_started(&self) -> bool {
-        self.shared.state.lock().was_started
+        self.shared.exits.lock().was_started()
     }
 
     /// Whether `start` has succeeded without effect since the last call.
@@ -206,6 +189,10 @@ impl RemoteNode {
 
     /// Stops the node, until [`Effect::Down`] is healed. Returns whether a graceful stop needed SIGKILL, if that is known.
     pub async fn stop(&self, is_graceful: bool, restart: String) -> Result<Option<bool>, String> {
+        // A process that has just returned must be seen before it is stopped.
+        if self.status().pid().is_none() {
+            self.refresh().await;
+        }
         let response =
             self.inject(Effect::Down, Request::Stop { is_graceful, restart: Some(restart) }).await?;
 
@@ -243,6 +230,7 @@ impl RemoteNode {
     pub async fn start(&self) -> Result<(), String> {
         let (command, is_upgrade) = self.shared.state.lock().start.clone();
         let request = Request::Start { command, is_upgrade };
+        self.shared.exits.lock().note_start_request();
         let response = if is_upgrade {
             self.inject(Effect::Upgraded, request).await?
         } else {
@@ -251,8 +239,9 @@ impl RemoteNode {
 
         let mut state = self.shared.state.lock();
         state.stayed_down |= response == Response::StayedDown;
-        state.was_started |= response.into_started()?;
-        state.session.note_start();
+        if response.into_started()? {
+            self.shared.exits.lock().note_started();
+        }
         if state.process == ProcessState::Dead {
             state.process = ProcessState::Running;
         }
@@ -298,7 +287,10 @@ impl RemoteNode {
         match effect {
             // Whatever the journal says: a reboot may have erased it.
             Effect::Down => self.start().await?,
-            Effect::Upgraded => self.roll_back().await?,
+            Effect::Upgraded => {
+                self.shared.exits.lock().note_start_request();
+                self.call(Request::Heal(effect)).await?;
+            }
             _ => _ = self.call(Request::Heal(effect)).await?,
         }
 
@@ -307,27 +299,6 @@ impl RemoteNode {
         state.changed = Some(Instant::now());
         if effect == Effect::Paused && state.process == ProcessState::Stopped {
             state.process = ProcessState::Running;
-        }
-        Ok(())
-    }
-
-    /// The agent stops the node for this, so a failure may leave an outage to be healed.
-    async fn roll_back(&self) -> Result<(), String> {
-        let was_running = self.status().pid.is_some();
-        let response = self.call(Request::Heal(Effect::Upgraded)).await;
-        if response.is_err() && was_running && self.status().pid.is_none() {
-            self.select_start(self.shared.config.spec.start.clone(), false);
-            self.shared.state.lock().effects.insert(Effect::Down, Origin::LatestSession);
-        }
-        response?;
-
-        // After such a failure, the agent has nothing left to roll back.
-        let is_upgrade = self.shared.state.lock().start.1;
-        if !is_upgrade && self.effects().contains(&Effect::Down) {
-            self.start().await?;
-            self.shared.state.lock().effects.remove(&Effect::Down);
-        } else if was_running {
-            self.shared.session().note_start();
         }
         Ok(())
     }
@@ -374,13 +345,18 @@ impl Shared {
     async fn stay_connected(self: Arc<Self>) {
         loop {
             let reason = self.session().ended().await;
+            self.exits.lock().note_lost_agent();
+            if self.state.lock().effects.contains_key(&Effect::Upgraded) {
+                // The host now rolls the node back, which also starts one that has crashed.
+                self.exits.lock().note_start_request();
+            }
             tracing::warn!("lost the agent of {}: {reason}; reconnecting", self.config.spec.name);
 
             let mut backoff = FIRST_BACKOFF;
             let session = loop {
                 sleep(backoff).await;
                 backoff = (backoff * 2).min(BACKOFF_MAX);
-                match Session::open(&self.config).await {
+                match Session::open(&self.config, &self.exits).await {
                     Ok(session) => break session,
                     Err(e) => self.state.lock().failure = Some(e),
                 }
@@ -410,28 +386,6 @@ impl State {
         status
     }
 
-    fn last_death(&self) -> Option<Instant> {
-        self.session.deaths().last.or(self.last_death)
-    }
-
-    /// Whether a node that this run has started is down, and its agent was not lost with it.
-    fn is_dead_on_live_host(&self) -> bool {
-        let is_host_up = self.session.end().is_none() || self.has_outlived_node();
-        self.was_started && self.session.status().is_down && is_host_up
-    }
-
-    /// Whether the node does not run, and the agent that saw it die went on reporting.
-    fn has_outlived_node(&self) -> bool {
-        let deaths = self.session.deaths();
-        let is_outlived =
-            if deaths.last.is_some() { deaths.has_outlived(deaths.last) } else { self.has_crashed };
-        is_outlived && self.session.status().pid.is_none()
-    }
-
-    fn has_crashed(&self) -> bool {
-        self.has_crashed || self.session.deaths().has_crash()
-    }
-
     fn replace_session(&mut self, session: Arc<Session>) {
         let opened = &session.opened;
         let healed_ago = opened.healed_ago.filter(|_| opened.effects.is_empty());
@@ -445,13 +399,6 @@ impl State {
         self.log = totals.log;
         self.log.interruptions += 1;
         self.failure = None;
-        self.last_death = self.last_death();
-        self.has_crashed = self.has_crashed();
-        // The host may have been rebooted.
-        self.was_started &= self.has_outlived_node() || !opened.status.is_down;
-        self.detect_loss();
-        self.unconfirmed = self.unconfirmed.or(self.last_sighting());
         self.session = session;
-        self.detect_loss();
     }
 }

@@ -16,7 +16,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-use super::deaths::Deaths;
+use super::exit_log::ExitLog;
 use super::protocol::{
     AgentMessage, ConnectError, DriverMessage, NodeSpec, Opened, Request, Response, Status, VERSION, encode,
 };
@@ -58,14 +58,17 @@ struct Calls {
 pub(super) struct Session {
     pub(super) opened: Opened,
     status: Mutex<Status>,
-    deaths: Mutex<Deaths>,
+    exits: Arc<Mutex<ExitLog>>,
     calls: Mutex<Calls>,
     outbox: mpsc::UnboundedSender<DriverMessage>,
     end: watch::Sender<Option<End>>,
 }
 
 impl Session {
-    pub(super) async fn open(config: &AgentConfig) -> Result<Arc<Self>, ConnectError> {
+    pub(super) async fn open(
+        config: &AgentConfig,
+        exits: &Arc<Mutex<ExitLog>>,
+    ) -> Result<Arc<Self>, ConnectError> {
         let command = &config.command;
         let mut transport = Transport::spawn(config)
             .map_err(|e| ConnectError::Failed(format!("cannot run `{command}`: {e}")))?;
@@ -80,10 +83,11 @@ impl Session {
             }
         };
 
+        exits.lock().note_status(&opened.status, Instant::now());
         let (outbox, messages) = mpsc::unbounded_channel();
         let session = Arc::new(Self {
             status: Mutex::new(opened.status.clone()),
-            deaths: Mutex::default(),
+            exits: Arc::clone(exits),
             opened,
             calls: Mutex::default(),
             outbox,
@@ -97,25 +101,9 @@ impl Session {
         self.status.lock().clone()
     }
 
-    fn set_status(&self, new: Status) {
-        let mut status = self.status.lock();
-        self.deaths.lock().note_status(&status, &new, Instant::now());
-        *status = new;
-    }
-
-    /// The agent has started its node, which may have died at once.
-    pub(super) fn note_start(&self) {
-        if self.status().pid.is_none() {
-            self.deaths.lock().note_death_at_start(Instant::now());
-        }
-    }
-
-    pub(super) fn forget_unexplained_death(&self) {
-        self.deaths.lock().unexplained = None;
-    }
-
-    pub(super) fn deaths(&self) -> Deaths {
-        *self.deaths.lock()
+    fn set_status(&self, status: Status) {
+        self.exits.lock().note_status(&status, Instant::now());
+        *self.status.lock() = status;
     }
 
     pub(super) fn end(&self) -> Option<End> {

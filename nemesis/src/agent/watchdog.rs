@@ -18,9 +18,8 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::host::Host;
 use super::host::journal::Journal;
-use super::host::process::Process;
 use super::host::shell::detach;
-use super::protocol::{NodeSpec, encode};
+use super::protocol::{NodeSpec, Process, encode};
 
 const HEARTBEAT: Duration = Duration::from_millis(250);
 /// An agent that is silent for this much longer than the lease is killed.

@@ -10,7 +10,8 @@ use growler_workloads::workload::Mode;
 use tokio::task::JoinHandle;
 
 use crate::run::Run;
-use crate::target::{FailedHeals, OwnCluster, System};
+use crate::spec::ClusterFile;
+use crate::target::{FailedHeals, System};
 
 impl Run {
     /// Waits for the last heal and the recovery after it, and notes both.
@@ -46,51 +47,15 @@ impl Run {
             report.crashed.retain(|crash| !cluster.holds_down(&crash.node));
         }
 
-        for crash in report.crashed {
-            self.note_crash(system, crash.node, crash.reason);
+        // Agents know more about their nodes' exits than the nemesis does.
+        if !self.spec.target.cluster().is_some_and(ClusterFile::has_agents) {
+            let at_ns = self.clock.now_ns();
+            for crash in report.crashed {
+                self.notes.crashes.push(Crash { node: crash.node, at_ns, reason: crash.reason });
+            }
         }
         self.say_skipped(&report.plan);
         self.notes.plan = Some(report.plan);
-    }
-
-    /// The nemesis looks for crashes only until its last heal.
-    pub(in crate::run) fn note_late_crashes(&mut self, system: &System) {
-        for node in system.own_cluster().into_iter().flat_map(OwnCluster::crashed_under_agents) {
-            if self.notes.crashes.iter().all(|known| known.node != node) {
-                self.note_crash(system, node, "its process crashed".to_owned());
-            }
-        }
-    }
-
-    /// A node whose host may have been shut down is not to blame, but the run cannot pass either.
-    pub(in crate::run) async fn excuse_lost_hosts(&mut self, system: &System) {
-        let Some(cluster) = system.own_cluster() else { return };
-        for crash in std::mem::take(&mut self.notes.crashes) {
-            if cluster.died_with_agent(&crash.node).await {
-                self.note_lost_node(&crash.node, crash.at_ns);
-            } else {
-                self.notes.crashes.push(crash);
-            }
-        }
-
-        for (node, time) in cluster.take_losses().await {
-            self.note_lost_node(&node, self.clock.at_ns(time));
-        }
-    }
-
-    fn note_lost_node(&mut self, node: &str, at_ns: u64) {
-        self.test.timings.recoveries.retain(|recovery| !recovery.missed() || recovery.deadline_ns < at_ns);
-        self.note_troubles(vec![format!("{node} went down with its agent or after a failed stop, so growler cannot tell whether it crashed")]);
-    }
-
-    fn note_crash(&mut self, system: &System, node: String, reason: String) {
-        if system.own_cluster().is_some_and(|cluster| cluster.died_in_custom_fault(&node)) {
-            return;
-        }
-
-        let time = system.own_cluster().and_then(|cluster| cluster.crash_time(&node));
-        let at_ns = self.clock.at_ns(time.unwrap_or_else(Instant::now));
-        self.notes.crashes.push(Crash { node, at_ns, reason });
     }
 
     /// Prints why faults that were due were skipped, once for each kind and reason.

@@ -27,6 +27,9 @@ use super::error;
 use super::heal::{self, Heal, HealReport, HealTracker, OpenFault};
 use crate::spec::{ClusterFile, Variables};
 
+/// Enough for a connected agent to show that it has outlived its node.
+pub(super) const CONFIRMATION_TIME: Duration = Duration::from_secs(10);
+
 pub(super) struct Agents {
     file: Arc<ClusterFile>,
     nodes: BTreeMap<NodeName, AgentNode>,
@@ -166,10 +169,6 @@ fn config(file: &ClusterFile, place: &Variables) -> anyhow::Result<AgentConfig> 
 impl Agents {
     pub(super) async fn close(&self) {
         join_all(self.nodes.values().map(|node| node.remote.close())).await;
-    }
-
-    pub(super) fn holds_down(&self, node: &str) -> bool {
-        self.nodes.get(node).is_some_and(|node| node.remote.effects().contains(&Effect::Down))
     }
 
     /// What the hosts lack for this kind of fault, with the remedies.

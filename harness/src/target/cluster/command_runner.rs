@@ -20,6 +20,7 @@ use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use tokio::sync::OwnedMutexGuard;
 
 use super::heal::HealTracker;
+use super::interventions::Interventions;
 use super::journal::Journal;
 use super::node_state::Observation;
 use super::transport::{Contact, Failure, FailureKind, Output, Transport};
@@ -138,8 +139,7 @@ pub(super) struct CommandRunner {
     turns: Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<InFlight>>>>,
     /// The `duration` of each custom fault, and when that is over.
     durations: Mutex<BTreeMap<String, (u64, Instant)>>,
-    /// When each custom fault last began, by its name in the journal.
-    custom_starts: Mutex<BTreeMap<String, Instant>>,
+    pub(super) interventions: Interventions,
     pub(super) heals: Arc<HealTracker>,
     existence: Mutex<Existence>,
     pub(super) shortage: StartShortage,
@@ -160,7 +160,7 @@ impl CommandRunner {
             records: Mutex::default(),
             turns: Mutex::default(),
             durations: Mutex::default(),
-            custom_starts: Mutex::default(),
+            interventions: Interventions::default(),
             heals: Arc::default(),
             existence: Mutex::default(),
             shortage: StartShortage::default(),
@@ -328,16 +328,17 @@ impl CommandRunner {
         }
     }
 
-    /// A custom fault's name in the journal.
-    fn custom_entry(&self, name: &str, node: &str) -> String {
-        match self.file.has_per_node_fault(name) {
-            true => format!("fault {name} on {node}"),
-            false => format!("fault {name}"),
-        }
+    /// None if the custom fault has no single target.
+    pub(super) fn custom_target<'n>(&self, name: &str, node: &'n str) -> Option<&'n str> {
+        self.file.has_per_node_fault(name).then_some(node)
     }
 
-    pub(super) fn custom_start(&self, name: &str, node: &str) -> Option<Instant> {
-        self.custom_starts.lock().get(&self.custom_entry(name, node)).copied()
+    /// A custom fault's name in the journal.
+    fn custom_entry(&self, name: &str, node: &str) -> String {
+        match self.custom_target(name, node) {
+            Some(node) => format!("fault {name} on {node}"),
+            None => format!("fault {name}"),
+        }
     }
 
     /// The variables of a custom fault's commands.

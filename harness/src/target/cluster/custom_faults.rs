@@ -1,6 +1,6 @@
 //! Runs the faults under `[faults.NAME]`: for each target, or once if their commands name no node.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 use growler_nemesis::cluster::{ClusterError, CustomFaults};
@@ -11,6 +11,12 @@ impl Nodes {
     /// The node whose variables a command gets if it names no node.
     fn first(&self) -> &str {
         self.places.keys().next().map_or("", String::as_str)
+    }
+
+    async fn refresh_targets(&self, fault: &str, node: &str) {
+        if let Some(agents) = self.agents.get() {
+            agents.refresh(self.runner.custom_target(fault, node)).await;
+        }
     }
 }
 
@@ -37,17 +43,19 @@ impl CustomFaults for Nodes {
     }
 
     async fn begin_on(&self, name: &str, node: &str) -> Result<(), ClusterError> {
-        if let Some(agents) = self.agents.get() {
-            agents.collect_losses(name, node);
-        }
-        self.runner.begin_custom(name, self.place(node)?).await.map_err(|why| error("begin", name, &why))
+        // The fault explains a lost host only if the node was seen after this time.
+        let began = Instant::now();
+        self.refresh_targets(name, node).await;
+        self.runner
+            .begin_custom(name, self.place(node)?, began)
+            .await
+            .map_err(|why| error("begin", name, &why))
     }
 
     async fn end_on(&self, name: &str, node: &str) -> Result<(), ClusterError> {
         self.runner.end_custom(name, node).await.map_err(|why| error("end", name, &why))?;
-        if let Some((agents, began)) = self.agents.get().zip(self.runner.custom_start(name, node)) {
-            agents.end_custom(name, node, began);
-        }
+        // The next fault must not take a node that has just returned for dead.
+        self.refresh_targets(name, node).await;
         Ok(())
     }
 

@@ -10,6 +10,7 @@ use growler_nemesis::cluster::{
     ClusterError, Membership, NodeName, Placement, Placements, ProcessState, Processes, Splits,
 };
 
+use super::interventions::Action;
 use super::{Nodes, error, layout};
 use crate::spec::Variables;
 
@@ -21,31 +22,15 @@ pub(super) struct Changes {
     turn: usize,
     /// The template variables with which a node joined. Its later starts keep them.
     pub(super) joined: BTreeMap<NodeName, Variables>,
-    /// The joining node that has not been ready yet.
-    starting: Option<NodeName>,
-    /// From when until when a node may exit by itself: while it joins, and once it is asked to leave.
-    unwatched: Vec<(NodeName, Instant, Option<Instant>)>,
-}
-
-impl Changes {
-    pub(super) fn excuses(&self, exit: &Exit) -> bool {
-        let covers = |(node, from, until): &(NodeName, Instant, Option<Instant>)| {
-            *node == exit.node && *from <= exit.time && until.is_none_or(|until| exit.time <= until)
-        };
-        self.unwatched.iter().any(covers)
-    }
-
-    /// The node is ready. If it was joining, its next exit is a crash.
-    pub(super) fn has_started(&mut self, node: &str) {
-        if self.starting.take_if(|starting| starting == node).is_some()
-            && let Some((.., until)) = self.unwatched.last_mut()
-        {
-            *until = Some(Instant::now());
-        }
-    }
 }
 
 impl Nodes {
+    /// A node may exit by itself while it joins, and once it is asked to leave.
+    pub(super) fn is_during_change(&self, exit: &Exit) -> bool {
+        let during = self.runner.interventions.during(&exit.node, exit.time, exit.time);
+        during.iter().any(|intervention| intervention.action.changes_members())
+    }
+
     /// A running member that takes no part in the latest change; another one each time.
     fn bystander(&self, action: &'static str) -> Result<&Variables, ClusterError> {
         let mut changes = self.changes.lock();
@@ -69,13 +54,10 @@ impl Nodes {
         others: &[NodeName],
     ) -> Result<Variables, ClusterError> {
         let command = command.ok_or_else(|| error(action, node, "the cluster file has no command for it"))?;
-        {
-            let mut changes = self.changes.lock();
-            changes.bystanders = Some(others.to_vec());
-            if !changes.unwatched.last().is_some_and(|(name, _, until)| name == node && until.is_none()) {
-                changes.unwatched.push((node.to_owned(), Instant::now(), None));
-            }
-        }
+        self.changes.lock().bystanders = Some(others.to_vec());
+        // It may restart the other members.
+        let _command = self.runner.interventions.command(None);
+
         let (via, mut place) = (self.bystander(action)?, self.layouts[node].clone());
         place.retain(|other| others.iter().any(|member| member == other));
         // With its own addresses: the command does not run on a node.
@@ -93,9 +75,7 @@ impl Nodes {
 
         let written = layout::write_joined_script(&self.file.nodes[&place.own.node], &place);
         written.map_err(|e| error("join", &place.own.node, &format!("{e:#}")))?;
-        let mut changes = self.changes.lock();
-        changes.starting = Some(place.own.node.clone());
-        changes.joined.insert(place.own.node.clone(), place);
+        self.changes.lock().joined.insert(place.own.node.clone(), place);
         Ok(())
     }
 
@@ -111,10 +91,12 @@ impl Nodes {
 #[async_trait]
 impl Membership for Nodes {
     async fn join(&self, node: &str, members: &[NodeName]) -> Result<(), ClusterError> {
+        self.runner.interventions.begin(Some(node), Action::Join, Instant::now());
         self.prepare_start(self.change("join", self.file.membership.join.as_ref(), node, members).await?)
     }
 
     async fn leave(&self, node: &str, members: &[NodeName]) -> Result<(), ClusterError> {
+        self.runner.interventions.begin(Some(node), Action::Leave, Instant::now());
         self.runner.expect_exit(node);
         if let Some(agents) = self.agents.get() {
             agents.expect_exit(node);
@@ -128,11 +110,7 @@ impl Membership for Nodes {
     }
 
     async fn replace(&self, node: &str, members: &[NodeName]) -> Result<(), ClusterError> {
-        // Even a replacement that fails may leave it unable to start.
-        if let Some(agents) = self.agents.get() {
-            agents.expect_join(node);
-        }
-
+        self.runner.interventions.begin(Some(node), Action::Replace, Instant::now());
         let data = self.place(node)?.data.clone();
         // The directory may be a file system that this process serves.
         let emptied = tokio::task::spawn_blocking(move || empty(Path::new(&data))).await;
@@ -179,6 +157,7 @@ impl Membership for Nodes {
 #[async_trait]
 impl Splits for Nodes {
     async fn split(&self, _pick: u64) -> Result<(), ClusterError> {
+        let _command = self.runner.interventions.command(None);
         self.ask("split", self.file.membership.split.as_ref()).await.map(drop)
     }
 }

@@ -7,6 +7,7 @@ use growler_nemesis::cluster::{ClusterError, DiskEvent, ProcessState, Processes,
 
 use super::agents::Agents;
 use super::command_runner::Outage;
+use super::interventions::Action;
 use super::{Nodes, error};
 use crate::spec::{Lifecycle, Variables};
 
@@ -18,17 +19,31 @@ impl Nodes {
 
     async fn start_by_agent(&self, agents: &Agents, node: &str) -> Result<(), ClusterError> {
         let is_restart = agents.has_run(node);
+        let _command = self.runner.interventions.command(Some(node));
         agents.start(&self.runner, &self.current_place(node)?).await?;
 
         match self.ready(node).await {
-            // The heal worked, and the nemesis reports the crash.
-            Err(_) if is_restart && agents.state(node) == ProcessState::Dead => Ok(()),
-            Err(e) => Err(e),
-            Ok(()) => {
-                agents.note_run(node);
-                self.changes.lock().has_started(node);
-                Ok(())
+            // The heal worked, and the exit is judged at the end of the run.
+            Err(_) if is_restart && agents.state(node) == ProcessState::Dead => return Ok(()),
+            ready => ready?,
+        }
+
+        if !is_restart {
+            // No exit until now counts as a crash, so the start must fail instead.
+            agents.refresh(Some(node)).await;
+            if agents.pid(node).is_none() {
+                return Err(error("start", node, "it exited as soon as it was ready"));
             }
+        }
+        agents.note_run(node);
+        self.note_ready(node);
+        Ok(())
+    }
+
+    /// If the node was joining, its next exit is a crash.
+    fn note_ready(&self, node: &str) {
+        for action in [Action::Join, Action::Replace] {
+            self.runner.interventions.end(Some(node), &action);
         }
     }
 }
@@ -66,7 +81,7 @@ impl Processes for Nodes {
                 }
             }
         }
-        self.ready(node).await.inspect(|()| self.changes.lock().has_started(node))
+        self.ready(node).await.inspect(|()| self.note_ready(node))
     }
 
     async fn pause(&self, node: &str) -> Result<(), ClusterError> {

@@ -26,10 +26,9 @@ impl OwnCluster {
         self.nodes.runner.heals.has_given_up()
     }
 
-    /// Whether growler has stopped this node, and not yet started it again.
+    /// Whether a command has stopped this node, and not yet started it again.
     pub(crate) fn holds_down(&self, node: &str) -> bool {
         self.nodes.runner.holds_down(node)
-            || self.nodes.agents.get().is_some_and(|agents| agents.holds_down(node))
     }
 
     /// Tries briefly to heal what is left. Returns a sentence for each fault that remains.
@@ -95,6 +94,7 @@ impl Heal for Rollback<'_> {
 impl Nodes {
     /// Returns a sentence for each fault that remains.
     async fn heal_all(&self, patience: Duration) -> Vec<String> {
+        let _command = self.runner.interventions.command(None);
         let mut unhealed = heal::all(&self.healers(), patience).await.unhealed;
 
         // In turn, since each takes its node down.

@@ -279,10 +279,10 @@ async fn a_custom_fault_explains_no_earlier_death() {
     let nodes = nodes(&file(STATUSES[1]), &hosts, Journal::default());
     let before = std::time::Instant::now();
     nodes.begin().await.unwrap();
-    nodes.runner.begin_custom("cut", &nodes.places["n1"]).await.unwrap();
+    nodes.custom_faults().unwrap().begin_on("cut", "n1").await.unwrap();
     let after = std::time::Instant::now();
 
     for (node, time, is_explained) in [("n1", before, false), ("n1", after, true), ("n2", after, false)] {
-        assert_eq!(nodes.runner.has_custom_fault_since(node, time), is_explained, "{node}");
+        assert_eq!(!nodes.runner.interventions.during(node, time, time).is_empty(), is_explained, "{node}");
     }
 }

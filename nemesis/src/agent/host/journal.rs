@@ -10,8 +10,7 @@ use nix::time::ClockId;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-use super::process::Process;
-use crate::agent::protocol::{ConnectError, Effect, NodeSpec, encode};
+use crate::agent::protocol::{ConnectError, Effect, NodeSpec, Process, encode};
 
 /// Whose network namespace has the node's table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,6 +31,8 @@ pub(crate) struct Entries {
     pub(super) restart: Option<String>,
     /// The processes that are being stopped. They must not pass for a healthy node.
     pub(super) stopping: Vec<Process>,
+    /// The main process of the latest stop, unless it survived. The next agent reports it too.
+    pub(super) stopped: Option<Process>,
     pub(super) is_stop_graceful: bool,
     /// The shell of a start that is under way. It outlives the agent, and must not be repeated.
     pub(super) starting: Option<Process>,

@@ -1,4 +1,4 @@
-//! Processes that are not the agent's children. Each is known by its id and start time, since ids are reused.
+//! Processes that are not the agent's children.
 
 use std::fs;
 use std::time::Duration;
@@ -6,18 +6,12 @@ use std::time::Duration;
 use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
+use crate::agent::protocol::Process;
 use crate::platform::{Stat, all_processes};
 
 const POLL: Duration = Duration::from_millis(5);
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Process {
-    pub(super) pid: u32,
-    started: u64,
-}
 
 impl Process {
     /// The live process with this id.

@@ -12,9 +12,9 @@ use tokio::time::{Instant, sleep};
 
 use super::journal::Journal;
 use super::namespace::Namespace;
-use super::process::{Process, await_condition, await_exit, is_hidden, lineage, signal_all};
+use super::process::{await_condition, await_exit, is_hidden, lineage, signal_all};
 use super::shell::{self, Job, Output};
-use crate::agent::protocol::{ConnectError, NodeSpec, Response};
+use crate::agent::protocol::{ConnectError, NodeSpec, Process, Response};
 
 const POLL: Duration = Duration::from_millis(100);
 /// How long a service manager or a pid file may lag behind the process.
@@ -41,12 +41,6 @@ struct Seen {
     shares_network: bool,
     /// A lock on the process's directory in `/proc`. It excludes a run whose file describes this node in other words.
     claim: Option<File>,
-    /// The main process that was last asked to stop.
-    stopped: Option<Process>,
-    /// Until when that explains its exit, if it has survived.
-    stop_expiry: Option<Instant>,
-    /// The latest one that ended without that.
-    unexplained_exit: Option<u32>,
     /// The host's other processes at the latest stop. None of them can be the restarted node.
     bystanders: Vec<Process>,
     /// Whether `start` has been seen to work. Until then, a node that stays down may only show a wrong command.
@@ -75,10 +69,6 @@ impl Service {
 
     pub(super) fn is_down(&self) -> bool {
         self.seen.lock().is_down
-    }
-
-    pub(super) fn unexplained_exit(&self) -> Option<u32> {
-        self.seen.lock().unexplained_exit
     }
 
     pub(super) fn addresses(&self) -> BTreeSet<IpAddr> {
@@ -144,11 +134,7 @@ impl Service {
 
     fn remember(&self, lookup: Lookup) -> Result<(), ConnectError> {
         let mut seen = self.seen.lock();
-        let stopped = seen.stopped.filter(|_| seen.stop_expiry.is_none_or(|expiry| Instant::now() < expiry));
-        if let Some(ended) = seen.main.take().filter(|ended| Some(*ended) != stopped) {
-            seen.unexplained_exit = Some(ended.pid);
-        }
-
+        seen.main = None;
         let Lookup::Alive(main) = lookup else {
             seen.is_down = true;
             return Ok(());
@@ -242,8 +228,6 @@ impl Service {
         };
         self.check_signals()?;
 
-        self.seen.lock().stopped = Some(main);
-        self.seen.lock().stop_expiry = None;
         let mut bystanders = Process::all();
         let tree = main.tree();
         bystanders.retain(|process| !tree.contains(process));
@@ -251,6 +235,7 @@ impl Service {
 
         self.journal.update(|entries| {
             entries.restart = restart;
+            entries.stopped = Some(main);
             entries.stopping.clone_from(&tree);
             entries.is_stop_graceful = is_graceful;
         })?;
@@ -315,9 +300,9 @@ impl Service {
             lookup => lookup?,
         };
         let response = match before {
-            Lookup::Alive(_) => {
-                // A stop that seemed to fail may still take effect, but does not explain an exit for ever.
-                self.seen.lock().stop_expiry = Some(Instant::now() + self.spec.shutdown_timeout);
+            Lookup::Alive(main) => {
+                // A stop that has failed does not explain every later exit.
+                self.journal.update(|entries| _ = entries.stopped.take_if(|stopped| *stopped == main))?;
                 Response::Unchanged
             }
             before => {
@@ -391,7 +376,8 @@ impl Service {
     /// Restarts the node with its own version, if it runs the other.
     pub(super) async fn roll_back(&self) -> Result<(), String> {
         if !self.journal.entries().is_upgraded {
-            return Ok(());
+            // An earlier attempt may have stopped it, and failed to start it.
+            return self.restart().await;
         }
 
         self.complete_interrupted().await?;

@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::{fs, io};
 
-use super::process::Process;
-use crate::agent::protocol::Sockets;
+use crate::agent::protocol::{Process, Sockets};
 
 const ESTABLISHED: u8 = 1;
 /// With `TCP_DEFER_ACCEPT`, an idle connection stays in this state.

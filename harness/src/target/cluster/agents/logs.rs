@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use growler_checker::finding::{Note, NoteKind};
-use growler_nemesis::internal::Status;
 
 use super::{AgentNode, Agents};
 
@@ -48,7 +47,8 @@ impl LogProblem {
 
 impl AgentNode {
     fn take_log_problem(&self, has_alarms: bool) -> Option<LogProblem> {
-        let Status { log, pid, .. } = self.remote.status();
+        let status = self.remote.status();
+        let log = status.log;
         let reported = std::mem::replace(&mut *self.reported_log.lock(), log);
         let has_failed = log.failures > reported.failures;
         let was_interrupted = log.interruptions > reported.interruptions || !self.remote.is_connected();
@@ -61,7 +61,7 @@ impl AgentNode {
             Some(LogProblem::PartialLine)
         } else if was_interrupted {
             Some(LogProblem::Interruption)
-        } else if !log.has_printed && pid.is_some() {
+        } else if !log.has_printed && status.pid().is_some() {
             Some(LogProblem::Silence)
         } else {
             None

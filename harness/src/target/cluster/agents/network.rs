@@ -65,7 +65,7 @@ impl Agents {
             match self.addresses(&peer) {
                 Ok(addresses) => rules.push(PeerRule { peer, addresses, loss }),
                 // Such as a spare. It gets its rule when it starts.
-                Err(_) if self.nodes.get(&peer).is_some_and(|node| node.remote.status().pid.is_none()) => (),
+                Err(_) if self.nodes.contains_key(&peer) && self.pid(&peer).is_none() => (),
                 Err(why) => return Err(format!("{peer}: {why}")),
             }
         }

@@ -5,14 +5,14 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use futures_util::FutureExt;
+use futures_util::future::join_all;
 use growler_nemesis::cluster::{ClusterError, ProcessState, Shutdown};
-use growler_nemesis::internal::Effect;
-use parking_lot::MutexGuard;
+use growler_nemesis::internal::{Effect, RemoteExit};
 use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-use super::{AgentNode, Agents};
+use super::{AgentNode, Agents, CONFIRMATION_TIME};
 use crate::spec::Variables;
 use crate::target::cluster::command_runner::CommandRunner;
 use crate::target::endpoints::resolve;
@@ -31,18 +31,6 @@ pub(super) struct Record {
     is_leaving: bool,
     /// When its outage began, and whether the endpoint responded during it.
     probe: Option<(Instant, JoinHandle<bool>)>,
-    /// The latest process whose exit was reported.
-    reported_exit: Option<u32>,
-    /// Its state has shown a crash, which the nemesis then reports.
-    has_shown_crash: bool,
-    /// When it went down with its agent, although it should have run.
-    loss: Option<Instant>,
-}
-
-impl Record {
-    fn should_run(&self) -> bool {
-        self.has_run && !self.is_leaving
-    }
 }
 
 impl AgentNode {
@@ -50,33 +38,6 @@ impl AgentNode {
     pub(super) fn responds(&self) -> impl Future<Output = bool> + use<> {
         let request = crate::target::probe_client::direct().get(&self.endpoint).timeout(RESPONSE_TIMEOUT);
         async { request.send().await.is_ok_and(|response| !matches!(response.status().as_u16(), 502..=504)) }
-    }
-
-    fn is_dead_without_fault(&self) -> bool {
-        let is_dead = self.remote.state() == ProcessState::Dead;
-        let is_held_down = self.remote.effects().contains(&Effect::Down);
-        is_dead && !is_held_down && self.record.lock().should_run()
-    }
-
-    /// A loss counts only if the node should have run then, so it is collected before its part changes.
-    fn record_with_loss(&self) -> MutexGuard<'_, Record> {
-        let loss = self.remote.take_loss();
-        let mut record = self.record.lock();
-        if record.should_run() {
-            record.loss = record.loss.or(loss);
-        }
-        record
-    }
-
-    /// When it was last seen running, if neither an agent nor its endpoint responds.
-    async fn silent_since(&self) -> Option<Instant> {
-        let since = self.remote.unseen_since()?;
-        (!self.accepts_connections().await).then_some(since)
-    }
-
-    async fn accepts_connections(&self) -> bool {
-        let Ok(address) = resolve(&self.endpoint).await else { return false };
-        matches!(timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await, Ok(Ok(_)))
     }
 
     fn with_log_hint(&self, why: &str) -> String {
@@ -136,69 +97,11 @@ impl AgentNode {
 
 impl Agents {
     pub(in crate::target::cluster) fn state(&self, node: &str) -> ProcessState {
-        let Some(node) = self.nodes.get(node) else { return ProcessState::Dead };
-        let state = node.remote.state();
-        if node.is_dead_without_fault() {
-            node.record.lock().has_shown_crash = true;
-        }
-        state
-    }
-
-    pub(in crate::target::cluster) fn crash_time(&self, node: &str) -> Option<Instant> {
-        self.nodes.get(node)?.remote.last_death()
-    }
-
-    pub(in crate::target::cluster) async fn died_with_agent(&self, node: &str) -> bool {
-        let Some(node) = self.nodes.get(node) else { return false };
-        node.remote.died_with_agent().await
-    }
-
-    /// Keeps the losses so far, which the next custom fault must not excuse.
-    pub(in crate::target::cluster) fn collect_losses(&self, fault: &str, node: &str) {
-        for target in self.custom_targets(fault, node) {
-            drop(target.record_with_loss());
-        }
-    }
-
-    /// A custom fault may be meant to reboot its hosts.
-    pub(in crate::target::cluster) fn end_custom(&self, fault: &str, node: &str, began: Instant) {
-        for target in self.custom_targets(fault, node) {
-            target.remote.excuse_loss(began);
-        }
-    }
-
-    fn custom_targets(&self, fault: &str, node: &str) -> Vec<&AgentNode> {
-        if self.file.has_per_node_fault(fault) {
-            Vec::from_iter(self.nodes.get(node))
-        } else {
-            self.nodes.values().collect()
-        }
-    }
-
-    /// Ends a run or a window of a watch. A node that is still down stays lost in the next.
-    pub(in crate::target::cluster) async fn take_losses(&self) -> Vec<(String, Instant)> {
-        let mut losses = Vec::new();
-        for (name, node) in &self.nodes {
-            let silence = node.silent_since().await;
-            let is_down = node.remote.status().is_down;
-
-            let mut record = node.record_with_loss();
-            let loss = record.loss.or(silence.filter(|_| record.should_run()));
-            losses.extend(loss.map(|time| (name.clone(), time)));
-            record.loss = loss.filter(|_| is_down && record.should_run());
-            record.has_shown_crash = false;
-        }
-        losses
-    }
-
-    /// The members that are dead although growler has started them.
-    pub(in crate::target::cluster) fn crashed(&self) -> Vec<String> {
-        let dead = self.nodes.iter().filter(|(_, node)| node.is_dead_without_fault());
-        dead.map(|(name, _)| name.clone()).collect()
+        self.nodes.get(node).map_or(ProcessState::Dead, |node| node.remote.state())
     }
 
     pub(in crate::target::cluster) fn pid(&self, node: &str) -> Option<u32> {
-        self.nodes.get(node)?.remote.status().pid
+        self.nodes.get(node)?.remote.status().pid()
     }
 
     pub(in crate::target::cluster) fn log(&self, node: &str) -> Option<PathBuf> {
@@ -229,7 +132,7 @@ impl Agents {
         Ok(Shutdown { signal, exit_code: None, killed })
     }
 
-    /// Also succeeds if the node crashes after its restart. Its state then shows that, and the nemesis reports it.
+    /// Also succeeds if the node crashes after its restart. Its state and its exits then show that.
     pub(in crate::target::cluster) async fn start(
         &self,
         runner: &CommandRunner,
@@ -239,9 +142,6 @@ impl Agents {
         let node = self.node(name)?;
         let addresses = node.remote.status().addresses;
 
-        if !node.record.lock().has_shown_crash {
-            node.remote.forget_exits();
-        }
         runner.note_starting(name);
         let started = node.end_outage(self.try_start(runner, node, place)).await;
         // If it is still down, it now counts like a node that failed by itself.
@@ -339,25 +239,37 @@ impl Agents {
         runner.reserve_outage(target).await
     }
 
-    /// A note for each node whose process has ended without a fault since the last call.
-    pub(in crate::target::cluster) fn take_exits(&self) -> Vec<String> {
-        let mut notes = Vec::new();
+    pub(in crate::target::cluster) fn has_foreign_node(&self) -> bool {
+        let mut unstarted = self.nodes.values().filter(|node| !node.remote.was_started());
+        unstarted.any(|node| node.record.lock().has_run || node.remote.status().pid().is_some())
+    }
+
+    /// Asks the agent of this node, or all agents, for their latest status.
+    pub(in crate::target::cluster) async fn refresh(&self, target: Option<&str>) {
+        let nodes = self.nodes.iter().filter(|(name, _)| target.is_none_or(|target| target == *name));
+        join_all(nodes.map(|(_, node)| node.remote.refresh())).await;
+    }
+
+    /// Waits for each agent's confirmation, and for a lost agent as long as a heal would.
+    pub(in crate::target::cluster) async fn confirm_exits(&self, end: Instant) {
+        let confirmations = self.nodes.values().map(|node| node.remote.confirm_exits(end));
+        let _ = timeout(self.patience().saturating_add(CONFIRMATION_TIME), join_all(confirmations)).await;
+    }
+
+    pub(in crate::target::cluster) fn take_exits(&self, end: Instant) -> Vec<(String, RemoteExit)> {
+        let mut all = Vec::new();
         for (name, node) in &self.nodes {
-            let Some(pid) = node.remote.status().unexplained_exit else { continue };
-            let mut record = node.record.lock();
-            if record.should_run() && record.reported_exit.replace(pid) != Some(pid) {
-                notes.push(format!(
-                    "process {pid} of {name} ended without a fault: it crashed, or somebody else stopped it"
-                ));
-            }
+            all.extend(node.remote.take_exits(end).into_iter().map(|exit| (name.clone(), exit)));
         }
-        notes
+        all
     }
 
     /// Waits until the node's endpoint accepts a connection. False if the node dies first.
     async fn await_listener(node: &AgentNode) -> bool {
         while node.remote.state() != ProcessState::Dead {
-            if node.accepts_connections().await {
+            if let Ok(address) = resolve(&node.endpoint).await
+                && let Ok(Ok(_)) = timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await
+            {
                 return true;
             }
             sleep(POLL).await;
@@ -399,24 +311,22 @@ impl Agents {
 
     /// The node has become ready.
     pub(in crate::target::cluster) fn note_run(&self, node: &str) {
-        self.nodes[node].record_with_loss().has_run = true;
+        self.nodes[node].record.lock().has_run = true;
     }
 
     /// A node is about to join, or to join again. That start may fail, and is then repeated.
     pub(in crate::target::cluster) fn expect_join(&self, node: &str) {
-        self.nodes[node].record_with_loss().has_run = false;
+        self.nodes[node].record.lock().has_run = false;
     }
 
     pub(in crate::target::cluster) fn expect_exit(&self, node: &str) {
-        self.nodes[node].record_with_loss().is_leaving = true;
+        self.nodes[node].record.lock().is_leaving = true;
     }
 
     /// A node has left for good.
     pub(in crate::target::cluster) fn forget(&self, node: &str) {
         let node = &self.nodes[node];
-        let mut record = node.record_with_loss();
-        *record = Record { has_shown_crash: record.has_shown_crash, loss: record.loss, ..Record::default() };
-        drop(record);
+        *node.record.lock() = Record::default();
         node.remote.retire();
     }
 

@@ -11,6 +11,7 @@ use growler_nemesis::cluster::{NodeName, ProcessState};
 use super::{CommandRunner, InFlight, Origin, Outage, render};
 use crate::spec::Variables;
 use crate::target::cluster::heal::{self, Heal, HealReport, OpenFault};
+use crate::target::cluster::interventions::Action;
 use crate::target::cluster::transport::{Contact, FailureKind};
 
 /// What an entry of the journal is about.
@@ -264,14 +265,7 @@ impl CommandRunner {
     }
 
     fn has_custom_fault(&self, node: &str) -> bool {
-        self.has_custom_fault_since(node, Instant::now())
-    }
-
-    /// Whether a custom fault of this node had begun by this time, and has not ended.
-    pub(in crate::target::cluster) fn has_custom_fault_since(&self, node: &str, time: Instant) -> bool {
-        let entries = self.file.faults.keys().map(|name| self.custom_entry(name, node));
-        let mut open = entries.filter(|entry| self.journal.command(entry).is_some());
-        open.any(|entry| self.custom_starts.lock().get(&entry).is_none_or(|began| *began <= time))
+        self.file.faults.keys().any(|name| self.journal.command(&self.custom_entry(name, node)).is_some())
     }
 
     async fn heal_custom(&self, entry: &str, name: &str, place: &Variables) -> Result<(), String> {
@@ -285,7 +279,11 @@ impl CommandRunner {
         self.execute("end", &end).await.map_err(|failure| failure.reason)?;
         match self.holds("proof", &place, proof).await {
             Ok(_) => Err("`end` succeeded, but `proof` still does".to_owned()),
-            Err(failure) if failure.kind == FailureKind::Negative => self.close(entry),
+            Err(failure) if failure.kind == FailureKind::Negative => {
+                let target = self.custom_target(name, &place.own.node);
+                self.interventions.end(target, &Action::CustomFault(name.to_owned()));
+                self.close(entry)
+            }
             Err(failure) => Err(format!("`end` succeeded, but cannot be verified: {}", failure.reason)),
         }
     }

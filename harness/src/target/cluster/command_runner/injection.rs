@@ -8,6 +8,7 @@ use growler_nemesis::cluster::{ClusterError, ProcessState};
 use super::{CommandRunner, Outage, render};
 use crate::spec::Variables;
 use crate::target::cluster::error;
+use crate::target::cluster::interventions::Action;
 
 impl CommandRunner {
     /// Kills, stops or pauses a node, and verifies that.
@@ -134,6 +135,7 @@ impl CommandRunner {
         &self,
         name: &str,
         place: &Variables,
+        began: Instant,
     ) -> Result<(), String> {
         let fault = self.file.faults.get(name).ok_or("the cluster file has no such fault")?;
         let place = self.custom_place(name, place);
@@ -142,10 +144,9 @@ impl CommandRunner {
 
         let mut in_flight = self.turn(&entry).await;
         in_flight.is_masked = self.journal.command(&entry).is_some();
-        if !in_flight.is_masked {
-            self.custom_starts.lock().insert(entry.clone(), Instant::now());
-        }
         self.write_ahead(&entry, &render("end", &place, &fault.end)?)?;
+        let target = self.custom_target(name, &place.own.node);
+        self.interventions.begin(target, Action::CustomFault(name.to_owned()), began);
         self.send("begin", &begin, &mut in_flight.injection).await
     }
 }

@@ -1,0 +1,87 @@
+//! Notes the crashes and other exits of a run's nodes.
+
+use growler_checker::finding::{Note, NoteKind};
+use growler_results::verdict::{Crash, RunEnd};
+
+use super::Run;
+use crate::spec::ClusterFile;
+use crate::target::{JudgedExit, Judgement, System};
+
+impl Run {
+    pub(super) async fn note_exits(&mut self, system: &System) {
+        if let Some(cluster) = system.own_cluster() {
+            for exit in cluster.take_remote_exits(&self.interrupt).await {
+                self.note_remote_exit(exit);
+            }
+        }
+
+        for crash in system.crashes(&self.clock) {
+            // The nemesis or an agent may have seen the same crash, but not its cause.
+            match self.notes.crashes.iter_mut().find(|known| known.node == crash.node) {
+                Some(known) => {
+                    known.at_ns = known.at_ns.min(crash.at_ns);
+                    known.reason = format!("{}; {}", without_log(&known.reason), crash.reason);
+                }
+                None => self.notes.crashes.push(crash),
+            }
+        }
+        self.notes.warnings.extend(system.excused());
+    }
+
+    /// Says so if a node could have crashed without failing the run.
+    pub(super) fn unwatched_nodes(&self) -> Option<Note> {
+        if self.spec.target.runs_nodes() || self.notes.has_started_remote_nodes {
+            return None;
+        }
+
+        let text = if self.spec.target.cluster().is_some_and(ClusterFile::has_agents) {
+            "agents watch only for `alarms`, and for the death of a node that growler has started"
+        } else {
+            RunEnd::UNWATCHED
+        };
+        Some(Note::new(NoteKind::NodesNotWatched, text))
+    }
+
+    fn note_remote_exit(&mut self, JudgedExit { node, time, judgement }: JudgedExit) {
+        let at_ns = self.clock.at_ns(time);
+        match judgement {
+            Judgement::Crash => {
+                if self.notes.crashes.iter().all(|known| known.node != node) {
+                    self.notes.crashes.push(Crash { node, at_ns, reason: "its process crashed".to_owned() });
+                }
+            }
+            Judgement::Undecided(what) => {
+                self.test
+                    .timings
+                    .recoveries
+                    .retain(|recovery| !recovery.missed() || recovery.deadline_ns < at_ns);
+                self.note_troubles(vec![format!("{node} {what}, so growler cannot tell whether it crashed")]);
+            }
+            Judgement::Note(what) => {
+                let note = format!("{node} {what}");
+                if !self.notes.warnings.contains(&note) {
+                    self.notes.warnings.push(note);
+                }
+            }
+            Judgement::Expected => (),
+        }
+    }
+}
+
+/// The reason for a crash without its closing reference to the log, which the next reason repeats.
+fn without_log(reason: &str) -> &str {
+    let references = ["; see /", "; its log is nodes/"].iter().filter_map(|start| reason.rfind(start));
+    &reason[..references.max().unwrap_or(reason.len())]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_reference_to_the_log_is_dropped() {
+        assert_eq!(without_log("it exited; see /runs/a/nodes/n1/node.log"), "it exited");
+        assert_eq!(without_log("a; b; its log is nodes/n1/node.log"), "a; b");
+        assert_eq!(without_log("its process crashed"), "its process crashed");
+    }
+}
