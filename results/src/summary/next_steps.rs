@@ -54,15 +54,23 @@ fn recheck(test: &TestFile, results: &Results, folder: &str) -> Option<Command> 
 /// More time helps only a run that did too little, although its load ran to its end and its requests mostly succeeded.
 fn longer_run(test: &TestFile, results: &Results) -> Option<Command> {
     let is_sound = test.timings.stopped_early.is_none() && results.failed_requests.is_none();
-    let did_too_little = test.end.as_ref().is_some_and(|end| end.coverage.needs_more_time(results.stats.ok));
+    let coverage = &test.end.as_ref()?.coverage;
+    let did_too_little = coverage.needs_more_time(results.stats.ok);
     if !is_sound || !did_too_little || test.window.is_some() || test.command.is_empty() {
         return None;
     }
 
-    let seconds = PhaseKind::load_ns(&test.timings)? / 1_000_000_000;
+    let seconds =
+        longer_time(PhaseKind::load_ns(&test.timings)? / 1_000_000_000, results.stats.ok, coverage.min_ok);
     let mut command = without_time(&test.command);
-    command.extend(["--time".to_owned(), format!("{}s", (3 * seconds).max(10))]);
+    command.extend(["--time".to_owned(), format!("{seconds}s")]);
     Some(Command { purpose: "test for longer", line: TestFile { command, ..test.clone() }.command_line() })
+}
+
+/// Three times as long, or enough for half as many operations again as are required.
+fn longer_time(seconds: u64, ok: u64, min_ok: u64) -> u64 {
+    let factor = min_ok.saturating_add(min_ok / 2).div_ceil(ok);
+    seconds.max(1).saturating_mul(factor.max(3)).max(10)
 }
 
 fn without_time(arguments: &[String]) -> Vec<String> {
@@ -76,4 +84,13 @@ fn without_time(arguments: &[String]) -> Vec<String> {
         }
     }
     kept
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_longer_run_can_reach_min_ok() {
+        assert_eq!(super::longer_time(5, 747, 5_000), 55);
+        assert_eq!(super::longer_time(5, 747, 500), 15);
+    }
 }
