@@ -56,7 +56,7 @@ fn write_cluster_and_plan(directory: &Path) {
 }
 
 /// Tests etcd with the files in this directory, and returns the output.
-fn find_violation(out: &Path, client_options: &str, options: &str) -> String {
+fn exits_with(expected: i32, out: &Path, client_options: &str, options: &str) -> String {
     let client = format!("exec /usr/bin/python3 '{ROOT}/examples/clients/etcd_client.py' {client_options}");
     let test = TestRun::new("runs")
         .options("--cluster ssh.toml --allow-remote --plan plan.json --seed 1 --workload register")
@@ -65,7 +65,7 @@ fn find_violation(out: &Path, client_options: &str, options: &str) -> String {
 
     let output = shell(SCRIPT).args(test.arguments()).current_dir(out).env("TMPDIR", out).output().unwrap();
     let log = stdout(&output) + &stderr(&output);
-    assert_eq!(code(output.status), 1, "{log}");
+    assert_eq!(code(output.status), expected, "{log}");
     log
 }
 
@@ -88,7 +88,7 @@ fn a_partition_over_ssh_finds_stale_reads_and_leaves_nothing_behind() {
 
     let options =
         "--time 15s --rate 60 --concurrency 6 --keys 2 --timeout 1s --recovery 60s --check-time 60s";
-    let log = find_violation(out, "--serializable", options);
+    let log = exits_with(1, out, "--serializable", options);
 
     let run = latest(&out.join("runs"));
     let results = support::json(&run.join("results.json"));
@@ -115,7 +115,7 @@ fn a_crash_after_the_last_heal_is_reported_with_its_time() {
     let cluster = fs::read_to_string(out.join("ssh.toml")).unwrap();
     fs::write(out.join("ssh.toml"), cluster.replace("--fork etcd", dies_after_restart)).unwrap();
 
-    let log = find_violation(out, "", "--time 45s --rate 20 --concurrency 3 --recovery 2s");
+    let log = exits_with(1, out, "", "--time 45s --rate 20 --concurrency 3 --recovery 2s");
 
     let run = latest(&out.join("runs"));
     let crash = support::json(&run.join("test.json"))["end"]["crashed"][0].take();
@@ -125,4 +125,27 @@ fn a_crash_after_the_last_heal_is_reported_with_its_time() {
     let death_ns = restart_ns + 10_000_000_000;
     let load_end_ns = restart_ns + 31_000_000_000;
     assert!((death_ns..load_end_ns).contains(&crash["at_ns"].as_u64().unwrap()), "{log}");
+}
+
+#[test]
+fn a_rollback_waits_until_it_may_stop_its_node() {
+    if is_skipped() {
+        return;
+    }
+
+    let directory = tempfile::tempdir().unwrap();
+    let out = directory.path();
+    write_cluster_and_plan(out);
+    let cluster = fs::read_to_string(out.join("ssh.toml")).unwrap();
+    let start = cluster.parse::<toml::Table>().unwrap()["node"]["start"].as_str().unwrap().to_owned();
+    fs::write(out.join("ssh.toml"), cluster.replace("[node]", &format!("[node]\nupgrade = {start:?}")))
+        .unwrap();
+
+    let second = 1_000_000_000_u64;
+    let plan = json!({ "main_start_ns": 0, "faults": [
+        { "fault": "upgrade", "targets": ["n3"], "planned": [second, 15 * second] },
+        { "fault": "kill", "targets": ["n2"], "planned": [12 * second, 20 * second] },
+    ] });
+    fs::write(out.join("plan.json"), plan.to_string()).unwrap();
+    exits_with(0, out, "", "--time 25s --rate 20 --concurrency 3 --recovery 60s --check-time 60s");
 }

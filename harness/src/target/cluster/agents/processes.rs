@@ -20,6 +20,7 @@ use crate::target::endpoints::resolve;
 const WRONG_PID: &str = "its endpoint kept responding, so `pid` does not name its process";
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
 const POLL: Duration = Duration::from_millis(50);
+const RESERVATION_POLL: Duration = Duration::from_millis(250);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A node's part in this run.
@@ -231,8 +232,21 @@ impl Agents {
         started
     }
 
-    /// The runner sees only endpoints, and one may accept connections for a dead node.
+    /// During an upgrade it waits for its turn: the previous node may still be starting, and a rollback cannot be skipped.
     async fn reserve_outage(&self, runner: &CommandRunner, target: &str) -> Result<(), String> {
+        let is_upgrading = self.effects().iter().any(|(_, effect)| *effect == Effect::Upgraded);
+        let began = Instant::now();
+        loop {
+            let reserved = self.try_reserve_outage(runner, target).await;
+            if reserved.is_ok() || !is_upgrading || began.elapsed() >= self.file.deadline {
+                return reserved;
+            }
+            sleep(RESERVATION_POLL).await;
+        }
+    }
+
+    /// The runner sees only endpoints, and one may accept connections for a dead node.
+    async fn try_reserve_outage(&self, runner: &CommandRunner, target: &str) -> Result<(), String> {
         for (name, node) in &self.nodes {
             runner.note_down(name, node.remote.status().is_down);
         }
