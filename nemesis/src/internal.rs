@@ -5,7 +5,7 @@ pub use crate::agent::plans::{fit_to_agents, split_links};
 pub use crate::agent::protocol::{
     ConnectError, Effect, Facility, Filter, LogStatus, Loss, NodeSpec, PeerRule, Sockets, Status,
 };
-pub use crate::agent::remote_node::RemoteNode;
+pub use crate::agent::remote_node::{EarlyEnd, RemoteNode};
 pub use crate::agent::session::AgentConfig;
 #[cfg(target_os = "linux")]
 pub use crate::agent::{server::serve_agent, watchdog::watch_agent};

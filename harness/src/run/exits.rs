@@ -47,7 +47,11 @@ impl Run {
         match judgement {
             Judgement::Crash => {
                 if self.notes.crashes.iter().all(|known| known.node != node) {
-                    self.notes.crashes.push(Crash { node, at_ns, reason: "its process crashed".to_owned() });
+                    self.notes.crashes.push(Crash {
+                        node,
+                        at_ns,
+                        reason: "its process ended without a fault".to_owned(),
+                    });
                 }
             }
             Judgement::Undecided(what) => {
@@ -55,6 +59,10 @@ impl Run {
                     .timings
                     .recoveries
                     .retain(|recovery| !recovery.missed() || recovery.deadline_ns < at_ns);
+                let note = Note::new(NoteKind::NodesNotWatched, "a node may have crashed unseen");
+                if !self.notes.typed.contains(&note) {
+                    self.notes.typed.push(note);
+                }
                 self.note_troubles(vec![format!("{node} {what}, so growler cannot tell whether it crashed")]);
             }
             Judgement::Note(what) => {

@@ -261,6 +261,10 @@ impl OwnCluster {
         file.nodes.iter().filter_map(|(name, node)| excuses.summary(name, &exits, &node.alarms)).collect()
     }
 
+    pub(crate) fn take_early_ends(&self) -> Vec<String> {
+        self.nodes.agents.get().map(Agents::take_early_ends).unwrap_or_default()
+    }
+
     /// A future that ends, with the reason, when `halt-when` succeeds. None without that probe.
     pub(crate) fn halting(&self) -> Option<impl Future<Output = String> + Send + use<>> {
         let (nodes, when) = (Arc::clone(&self.nodes), self.nodes.file.halt_when.clone()?);

@@ -309,6 +309,8 @@ fn a_run_survives_its_agent_and_records_when_the_fault_ended() {
     assert!(lines.concat().contains("skipped the fault pause: after_log"), "{lines:#?}");
     let heal = nemesis_event(&host, "resume").unwrap();
     let plan = json(&latest(&host.path("out")).join("plan.json"));
+    let results = json(&latest(&host.path("out")).join("results.json"));
+    assert!(results["notes"].to_string().contains("a fault on n1 ended early"), "{results}");
     assert!(heal["value"]["lease_expired_ns"].is_u64(), "{heal}");
     assert_eq!(plan["faults"][0]["actual"][1], heal["value"]["ended_ns"]);
     assert!(matches!(state_of(store.pid()), Some('S' | 'R')), "it ran before, so it keeps running");

@@ -1,6 +1,6 @@
 //! A node behind an agent, across sessions: reconnects, and remembers each effect until an agent confirms its heal.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -54,6 +54,7 @@ struct State {
     process: ProcessState,
     /// Whether `start` has succeeded without effect, since this was last taken.
     stayed_down: bool,
+    early_ends: BTreeSet<EarlyEnd>,
     /// When an agent last confirmed a change.
     changed: Option<Instant>,
     /// The command of the next start, and whether that runs the other version.
@@ -64,6 +65,15 @@ struct State {
 enum Origin {
     LatestSession,
     EarlierSession,
+}
+
+/// Why a fault ended before growler healed it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum EarlyEnd {
+    /// The lease was over.
+    LostAgent,
+    /// Something else started the stopped node.
+    Restart,
 }
 
 impl RemoteNode {
@@ -80,6 +90,7 @@ impl RemoteNode {
             log: LogStatus::default(),
             process: ProcessState::Running,
             stayed_down: false,
+            early_ends: BTreeSet::new(),
             changed: None,
             start: (config.spec.start.clone(), false),
         };
@@ -176,6 +187,12 @@ impl RemoteNode {
         std::mem::take(&mut self.shared.state.lock().stayed_down)
     }
 
+    /// Why faults have ended early since the last call.
+    #[must_use]
+    pub fn take_early_ends(&self) -> BTreeSet<EarlyEnd> {
+        std::mem::take(&mut self.shared.state.lock().early_ends)
+    }
+
     /// Asks whether the node is down. An error means that its state is unknown.
     pub async fn is_down(&self) -> Result<bool, String> {
         self.call(Request::Look).await?;
@@ -239,6 +256,10 @@ impl RemoteNode {
 
         let mut state = self.shared.state.lock();
         state.stayed_down |= response == Response::StayedDown;
+        let is_held_down = state.effects.get(&Effect::Down) == Some(&Origin::LatestSession);
+        if response == Response::Unchanged && is_held_down && state.process == ProcessState::Dead {
+            state.early_ends.insert(EarlyEnd::Restart);
+        }
         if response.into_started()? {
             self.shared.exits.lock().note_started();
         }
@@ -342,14 +363,24 @@ impl Shared {
         Arc::clone(&self.state.lock().session)
     }
 
+    fn note_lost_agent(&self) {
+        let mut state = self.state.lock();
+        if state.effects.values().any(|origin| *origin == Origin::LatestSession) {
+            state.early_ends.insert(EarlyEnd::LostAgent);
+        }
+
+        let mut exits = self.exits.lock();
+        exits.note_lost_agent();
+        if state.effects.contains_key(&Effect::Upgraded) {
+            // The host now rolls the node back, which also starts one that has crashed.
+            exits.note_start_request();
+        }
+    }
+
     async fn stay_connected(self: Arc<Self>) {
         loop {
             let reason = self.session().ended().await;
-            self.exits.lock().note_lost_agent();
-            if self.state.lock().effects.contains_key(&Effect::Upgraded) {
-                // The host now rolls the node back, which also starts one that has crashed.
-                self.exits.lock().note_start_request();
-            }
+            self.note_lost_agent();
             tracing::warn!("lost the agent of {}: {reason}; reconnecting", self.config.spec.name);
 
             let mut backoff = FIRST_BACKOFF;

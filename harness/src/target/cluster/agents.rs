@@ -17,7 +17,8 @@ use futures_util::future::join_all;
 use growler_nemesis::ProxyNetwork;
 use growler_nemesis::cluster::{ClusterError, NodeName};
 use growler_nemesis::internal::{
-    AgentConfig, ConnectError, Effect, Facility, LeaseExpiry, LogStatus, NodeLeases, NodeSpec, RemoteNode,
+    AgentConfig, ConnectError, EarlyEnd, Effect, Facility, LeaseExpiry, LogStatus, NodeLeases, NodeSpec,
+    RemoteNode,
 };
 use growler_results::test_file::command_line;
 use parking_lot::Mutex;
@@ -169,6 +170,21 @@ fn config(file: &ClusterFile, place: &Variables) -> anyhow::Result<AgentConfig> 
 impl Agents {
     pub(super) async fn close(&self) {
         join_all(self.nodes.values().map(|node| node.remote.close())).await;
+    }
+
+    /// Notes on the faults that were shorter than planned, since the last call.
+    pub(super) fn take_early_ends(&self) -> Vec<String> {
+        let mut notes = Vec::new();
+        for (name, node) in &self.nodes {
+            for end in node.remote.take_early_ends() {
+                let cause = match end {
+                    EarlyEnd::LostAgent => "its agent was lost",
+                    EarlyEnd::Restart => "something else started the node; turn automatic restarts off",
+                };
+                notes.push(format!("a fault on {name} ended early, because {cause}"));
+            }
+        }
+        notes
     }
 
     /// What the hosts lack for this kind of fault, with the remedies.

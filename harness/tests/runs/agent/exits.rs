@@ -5,7 +5,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use growler_nemesis::cluster::ProcessState;
-use growler_nemesis::internal::{Effect, ExitKind, RemoteExit, RemoteNode};
+use growler_nemesis::internal::{EarlyEnd, Effect, ExitKind, RemoteExit, RemoteNode};
 use nix::sys::signal::{Signal, kill};
 use serde_json::json;
 
@@ -175,6 +175,18 @@ async fn a_heal_completes_a_slow_shutdown() {
     assert_eq!(exit_kinds(&node).await, []);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_kill_that_a_supervisor_undoes_has_ended_early() {
+    let host = Host::new();
+    let node = host.start(PATIENCE).await;
+    for (script, end) in [(POWER_ON, Some(EarlyEnd::Restart)), ("true", None)] {
+        node.stop(false, START.to_owned()).await.unwrap();
+        host.sh(script);
+        node.heal(Effect::Down).await.unwrap();
+        assert_eq!(Vec::from_iter(node.take_early_ends()), end.as_slice());
+    }
+}
+
 #[test]
 fn a_crash_fails_the_run_although_a_supervisor_restarts_the_node() {
     let host = Host::new();
@@ -197,7 +209,8 @@ fn a_crash_fails_the_run_although_a_supervisor_restarts_the_node() {
 fn a_run_does_not_pass_if_a_host_stays_off() {
     let store = Store::start(&["--nodes", "1"]);
     let host = Host::new();
-    let (code, results) = host.disturb(host.run_beside(&store), POWER_OFF);
+    // Growler's wait for the agent must not use up the test's patience.
+    let (code, results) = host.disturb(host.run_beside(&store), &format!("{POWER_OFF}; sleep 45"));
     assert!(code == 4 && results.contains("n1 has no agent"), "{code}: {results}");
     assert!(results.contains(UNWATCHED), "{results}");
 }
@@ -221,6 +234,7 @@ fn a_custom_fault_does_not_explain_an_earlier_reboot() {
     let host = Host::new();
     let (code, results) = host.disturb(host.with_fault(host.run_beside(&store), "idle", 10), POWER_OFF);
     assert!(code == 4 && results.contains(REBOOTED), "{code}: {results}");
+    assert!(results.contains("may have crashed unseen"), "{results}");
 }
 
 #[test]
