@@ -356,11 +356,14 @@ impl Run {
         }
     }
 
-    /// Whether the system still serves, in a run without a recovery phase. An endpoint that went away by itself is not a
-    /// violation: growler did not break it.
+    /// Whether the system still serves after the load. An endpoint that went away by itself is not a violation: growler
+    /// did not break it.
     async fn still_there(&mut self, scene: &Scene<'_>) -> bool {
         let Scene { system, probes, .. } = scene;
-        let unbroken = self.test.timings.recoveries.is_empty();
+        let recoveries = &self.test.timings.recoveries;
+        let has_recovered = !recoveries.iter().any(Recovery::missed);
+        // Growler may not see a foreign node die after its last recovery.
+        let unbroken = if system.is_foreign() { has_recovered } else { recoveries.is_empty() };
         if unbroken {
             let check = self.probe_all(probes).await;
             self.test.timings.recoveries.extend(check.missed().then_some(check));
