@@ -156,7 +156,7 @@ impl TestSpec {
     }
 
     pub(crate) fn min_ok_without_baseline(&self) -> u64 {
-        self.options.min_ok.unwrap_or(values::MIN_OK_DEFAULT)
+        self.options.min_ok.unwrap_or(options::MIN_OK_DEFAULT)
     }
 
     /// The program's own client and model, if it has them.

@@ -16,11 +16,13 @@ use super::aws::AwsOptions;
 use super::baseline::BaselineOptions;
 use super::bounds::Bounds;
 use super::values::{
-    KeyPopularity, a_share, as_min_ok, as_optional_path, as_path, as_table, as_text, as_texts, duration,
-    key_value, listed_name, objective, rate,
+    KeyPopularity, a_share, as_optional_path, as_path, as_table, as_text, as_texts, duration, key_value,
+    listed_name, objective, rate,
 };
 use super::waits::Waits;
 use crate::linked::{self, Linked};
+
+pub(super) const MIN_OK_DEFAULT: u64 = 500;
 
 const TARGET: &str = "Target (default: the bundled store)";
 const LOAD: &str = "Load";
@@ -300,7 +302,6 @@ pub(crate) struct TestOptions {
     /// The default does not apply if a baseline records cases of `api`.
     #[arg(long, value_name = "N")]
     #[arg(help_heading = VERDICT, hide_short_help = true)]
-    #[serde(serialize_with = "as_min_ok")]
     pub(crate) min_ok: Option<u64>,
 
     /// The run is vacuous with fewer contended writes than this

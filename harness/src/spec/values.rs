@@ -120,13 +120,6 @@ pub(crate) fn key_value(s: &str) -> Result<(String, String), String> {
     }
 }
 
-pub(super) const MIN_OK_DEFAULT: u64 = 500;
-
-/// In `test.json`, it is always a number.
-pub(super) fn as_min_ok<S: Serializer>(given: &Option<u64>, serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.serialize_u64(given.unwrap_or(MIN_OK_DEFAULT))
-}
-
 pub(super) fn as_text<S: Serializer>(value: &impl Display, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.collect_str(value)
 }

@@ -98,6 +98,7 @@ fn resolved(spec: &TestSpec) -> Vec<(&'static str, Value)> {
         ("restore-tolerance", json!(time(spec.restores.tolerance))),
         ("restore-transactions", json!(spec.restores.transactions)),
         ("fail-fast", json!(spec.fail_fast)),
+        ("min-ok", json!(spec.min_ok())),
         ("max-requests", json!(max_requests)),
         ("max-write-units", json!(max_write_units)),
         ("max-read-units", json!(max_read_units)),
@@ -198,6 +199,15 @@ mod tests {
                 !matches!(name, "out" | "json" | "baseline-update"),
                 "--{name}"
             );
+        }
+    }
+
+    #[test]
+    fn a_given_min_ok_is_repeated_although_it_equals_the_default() {
+        for (given, is_repeated) in [("--min-ok 500", true), ("--seed 1", false)] {
+            let test = recorded(&TestSpec::of(&Arguments::of(given).unwrap().options().unwrap()).unwrap());
+            assert_eq!(test.command.contains(&"--min-ok".to_owned()), is_repeated, "{given}");
+            assert_eq!(test.options["min-ok"], 500);
         }
     }
 
