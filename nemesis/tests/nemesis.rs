@@ -361,6 +361,15 @@ async fn an_upgrade_goes_from_node_to_node_and_back() {
 }
 
 #[tokio::test]
+async fn a_node_that_could_not_be_stopped_for_its_upgrade_is_not_rolled_back() {
+    let fake = Fake::new();
+    fake.breaks(|broken| &broken.no_kill);
+    let (report, _) = carry_out(&fake, plan(vec![planned("upgrade", &["n1"], Value::Null, [0, 100])])).await;
+    assert!(report.heal_errors.is_empty() && fake.is_healed(), "{report:?}");
+    assert_eq!(report.plan.faults[0].evidence, json!({ "upgraded": 0 }));
+}
+
+#[tokio::test]
 async fn a_fault_can_follow_another_one_to_its_target_and_wait_for_a_leader() {
     let fake = Fake::new();
     let leader = json!({ "role": "leader", "clients": false });

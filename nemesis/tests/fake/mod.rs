@@ -20,6 +20,8 @@ use parking_lot::Mutex;
 pub(crate) struct Broken {
     /// Nobody sends anything.
     pub(crate) quiet: AtomicBool,
+    /// Nodes cannot be killed.
+    pub(crate) no_kill: AtomicBool,
     /// Nodes cannot be started again.
     pub(crate) no_start: AtomicBool,
     /// Links cannot be healed.
@@ -126,6 +128,10 @@ impl Cluster for Fake {
 #[async_trait]
 impl Processes for Fake {
     async fn kill(&self, node: &str) -> Result<(), ClusterError> {
+        if self.is(|b| &b.no_kill) {
+            let reason = "too many nodes are down".to_owned();
+            return Err(ClusterError { action: "kill", node: node.to_owned(), reason });
+        }
         self.become_(node, "kill", ProcessState::Dead);
         Ok(())
     }

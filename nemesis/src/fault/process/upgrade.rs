@@ -25,6 +25,7 @@ pub(crate) const KIND: FaultKind = FaultKind {
             id,
             selector: Selector::new(planned)?,
             nodes: Vec::new(),
+            unstopped: None,
             upgraded: Vec::new(),
             most: 0,
         }))
@@ -36,6 +37,8 @@ struct Upgrade {
     selector: Selector,
     /// The nodes still to upgrade, the next one last.
     nodes: Vec<NodeName>,
+    /// The node that could not be stopped for its upgrade. It needs no rollback.
+    unstopped: Option<NodeName>,
     /// The nodes that run the other program.
     upgraded: Vec<NodeName>,
     /// The most nodes that were upgraded at a time.
@@ -43,11 +46,15 @@ struct Upgrade {
 }
 
 impl Upgrade {
-    /// Restarts a node with its upgraded or its original program.
-    async fn swap(&self, stage: &Stage, node: &str, upgraded: bool) -> Result<(), ClusterError> {
+    async fn roll_back(&self, stage: &Stage, node: &str) -> Result<(), ClusterError> {
+        stage.hold(self.id, node, Hold::Down).await?;
+        self.start(stage, node, false).await
+    }
+
+    /// Starts a node that this fault holds down, with its upgraded or its original program.
+    async fn start(&self, stage: &Stage, node: &str, upgraded: bool) -> Result<(), ClusterError> {
         let missing = || Stage::missing("upgrade", node, Capability::Processes.name());
         let processes = stage.cluster().processes().ok_or_else(missing)?;
-        stage.hold(self.id, node, Hold::Down).await?;
         let swapped = processes.upgrade(node, upgraded);
         stage.release(self.id, node, Hold::Down).await?;
         swapped
@@ -64,9 +71,11 @@ impl Fault for Upgrade {
 
     async fn go_on(&mut self, stage: &Stage) -> Result<(), ClusterError> {
         let Some(node) = self.nodes.pop() else { return Ok(()) };
+        stage.hold(self.id, &node, Hold::Down).await.inspect_err(|_| self.unstopped = Some(node.clone()))?;
+
         // Recorded first, so that a node whose upgrade fails partway is rolled back too.
         self.upgraded.push(node.clone());
-        self.swap(stage, &node, true).await?;
+        self.start(stage, &node, true).await?;
         self.most = self.most.max(self.upgraded.len());
         Ok(())
     }
@@ -80,9 +89,9 @@ impl Fault for Upgrade {
     }
 
     async fn heal(&mut self, stage: &Stage) -> Vec<ClusterError> {
-        let mut errors = Vec::new();
+        let mut errors = stage.release_each(self.id, &self.unstopped, Hold::Down).await;
         for node in std::mem::take(&mut self.upgraded) {
-            errors.extend(self.swap(stage, &node, false).await.err());
+            errors.extend(self.roll_back(stage, &node).await.err());
         }
         errors
     }
