@@ -54,6 +54,7 @@ impl Host {
             boot_id: self.boot_id.clone(),
             is_down: self.service.is_down(),
             is_held_down: entries.restart.is_some(),
+            is_upgraded: entries.is_upgraded,
             stopped: entries.stopped,
             log: self.logs.status(),
             addresses: self.service.addresses(),

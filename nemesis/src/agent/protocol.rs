@@ -150,6 +150,8 @@ pub struct Status {
     pub is_down: bool,
     /// Whether an agent has yet to restart it.
     pub(super) is_held_down: bool,
+    /// Whether an agent last started it with `upgrade`.
+    pub is_upgraded: bool,
     /// The main process that an agent last stopped, or is stopping.
     pub(super) stopped: Option<Process>,
     /// How its `logs` command fares.

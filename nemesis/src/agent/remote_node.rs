@@ -54,6 +54,8 @@ struct State {
     process: ProcessState,
     /// Whether `start` has succeeded without effect, since this was last taken.
     stayed_down: bool,
+    /// Whether this session has stopped the node, and no start has been tried since.
+    awaits_start: bool,
     early_ends: BTreeSet<EarlyEnd>,
     /// When an agent last confirmed a change.
     changed: Option<Instant>,
@@ -90,6 +92,7 @@ impl RemoteNode {
             log: LogStatus::default(),
             process: ProcessState::Running,
             stayed_down: false,
+            awaits_start: false,
             early_ends: BTreeSet::new(),
             changed: None,
             start: (config.spec.start.clone(), false),
@@ -219,6 +222,7 @@ impl RemoteNode {
             return Err("it was already down".to_owned());
         };
         state.process = ProcessState::Dead;
+        state.awaits_start = true;
         state.effects.remove(&Effect::Paused);
         state.effects.remove(&Effect::Upgraded);
         Ok(was_killed)
@@ -246,6 +250,7 @@ impl RemoteNode {
     /// Starts the node, unless it runs. If it crashes at once, this succeeds and its state is dead.
     pub async fn start(&self) -> Result<(), String> {
         let (command, is_upgrade) = self.shared.state.lock().start.clone();
+        let is_first_attempt = std::mem::take(&mut self.shared.state.lock().awaits_start);
         let request = Request::Start { command, is_upgrade };
         self.shared.exits.lock().note_start_request();
         let response = if is_upgrade {
@@ -256,8 +261,7 @@ impl RemoteNode {
 
         let mut state = self.shared.state.lock();
         state.stayed_down |= response == Response::StayedDown;
-        let is_held_down = state.effects.get(&Effect::Down) == Some(&Origin::LatestSession);
-        if response == Response::Unchanged && is_held_down && state.process == ProcessState::Dead {
+        if is_first_attempt && response == Response::Unchanged {
             state.early_ends.insert(EarlyEnd::Restart);
         }
         if response.into_started()? {
@@ -429,6 +433,7 @@ impl State {
         self.counters = totals.counters;
         self.log = totals.log;
         self.log.interruptions += 1;
+        self.awaits_start = false;
         self.failure = None;
         self.session = session;
     }

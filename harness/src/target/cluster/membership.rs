@@ -98,10 +98,6 @@ impl Membership for Nodes {
     async fn leave(&self, node: &str, members: &[NodeName]) -> Result<(), ClusterError> {
         self.runner.interventions.begin(Some(node), Action::Leave, Instant::now());
         self.runner.expect_exit(node);
-        if let Some(agents) = self.agents.get() {
-            agents.expect_exit(node);
-        }
-
         self.change("leave", self.file.membership.leave.as_ref(), node, members).await.map(drop)
     }
 

@@ -19,6 +19,7 @@ const POWER_OFF: &str =
     "touch offline; agent=$(cat state/*.lock); kill -STOP $agent; kill -9 $(cat pid) $agent";
 const POWER_ON: &str = "sleep 600 >/dev/null 2>&1 & echo $! >pid; rm -f offline";
 const UNWATCHED: &str = "agents watch only for";
+const UNSEEN: &str = "may have crashed unseen";
 const REBOOTED: &str = "n1 went down with its agent";
 
 impl Host {
@@ -187,6 +188,18 @@ async fn a_kill_that_a_supervisor_undoes_has_ended_early() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_a_supervisor_started_first_is_not_upgraded() {
+    let host = Host::new();
+    let node = upgraded_node(&host).await;
+    assert!(node.status().is_upgraded);
+
+    node.stop(false, START.to_owned()).await.unwrap();
+    host.sh(POWER_ON);
+    node.heal(Effect::Down).await.unwrap();
+    assert!(!node.status().is_upgraded);
+}
+
 #[test]
 fn a_crash_fails_the_run_although_a_supervisor_restarts_the_node() {
     let host = Host::new();
@@ -212,7 +225,7 @@ fn a_run_does_not_pass_if_a_host_stays_off() {
     // Growler's wait for the agent must not use up the test's patience.
     let (code, results) = host.disturb(host.run_beside(&store), &format!("{POWER_OFF}; sleep 45"));
     assert!(code == 4 && results.contains("n1 has no agent"), "{code}: {results}");
-    assert!(results.contains(UNWATCHED), "{results}");
+    assert!(results.contains(UNSEEN), "{results}");
 }
 
 #[test]
@@ -226,6 +239,7 @@ fn a_custom_fault_may_reboot_its_host() {
         output.status.success() && summary.contains("n1 went down during the fault reboot"),
         "{output:?}"
     );
+    assert!(summary.contains(UNWATCHED), "{summary}");
 }
 
 #[test]
@@ -234,7 +248,7 @@ fn a_custom_fault_does_not_explain_an_earlier_reboot() {
     let host = Host::new();
     let (code, results) = host.disturb(host.with_fault(host.run_beside(&store), "idle", 10), POWER_OFF);
     assert!(code == 4 && results.contains(REBOOTED), "{code}: {results}");
-    assert!(results.contains("may have crashed unseen"), "{results}");
+    assert!(results.contains(UNSEEN), "{results}");
 }
 
 #[test]

@@ -28,8 +28,6 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) struct Record {
     /// It has run, so a start is from now on only the heal of a fault.
     has_run: bool,
-    /// It was asked to leave the cluster, and may exit by itself.
-    is_leaving: bool,
     /// When its outage began, and whether the endpoint responded during it.
     probe: Option<(Instant, JoinHandle<bool>)>,
 }
@@ -123,7 +121,7 @@ impl Agents {
 
         self.reserve_outage(runner, name).await.map_err(failed)?;
         let killed = match node.remote.stop(is_graceful, restart).await {
-            Err(_) if node.record.lock().is_leaving && node.remote.status().is_down => None,
+            Err(_) if runner.is_leaving(name) && node.remote.status().is_down => None,
             stopped => stopped.map_err(failed)?,
         };
 
@@ -174,6 +172,9 @@ impl Agents {
                 return Err(
                     "`start` succeeded, but the node stayed down until it was started again".to_owned()
                 );
+            }
+            if is_upgrade && !node.remote.status().is_upgraded {
+                return Err("something else started it before `upgrade` could".to_owned());
             }
         } else if is_first {
             self.start_first(runner, node).await?;
@@ -331,10 +332,6 @@ impl Agents {
     /// A node is about to join, or to join again. That start may fail, and is then repeated.
     pub(in crate::target::cluster) fn expect_join(&self, node: &str) {
         self.nodes[node].record.lock().has_run = false;
-    }
-
-    pub(in crate::target::cluster) fn expect_exit(&self, node: &str) {
-        self.nodes[node].record.lock().is_leaving = true;
     }
 
     /// A node has left for good.

@@ -34,8 +34,7 @@ impl CommandRunner {
 
         let mut in_flight = self.turn(node).await;
         // Its death would pass for evidence, and the heal would hide its crash.
-        let is_leaving = self.record(node).is_leaving;
-        if !is_leaving && self.observe(node).await.is_surely_down() {
+        if !self.is_leaving(node) && self.observe(node).await.is_surely_down() {
             return Err("it is already down".to_owned());
         }
 

@@ -111,6 +111,10 @@ impl CommandRunner {
         record.was_restarted = false;
     }
 
+    pub(in crate::target::cluster) fn is_leaving(&self, node: &str) -> bool {
+        self.record(node).is_leaving
+    }
+
     /// A node has left for good: it is not away, and nothing is to be healed.
     pub(in crate::target::cluster) fn forget(&self, node: &str) {
         let faulted = self.record(node).faulted;
