@@ -133,6 +133,12 @@ struct Notes {
     unfinished: Vec<(Verdict, String)>,
 }
 
+fn push_once<T: PartialEq>(notes: &mut Vec<T>, note: T) {
+    if !notes.contains(&note) {
+        notes.push(note);
+    }
+}
+
 /// Checks what a spec alone does not tell: that its violations can be seen early if they are to, and its faults planned. Gives
 /// [`faults::plan`], as if the main phase began at once.
 pub(crate) fn check(spec: &TestSpec) -> Result<Plan, CommandError> {

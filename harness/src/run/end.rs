@@ -20,7 +20,7 @@ use growler_results::visible::without_secrets;
 
 use self::guard::{Gap, Guard};
 use super::driver::Criteria;
-use super::{Run, fail_fast};
+use super::{Run, fail_fast, push_once};
 use crate::judge::{Checks, Loaded, Pace, baseline, sensitivity};
 use crate::spec::{ClusterFile, TestSpec, needs};
 
@@ -194,12 +194,6 @@ fn planning(
 /// Why the model command gave no result. It is not stored with the run's end: a corrected model can check the run again.
 fn model_failure(run: &Run) -> Option<String> {
     run.custom.as_ref()?.model.failure()
-}
-
-fn push_once(sentences: &mut Vec<String>, sentence: String) {
-    if !sentences.contains(&sentence) {
-        sentences.push(sentence);
-    }
 }
 
 /// Runs the checks. When the time for the end of the run is over, or the user insists, those that have not answered are

@@ -3,7 +3,7 @@
 use growler_checker::finding::{Note, NoteKind};
 use growler_results::verdict::{Crash, RunEnd};
 
-use super::Run;
+use super::{Run, push_once};
 use crate::spec::ClusterFile;
 use crate::target::{JudgedExit, Judgement, System};
 
@@ -13,6 +13,7 @@ impl Run {
             for exit in cluster.take_remote_exits(&self.interrupt).await {
                 self.note_remote_exit(exit);
             }
+            self.notes.warnings.extend(cluster.take_early_ends());
         }
 
         for crash in system.crashes(&self.clock) {
@@ -45,34 +46,27 @@ impl Run {
     fn note_remote_exit(&mut self, JudgedExit { node, time, judgement }: JudgedExit) {
         let at_ns = self.clock.at_ns(time);
         match judgement {
-            Judgement::Crash => {
+            Judgement::Crash(what) => {
                 if self.notes.crashes.iter().all(|known| known.node != node) {
-                    self.notes.crashes.push(Crash {
-                        node,
-                        at_ns,
-                        reason: "its process ended without a fault".to_owned(),
-                    });
+                    self.notes.crashes.push(Crash { node, at_ns, reason: format!("it {what}") });
                 }
             }
             Judgement::Undecided(what) => {
-                self.test
-                    .timings
-                    .recoveries
-                    .retain(|recovery| !recovery.missed() || recovery.deadline_ns < at_ns);
-                let note = Note::new(NoteKind::NodesNotWatched, "a node may have crashed unseen");
-                if !self.notes.typed.contains(&note) {
-                    self.notes.typed.push(note);
-                }
-                self.note_troubles(vec![format!("{node} {what}, so growler cannot tell whether it crashed")]);
+                let recoveries = &mut self.test.timings.recoveries;
+                recoveries.retain(|recovery| !recovery.missed() || recovery.deadline_ns < at_ns);
+                self.note_possible_crash(&node, &what);
             }
-            Judgement::Note(what) => {
-                let note = format!("{node} {what}");
-                if !self.notes.warnings.contains(&note) {
-                    self.notes.warnings.push(note);
-                }
-            }
+            Judgement::Pending(what) => self.note_possible_crash(&node, &what),
+            Judgement::Note(what) => push_once(&mut self.notes.warnings, format!("{node} {what}")),
             Judgement::Expected => (),
         }
+    }
+
+    fn note_possible_crash(&mut self, node: &str, what: &str) {
+        let note = Note::new(NoteKind::NodesNotWatched, "a node may have crashed unseen");
+        let trouble = format!("{node} {what}, so growler cannot tell whether it crashed");
+        push_once(&mut self.notes.typed, note);
+        push_once(&mut self.notes.environment, trouble);
     }
 }
 

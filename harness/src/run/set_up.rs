@@ -60,7 +60,6 @@ impl Run {
         self.test.outside_cpu = cpu.and_then(CpuSampler::stop);
         self.notes.warnings.extend(leaders.stop().await);
         self.note_exits(system).await;
-        self.notes.warnings.extend(system.own_cluster().into_iter().flat_map(OwnCluster::take_early_ends));
         if let Some(logs) = system.own_cluster().map(OwnCluster::take_log_health) {
             self.notes.environment.extend(logs.error);
             self.notes.typed.extend(logs.notes);

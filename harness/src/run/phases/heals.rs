@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Instant;
 
+use growler_nemesis::cluster::ClusterError;
 use growler_nemesis::{NOT_REACHED, NemesisReport, Outcome, Plan};
 use growler_results::test_file::Recovery;
 use growler_results::verdict::Crash;
@@ -41,21 +42,25 @@ impl Run {
         self.notes.environment.extend(errors.iter().map(|e| format!("a fault could not be healed: {e}")));
     }
 
-    fn note_faults(&mut self, system: &System, mut report: NemesisReport) {
-        // This nemesis does not know what an earlier window has killed.
-        if let Some(cluster) = system.own_cluster().filter(|_| self.test.heal_failed) {
-            report.crashed.retain(|crash| !cluster.holds_down(&crash.node));
-        }
-
+    fn note_faults(&mut self, system: &System, report: NemesisReport) {
         // Agents know more about their nodes' exits than the nemesis does.
         if !self.spec.target.cluster().is_some_and(ClusterFile::has_agents) {
-            let at_ns = self.clock.now_ns();
-            for crash in report.crashed {
-                self.notes.crashes.push(Crash { node: crash.node, at_ns, reason: crash.reason });
-            }
+            self.note_crashes(system, report.crashed);
         }
         self.say_skipped(&report.plan);
         self.notes.plan = Some(report.plan);
+    }
+
+    fn note_crashes(&mut self, system: &System, mut crashed: Vec<ClusterError>) {
+        // This nemesis does not know what an earlier window has killed.
+        if let Some(cluster) = system.own_cluster().filter(|_| self.test.heal_failed) {
+            crashed.retain(|crash| !cluster.holds_down(&crash.node));
+        }
+
+        let at_ns = self.clock.now_ns();
+        for crash in crashed {
+            self.notes.crashes.push(Crash { node: crash.node, at_ns, reason: crash.reason });
+        }
     }
 
     /// Prints why faults that were due were skipped, once for each kind and reason.

@@ -34,6 +34,12 @@ pub(super) struct Intervention {
 }
 
 impl Intervention {
+    /// The name and the end of a custom fault that is over.
+    pub(super) fn ended_fault(&self) -> Option<(&str, Instant)> {
+        let Action::CustomFault(name) = &self.action else { return None };
+        Some((name, self.ended?))
+    }
+
     fn acts_on(&self, node: &str) -> bool {
         self.node.as_ref().is_none_or(|target| target == node)
     }

@@ -16,8 +16,11 @@ const RETURN_LAG: Duration = Duration::from_secs(5);
 /// What an exit means for its run. Each text follows the node's name.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Judgement {
-    Crash,
+    Crash(String),
+    /// The node may be down through no fault of its own, which excuses its recoveries.
     Undecided(String),
+    /// The run ended while the node could still come back in time.
+    Pending(String),
     Note(String),
     Expected,
 }
@@ -48,7 +51,7 @@ impl OwnCluster {
         let mut relevant = Vec::new();
         for (node, exit) in exits {
             let around = interventions.during(&node, exit.last_seen, exit.returned.unwrap_or(exit.time()));
-            let judgement = judge(&exit, &around, self.nodes.file.deadline);
+            let judgement = judge(&exit, &around, self.nodes.file.deadline, end);
             judged.push(JudgedExit { node, time: exit.time(), judgement });
             relevant.extend(around);
         }
@@ -75,8 +78,8 @@ async fn confirmed_exits(
     agents.take_exits(end)
 }
 
-/// `around` are the node's interventions from the exit until its return.
-fn judge(exit: &RemoteExit, around: &[Intervention], deadline: Duration) -> Judgement {
+/// `around` are the node's interventions from the exit until its return, and `end` is that of the run.
+fn judge(exit: &RemoteExit, around: &[Intervention], deadline: Duration, end: Instant) -> Judgement {
     let (during, later): (Vec<_>, Vec<_>) = around.iter().partition(|one| one.began <= exit.time());
     if during.iter().any(|intervention| expects(intervention, exit)) {
         return Judgement::Expected;
@@ -90,7 +93,7 @@ fn judge(exit: &RemoteExit, around: &[Intervention], deadline: Duration) -> Judg
     }
 
     match exit.kind {
-        ExitKind::OfStartedNode => Judgement::Crash,
+        ExitKind::OfStartedNode => judge_started_node(exit, &during, deadline, end),
         ExitKind::OfForeignNode => {
             Judgement::Note("exited without a fault: it crashed, or somebody else stopped it".to_owned())
         }
@@ -98,6 +101,24 @@ fn judge(exit: &RemoteExit, around: &[Intervention], deadline: Duration) -> Judg
         ExitKind::WithAgent => Judgement::Undecided("went down with its agent, as in a reboot".to_owned()),
         ExitKind::Unconfirmed => Judgement::Undecided("has no agent that sees its process".to_owned()),
     }
+}
+
+/// Judges an exit that is not explained, of a node that growler has started.
+fn judge_started_node(
+    exit: &RemoteExit,
+    during: &[&Intervention],
+    deadline: Duration,
+    end: Instant,
+) -> Judgement {
+    let faults = during.iter().filter_map(|intervention| intervention.ended_fault());
+    let Some((name, ended)) = faults.max_by_key(|(_, ended)| *ended) else {
+        return Judgement::Crash("exited although growler had not stopped it".to_owned());
+    };
+
+    if exit.returned.is_none() && end.saturating_duration_since(ended) < deadline {
+        return Judgement::Pending(format!("went down during the fault {name}, and was not back yet"));
+    }
+    Judgement::Crash(format!("went down during the fault {name}, and was not back within `deadline`"))
 }
 
 /// Whether the node did not have to run then.
@@ -159,7 +180,7 @@ mod tests {
             began: now,
             ended: has_ended.then_some(now),
         });
-        format!("{:?}", judge(&exit, during.as_slice(), DEADLINE))
+        format!("{:?}", judge(&exit, during.as_slice(), DEADLINE, now + 2 * DEADLINE))
     }
 
     #[test]
@@ -174,8 +195,19 @@ mod tests {
             ended: Some(began),
         });
 
-        assert!(matches!(judge(&exit, &faults, DEADLINE), Judgement::Undecided(_)));
-        assert_eq!(judge(&exit, &faults[1..], DEADLINE), Judgement::Crash);
+        assert!(matches!(judge(&exit, &faults, DEADLINE, later), Judgement::Undecided(_)));
+        assert!(matches!(judge(&exit, &faults[1..], DEADLINE, later), Judgement::Crash(_)));
+    }
+
+    #[test]
+    fn a_node_has_its_deadline_after_a_fault_although_the_run_ends() {
+        let now = Instant::now();
+        let exit = RemoteExit { kind: OfStartedNode, last_seen: now, noticed: now, returned: None };
+        let action = Action::CustomFault("deploy".to_owned());
+        let fault = [Intervention { node: None, action, began: now, ended: Some(now) }];
+
+        assert!(matches!(judge(&exit, &fault, DEADLINE, now + DEADLINE / 2), Judgement::Pending(_)));
+        assert!(matches!(judge(&exit, &fault, DEADLINE, now + DEADLINE), Judgement::Crash(_)));
     }
 
     #[test]

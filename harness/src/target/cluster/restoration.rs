@@ -94,8 +94,11 @@ impl Heal for Rollback<'_> {
 impl Nodes {
     /// Returns a sentence for each fault that remains.
     async fn heal_all(&self, patience: Duration) -> Vec<String> {
-        let _command = self.runner.interventions.command(None);
-        let mut unhealed = heal::all(&self.healers(), patience).await.unhealed;
+        let healers = self.healers();
+        // Without a fault to heal, no command runs that could explain an exit.
+        let has_faults = healers.iter().any(|healer| !healer.open_faults().is_empty());
+        let _command = has_faults.then(|| self.runner.interventions.command(None));
+        let mut unhealed = heal::all(&healers, patience).await.unhealed;
 
         // In turn, since each takes its node down.
         for node in self.places.keys() {
