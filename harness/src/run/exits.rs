@@ -36,7 +36,7 @@ impl Run {
         }
 
         let text = if self.spec.target.cluster().is_some_and(ClusterFile::has_agents) {
-            "agents watch only for `alarms`, and for the death of a node that growler has started"
+            "`alarms` count, but the death of a node only after growler has started or restarted it"
         } else {
             RunEnd::UNWATCHED
         };
@@ -56,7 +56,7 @@ impl Run {
                 recoveries.retain(|recovery| !recovery.missed() || recovery.deadline_ns < at_ns);
                 self.note_possible_crash(&node, &what);
             }
-            Judgement::Pending(what) => self.note_possible_crash(&node, &what),
+            Judgement::StillDown(what) => self.note_possible_crash(&node, &what),
             Judgement::Note(what) => push_once(&mut self.notes.warnings, format!("{node} {what}")),
             Judgement::Expected => (),
         }

@@ -19,8 +19,8 @@ pub(crate) enum Judgement {
     Crash(String),
     /// The node may be down through no fault of its own, which excuses its recoveries.
     Undecided(String),
-    /// The run ended while the node could still come back in time.
-    Pending(String),
+    /// The same for a node that is still down, and whose recoveries count.
+    StillDown(String),
     Note(String),
     Expected,
 }
@@ -94,6 +94,9 @@ fn judge(exit: &RemoteExit, around: &[Intervention], deadline: Duration, end: In
 
     match exit.kind {
         ExitKind::OfStartedNode => judge_started_node(exit, &during, deadline, end),
+        ExitKind::OfForeignNode if exit.returned.is_none() => Judgement::StillDown(
+            "exited without a fault and stayed down; somebody else had started it".to_owned(),
+        ),
         ExitKind::OfForeignNode => {
             Judgement::Note("exited without a fault: it crashed, or somebody else stopped it".to_owned())
         }
@@ -116,7 +119,7 @@ fn judge_started_node(
     };
 
     if exit.returned.is_none() && end.saturating_duration_since(ended) < deadline {
-        return Judgement::Pending(format!("went down during the fault {name}, and was not back yet"));
+        return Judgement::StillDown(format!("went down during the fault {name}, and was not back yet"));
     }
     Judgement::Crash(format!("went down during the fault {name}, and was not back within `deadline`"))
 }
@@ -206,7 +209,7 @@ mod tests {
         let action = Action::CustomFault("deploy".to_owned());
         let fault = [Intervention { node: None, action, began: now, ended: Some(now) }];
 
-        assert!(matches!(judge(&exit, &fault, DEADLINE, now + DEADLINE / 2), Judgement::Pending(_)));
+        assert!(matches!(judge(&exit, &fault, DEADLINE, now + DEADLINE / 2), Judgement::StillDown(_)));
         assert!(matches!(judge(&exit, &fault, DEADLINE, now + DEADLINE), Judgement::Crash(_)));
     }
 
@@ -219,7 +222,8 @@ mod tests {
         for (kind, during, returned, expected) in [
             (OfStartedNode, None, None, "Crash"),
             (OfStartedNode, None, Some(0), "Crash"),
-            (OfForeignNode, None, None, "Note"),
+            (OfForeignNode, None, None, "StillDown"),
+            (OfForeignNode, None, Some(9), "Note"),
             (AfterFailedStop, None, None, "Undecided"),
             (WithAgent, None, Some(0), "Undecided"),
             (Unconfirmed, None, None, "Undecided"),

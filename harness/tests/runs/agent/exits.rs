@@ -18,7 +18,7 @@ const KILL_NODE: &str = "kill -9 $(cat pid)";
 const POWER_OFF: &str =
     "touch offline; agent=$(cat state/*.lock); kill -STOP $agent; kill -9 $(cat pid) $agent";
 const POWER_ON: &str = "sleep 600 >/dev/null 2>&1 & echo $! >pid; rm -f offline";
-const UNWATCHED: &str = "agents watch only for";
+const UNWATCHED: &str = "only after growler has started";
 const UNSEEN: &str = "may have crashed unseen";
 const REBOOTED: &str = "n1 went down with its agent";
 
@@ -226,6 +226,14 @@ fn a_run_does_not_pass_if_a_host_stays_off() {
     let (code, results) = host.disturb(host.run_beside(&store), &format!("{POWER_OFF}; sleep 45"));
     assert!(code == 4 && results.contains("n1 has no agent"), "{code}: {results}");
     assert!(results.contains(UNSEEN), "{results}");
+}
+
+#[test]
+fn a_run_does_not_pass_if_a_node_that_growler_did_not_start_stays_down() {
+    let store = Store::start(&["--nodes", "1"]);
+    let host = Host::new();
+    let (code, results) = host.disturb(host.run_beside(&store), KILL_NODE);
+    assert!(code == 4 && results.contains("n1 exited without a fault and stayed down"), "{code}: {results}");
 }
 
 #[test]
