@@ -36,10 +36,13 @@ impl Run {
         self.test.timings.recoveries = monitor.await.unwrap_or_default();
 
         self.notes.unhealed.clear();
+        let is_healed_later = failed.as_ref().is_some_and(|failed| failed.unhealed.is_empty());
         if let Some(failed) = failed {
             self.note_failed_heals(failed);
         }
-        self.notes.environment.extend(errors.iter().map(|e| format!("a fault could not be healed: {e}")));
+
+        let what = if is_healed_later { "the step that failed" } else { "a fault could not be healed" };
+        self.notes.environment.extend(errors.iter().map(|e| format!("{what}: {e}")));
     }
 
     fn note_faults(&mut self, system: &System, report: NemesisReport) {

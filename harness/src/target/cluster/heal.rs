@@ -29,6 +29,11 @@ pub(super) trait Heal: Send + Sync {
 
     /// Tries once, in bounded time, to heal a fault. Succeeds, and forgets the fault, only if it has verified the heal.
     async fn try_heal(&self, name: &str) -> Result<(), String>;
+
+    /// Says that a fault remains, and how to heal it.
+    fn describe_unhealed(&self, OpenFault { name, command }: &OpenFault, why: &str) -> String {
+        format!("`{name}` is not healed: {why}; heal it with `{command}`")
+    }
 }
 
 /// Runs the heals that the nemesis waits for, and remembers when the first ran out of time.
@@ -96,17 +101,15 @@ pub(super) async fn all(sources: &[&dyn Heal], patience: Duration) -> HealReport
     let mut heals = Vec::new();
     for source in sources {
         for fault in source.open_faults() {
-            heals.push(async move { (one(*source, &fault.name, patience).await, fault) });
+            heals.push(async move { (one(*source, &fault.name, patience).await, fault, source) });
         }
     }
 
     let mut report = HealReport::default();
-    for (outcome, OpenFault { name, command }) in join_all(heals).await {
+    for (outcome, fault, source) in join_all(heals).await {
         match outcome {
-            Ok(()) => report.healed.push(format!("healed `{name}` with `{command}`")),
-            Err(why) => {
-                report.unhealed.push(format!("`{name}` is not healed: {why}; heal it with `{command}`"));
-            }
+            Ok(()) => report.healed.push(format!("healed `{}` with `{}`", fault.name, fault.command)),
+            Err(why) => report.unhealed.push(source.describe_unhealed(&fault, &why)),
         }
     }
     report

@@ -52,4 +52,9 @@ impl Heal for Starts<'_> {
         self.runner.journal.forget_start(node);
         Ok(())
     }
+
+    fn describe_unhealed(&self, OpenFault { name, command }: &OpenFault, why: &str) -> String {
+        let node = name.trim_start_matches(START);
+        format!("growler started {node}, and could not stop it: {why}; stop it with `{command}`")
+    }
 }

@@ -113,7 +113,10 @@ async fn simulate(seed: u64, file: Arc<ClusterFile>) -> (usize, bool) {
     let after = hosts.now();
     let context = format!("seed {seed}: {after:?}\n{troubles}\n{}", hosts.log());
     for ((node, before), after) in NODES.into_iter().zip(before).zip(after) {
-        let names = |action: &str| troubles.contains(&format!("heal it with `{action} {node}`"));
+        let names = |action: &str| {
+            let verb = if action == "kill" { "stop" } else { "heal" };
+            troubles.contains(&format!("{verb} it with `{action} {node}`"))
+        };
         assert!(!after.is_cut || names("uncut"), "{context}");
 
         let remedy = match (before.state, after.state) {

@@ -189,7 +189,7 @@ fn a_start_without_a_process_is_reported_first_and_is_unhealed_only_if_something
             summary.contains("verdict: environment\n  start n1: `start` succeeded, but `pid`"),
             "{summary}"
         );
-        assert_eq!(summary.contains("is not healed: it may be running"), listens, "{summary}");
+        assert_eq!(summary.contains("could not stop it: it may be running"), listens, "{summary}");
         assert!(!summary.contains("another file"), "{summary}");
 
         if let Some(pid) = read_pid(&server.host.path("pid")) {
