@@ -120,6 +120,11 @@ pub(crate) const LASTING: [&str; 12] = [
 ];
 
 impl FaultEntry {
+    /// Whether growler tried it, and has no evidence of its effect.
+    pub(crate) fn is_unconfirmed(&self) -> bool {
+        self.outcome == Some(FaultOutcome::Indeterminate) && self.fault != TOLD
+    }
+
     /// Whether the run ended before it was due.
     #[must_use]
     pub fn is_unreached(&self) -> bool {

@@ -303,3 +303,11 @@ fn a_fault_without_evidence_is_called_unconfirmed() {
         assert_in_order(&page(&run), &[clause]);
     }
 }
+
+#[test]
+fn a_run_whose_faults_lack_evidence_is_not_called_free_of_faults() {
+    let (_out, run) = stale_read();
+    let plan = fs::read_to_string(run.plan_json()).unwrap();
+    fs::write(run.plan_json(), plan.replace("installed", "indeterminate")).unwrap();
+    assert_in_order(&page(&run), &["without a confirmed fault"]);
+}

@@ -12,7 +12,7 @@ use crate::files::contents::Contents;
 use crate::files::leaders::Tenure;
 use crate::files::phase_kind::PhaseKind;
 use crate::narrative::{Step, tell};
-use crate::plan::{FaultEntry, FaultOutcome, TOLD};
+use crate::plan::{FaultEntry, TOLD};
 use crate::text::visible::visible;
 use crate::text::words::{displayed, duration, join_and, sentence_case};
 use crate::verdict::{Crash, RecoveryMiss, WHOLE};
@@ -127,8 +127,7 @@ pub(crate) fn title(fault: &FaultEntry) -> String {
 
 /// A fault without evidence may never have happened, and would be a false clue.
 fn qualified_title(fault: &FaultEntry) -> String {
-    let is_unconfirmed = fault.outcome == Some(FaultOutcome::Indeterminate) && fault.fault != TOLD;
-    title(fault) + if is_unconfirmed { " (unconfirmed)" } else { "" }
+    title(fault) + if fault.is_unconfirmed() { " (unconfirmed)" } else { "" }
 }
 
 /// `kill n1, pause n2 and 3 more faults`.

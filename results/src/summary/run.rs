@@ -18,7 +18,7 @@ use crate::files::phase_kind::PhaseKind;
 use crate::files::recording::Recording;
 use crate::files::run::RunFolder;
 use crate::files::test_file::TestFile;
-use crate::plan::TOLD;
+use crate::plan::{FaultEntry, TOLD};
 use crate::text::words::{counted, duration};
 use crate::verdict::{Results, Verdict};
 
@@ -229,7 +229,11 @@ fn tested(contents: &Contents<'_>, test: &TestFile) -> String {
     }
     if let Some(plan) = &contents.plan {
         let (_, _, kinds) = plan.took_effect();
-        text += &format!(", {}", under_faults(&kinds));
+        if kinds.is_empty() && plan.faults.iter().any(FaultEntry::is_unconfirmed) {
+            text += ", without a confirmed fault";
+        } else {
+            text += &format!(", {}", under_faults(&kinds));
+        }
 
         // A mark may stand for a fault that somebody else injected.
         let marks = plan.faults.iter().filter(|fault| fault.fault == TOLD).count();
