@@ -56,7 +56,7 @@ impl FailedRequests {
                 "a lower --rate or --concurrency, or a longer --timeout, may help"
             }
             error if error.starts_with("client:") => {
-                "if that is a normal outcome, the client must report it as `condition-failed` or `conflict`"
+                "if that is a normal rejection by the server, the client must report it as `condition-failed` or `conflict`"
             }
             _ => return None,
         };
