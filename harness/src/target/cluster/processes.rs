@@ -151,6 +151,10 @@ impl Processes for Nodes {
     fn upgrade(&self, node: &str, upgraded: bool) -> Result<(), ClusterError> {
         let flag = self.place(node)?.upgraded();
         self.runner.note_upgrade(node, upgraded).map_err(|why| error("upgrade", node, &why))?;
+        if let Some(agents) = self.agents.get() {
+            agents.expect_upgrade(node, upgraded);
+        }
+
         let set = match upgraded {
             true => std::fs::write(&flag, ""),
             // A heal may come twice, or before anything was upgraded.

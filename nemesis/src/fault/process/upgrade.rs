@@ -25,7 +25,6 @@ pub(crate) const KIND: FaultKind = FaultKind {
             id,
             selector: Selector::new(planned)?,
             nodes: Vec::new(),
-            unstopped: None,
             upgraded: Vec::new(),
             most: 0,
         }))
@@ -37,8 +36,6 @@ struct Upgrade {
     selector: Selector,
     /// The nodes still to upgrade, the next one last.
     nodes: Vec<NodeName>,
-    /// The node that could not be stopped for its upgrade. It needs no rollback.
-    unstopped: Option<NodeName>,
     /// The nodes that run the other program.
     upgraded: Vec<NodeName>,
     /// The most nodes that were upgraded at a time.
@@ -71,7 +68,11 @@ impl Fault for Upgrade {
 
     async fn go_on(&mut self, stage: &Stage) -> Result<(), ClusterError> {
         let Some(node) = self.nodes.pop() else { return Ok(()) };
-        stage.hold(self.id, &node, Hold::Down).await.inspect_err(|_| self.unstopped = Some(node.clone()))?;
+        if let Err(error) = stage.hold(self.id, &node, Hold::Down).await {
+            // It still has its own program, and needs no rollback.
+            stage.release(self.id, &node, Hold::Down).await?;
+            return Err(error);
+        }
 
         // Recorded first, so that a node whose upgrade fails partway is rolled back too.
         self.upgraded.push(node.clone());
@@ -89,7 +90,7 @@ impl Fault for Upgrade {
     }
 
     async fn heal(&mut self, stage: &Stage) -> Vec<ClusterError> {
-        let mut errors = stage.release_each(self.id, &self.unstopped, Hold::Down).await;
+        let mut errors = Vec::new();
         for node in std::mem::take(&mut self.upgraded) {
             errors.extend(self.roll_back(stage, &node).await.err());
         }

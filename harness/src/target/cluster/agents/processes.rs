@@ -28,6 +28,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) struct Record {
     /// It has run, so a start is from now on only the heal of a fault.
     has_run: bool,
+    /// Its next start is the one that upgrades it.
+    is_upgrade_due: bool,
     /// When its outage began, and whether the endpoint responded during it.
     probe: Option<(Instant, JoinHandle<bool>)>,
 }
@@ -165,6 +167,7 @@ impl Agents {
         node.remote.select_start(self.start_command(place, is_upgrade)?, is_upgrade);
 
         let is_first = !node.record.lock().has_run;
+        let is_upgrade_due = std::mem::take(&mut node.record.lock().is_upgrade_due);
         if node.remote.effects().contains(&Effect::Down) {
             self.undo(&place.own.node, Effect::Down).await?;
             // A retry must not hide what may have been a crash.
@@ -173,7 +176,7 @@ impl Agents {
                     "`start` succeeded, but the node stayed down until it was started again".to_owned()
                 );
             }
-            if is_upgrade && !node.remote.status().is_upgraded {
+            if is_upgrade_due && !node.remote.status().is_upgraded {
                 return Err("something else started it before `upgrade` could".to_owned());
             }
         } else if is_first {
@@ -332,6 +335,10 @@ impl Agents {
     /// A node is about to join, or to join again. That start may fail, and is then repeated.
     pub(in crate::target::cluster) fn expect_join(&self, node: &str) {
         self.nodes[node].record.lock().has_run = false;
+    }
+
+    pub(in crate::target::cluster) fn expect_upgrade(&self, node: &str, is_due: bool) {
+        self.nodes[node].record.lock().is_upgrade_due = is_due;
     }
 
     /// A node has left for good.
