@@ -124,6 +124,9 @@ struct Notes {
     plan: Option<Plan>,
     /// Nodes that died unasked, or did not start again from their own data.
     crashes: Vec<Crash>,
+    /// Becomes a failure of the environment once the crashes are known.
+    #[serde(skip)]
+    late_outage: Option<recovery::LateOutage>,
     /// Whether agents had started all nodes before the load.
     has_started_remote_nodes: bool,
     /// What the machine ran out of: then nobody is blamed for a death or a silence.

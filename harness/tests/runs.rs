@@ -32,6 +32,7 @@ mod formats;
 mod guarantees;
 mod hostile;
 mod hostile_files;
+mod late_outages;
 mod listing;
 mod main_job;
 mod manual;

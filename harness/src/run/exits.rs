@@ -27,6 +27,10 @@ impl Run {
             }
         }
         self.notes.warnings.extend(system.excused());
+
+        if let Some(outage) = self.notes.late_outage.take() {
+            self.notes.environment.extend(outage.into_reason(&self.notes.crashes));
+        }
     }
 
     /// Says so if a node could have crashed without failing the run.

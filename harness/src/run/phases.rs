@@ -1,6 +1,7 @@
 //! The phases of a run under load, one after the other, each of which an interruption can end.
 
 mod heals;
+mod last_probe;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +13,7 @@ use growler_nemesis::cluster::NemesisEvent;
 use growler_nemesis::internal::Property;
 use growler_nemesis::{Nemesis, Plan};
 use growler_results::internal::PhaseKind;
-use growler_results::test_file::{Pacing, Recovery, StoppedEarly};
+use growler_results::test_file::{Pacing, StoppedEarly};
 use growler_workloads::internal::{TableKind, table_kind};
 use growler_workloads::workload::{Description, Executor};
 use tokio::sync::watch;
@@ -27,7 +28,7 @@ use super::load::surge::{self, Surges};
 use super::load::{Crowd, Load, Member, Mode, Purpose};
 use super::load::{noise, readers, recording, scheduler_lag};
 use super::recording::marks::Marks;
-use super::recovery::{self, Probes};
+use super::recovery::Probes;
 use super::{NOTABLE_WAIT, Run, faults};
 use crate::clock::nanoseconds;
 use crate::spec::TestSpec;
@@ -354,45 +355,6 @@ impl Run {
             // Some file systems have no sockets, and few runs are annotated.
             Err(e) => tracing::info!("`growler mark` cannot reach this run: {e}"),
         }
-    }
-
-    /// Whether the system still serves after the load. An endpoint that went away by itself is not a violation: growler
-    /// did not break it.
-    async fn still_there(&mut self, scene: &Scene<'_>) -> bool {
-        let Scene { system, probes, .. } = scene;
-        let recoveries = &self.test.timings.recoveries;
-        let has_recovered = !recoveries.iter().any(Recovery::missed);
-        // Growler may not see a foreign node die after its last recovery.
-        let unbroken = if system.is_foreign() { has_recovered } else { recoveries.is_empty() };
-        if unbroken {
-            let check = self.probe_all(probes).await;
-            self.test.timings.recoveries.extend(check.missed().then_some(check));
-        }
-
-        let missed = Recovery::missed;
-        if !self.test.timings.recoveries.iter().any(missed) {
-            return self.can_end_without(probes);
-        }
-        if !system.is_foreign() {
-            self.notes.warnings.extend(probes.refusals.lock().of_loss());
-            return true;
-        }
-
-        let gone = system.gone().await;
-        let refusals = probes.refusals.lock().clone();
-        if gone.is_empty() && !unbroken && !refusals.are_throttling() {
-            return true;
-        }
-
-        let (missed, kept) = std::mem::take(&mut self.test.timings.recoveries).into_iter().partition(missed);
-        self.test.timings.recoveries = kept;
-        self.notes.environment.push(match gone.is_empty() {
-            false => format!("the endpoint became unreachable: cannot connect to {}; unless it was stopped, it crashed under this \
-                 load: see its log",
-                gone.join(", ")),
-            true => recovery::unserved(&missed, &refusals),
-        });
-        false
     }
 
     /// Records the placement once it has settled, if a fault may have changed it.

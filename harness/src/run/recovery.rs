@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use growler_nemesis::{ActiveFault, Roster};
 use growler_results::test_file::{PartRecovery, Recovery};
+use growler_results::verdict::Crash;
 use growler_workloads::probe::Service;
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, watch};
@@ -196,6 +197,27 @@ impl ProbeLimit {
             drop(permit);
             tokio::time::sleep(RETRY).await;
         }
+    }
+}
+
+/// Foreign nodes that stopped serving after their last recovery.
+#[derive(Debug, Clone)]
+pub(crate) struct LateOutage {
+    nodes: BTreeSet<String>,
+    reason: String,
+}
+
+impl LateOutage {
+    pub(crate) fn new(probe: Recovery, refusals: &Refusals) -> Self {
+        let is_late = |part: &&PartRecovery| part.acked_ns.is_none_or(|acked| acked > probe.deadline_ns);
+        let nodes = probe.per.iter().filter(is_late).map(|part| part.node.clone()).collect();
+        Self { nodes, reason: unserved(&[probe], refusals) }
+    }
+
+    /// Why the run cannot pass. None if these crashes explain it.
+    pub(crate) fn into_reason(self, crashes: &[Crash]) -> Option<String> {
+        let is_explained = self.nodes.iter().all(|node| crashes.iter().any(|crash| crash.node == *node));
+        (!is_explained).then_some(self.reason)
     }
 }
 

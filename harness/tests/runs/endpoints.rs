@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Output;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -146,7 +146,7 @@ fn an_endpoint_that_goes_away_is_no_violation_whether_or_not_faults_were_in_forc
 }
 
 /// Writes a plan that delays the clients' requests in these periods, and returns its path.
-fn plan_of_delays(directory: &Path, seconds: &[[u64; 2]]) -> PathBuf {
+pub(super) fn plan_of_delays(directory: &Path, seconds: &[[u64; 2]]) -> PathBuf {
     let detail = json!({"links": {"n1": ["clients"]}, "delay_ms": 5});
     let faults = seconds.iter().map(|period| {
         let planned = period.map(|second| second * 1_000_000_000);
@@ -155,25 +155,6 @@ fn plan_of_delays(directory: &Path, seconds: &[[u64; 2]]) -> PathBuf {
     let file = directory.join("delays.json");
     std::fs::write(&file, json!({"main_start_ns": 0, "faults": Vec::from_iter(faults)}).to_string()).unwrap();
     file
-}
-
-#[test]
-fn a_run_does_not_pass_if_an_endpoint_stops_serving_after_the_last_recovery() {
-    let store = Store::start(&["--nodes", "1"]);
-    let requests = AtomicU32::new(0);
-    let failing = http::proxy(store.url(), move |request, upstream| {
-        let is_down = requests.fetch_add(1, Ordering::Relaxed) >= 300;
-        if is_down { None } else { upstream.exchange(request) }
-    });
-
-    let out = tempfile::tempdir().unwrap();
-    let test = TestRun::new(&out).endpoint(store.url()).endpoint(&failing);
-    let test = test.option("--plan", plan_of_delays(out.path(), &[[0, 1]]));
-    let output = test.options("--time 10m --max-requests 1000 --recovery 10s").output();
-
-    let results = json(&latest(out.path()).join("results.json"));
-    assert_eq!(code(output.status), 4, "{results}");
-    assert!(results["reasons"].to_string().contains("was served by n2"), "{results}");
 }
 
 #[test]

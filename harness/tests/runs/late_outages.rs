@@ -1,0 +1,50 @@
+//! Nodes that stop serving after the last recovery, while the others could serve the final reads.
+#![allow(clippy::unwrap_used, reason = "a test may panic")]
+
+use std::fs;
+use std::sync::atomic::{AtomicU32, Ordering};
+
+use nix::sys::signal::{Signal, kill};
+
+use super::endpoints::plan_of_delays;
+use crate::support::store::Store;
+use crate::support::{TestRun, children_of, code, eventually, http, json, latest};
+
+#[test]
+fn a_run_does_not_pass_if_an_endpoint_stops_serving_after_the_last_recovery() {
+    let store = Store::start(&["--nodes", "1"]);
+    let requests = AtomicU32::new(0);
+    let failing = http::proxy(store.url(), move |request, upstream| {
+        let is_down = requests.fetch_add(1, Ordering::Relaxed) >= 300;
+        if is_down { None } else { upstream.exchange(request) }
+    });
+
+    let out = tempfile::tempdir().unwrap();
+    let test = TestRun::new(&out).endpoint(store.url()).endpoint(&failing);
+    let test = test.option("--plan", plan_of_delays(out.path(), &[[0, 1]]));
+    let output = test.options("--time 10m --max-requests 1000 --recovery 10s").output();
+
+    let results = json(&latest(out.path()).join("results.json"));
+    assert_eq!(code(output.status), 4, "{results}");
+    assert!(results["reasons"].to_string().contains("was served by n2"), "{results}");
+    let test = json(&latest(out.path()).join("test.json"));
+    assert!(test["timings"]["phases"].to_string().contains("final reads"), "{test}");
+}
+
+#[test]
+fn a_bundled_node_that_hangs_after_the_last_recovery_is_a_violation() {
+    let out = tempfile::tempdir().unwrap();
+    let test = TestRun::new(&out).option("--plan", plan_of_delays(out.path(), &[[0, 1]]));
+    let running = test.options("--nodes 3 --time 10m --max-requests 1500 --recovery 10s").start();
+
+    eventually("the load has long outlasted the fault", || {
+        let history = fs::read_to_string(out.path().join("latest/history.jsonl")).unwrap_or_default();
+        history.split_once("heal-delay").is_some_and(|(_, later)| later.lines().count() > 600)
+    });
+    kill(children_of(running.pid())[0], Signal::SIGSTOP).unwrap();
+
+    let (status, said) = running.wait();
+    let results = json(&latest(out.path()).join("results.json"));
+    assert_eq!(code(status), 1, "{said:#?}");
+    assert_eq!(results["checks"]["recovery"]["anomalies"][0]["type"], "not-recovered", "{results}");
+}
