@@ -175,7 +175,7 @@ pub(crate) struct TestOptions {
     /// Operations per second [default: unlimited]
     ///
     /// With a rate, operations arrive regardless of earlier ones (open loop). Without it, each client waits
-    /// for its previous operation (closed loop). Under a cluster's faults, a reader for each node adds up to 20.
+    /// for its previous operation (closed loop). Under a cluster's faults, each node's reader adds at most 20 more.
     #[arg(long, value_name = "OPS", value_parser = rate)]
     #[arg(help_heading = LOAD)]
     pub(crate) rate: Option<f64>,

@@ -10,9 +10,11 @@ use growler_results::verdict::Crash;
 use growler_workloads::workload::Mode;
 use tokio::task::JoinHandle;
 
-use crate::run::Run;
+use crate::run::{Run, push_once};
 use crate::spec::ClusterFile;
 use crate::target::{FailedHeals, System};
+
+const HEALED_LATER: &str = "a heal failed at first, but no fault is left";
 
 impl Run {
     /// Waits for the last heal and the recovery after it, and notes both.
@@ -41,8 +43,11 @@ impl Run {
             self.note_failed_heals(failed);
         }
 
-        let what = if is_healed_later { "the step that failed" } else { "a fault could not be healed" };
+        let what = if is_healed_later { HEALED_LATER } else { "a fault could not be healed" };
         self.notes.environment.extend(errors.iter().map(|e| format!("{what}: {e}")));
+        if is_healed_later && errors.is_empty() {
+            self.notes.environment.push(HEALED_LATER.to_owned());
+        }
     }
 
     fn note_faults(&mut self, system: &System, report: NemesisReport) {
@@ -86,9 +91,6 @@ impl Run {
             let reason = "it was started again, and then went down, at that time or earlier".to_owned();
             self.notes.crashes.push(Crash { node, at_ns, reason });
         }
-        if failed.unhealed.is_empty() {
-            self.notes.environment.push("a heal failed at first, but no fault is left".to_owned());
-        }
         self.note_unhealed(failed.unhealed);
     }
 
@@ -100,9 +102,10 @@ impl Run {
     }
 
     /// Adds the failures of the environment that are not noted yet.
-    pub(in crate::run) fn note_troubles(&mut self, mut troubles: Vec<String>) {
-        troubles.retain(|trouble| !self.notes.environment.contains(trouble));
-        self.notes.environment.extend(troubles);
+    pub(in crate::run) fn note_troubles(&mut self, troubles: Vec<String>) {
+        for trouble in troubles {
+            push_once(&mut self.notes.environment, trouble);
+        }
     }
 
     /// Whether the final reads are right even if replicas, streams and indexes have not caught up.

@@ -19,7 +19,7 @@ pub(crate) enum Judgement {
     Crash(String),
     /// The node may be down through no fault of its own, which excuses its recoveries.
     Undecided(String),
-    /// The same for a node that is still down, and whose recoveries count.
+    /// The node is still down, perhaps without a crash. Its recoveries are not excused.
     StillDown(String),
     Note(String),
     Expected,
@@ -92,29 +92,25 @@ fn judge(exit: &RemoteExit, around: &[Intervention], deadline: Duration, end: In
         return judgement;
     }
 
+    let faults = during.iter().filter_map(|intervention| intervention.ended_fault());
+    let fault = faults.max_by_key(|(_, ended)| *ended);
     match exit.kind {
-        ExitKind::OfStartedNode => judge_started_node(exit, &during, deadline, end),
-        ExitKind::OfForeignNode if exit.returned.is_none() => Judgement::StillDown(
-            "exited without a fault and stayed down; somebody else had started it".to_owned(),
-        ),
-        ExitKind::OfForeignNode => {
-            Judgement::Note("exited without a fault: it crashed, or somebody else stopped it".to_owned())
-        }
+        ExitKind::OfStartedNode => judge_started_node(exit, fault, deadline, end),
+        ExitKind::OfForeignNode => judge_foreign_node(exit, fault.map(|(name, _)| name)),
         ExitKind::AfterFailedStop => Judgement::Undecided("exited after a stop that had failed".to_owned()),
         ExitKind::WithAgent => Judgement::Undecided("went down with its agent, as in a reboot".to_owned()),
         ExitKind::Unconfirmed => Judgement::Undecided("has no agent that sees its process".to_owned()),
     }
 }
 
-/// Judges an exit that is not explained, of a node that growler has started.
+/// `fault` is the custom fault during which it exited, with its end.
 fn judge_started_node(
     exit: &RemoteExit,
-    during: &[&Intervention],
+    fault: Option<(&str, Instant)>,
     deadline: Duration,
     end: Instant,
 ) -> Judgement {
-    let faults = during.iter().filter_map(|intervention| intervention.ended_fault());
-    let Some((name, ended)) = faults.max_by_key(|(_, ended)| *ended) else {
+    let Some((name, ended)) = fault else {
         return Judgement::Crash("exited although growler had not stopped it".to_owned());
     };
 
@@ -122,6 +118,14 @@ fn judge_started_node(
         return Judgement::StillDown(format!("went down during the fault {name}, and was not back yet"));
     }
     Judgement::Crash(format!("went down during the fault {name}, and was not back within `deadline`"))
+}
+
+fn judge_foreign_node(exit: &RemoteExit, fault: Option<&str>) -> Judgement {
+    let when = fault.map_or("without a fault".to_owned(), |name| format!("during the fault {name}"));
+    match exit.returned {
+        Some(_) => Judgement::Note(format!("exited {when}: it crashed, or somebody else stopped it")),
+        None => Judgement::StillDown(format!("exited {when} and stayed down; somebody else had started it")),
+    }
 }
 
 /// Whether the node did not have to run then.
