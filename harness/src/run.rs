@@ -124,7 +124,7 @@ struct Notes {
     plan: Option<Plan>,
     /// Nodes that died unasked, or did not start again from their own data.
     crashes: Vec<Crash>,
-    /// Becomes a failure of the environment once the crashes are known.
+    /// A failure of the environment, unless the crashes explain it.
     #[serde(skip)]
     late_outage: Option<recovery::LateOutage>,
     /// Whether agents had started all nodes before the load.

@@ -20,6 +20,7 @@ use growler_results::visible::without_secrets;
 
 use self::guard::{Gap, Guard};
 use super::driver::Criteria;
+use super::recovery::late_parts;
 use super::{Run, fail_fast, push_once};
 use crate::judge::{Checks, Loaded, Pace, baseline, sensitivity};
 use crate::spec::{ClusterFile, TestSpec, needs};
@@ -369,17 +370,15 @@ fn lacks_peer_links(spec: &TestSpec, kind: &str) -> Option<&'static str> {
 fn misses(run: &Run) -> Vec<RecoveryMiss> {
     let mut misses = Vec::new();
     for recovery in run.test.timings.recoveries.iter().filter(|r| r.missed()) {
-        for part in &recovery.per {
-            if part.acked_ns.is_none_or(|at| at > recovery.deadline_ns) {
-                misses.push(RecoveryMiss {
-                    healed_ns: recovery.healed_ns,
-                    allowed_ns: recovery.deadline_ns - recovery.healed_ns,
-                    node: part.node.clone(),
-                    partition: part.partition.clone(),
-                    asked: part.asked.clone(),
-                    recovered_ns: part.acked_ns,
-                });
-            }
+        for part in late_parts(recovery) {
+            misses.push(RecoveryMiss {
+                healed_ns: recovery.healed_ns,
+                allowed_ns: recovery.deadline_ns - recovery.healed_ns,
+                node: part.node.clone(),
+                partition: part.partition.clone(),
+                asked: part.asked.clone(),
+                recovered_ns: part.acked_ns,
+            });
         }
     }
     misses

@@ -29,7 +29,11 @@ impl Run {
         self.notes.warnings.extend(system.excused());
 
         if let Some(outage) = self.notes.late_outage.take() {
-            self.notes.environment.extend(outage.into_reason(&self.notes.crashes));
+            if outage.is_explained_by(&self.notes.crashes) {
+                self.notes.warnings.push(outage.reason);
+            } else {
+                self.notes.environment.push(outage.reason);
+            }
         }
     }
 

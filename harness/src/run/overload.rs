@@ -28,7 +28,9 @@ impl Refusals {
     pub(crate) fn headline(&self) -> &'static str {
         match () {
             () if self.are_throttling() => "the endpoint throttles growler",
-            () if self.are_mostly(&[Throttled, TimedOut, ServerError]) => "the endpoint is overloaded",
+            () if self.are_mostly(&[Throttled, TimedOut, ServerError]) => {
+                "the endpoint is overloaded or stuck"
+            }
             () if self.are_mostly(&[MissingTable]) => {
                 "the endpoint has lost growler's table and its acknowledged writes, or the table was deleted"
             }
@@ -64,10 +66,10 @@ mod tests {
         for (counts, headline) in [
             (
                 &[("timeout", 6), ("http-503", 3), ("AccessDeniedException", 8)][..],
-                "the endpoint is overloaded",
+                "the endpoint is overloaded or stuck",
             ),
             (&[("ThrottlingException", 9), ("timeout", 3)], "the endpoint throttles growler"),
-            (&[("http-503", 3), ("RequestLimitExceeded", 3)], "the endpoint is overloaded"),
+            (&[("http-503", 3), ("RequestLimitExceeded", 3)], "the endpoint is overloaded or stuck"),
             (&[("AccessDeniedException", 5), ("timeout", 5)], "the endpoint stopped serving"),
             (&[], "the endpoint stopped serving"),
             (

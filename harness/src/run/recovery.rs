@@ -200,25 +200,24 @@ impl ProbeLimit {
     }
 }
 
-/// Foreign nodes that stopped serving after their last recovery.
+/// Nodes that had recovered from the last fault, and then stopped serving.
 #[derive(Debug, Clone)]
 pub(crate) struct LateOutage {
-    nodes: BTreeSet<String>,
-    reason: String,
+    pub(crate) nodes: BTreeSet<String>,
+    pub(crate) last_heal_ns: u64,
+    pub(crate) reason: String,
 }
 
 impl LateOutage {
-    pub(crate) fn new(probe: Recovery, refusals: &Refusals) -> Self {
-        let is_late = |part: &&PartRecovery| part.acked_ns.is_none_or(|acked| acked > probe.deadline_ns);
-        let nodes = probe.per.iter().filter(is_late).map(|part| part.node.clone()).collect();
-        Self { nodes, reason: unserved(&[probe], refusals) }
+    pub(crate) fn is_explained_by(&self, crashes: &[Crash]) -> bool {
+        let recent = crashes.iter().filter(|crash| crash.at_ns >= self.last_heal_ns);
+        self.nodes.is_subset(&recent.map(|crash| crash.node.clone()).collect())
     }
+}
 
-    /// Why the run cannot pass. None if these crashes explain it.
-    pub(crate) fn into_reason(self, crashes: &[Crash]) -> Option<String> {
-        let is_explained = self.nodes.iter().all(|node| crashes.iter().any(|crash| crash.node == *node));
-        (!is_explained).then_some(self.reason)
-    }
+/// The probes that were not served in time.
+pub(crate) fn late_parts(recovery: &Recovery) -> impl Iterator<Item = &PartRecovery> {
+    recovery.per.iter().filter(|part| part.acked_ns.is_none_or(|acked| acked > recovery.deadline_ns))
 }
 
 /// Describes what an endpoint stopped serving while no fault was active, with its errors.
@@ -249,6 +248,15 @@ mod tests {
     use futures_util::future::{join_all, select};
 
     use super::*;
+
+    #[test]
+    fn only_its_own_crash_since_the_last_heal_explains_a_late_outage() {
+        let outage = LateOutage { nodes: ["n2".to_owned()].into(), last_heal_ns: 5, reason: String::new() };
+        for (node, at_ns, explains) in [("n2", 6, true), ("n2", 4, false), ("n1", 6, false)] {
+            let crash = Crash { node: node.to_owned(), at_ns, reason: String::new() };
+            assert_eq!(outage.is_explained_by(&[crash]), explains, "{node} at {at_ns}");
+        }
+    }
 
     #[tokio::test]
     async fn probes_neither_flood_a_node_nor_wait_for_those_that_keep_failing() {

@@ -32,7 +32,7 @@ fn a_run_does_not_pass_if_an_endpoint_stops_serving_after_the_last_recovery() {
 }
 
 #[test]
-fn a_bundled_node_that_hangs_after_the_last_recovery_is_a_violation() {
+fn a_run_does_not_pass_if_a_bundled_node_hangs_after_the_last_recovery() {
     let out = tempfile::tempdir().unwrap();
     let test = TestRun::new(&out).option("--plan", plan_of_delays(out.path(), &[[0, 1]]));
     let running = test.options("--nodes 3 --time 10m --max-requests 1500 --recovery 10s").start();
@@ -45,6 +45,6 @@ fn a_bundled_node_that_hangs_after_the_last_recovery_is_a_violation() {
 
     let (status, said) = running.wait();
     let results = json(&latest(out.path()).join("results.json"));
-    assert_eq!(code(status), 1, "{said:#?}");
-    assert_eq!(results["checks"]["recovery"]["anomalies"][0]["type"], "not-recovered", "{results}");
+    assert_eq!(code(status), 4, "{said:#?}");
+    assert!(results["reasons"].to_string().contains("no injected fault active"), "{results}");
 }

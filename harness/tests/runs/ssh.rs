@@ -117,9 +117,10 @@ fn a_crash_after_the_last_heal_is_reported_with_its_time() {
 
     let log = exits_with(1, out, "", "--time 45s --rate 20 --concurrency 3 --recovery 2s");
 
-    assert!(!log.contains("stopped serving"), "the crash explains the outage: {log}");
-
     let run = latest(&out.join("runs"));
+    let reasons = support::json(&run.join("results.json"))["reasons"].to_string();
+    assert!(!reasons.contains("no injected fault active"), "the crash explains the outage: {log}");
+
     let crash = support::json(&run.join("test.json"))["end"]["crashed"][0].take();
     assert_eq!(crash["node"], "n3", "{log}");
 

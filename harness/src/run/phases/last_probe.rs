@@ -4,56 +4,70 @@ use growler_results::test_file::Recovery;
 
 use super::Scene;
 use crate::run::Run;
+use crate::run::overload::Refusals;
 use crate::run::recovery::{self, LateOutage};
 
 impl Run {
-    /// Whether the final reads should be made. An endpoint that went away by itself is not a violation: growler did not
-    /// break it.
+    /// Whether the final reads should be made.
     pub(super) async fn still_there(&mut self, scene: &Scene<'_>) -> bool {
-        let Scene { system, probes, .. } = scene;
-        let unbroken = self.test.timings.recoveries.is_empty();
-        if !self.has_missed_recovery() {
-            let probe = self.probe_all(probes).await;
-            if probe.missed() && !unbroken && system.is_foreign() {
-                // The final reads may still show what the faults have lost.
-                self.notes.late_outage = Some(LateOutage::new(probe, &probes.refusals.lock()));
-            } else if probe.missed() {
-                self.test.timings.recoveries.push(probe);
-            }
+        let last_heal_ns = self.test.timings.recoveries.last().map(|recovery| recovery.healed_ns);
+        if self.test.timings.recoveries.iter().any(Recovery::missed) {
+            return self.judge_missed(scene, true).await;
         }
 
-        if !self.has_missed_recovery() {
-            return self.can_end_without(probes);
+        let probe = self.probe_all(scene.probes).await;
+        if !probe.missed() {
+            return self.can_end_without(scene.probes);
         }
-        if !system.is_foreign() {
-            self.notes.warnings.extend(probes.refusals.lock().of_loss());
+        if let Some(last_heal_ns) = last_heal_ns {
+            return self.note_late_outage(scene, probe, last_heal_ns).await;
+        }
+        self.test.timings.recoveries.push(probe);
+        self.judge_missed(scene, false).await
+    }
+
+    /// Returns whether the final reads should be made. An endpoint that went away by itself is not a violation: growler did
+    /// not break it.
+    async fn judge_missed(&mut self, scene: &Scene<'_>, had_faults: bool) -> bool {
+        let refusals = scene.probes.refusals.lock().clone();
+        if !scene.system.is_foreign() {
+            self.notes.warnings.extend(refusals.of_loss());
             return true;
         }
 
-        let gone = system.gone().await;
-        let refusals = probes.refusals.lock().clone();
-        if gone.is_empty() && !unbroken && !refusals.are_throttling() {
+        let gone = scene.system.gone().await;
+        if gone.is_empty() && had_faults && !refusals.are_throttling() {
             return true;
         }
 
         let recoveries = std::mem::take(&mut self.test.timings.recoveries);
         let (missed, kept): (Vec<_>, _) = recoveries.into_iter().partition(Recovery::missed);
         self.test.timings.recoveries = kept;
-        let reason =
-            if gone.is_empty() { recovery::unserved(&missed, &refusals) } else { unreachable(&gone) };
-        self.notes.environment.push(reason);
+        self.notes.environment.push(describe_outage(&gone, &missed, &refusals));
         false
     }
 
-    fn has_missed_recovery(&self) -> bool {
-        self.test.timings.recoveries.iter().any(Recovery::missed)
+    /// Returns whether the final reads can still show what the faults have lost, without blaming the outage on them.
+    async fn note_late_outage(&mut self, scene: &Scene<'_>, probe: Recovery, last_heal_ns: u64) -> bool {
+        let refusals = scene.probes.refusals.lock().clone();
+        let gone = scene.system.gone().await;
+        let nodes = recovery::late_parts(&probe).map(|part| part.node.clone()).collect();
+        let reason = describe_outage(&gone, &[probe], &refusals);
+        self.notes.late_outage = Some(LateOutage { nodes, last_heal_ns, reason });
+
+        let can_read = gone.is_empty() && !refusals.are_throttling() && self.can_read_unhealed();
+        (can_read || !scene.system.is_foreign()) && self.can_end_without(scene.probes)
     }
 }
 
-fn unreachable(endpoints: &[String]) -> String {
+/// `gone` are the endpoints that refuse connections.
+fn describe_outage(gone: &[String], missed: &[Recovery], refusals: &Refusals) -> String {
+    if gone.is_empty() {
+        return recovery::unserved(missed, refusals);
+    }
     format!(
         "the endpoint became unreachable: cannot connect to {}; unless it was stopped, it crashed under this load: see \
          its log",
-        endpoints.join(", ")
+        gone.join(", ")
     )
 }

@@ -70,7 +70,9 @@ impl Fault for Upgrade {
         let Some(node) = self.nodes.pop() else { return Ok(()) };
         if let Err(error) = stage.hold(self.id, &node, Hold::Down).await {
             // It still has its own program, and needs no rollback.
-            stage.release(self.id, &node, Hold::Down).await?;
+            if let Err(also) = stage.release(self.id, &node, Hold::Down).await {
+                tracing::warn!("{also}");
+            }
             return Err(error);
         }
 
