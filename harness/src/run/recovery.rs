@@ -200,18 +200,16 @@ impl ProbeLimit {
     }
 }
 
-/// Nodes that had recovered from the last fault, and then stopped serving.
+/// Nodes that had recovered from the last fault, and were dead after the load.
 #[derive(Debug, Clone)]
 pub(crate) struct LateOutage {
     pub(crate) nodes: BTreeSet<String>,
-    pub(crate) last_heal_ns: u64,
     pub(crate) reason: String,
 }
 
 impl LateOutage {
     pub(crate) fn is_explained_by(&self, crashes: &[Crash]) -> bool {
-        let recent = crashes.iter().filter(|crash| crash.at_ns >= self.last_heal_ns);
-        self.nodes.is_subset(&recent.map(|crash| crash.node.clone()).collect())
+        self.nodes.iter().all(|node| crashes.iter().any(|crash| crash.node == *node))
     }
 }
 
@@ -250,11 +248,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_its_own_crash_since_the_last_heal_explains_a_late_outage() {
-        let outage = LateOutage { nodes: ["n2".to_owned()].into(), last_heal_ns: 5, reason: String::new() };
-        for (node, at_ns, explains) in [("n2", 6, true), ("n2", 4, false), ("n1", 6, false)] {
-            let crash = Crash { node: node.to_owned(), at_ns, reason: String::new() };
-            assert_eq!(outage.is_explained_by(&[crash]), explains, "{node} at {at_ns}");
+    fn only_its_own_crash_explains_a_late_outage() {
+        let outage = LateOutage { nodes: ["n2".to_owned()].into(), reason: String::new() };
+        for (node, explains) in [("n2", true), ("n1", false)] {
+            let crash = Crash { node: node.to_owned(), at_ns: 0, reason: String::new() };
+            assert_eq!(outage.is_explained_by(&[crash]), explains, "{node}");
         }
     }
 

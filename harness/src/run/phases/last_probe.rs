@@ -1,16 +1,19 @@
 //! The probe between the load and the final reads: does every node still serve?
 
+use std::collections::BTreeSet;
+
+use growler_nemesis::cluster::ProcessState;
 use growler_results::test_file::Recovery;
 
 use super::Scene;
 use crate::run::Run;
 use crate::run::overload::Refusals;
 use crate::run::recovery::{self, LateOutage};
+use crate::target::System;
 
 impl Run {
     /// Whether the final reads should be made.
     pub(super) async fn still_there(&mut self, scene: &Scene<'_>) -> bool {
-        let last_heal_ns = self.test.timings.recoveries.last().map(|recovery| recovery.healed_ns);
         if self.test.timings.recoveries.iter().any(Recovery::missed) {
             return self.judge_missed(scene, true).await;
         }
@@ -19,8 +22,8 @@ impl Run {
         if !probe.missed() {
             return self.can_end_without(scene.probes);
         }
-        if let Some(last_heal_ns) = last_heal_ns {
-            return self.note_late_outage(scene, probe, last_heal_ns).await;
+        if !self.test.timings.recoveries.is_empty() {
+            return self.note_late_outage(scene, probe).await;
         }
         self.test.timings.recoveries.push(probe);
         self.judge_missed(scene, false).await
@@ -48,16 +51,24 @@ impl Run {
     }
 
     /// Returns whether the final reads can still show what the faults have lost, without blaming the outage on them.
-    async fn note_late_outage(&mut self, scene: &Scene<'_>, probe: Recovery, last_heal_ns: u64) -> bool {
+    async fn note_late_outage(&mut self, scene: &Scene<'_>, probe: Recovery) -> bool {
         let refusals = scene.probes.refusals.lock().clone();
         let gone = scene.system.gone().await;
-        let nodes = recovery::late_parts(&probe).map(|part| part.node.clone()).collect();
+        let nodes: BTreeSet<_> = recovery::late_parts(&probe).map(|part| part.node.clone()).collect();
         let reason = describe_outage(&gone, &[probe], &refusals);
-        self.notes.late_outage = Some(LateOutage { nodes, last_heal_ns, reason });
 
         let can_read = gone.is_empty() && !refusals.are_throttling() && self.can_read_unhealed();
-        (can_read || !scene.system.is_foreign()) && self.can_end_without(scene.probes)
+        if can_read && nodes.iter().all(|node| is_dead(scene.system, node)) {
+            self.notes.late_outage = Some(LateOutage { nodes, reason });
+        } else {
+            self.notes.environment.push(reason);
+        }
+        can_read && self.can_end_without(scene.probes)
     }
+}
+
+fn is_dead(system: &System, node: &str) -> bool {
+    system.cluster().processes().is_some_and(|processes| processes.state(node) == ProcessState::Dead)
 }
 
 /// `gone` are the endpoints that refuse connections.
