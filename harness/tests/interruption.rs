@@ -11,6 +11,7 @@ use crate::support::{
 };
 
 #[test]
+#[ignore = "long"]
 fn one_interruption_in_each_phase_ends_the_run_in_order() {
     let phases = ["set-up", "warm-up", "main", "recovery", "final reads"];
     for (at, phase) in phases.into_iter().enumerate() {
@@ -37,6 +38,7 @@ fn one_interruption_in_each_phase_ends_the_run_in_order() {
 }
 
 #[test]
+#[ignore = "long"]
 fn two_interruptions_in_a_row_end_it_at_once_and_still_leave_nothing_behind() {
     for phase in ["set-up", "main", "recovery"] {
         let out = tempfile::tempdir().unwrap();
@@ -76,6 +78,7 @@ fn a_killed_harness_leaves_a_history_that_can_be_checked_and_no_process() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_hangup_cleans_up_even_if_it_comes_again() {
     let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
     let test = TestRun::new(&out).endpoint(store.url()).options("--rate 20 --time 10m");
@@ -95,6 +98,7 @@ fn a_hangup_cleans_up_even_if_it_comes_again() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_ignored_hangup_stays_ignored() {
     let out = tempfile::tempdir().unwrap();
     let mut command = Command::new("nohup");

@@ -141,6 +141,7 @@ fn a_violation_of_an_own_model_is_minimised_and_reported() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_run_whose_final_reads_fail_is_no_pass() {
     let outcome = run(&tickets(Bug::Unreadable), &["--recovery", "1s"]).0.unwrap();
     assert_eq!(outcome.verdict(), Verdict::Vacuous, "{outcome}");
@@ -148,6 +149,7 @@ fn a_run_whose_final_reads_fail_is_no_pass() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_report_repeats_a_run_as_it_was_started() {
     let (outcome, _out) = run(&tickets(Bug::None), &[]);
     let summary = std::fs::read_to_string(outcome.unwrap().directory.join("summary.md")).unwrap();
@@ -158,6 +160,7 @@ fn the_report_repeats_a_run_as_it_was_started() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_operation_whose_client_fails_may_have_taken_effect() {
     for (bug, name) in
         [(Bug::Error, "client:reset"), (Bug::Hang, "client:timeout"), (Bug::Panic, "client-bug")]
@@ -172,6 +175,7 @@ fn an_operation_whose_client_fails_may_have_taken_effect() {
 }
 
 #[test]
+#[ignore = "long"]
 fn under_sequential_consistency_a_new_connection_is_a_new_session() {
     let test = Test::new(Memory { bug: Bug::Error, ..Memory::default() });
     let (outcome, _out) = run(&test, &["--workload", "register", "--promise", "sequential"]);
@@ -185,6 +189,7 @@ fn under_sequential_consistency_a_new_connection_is_a_new_session() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_write_that_returns_false_is_not_taken_for_applied() {
     struct Refuses;
     impl Client for Refuses {
@@ -232,6 +237,7 @@ fn what_a_run_cannot_do_is_a_usage_error() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_partition_of_nodes_with_one_port_is_noted_to_cut_only_client_links() {
     const CLUSTER: &str = r#"
 failover = "300ms"

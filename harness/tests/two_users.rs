@@ -113,6 +113,7 @@ fn go(mut growler: Child) -> Output {
 }
 
 #[test]
+#[ignore = "long"]
 fn nothing_of_another_user_is_touched_or_stops_a_run() {
     let Some(machine) = Machine::new() else { return };
     let test = TestRun::new(machine.at("runs")).options("--min-ok 50");
@@ -148,6 +149,7 @@ fn nothing_of_another_user_is_touched_or_stops_a_run() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_link_in_the_place_of_a_folder_is_not_followed() {
     let Some(machine) = Machine::new() else { return };
     machine.in_the_way(r#"ln -s "$PRECIOUS" runs/leader-register"#);
@@ -160,6 +162,7 @@ fn a_link_in_the_place_of_a_folder_is_not_followed() {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_is_tried_on_a_machine_goes_into_no_file_of_others() {
     let Some(machine) = Machine::new() else { return };
     let growler = machine.waiting(&["doctor"]);

@@ -49,6 +49,7 @@ impl Step {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_violation_is_annotated_and_its_artifact_rechecks() {
     let job = tempfile::tempdir().unwrap();
     let growler = env!("CARGO_BIN_EXE_growler");
@@ -66,6 +67,7 @@ fn a_violation_is_annotated_and_its_artifact_rechecks() {
 }
 
 #[test]
+#[ignore = "long"]
 fn arguments_stay_whole_and_output_stays_within_githubs_limits() {
     let job = tempfile::tempdir().unwrap();
     let (script, flood) = (job.path().join("script"), job.path().join("flood"));
@@ -102,6 +104,7 @@ fn a_step_that_would_test_nothing_fails() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_updated_baseline_is_uploaded() {
     let job = tempfile::tempdir().unwrap();
     let command = "test --workload cas-register --bug condition-ignored --nodes 1 --faults none --max-requests 400 --min-ok 1";

@@ -134,11 +134,13 @@ async fn a_fault_ends_when_the_driver_the_agent_or_the_watchdog_does() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn the_agent_heals_when_its_driver_is_silent() {
     outlast_lease(false).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn the_watchdog_heals_when_its_agent_hangs() {
     outlast_lease(true).await;
 }
@@ -172,6 +174,7 @@ async fn outlast_lease(is_frozen: bool) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn a_slow_kill_command_dies_with_its_agent() {
     let host = Host::new();
     let mut config = host.config(PATIENCE);
@@ -189,6 +192,7 @@ async fn a_slow_kill_command_dies_with_its_agent() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn the_watchdog_repeats_a_heal_that_fails() {
     let host = Host::new();
     let node = host.start(PATIENCE).await;
@@ -204,6 +208,7 @@ async fn the_watchdog_repeats_a_heal_that_fails() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn clean_heals_after_both_were_killed_and_fails_if_it_cannot_ask() {
     let host = Host::new();
     let node = host.start(PATIENCE).await;
@@ -227,6 +232,7 @@ async fn clean_heals_after_both_were_killed_and_fails_if_it_cannot_ask() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn a_second_run_is_kept_off_the_node_under_any_name() {
     let host = Host::new();
     let first = host.start(PATIENCE).await;
@@ -254,6 +260,7 @@ async fn the_agent_refuses_a_node_that_contains_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn the_log_arrives_after_a_login_banner() {
     let host = Host::new();
     let mut config = host.config(PATIENCE);
@@ -265,6 +272,7 @@ async fn the_log_arrives_after_a_login_banner() {
 }
 
 #[test]
+#[ignore = "long"]
 fn doctor_names_what_a_host_lacks_and_tears_nothing_down() {
     let shared_state = format!("mkdir -m 777 state; exec {AGENT}");
     let cases = [
@@ -287,6 +295,7 @@ fn doctor_names_what_a_host_lacks_and_tears_nothing_down() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_run_survives_its_agent_and_records_when_the_fault_ended() {
     let host = Host::new();
     let store = Store::single_node(host.0.path(), &[]);
@@ -351,6 +360,7 @@ fn a_wrong_file_is_rejected_before_any_agent_starts() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn a_node_is_restarted_although_pid_fails_while_it_is_down() {
     let host = Host::new();
     host.start(PATIENCE).await.close().await;

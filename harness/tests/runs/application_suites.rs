@@ -68,6 +68,7 @@ fn run(command: &mut Command, project: &Path, expected: i32) -> (Value, String) 
 }
 
 #[test]
+#[ignore = "long"]
 fn a_moto_suite_gets_advice_and_passes_its_clean_run_with_the_recipe() {
     if !has("moto", "moto, pytest") {
         return;
@@ -90,6 +91,7 @@ fn a_moto_suite_gets_advice_and_passes_its_clean_run_with_the_recipe() {
 }
 
 #[test]
+#[ignore = "long"]
 fn other_services_keep_the_endpoints_of_the_profile() {
     if !has("boto3", "boto3") {
         return;
@@ -114,6 +116,7 @@ fn other_services_keep_the_endpoints_of_the_profile() {
 }
 
 #[test]
+#[ignore = "long"]
 fn every_report_shows_a_failed_tests_message_and_frames_without_secrets() {
     let project = tempfile::tempdir().unwrap();
     let report = r#"<testsuite><testcase name="adds"><failure message="sold twice &lt;script&gt; s3cr3t&amp;token">

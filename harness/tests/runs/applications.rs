@@ -87,6 +87,7 @@ fn causes(file: &Value) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_program_that_relies_only_on_the_documentation_passes_every_deviation() {
     let Some(project) = Project::new() else { return };
     let file = project.test_program(&[], "careful", 0);
@@ -101,6 +102,7 @@ fn a_program_that_relies_only_on_the_documentation_passes_every_deviation() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_stored_command_loses_its_whole_password_and_nothing_else() {
     let Some(project) = Project::new() else { return };
     let mut command = project.growler(&["app", "--", "echo", "pytest", "--password", "Q7&m 'Zx81"]);
@@ -150,6 +152,7 @@ fn a_finding_names_its_request_and_test_and_replays() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_allowed_finding_is_reported_and_passes() {
     let Some(project) = Project::new() else { return };
     for (allowed, expected) in [("ambiguous-write:PutItem:items", 0), ("ambiguous-write:PutItem:others", 1)] {
@@ -160,6 +163,7 @@ fn an_allowed_finding_is_reported_and_passes() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_request_that_is_mistaken_for_a_retry_is_tried_again() {
     let Some(project) = Project::new() else { return };
     let file = project.test_program(&["--deviations", "transient-error"], "mishandles_its_second_read", 1);
@@ -168,6 +172,7 @@ fn a_request_that_is_mistaken_for_a_retry_is_tried_again() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_command_that_hangs_has_failed() {
     let Some(project) = Project::new() else { return };
     let options =
@@ -177,6 +182,7 @@ fn a_command_that_hangs_has_failed() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_command_that_fails_without_deviations_is_flaky() {
     let Some(project) = Project::new() else { return };
     let file = project.test_program(&[], "fails_after_its_first_run", 2);
@@ -187,6 +193,7 @@ fn a_command_that_fails_without_deviations_is_flaky() {
 }
 
 #[test]
+#[ignore = "long"]
 fn nothing_lags_unless_it_is_asked_to() {
     let Some(project) = Project::new() else { return };
     project.test_program(&["--deviations", "transient-error"], "reads_its_writes", 0);
@@ -195,6 +202,7 @@ fn nothing_lags_unless_it_is_asked_to() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_reader_of_one_shard_misses_the_records_of_its_children() {
     let Some(project) = Project::new() else { return };
     let file = project.test_program(&["--deviations", "shard-rollover"], "follows_one_shard", 1);
@@ -202,6 +210,7 @@ fn a_reader_of_one_shard_misses_the_records_of_its_children() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_filtered_search_gets_empty_pages_with_real_cursors() {
     let Some(project) = Project::new() else { return };
     let options = ["--deviations", "short-page"];
@@ -210,6 +219,7 @@ fn a_filtered_search_gets_empty_pages_with_real_cursors() {
 }
 
 #[test]
+#[ignore = "long"]
 fn each_documented_behaviour_fails_a_program_that_ignores_it() {
     let Some(project) = Project::new() else { return };
     for (kind, program, effect) in [
@@ -226,6 +236,7 @@ fn each_documented_behaviour_fails_a_program_that_ignores_it() {
 }
 
 #[test]
+#[ignore = "long"]
 fn two_ambiguous_writes_do_not_cancel_out() {
     let Some(project) = Project::new() else { return };
     for program in ["counts_up_and_down", "transfers"] {
@@ -235,6 +246,7 @@ fn two_ambiguous_writes_do_not_cancel_out() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_item_with_random_optional_attributes_has_one_shape() {
     let Some(project) = Project::new() else { return };
     let file = project.test_program(&["--deviations", "ambiguous-write"], "has_optional_attributes", 1);
@@ -242,6 +254,7 @@ fn an_item_with_random_optional_attributes_has_one_shape() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_set_up_and_a_table_that_was_awaited_are_ready_under_all_kinds() {
     let Some(project) = Project::new() else { return };
     let options =
@@ -250,6 +263,7 @@ fn the_set_up_and_a_table_that_was_awaited_are_ready_under_all_kinds() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_baseline_accepts_its_findings_and_their_tests_until_they_pass() {
     let Some(project) = Project::new() else { return };
     let path = project.path().join("known.json");
@@ -273,6 +287,7 @@ fn a_baseline_accepts_its_findings_and_their_tests_until_they_pass() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_random_table_is_allowed_by_its_prefix() {
     let Some(project) = Project::new() else { return };
     let options = ["--deviations", "ambiguous-write", "--allow", "ambiguous-write:PutItem:t-*"];
@@ -280,6 +295,7 @@ fn a_random_table_is_allowed_by_its_prefix() {
 }
 
 #[test]
+#[ignore = "long"]
 fn late_ttl_applies_to_a_table_of_the_set_up() {
     let Some(project) = Project::new() else { return };
     let options = ["--deviations", "late-ttl", "--set-up", "python3 programs.py create_with_ttl"];
@@ -289,6 +305,7 @@ fn late_ttl_applies_to_a_table_of_the_set_up() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_clean_run_must_pass_and_send_requests() {
     let Some(project) = Project::new() else { return };
     let (file, output) =
@@ -318,6 +335,7 @@ fn the_clean_run_must_pass_and_send_requests() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_command_gets_the_port_and_none_of_the_users_credentials() {
     let Some(project) = Project::new() else { return };
     let port = free_ports(1).to_string();
@@ -333,6 +351,7 @@ fn the_command_gets_the_port_and_none_of_the_users_credentials() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_commands_processes_end_with_growler() {
     let Some(project) = Project::new() else { return };
     for signal in [Signal::SIGINT, Signal::SIGKILL] {
@@ -350,6 +369,7 @@ fn the_commands_processes_end_with_growler() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_store_deviates_at_random_as_its_seed_decides() {
     let statuses = |seed: &str| {
         let store = Store::start(&["--deviations", "transient-error", "--seed", seed]);
@@ -366,6 +386,7 @@ fn a_store_deviates_at_random_as_its_seed_decides() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_example_has_one_bug_of_each_default_kind_and_its_fix_has_none() {
     let Some(project) = Project::new() else { return };
     if !Command::new("python3").args(["-c", "import boto3"]).stderr(Stdio::null()).status().unwrap().success()

@@ -54,6 +54,7 @@ fn a_mistyped_table_or_an_unreachable_server_is_not_a_missing_feature() {
 }
 
 #[test]
+#[ignore = "long"]
 fn denied_access_is_neither_a_missing_feature_nor_a_note() {
     let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
     // An optional parameter, a needed call, an optional call and a transaction.
@@ -90,6 +91,7 @@ fn a_missing_feature_passes_only_beside_a_tested_guarantee() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_server_that_deletes_no_expired_item_is_waited_for_as_long_as_the_user_says() {
     let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
     let url = answering(store.url(), "UpdateTimeToLive", 200, "{}");
@@ -99,6 +101,7 @@ fn a_server_that_deletes_no_expired_item_is_waited_for_as_long_as_the_user_says(
 }
 
 #[test]
+#[ignore = "long"]
 fn a_sweep_that_precedes_the_load_is_checked() {
     let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
     // An item whose expiry time was extended is gone after the first sweep. The items of the load are unharmed.
@@ -112,6 +115,7 @@ fn a_sweep_that_precedes_the_load_is_checked() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_ignored_remove_fails_the_audit_and_breaks_neither_locks_nor_indexes() {
     let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
     let url = intercepting(store.url(), |request| request.contains("REMOVE "), 200, "{}");
@@ -129,6 +133,7 @@ fn an_ignored_remove_fails_the_audit_and_breaks_neither_locks_nor_indexes() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_summary_that_cannot_be_written_changes_every_output() {
     let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
     let url = rejecting(&store, &[".Transact"], "UnknownOperationException");
@@ -142,6 +147,7 @@ fn a_summary_that_cannot_be_written_changes_every_output() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_guarantee_of_the_baseline_must_be_offered_until_an_update_removes_it() {
     let store = Store::start(&["--nodes", "1"]);
     let out = tempfile::tempdir().unwrap();

@@ -187,6 +187,7 @@ fn a_stale_read_is_a_violation_and_json_is_all_there_is_on_standard_output() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_check_that_runs_out_of_time_is_unknown_and_no_pass() {
     // A violation counts as soon as it is found, so it comes after much else.
     let writes = (0..50_000)
@@ -210,6 +211,7 @@ fn a_check_that_runs_out_of_time_is_unknown_and_no_pass() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_full_disk_under_the_run_folder_is_an_environment_error_and_keeps_what_was_recorded() {
     let probe = std::process::Command::new("unshare").args(["-rm", "true"]).status();
     if !probe.is_ok_and(|s| s.success()) {

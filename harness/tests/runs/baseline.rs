@@ -62,6 +62,7 @@ fn forget_violation(record: &mut Value) -> String {
 }
 
 #[test]
+#[ignore = "long"]
 fn recorded_cases_outlast_the_time_and_every_report_names_the_new_one() {
     let directory = tempfile::tempdir().unwrap();
     let here = directory.path();
@@ -102,6 +103,7 @@ fn recorded_cases_outlast_the_time_and_every_report_names_the_new_one() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_audit_is_the_baseline_of_the_next() {
     let directory = tempfile::tempdir().unwrap();
     let here = directory.path();
@@ -129,6 +131,7 @@ fn an_audit_is_the_baseline_of_the_next() {
 }
 
 #[test]
+#[ignore = "long"]
 fn parallel_rows_update_one_file_except_those_that_must_fail() {
     let directory = tempfile::tempdir().unwrap();
     let here = directory.path();
@@ -168,6 +171,7 @@ fn parallel_rows_update_one_file_except_those_that_must_fail() {
 }
 
 #[test]
+#[ignore = "long"]
 fn mistakes_and_runs_that_cannot_be_trusted_write_nothing() {
     let directory = tempfile::tempdir().unwrap();
     let here = directory.path();
@@ -204,6 +208,7 @@ fn mistakes_and_runs_that_cannot_be_trusted_write_nothing() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_whole_sweep_can_be_stored_in_few_patterns() {
     let mut record = Record::default();
     record.recorded.extend(growler_workloads::internal::sweep_ids().map(str::to_owned));
@@ -214,6 +219,7 @@ fn the_whole_sweep_can_be_stored_in_few_patterns() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_lost_server_leaves_suspects_which_the_next_update_runs_alone() {
     let directory = tempfile::tempdir().unwrap();
     let here = directory.path();
@@ -250,6 +256,7 @@ fn a_lost_server_leaves_suspects_which_the_next_update_runs_alone() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_case_is_not_blamed_for_an_iterator_that_an_earlier_one_broke() {
     let mut record = Record::default();
     let ids = growler_workloads::internal::sweep_ids().map(str::to_owned);
@@ -282,6 +289,7 @@ fn polled_table(line: &str) -> Option<String> {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_select_that_leaves_its_partition_fails_only_the_case_that_fills_another() {
     let directory = tempfile::tempdir().unwrap();
     let store = Store::start(&["--nodes", "1"]);

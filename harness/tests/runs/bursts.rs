@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use crate::support::{TestRun, code, json, latest, stderr, stdout};
 
 #[test]
+#[ignore = "long"]
 fn bursts_wait_at_a_paused_node_follow_a_restart_and_keep_to_the_rate() {
     let out = tempfile::tempdir().unwrap();
     let faults = json!({ "main_start_ns": 0, "faults": [

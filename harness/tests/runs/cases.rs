@@ -224,6 +224,7 @@ fn every_file_is_a_case() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_handwritten_plan_needs_no_seed() {
     let output = run(&["test", "--dry-run", "--plan", folder().join(PLAN).to_str().unwrap()]);
     assert_eq!(code(output.status), 0, "{}", stderr(&output));
@@ -243,6 +244,7 @@ fn who_reads_what_was_there_at_first_is_told_how_to_say_it() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_value_that_nobody_wrote_is_confirmed_with_the_read_alone() {
     for case in CASES.iter().filter(|case| case.file.starts_with("unverified_")) {
         let (_, results, _) = check(case);
@@ -262,6 +264,7 @@ fn a_stale_read_names_only_operations_that_make_the_point() {
 }
 
 #[test]
+#[ignore = "long"]
 fn where_values_repeat_a_certificate_is_a_handful_and_costs_no_more_than_some_checks() {
     for case in CASES.iter().filter(|case| case.file.starts_with("stale_read_in_")) {
         let (_, results, _) = check(case);

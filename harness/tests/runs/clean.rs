@@ -53,6 +53,7 @@ fn cleaned_with_code(expected: i32, url: &str, watch: &str) -> String {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_run_that_may_not_delete_its_tables_passes_and_says_what_it_left() {
     let store = Store::start(&["--nodes", "1"]);
     let url = denying(store.url());
@@ -114,6 +115,7 @@ fn only_what_runs_left_that_are_over_is_deleted_and_only_when_that_is_wanted() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_run_whose_clock_is_wrong_is_alive_if_its_mark_changes() {
     let store = Store::start(&["--nodes", "1"]);
     let (alive, over) = ("growler-20200101T000000000Z-canary", "growler-20200102T000000000Z-canary");
@@ -146,6 +148,7 @@ fn a_run_whose_clock_is_wrong_is_alive_if_its_mark_changes() {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_the_server_says_to_be_young_is_kept_whatever_its_name_says() {
     let store = Store::start(&["--nodes", "1"]);
     make(&store, "growler-20200101T000000000Z-register");
@@ -163,6 +166,7 @@ fn what_the_server_says_to_be_young_is_kept_whatever_its_name_says() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_mark_that_is_no_number_tells_nothing_so_the_tables_are_kept() {
     let store = Store::start(&["--nodes", "1"]);
     let canary = "growler-20200101T000000000Z-canary";
@@ -182,6 +186,7 @@ fn without_an_endpoint_it_says_one_line_for_each_thing() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_run_marks_itself_as_alive() {
     let store = Store::start(&["--nodes", "1"]);
     let out = tempfile::tempdir().unwrap();

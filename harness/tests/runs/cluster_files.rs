@@ -104,6 +104,7 @@ fn files_with(directory: &Path, text: &str) -> Vec<PathBuf> {
 }
 
 #[test]
+#[ignore = "long"]
 fn variables_reach_the_commands_and_are_replayed() {
     let cluster = Cluster::new("", VARS);
     cluster.test(0, "--faults none --time 2s --var mode=very~fast --var sync=false");
@@ -147,6 +148,7 @@ fn a_wrong_variable_or_pattern_is_a_usage_error() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_secret_variable_is_not_stored_and_a_replay_asks_for_it() {
     let fault =
         "[faults.f]\nbegin = 'echo {{ vars.db_password }} | tee got; false'\nend = ':'\nproof = 'false'";
@@ -162,6 +164,7 @@ fn a_secret_variable_is_not_stored_and_a_replay_asks_for_it() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_secret_variable_that_the_client_prints_is_not_stored() {
     let model = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/register_model.py");
     for workload in ["set", &format!("custom --model-command python3~{model}~honest")] {
@@ -176,6 +179,7 @@ fn a_secret_variable_that_the_client_prints_is_not_stored() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_audit_takes_the_last_value_of_a_variable() {
     let cluster = Cluster::new("", "");
     fs::write(cluster.path("c.toml"), format!("[vars]\nsize = 1\n{NODES}")).unwrap();
@@ -183,6 +187,7 @@ fn an_audit_takes_the_last_value_of_a_variable() {
 }
 
 #[test]
+#[ignore = "long"]
 fn corruption_hits_only_the_listed_files() {
     if is_skipped(&["fuse"]) {
         return;
@@ -196,6 +201,7 @@ fn corruption_hits_only_the_listed_files() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_suite_varies_a_variable() {
     let cluster = Cluster::new("", VARS);
     let suite = "name = 's'\nparallel = 1\nseeds = [1]\n[defaults]\ncluster = 'c.toml'\nworkload = 'set'\nfaults = 'none'\n\
@@ -212,6 +218,7 @@ fn a_suite_varies_a_variable() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_failed_after_start_ends_the_run() {
     let cluster = Cluster::new("", "after-start = 'echo no quorum; false'\ntear-down = 'touch done'");
     let said = cluster.test(4, "--faults none");
@@ -220,6 +227,7 @@ fn a_failed_after_start_ends_the_run() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_interrupted_set_up_is_torn_down() {
     for command in ["test", "doctor"] {
         let cluster = Cluster::new("", "set-up = 'touch begun; sleep 2'\ntear-down = 'touch done'");
@@ -270,6 +278,7 @@ fn a_custom_fault_hits_the_nodes_that_it_records() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_random_plan_spreads_a_custom_fault_over_the_nodes() {
     let cluster = Cluster::new("", MARK);
     cluster.test(0, "--faults custom --fault-window 200ms --time 5s --seed 1");
@@ -282,6 +291,7 @@ fn a_random_plan_spreads_a_custom_fault_over_the_nodes() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_fault_waits_for_a_log_line() {
     let cluster = Cluster::new("", MARK);
     let after = |line: Value| json!({"fault": "pause", "targets": ["n3"], "detail": {"after_log": line}});
@@ -337,6 +347,7 @@ fn doctor_starts_the_client() {
 }
 
 #[test]
+#[ignore = "long"]
 fn doctor_starts_a_client_that_knows_only_the_custom_workload() {
     let cluster = Cluster::new("", "");
     let client = r#"read -r init; case $init in *'"custom"'*) ;; *) exit 1 ;; esac
@@ -349,6 +360,7 @@ fn doctor_starts_a_client_that_knows_only_the_custom_workload() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_fault_that_outlasts_its_end_is_reported_until_it_is_healed() {
     let fault = "deadline = '5s'\n[faults.f]\nbegin = 'echo {{ duration }} >on'\nend = ': undo'\nproof = 'test -e on'";
     let cluster = Cluster::new("", fault);

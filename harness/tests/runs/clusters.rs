@@ -88,6 +88,7 @@ fn passes(file: &Path, out: &TempDir, more: &[&str]) -> serde_json::Value {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_cluster_of_processes_is_broken_and_judged_as_the_bundled_store_is() {
     let example = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/clusters/growler.toml");
     let out = tempfile::tempdir().unwrap();
@@ -97,6 +98,7 @@ fn a_cluster_of_processes_is_broken_and_judged_as_the_bundled_store_is() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_node_is_ready_when_its_log_says_so_since_it_was_started() {
     let example = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/clusters/growler.toml");
     let text = fs::read_to_string(example).unwrap();
@@ -116,6 +118,7 @@ fn a_node_is_ready_when_its_log_says_so_since_it_was_started() {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_a_command_says_is_not_believed() {
     let lies = [
         ("true", "succeeded, but only is running"),
@@ -140,6 +143,7 @@ fn what_a_command_says_is_not_believed() {
 
 /// systemd says `active` of a process that is stopped.
 #[test]
+#[ignore = "long"]
 fn a_pause_that_no_status_shows_ends_all_the_same() {
     let there = Elsewhere::new();
     there.is_there_before();
@@ -186,6 +190,7 @@ fn a_mistake_in_the_file_is_told_with_its_line_before_anything_starts() {
 
 /// One node after the other goes on with another version, on the same data, and back: here the same program again.
 #[test]
+#[ignore = "long"]
 fn nodes_are_upgraded_one_after_the_other() {
     let example = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/clusters/growler.toml");
     let text = fs::read_to_string(example).unwrap();
@@ -202,6 +207,7 @@ fn nodes_are_upgraded_one_after_the_other() {
 
 /// Somebody else's alarm ends the run, and nothing stays broken.
 #[test]
+#[ignore = "long"]
 fn a_run_ends_when_the_cluster_s_own_condition_says_so() {
     let there = Elsewhere::new();
     let file = there.file(KILL, "halt-when = 'grep alarm alarms'");
@@ -216,6 +222,7 @@ fn a_run_ends_when_the_cluster_s_own_condition_says_so() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_suite_passes_on_the_warnings_of_its_runs() {
     let there = Elsewhere::new();
     let file = there.file(KILL, "[faults.sign]\nbegin = 'false'\nend = 'true'\nproof = 'false'");

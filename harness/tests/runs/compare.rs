@@ -105,6 +105,7 @@ fn runs_of_an_earlier_release_are_compared_by_their_histories() {
 }
 
 #[test]
+#[ignore = "long"]
 fn two_suites_of_one_file_have_the_same_settings() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("suite.toml");

@@ -148,6 +148,7 @@ fn store() -> Store {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_run_outlives_expiries_in_set_up_load_and_tear_down_and_keeps_no_secret() {
     let (store, home) = (store(), Home::new());
     let gateway = Gateway::start(&store, |token, operation, uses| match token {
@@ -176,6 +177,7 @@ fn a_run_outlives_expiries_in_set_up_load_and_tear_down_and_keeps_no_secret() {
 }
 
 #[test]
+#[ignore = "long"]
 fn credentials_that_cannot_be_refreshed_end_the_run_without_blaming_the_system() {
     let store = store();
     let keys = [
@@ -221,6 +223,7 @@ fn a_missing_or_failing_cli_is_a_usage_error_before_anything_is_sent() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_credential_process_outranks_old_keys_with_any_cli_or_none() {
     let (store, home) = (store(), Home::new());
     let keys = json!({"Version": 1, "AccessKeyId": "ProcessKey", "SecretAccessKey": "p", "SessionToken": "HushSessionToken7"});
@@ -257,6 +260,7 @@ fn refusing_server() -> (String, Arc<Mutex<Vec<String>>>) {
 }
 
 #[test]
+#[ignore = "long"]
 fn variables_alone_never_make_a_local_run_leave_its_target() {
     let (store, home, (elsewhere, requests)) = (store(), Home::new(), refusing_server());
     let probe = format!("halt-when = {{ url = '{}/growler/status', line = ['never'] }}", store.url());
@@ -281,6 +285,7 @@ fn variables_alone_never_make_a_local_run_leave_its_target() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_remote_endpoint_is_reached_through_the_proxy_also_under_faults() {
     let (home, (proxy, requests)) = (Home::new(), refusing_server());
     let mut test = home.test(
@@ -299,6 +304,7 @@ fn a_remote_endpoint_is_reached_through_the_proxy_also_under_faults() {
 }
 
 #[test]
+#[ignore = "long"]
 fn streams_are_read_from_the_streams_endpoint_which_is_guarded_like_any_other() {
     let (store, home) = (store(), Home::new());
     let [tables, streams] = [(); 2].map(|()| Gateway::start(&store, |_, _, _| false));

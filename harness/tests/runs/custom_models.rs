@@ -83,6 +83,7 @@ fn draw_history(key: u64, rng: &mut ChaCha8Rng, lines: &mut Vec<String>) {
 
 /// Each key is a history. `ORACLE_TIMES=50` makes 100,000.
 #[test]
+#[ignore = "long"]
 fn a_register_as_a_custom_model_gives_the_verdicts_of_the_built_in_one() {
     const KEYS: u64 = 1_000;
     for seed in 0..2 * times() {
@@ -120,6 +121,7 @@ fn a_model_may_have_several_next_states_and_integers_of_any_size() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_eventual_operation_keeps_its_effect_and_loses_its_result() {
     let place = tempdir().unwrap();
     for (eventual, read, expected) in [("write", "2", 0), ("write", "1", 1), ("read", "1", 0)] {
@@ -132,6 +134,7 @@ fn an_eventual_operation_keeps_its_effect_and_loses_its_result() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_model_that_misbehaves_gives_an_error_and_no_verdict() {
     let place = tempdir().unwrap();
     let habits = [
@@ -175,6 +178,7 @@ fn check_concurrent_writes(habit: &str, length: usize) -> (i32, String) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_batch_may_exceed_both_pipes_and_be_answered_in_any_order() {
     for (habit, length) in [("honest", 70_000), ("reverses", 1)] {
         let (code, said) = check_concurrent_writes(habit, length);
@@ -183,6 +187,7 @@ fn a_batch_may_exceed_both_pipes_and_be_answered_in_any_order() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_model_that_cannot_take_a_batch_gets_one_request_at_a_time() {
     let (code, said) = check_concurrent_writes("serial", 1);
     assert!(code == 0 && said.contains("one request at a time"), "{said}");
@@ -190,12 +195,14 @@ fn a_model_that_cannot_take_a_batch_gets_one_request_at_a_time() {
 
 /// The first batch, of four writes, fits into one read of 4,096 bytes. Later ones do not.
 #[test]
+#[ignore = "long"]
 fn a_model_that_takes_only_small_batches_gets_one_request_at_a_time() {
     let (code, said) = check_concurrent_writes("short-reads", 300);
     assert!(code == 0 && said.contains("one request at a time"), "{said}");
 }
 
 #[test]
+#[ignore = "long"]
 fn a_wrong_answer_in_the_largest_batch_is_not_retried() {
     let place = tempdir().unwrap();
     // Only the repetition at the end asks for this read in a batch.
@@ -206,6 +213,7 @@ fn a_wrong_answer_in_the_largest_batch_is_not_retried() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_fault_within_a_batch_gives_an_error_and_no_verdict() {
     for (habit, why) in [
         ("exits", "exited (exit status: 3) at"),
@@ -219,6 +227,7 @@ fn a_fault_within_a_batch_gives_an_error_and_no_verdict() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_model_ends_with_growler() {
     for signal in [Signal::SIGKILL, Signal::SIGINT] {
         let place = tempdir().unwrap();
@@ -249,6 +258,7 @@ fn fenced_log() -> String {
 const CALM: [&str; 2] = ["--check-time", "90s"];
 
 #[test]
+#[ignore = "long"]
 fn a_correct_log_passes_and_its_stored_command_runs_only_when_given_again() {
     let out = tempdir().unwrap();
     let trace = out.path().join("ran");
@@ -270,6 +280,7 @@ fn a_correct_log_passes_and_its_stored_command_runs_only_when_given_again() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_log_that_ignores_its_fences_gives_a_short_counterexample() {
     let out = tempdir().unwrap();
     // Fences go to another log. The example's own bug needs load after a restart, which a busy machine may not leave time for.
@@ -284,6 +295,7 @@ fn a_log_that_ignores_its_fences_gives_a_short_counterexample() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_run_whose_model_crashes_can_be_checked_with_a_corrected_one() {
     let out = tempdir().unwrap();
     let crashing =
@@ -295,6 +307,7 @@ fn a_run_whose_model_crashes_can_be_checked_with_a_corrected_one() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_slow_model_counts_towards_the_time_for_checking() {
     let out = tempdir().unwrap();
     let delay = r#"while read -r line; do sleep 1; echo "$line"; done"#;

@@ -54,6 +54,7 @@ fn a_suite_and_an_audit_are_checked_run_by_run() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_check_of_a_suite_has_its_own_notes_and_names_another_model() {
     let directory = tempfile::tempdir().unwrap();
     let home = directory.path();
@@ -75,6 +76,7 @@ fn the_check_of_a_suite_has_its_own_notes_and_names_another_model() {
 }
 
 #[test]
+#[ignore = "long"]
 fn no_output_replaces_a_file_of_any_kind_of_directory() {
     let directory = unpack("7994766", "app");
     let home = directory.path();
@@ -99,6 +101,7 @@ fn no_output_replaces_a_file_of_any_kind_of_directory() {
 }
 
 #[test]
+#[ignore = "long"]
 fn neither_a_report_nor_a_rebuilt_one_quotes_a_secret_that_a_node_logged() {
     const CLUSTER: &str = r#"
 [nodes.n1]

@@ -33,6 +33,7 @@ fn run_fault(fault: &str, targets: &Value) -> Option<(i32, String)> {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_corrupted_node_may_refuse_to_start_and_the_run_says_so() {
     let Some((code, said)) = run_fault("corrupt", &json!(["n1"])) else { return };
     assert_eq!(code, 0, "{said}");
@@ -44,6 +45,7 @@ fn a_corrupted_node_may_refuse_to_start_and_the_run_says_so() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_node_that_does_not_start_after_a_power_loss_is_a_finding() {
     let Some((code, said)) = run_fault("power-loss", &json!(["n1"])) else { return };
     assert!(code == 1 && said.contains("no recovery after a power loss"), "{said}");

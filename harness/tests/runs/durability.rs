@@ -92,6 +92,7 @@ fn a_first_power_loss_keeps_exactly_what_was_synced() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_mmap_example_loses_writes_unless_it_calls_msync() {
     if is_skipped(&["fuse"]) {
         return;
@@ -106,6 +107,7 @@ fn the_mmap_example_loses_writes_unless_it_calls_msync() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_verdict_says_that_a_power_loss_discarded_nothing() {
     if is_skipped(&["fuse"]) {
         return;

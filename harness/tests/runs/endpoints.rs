@@ -23,6 +23,7 @@ fn test(url: &str, out: &Path, more: &[&str]) -> Output {
 }
 
 #[test]
+#[ignore = "long"]
 fn tables_carry_the_runs_id_and_are_removed_also_after_ctrl_c_in_each_phase() {
     let store = Store::start(&["--nodes", "1"]);
     for (phase, faults) in [
@@ -86,6 +87,7 @@ fn assert_is_summary(summary: &str) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_pass_prints_a_summary_and_the_details_on_request() {
     let (_copy, folder) = recorded_run("cas-register");
     assert_is_summary(&stdout(&run(&["check", folder.to_str().unwrap()])));
@@ -94,6 +96,7 @@ fn a_pass_prints_a_summary_and_the_details_on_request() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_bank_is_refused_by_name_where_there_are_no_transactions() {
     let store = Store::start(&["--store", "quorum"]);
     let out = tempfile::tempdir().unwrap();
@@ -106,6 +109,7 @@ fn the_bank_is_refused_by_name_where_there_are_no_transactions() {
 }
 
 #[test]
+#[ignore = "long"]
 fn carts_are_refused_by_name_where_no_versions_are_kept() {
     let store = Store::start(&["--nodes", "1"]);
     let out = tempfile::tempdir().unwrap();
@@ -118,6 +122,7 @@ fn carts_are_refused_by_name_where_no_versions_are_kept() {
 }
 
 #[test]
+#[ignore = "long"]
 fn faults_that_the_target_cannot_take_are_skipped_and_told_where_that_is_asked_for() {
     let store = Store::start(&["--nodes", "1"]);
     let out = tempfile::tempdir().unwrap();
@@ -129,6 +134,7 @@ fn faults_that_the_target_cannot_take_are_skipped_and_told_where_that_is_asked_f
 }
 
 #[test]
+#[ignore = "long"]
 fn an_endpoint_that_goes_away_is_no_violation_whether_or_not_faults_were_in_force() {
     for faults in ["none", "partition"] {
         let store = Store::start(&["--nodes", "1"]);
@@ -158,6 +164,7 @@ pub(super) fn plan_of_delays(directory: &Path, seconds: &[[u64; 2]]) -> PathBuf 
 }
 
 #[test]
+#[ignore = "long"]
 fn a_spent_cap_ends_the_load_and_says_nothing_against_the_endpoint() {
     let store = Store::start(&["--nodes", "1"]);
     // Delays, in seconds of the main phase. The cap is spent during the first, and long before the second.
@@ -236,6 +243,7 @@ fn answer(
 }
 
 #[test]
+#[ignore = "long"]
 fn a_table_that_is_made_after_the_user_interrupted_is_removed_too() {
     let slow = Slow::start(Duration::from_millis(500));
     let out = tempfile::tempdir().unwrap();
@@ -248,6 +256,7 @@ fn a_table_that_is_made_after_the_user_interrupted_is_removed_too() {
 }
 
 #[test]
+#[ignore = "long"]
 fn nobody_at_an_endpoint_is_told_at_once_with_and_without_a_proxy_between() {
     let url = format!("http://{}", reserve_address());
     for faults in ["none", "partition"] {

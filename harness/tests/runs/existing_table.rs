@@ -56,6 +56,7 @@ fn a_run_leaves_the_table_as_it_was_and_makes_none() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_table_that_does_not_fit_is_refused_with_what_is_needed() {
     let store = Store::start(&["--nodes", "1"]);
     make(&store, "plain", &[("pk", "HASH")]);
@@ -79,6 +80,7 @@ fn a_table_that_does_not_fit_is_refused_with_what_is_needed() {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_killed_runs_left_in_a_table_is_found_and_removed() {
     let store = Store::start(&["--nodes", "1"]);
     make(&store, "lent", &[("pk", "HASH"), ("sk", "RANGE")]);

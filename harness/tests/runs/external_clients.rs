@@ -80,6 +80,7 @@ fn files(directory: &Path) -> Vec<PathBuf> {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_correct_client_passes_every_workload() {
     for workload in WORKLOADS {
         let place = Place::new();
@@ -109,6 +110,7 @@ fn a_correct_client_passes_every_workload() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_client_that_loses_writes_is_caught_in_every_workload() {
     for workload in WORKLOADS {
         let place = Place::new();
@@ -125,6 +127,7 @@ fn a_client_that_loses_writes_is_caught_in_every_workload() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_misbehaving_client_is_restarted_and_reported_without_its_secrets() {
     for (habit, error, what) in [
         ("crash", "client-exit", "exit status: 3"),
@@ -166,6 +169,7 @@ fn a_misbehaving_client_is_restarted_and_reported_without_its_secrets() {
 }
 
 #[test]
+#[ignore = "long"]
 fn one_successful_response_without_a_possible_value_prevents_a_pass() {
     for (habit, workload, expected, why) in [
         ("wrong-type", "register", 1, "phantom-value"),
@@ -180,6 +184,7 @@ fn one_successful_response_without_a_possible_value_prevents_a_pass() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_client_that_cannot_serve_ends_the_run() {
     let place = Place::new();
     for (client, more, expected, why) in [
@@ -199,6 +204,7 @@ fn a_client_that_cannot_serve_ends_the_run() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_broken_client_is_not_blamed_on_the_store() {
     let place = Place::new();
     let test = TestRun::new(&place.out).option("--client", place.client("garbage-from-load"));
@@ -232,6 +238,7 @@ fn what_needs_growlers_own_client_is_refused() {
 }
 
 #[test]
+#[ignore = "long"]
 fn clients_end_with_growler() {
     // The wrappers leave the process group.
     let cases = [

@@ -83,6 +83,7 @@ fn replicas(habit: &str, cut: Option<&str>, options: &str) -> Ran {
 }
 
 #[test]
+#[ignore = "long"]
 fn readers_find_the_stale_reads_of_a_node_whose_worker_waits_for_a_write() {
     let ran = replicas("", Some("cut"), "--rate 50");
     assert!(
@@ -112,6 +113,7 @@ fn readers_find_the_stale_reads_of_a_node_whose_worker_waits_for_a_write() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_node_that_no_read_reached_is_noted() {
     let ran = replicas("no-load-on-n1", Some("harmless"), "");
     assert!(ran.said.contains("no read reached n1 during its fault (custom cut at"), "{}", ran.said);
@@ -119,6 +121,7 @@ fn a_node_that_no_read_reached_is_noted() {
 }
 
 #[test]
+#[ignore = "long"]
 fn each_session_has_its_own_processes_and_client_from_its_first_operation_on() {
     let ran = replicas("sessions", None, "--fail-fast");
     assert_eq!(ran.code, 0, "{}", ran.said);
@@ -144,6 +147,7 @@ fn each_session_has_its_own_processes_and_client_from_its_first_operation_on() {
 }
 
 #[test]
+#[ignore = "long"]
 fn workers_with_sessions_stay_at_their_node_during_its_outage() {
     let home = tempfile::tempdir().unwrap();
     let plan = plan(&home, "pause", &json!({}));
@@ -157,12 +161,14 @@ fn workers_with_sessions_stay_at_their_node_during_its_outage() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_session_in_only_some_responses_is_reported() {
     let ran = replicas("late-session", None, "");
     assert!(ran.said.contains("either every `ok` has a `session`, or none"), "{}", ran.said);
 }
 
 #[test]
+#[ignore = "long"]
 fn only_a_certain_conflict_counts_as_served() {
     for (habit, is_served) in [("conflict", true), ("uncertain-conflict", false), ("busy", false)] {
         let ran = replicas(habit, None, "");
@@ -180,6 +186,7 @@ fn counters(habit: &str, mishaps: &[&str]) -> Ran {
 }
 
 #[test]
+#[ignore = "long"]
 fn request_faults_reach_an_external_client_and_keep_its_history_true() {
     let mishaps = ["answer-lost", "late", "twice", "error", "throttled"];
     let ran = counters("", &mishaps);
@@ -198,6 +205,7 @@ fn request_faults_reach_an_external_client_and_keep_its_history_true() {
 }
 
 #[test]
+#[ignore = "long"]
 fn request_faults_expose_a_client_that_retries() {
     for mishap in ["answer-lost", "late"] {
         let ran = counters("retry", &[mishap]);

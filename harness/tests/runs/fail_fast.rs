@@ -54,6 +54,7 @@ fn a_planted_bug_ends_the_run_early_and_the_whole_check_proves_it() {
 }
 
 #[test]
+#[ignore = "long"]
 fn transactions_and_counters_are_watched_by_their_own_checks() {
     for (bug, workload) in [("token-seen-late", "list-append"), ("add-not-atomic", "counter")] {
         let out = tempfile::tempdir().unwrap();
@@ -68,6 +69,7 @@ fn transactions_and_counters_are_watched_by_their_own_checks() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_honest_run_is_not_touched() {
     let out = tempfile::tempdir().unwrap();
     let output = fail_fast(out.path(), &["--time", "4s"]).unthrottled().output();

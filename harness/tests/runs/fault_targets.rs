@@ -42,6 +42,7 @@ fn planned(fault: &str) -> Value {
 }
 
 #[test]
+#[ignore = "long"]
 fn each_fault_hits_the_node_that_the_plan_records() {
     if is_skipped(&["fuse", "vdso"]) {
         return;

@@ -4,6 +4,7 @@
 use crate::support::{TestRun, code, json, latest, run, stderr, stdout};
 
 #[test]
+#[ignore = "long"]
 fn requests_go_wrong_and_what_is_told_meanwhile_stands_beside_it() {
     let out = tempfile::tempdir().unwrap();
     let options = "--seed 2 --faults request --workload bank --time 10s --rate 50 --min-ok 50";
@@ -70,6 +71,7 @@ fn a_write_that_arrives_twice_is_two_operations() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_sequence_of_faults_is_asked_for_by_its_name() {
     let dry = run(&["test", "--dry-run", "-v", "--plan", "swizzle-clog", "--time", "20s"]);
     assert!(code(dry.status) == 0 && stdout(&dry).matches("partition of n").count() >= 3, "{}", stdout(&dry));

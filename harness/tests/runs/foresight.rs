@@ -8,6 +8,7 @@ use crate::support::{code, run, stderr, stdout};
 const NOBODY: &str = "http://127.0.0.1:1";
 
 #[test]
+#[ignore = "long"]
 fn an_endpoint_is_asked_which_workloads_it_can_run() {
     let store = Store::start(&["--nodes", "1"]);
     let finished = run(&["doctor", "--endpoint", store.url()]);
@@ -59,6 +60,7 @@ fn with(command: &str, options: &str) -> String {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_plan_that_is_too_small_is_told_the_least_that_would_do() {
     for (command, expected) in [
         ("test --workload cas-register --rate 10", "--rate --time"),
@@ -88,6 +90,7 @@ fn a_plan_that_is_too_small_is_told_the_least_that_would_do() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_audit_and_a_watch_print_their_policy_and_no_value_that_was_not_given() {
     let audit = stdout(&run(&["audit", "--endpoint", NOBODY, "--rate", "300", "--dry-run"]));
     assert!(audit.contains("(limited by --rate)") && audit.contains("table/growler-*"), "{audit}");
@@ -106,6 +109,7 @@ fn an_audit_and_a_watch_print_their_policy_and_no_value_that_was_not_given() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_rate_too_low_for_contention_needs_none() {
     for command in ["test --workload item --rate 50", "test --rate 20 --allow-remote", "audit"] {
         assert_eq!(advice(command).0, "", "{command}");
@@ -113,6 +117,7 @@ fn a_rate_too_low_for_contention_needs_none() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_run_that_is_too_small_says_so_first_and_passes_with_the_advised_cap() {
     let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
     let test = "test --seed 1 --time 5m --timeout 30s --max-requests 300";

@@ -60,6 +60,7 @@ const CAS: &[&str] = &["--workload", "cas-register"];
 const EVENTUAL: &[&str] = &["--promise", "eventual"];
 
 #[test]
+#[ignore = "long"]
 fn a_server_without_a_bad_habit_passes() {
     for (versions, more) in [(false, &[][..]), (false, CAS), (false, EVENTUAL), (true, EVENTUAL)] {
         must_pass(&Hostile::start(Habit::Honest, versions), more, "--min-exposure");
@@ -68,6 +69,7 @@ fn a_server_without_a_bad_habit_passes() {
 
 /// A register that is not there is `{}` here, which is no item without a value.
 #[test]
+#[ignore = "long"]
 fn odd_shapes_that_can_only_mean_one_thing_are_told_and_judged_as_that() {
     for more in [&[][..], CAS] {
         let (code, results) = outcome(Habit::WritesOddly, false, more);
@@ -85,6 +87,7 @@ fn odd_shapes_that_can_only_mean_one_thing_are_told_and_judged_as_that() {
 
 /// What was refused is no outcome, and so many refusals leave nothing proven. The table stands wherever a verdict does.
 #[test]
+#[ignore = "long"]
 fn refusals_under_load_are_told_by_reason_and_prove_nothing() {
     let server = Hostile::start(Habit::KnowsNoConditionsOf("UpdateItem", Since::Load), false);
     let out = tempfile::tempdir().unwrap();
@@ -107,12 +110,14 @@ fn refusals_under_load_are_told_by_reason_and_prove_nothing() {
 }
 
 #[test]
+#[ignore = "long"]
 fn who_answers_with_a_web_page_is_told_once_with_its_beginning() {
     must_end(Habit::WebPage, false, &[], &[4], "Welcome to your new router");
 }
 
 /// One that has too much to do is there: it did not go away.
 #[test]
+#[ignore = "long"]
 fn a_server_that_cannot_keep_up_is_told_as_that_with_what_its_answers_were() {
     let after = Duration::from_secs(1);
     let unavailable = Habit::RefusesAllAfter(after, 503, "ServiceUnavailable");
@@ -138,6 +143,7 @@ fn a_server_that_cannot_keep_up_is_told_as_that_with_what_its_answers_were() {
 }
 
 #[test]
+#[ignore = "long"]
 fn reads_that_are_refused_after_a_while_are_no_pass() {
     let refuses = Habit::RefusesReadsAfter(Duration::from_secs(2));
     must_end(refuses, false, &[], &[4], "stopped serving");
@@ -146,6 +152,7 @@ fn reads_that_are_refused_after_a_while_are_no_pass() {
 }
 
 #[test]
+#[ignore = "long"]
 fn final_reads_that_are_refused_leave_a_run_without_meaning() {
     for more in [&[][..], EVENTUAL] {
         must_end(Habit::RefusesFinalReads, false, more, &[2, 3], "final read");
@@ -159,6 +166,7 @@ fn a_mirror_that_stores_nothing_is_found() {
 }
 
 #[test]
+#[ignore = "long"]
 fn values_that_nobody_wrote_and_versions_of_other_writes_are_found() {
     must_end(Habit::RandomReads, false, EVENTUAL, &[1], "phantom-value");
     must_end(Habit::RandomReads, true, EVENTUAL, &[1], "phantom-value");
@@ -166,12 +174,14 @@ fn values_that_nobody_wrote_and_versions_of_other_writes_are_found() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_server_that_shows_the_first_value_for_ever_is_found() {
     must_find(Habit::ShowsTheFirst, &[], &["stale-read", "lost-write", "resurrected"]);
     must_end(Habit::ShowsTheFirst, false, EVENTUAL, &[1], "lost-write");
 }
 
 #[test]
+#[ignore = "long"]
 fn conditions_that_are_always_refused_or_never_looked_at_are_found() {
     must_end(Habit::RefusesConditions, false, CAS, &[1], "condition-failed-though-it-held");
     let (code, results) = outcome(Habit::IgnoresConditions, false, CAS);
@@ -183,6 +193,7 @@ fn conditions_that_are_always_refused_or_never_looked_at_are_found() {
 
 /// Who allows what is known of a server is told of the rest: that it is right, or that nothing is known of it.
 #[test]
+#[ignore = "long"]
 fn what_is_allowed_hides_nothing_and_proves_nothing() {
     let stale = ["--allow", "stale-image"];
     let sensitivity = |results: &Value| results["sensitivity"]["stale-read"].as_f64().unwrap();
@@ -201,6 +212,7 @@ fn what_is_allowed_hides_nothing_and_proves_nothing() {
 }
 
 #[test]
+#[ignore = "long"]
 fn writes_that_are_dropped_and_deletes_that_are_undone_are_found() {
     // An old value returns. The name depends on which operations meet it, and on what overlaps them.
     let old_value = [
@@ -222,12 +234,14 @@ fn writes_that_are_dropped_and_deletes_that_are_undone_are_found() {
 }
 
 #[test]
+#[ignore = "long"]
 fn answers_that_are_none_leave_a_run_without_meaning() {
     must_end(Habit::AnswersGarbage, false, &[], &[3, 4], "read");
 }
 
 /// Half of all answers is an error: slow, and harmless, if what is answered is right.
 #[test]
+#[ignore = "long"]
 fn a_server_that_fails_every_second_time_is_judged_by_what_it_answers() {
     let (code, results) = outcome(Habit::FailsEverySecond, false, &[]);
     assert!([0, 3, 4].contains(&code), "{results:#}");
@@ -236,6 +250,7 @@ fn a_server_that_fails_every_second_time_is_judged_by_what_it_answers() {
 
 /// What the tries before the load find out is judged, or told: nothing of it goes by in silence.
 #[test]
+#[ignore = "long"]
 fn wrong_old_images_are_findings_and_missing_ones_are_told() {
     for habit in [Habit::ReturnsNewImages, Habit::ReturnsStaleImages] {
         for more in [&[][..], CAS] {
@@ -259,6 +274,7 @@ fn wrong_old_images_are_findings_and_missing_ones_are_told() {
 
 /// Another try would end the same, so that it is a mistake of usage, with the server's own reason.
 #[test]
+#[ignore = "long"]
 fn a_server_that_refuses_conditions_from_the_start_cannot_run_a_workload_that_needs_them() {
     for operation in ["PutItem", "UpdateItem", "DeleteItem"] {
         let refuses = Habit::KnowsNoConditionsOf(operation, Since::Ever);

@@ -51,11 +51,13 @@ fn wrong(command: &str, cases: &[Case]) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "long"]
 fn histories_that_are_made_to_do_harm_do_none() {
     assert_eq!(wrong("check", HISTORIES), [""; 0]);
 }
 
 #[test]
+#[ignore = "long"]
 fn folders_of_runs_that_are_made_to_do_harm_do_none() {
     assert_eq!(wrong("check", RUNS), [""; 0]);
     // What a report cannot use it does without, and says so.
@@ -64,11 +66,13 @@ fn folders_of_runs_that_are_made_to_do_harm_do_none() {
 }
 
 #[test]
+#[ignore = "long"]
 fn suites_that_are_made_to_do_harm_do_none() {
     assert_eq!(wrong("suite", SUITES), [""; 0]);
 }
 
 #[test]
+#[ignore = "long"]
 fn there_are_many_of_them_and_an_honest_history_passes_within_the_same_bounds() {
     assert!(HISTORIES.len() + RUNS.len() + SUITES.len() >= 60);
     let folder = tempfile::tempdir().unwrap();

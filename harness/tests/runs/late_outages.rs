@@ -11,6 +11,7 @@ use crate::support::store::Store;
 use crate::support::{TestRun, children_of, code, eventually, http, json, latest};
 
 #[test]
+#[ignore = "long"]
 fn a_run_does_not_pass_if_an_endpoint_stops_serving_after_the_last_recovery() {
     let store = Store::start(&["--nodes", "1"]);
     let requests = AtomicU32::new(0);
@@ -32,6 +33,7 @@ fn a_run_does_not_pass_if_an_endpoint_stops_serving_after_the_last_recovery() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_run_does_not_pass_if_a_bundled_node_hangs_after_the_last_recovery() {
     let out = tempfile::tempdir().unwrap();
     let test = TestRun::new(&out).option("--plan", plan_of_delays(out.path(), &[[0, 1]]));

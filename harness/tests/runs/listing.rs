@@ -20,6 +20,7 @@ fn recorded(release: &str) -> TempDir {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_runs_of_every_release_are_listed_with_their_verdicts() {
     let schema =
         Schema::read(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/schemas/runs.schema.json"));

@@ -19,6 +19,7 @@ fn test(run: TestRun) -> (i32, Value) {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_main_job_passes_with_evidence_of_every_fault_and_can_be_judged_again() {
     let out = tempfile::tempdir().unwrap();
     let default_test = TestRun::new(&out).without("--nodes --faults --rate --min-sensitivity");
@@ -84,6 +85,7 @@ fn a_planted_bug_is_a_violation_with_a_certificate_and_an_expected_one_is_not() 
 }
 
 #[test]
+#[ignore = "long"]
 fn the_bundled_store_agrees_with_the_reference_model() {
     for (workload, check) in [("api", "api"), ("api-concurrent", "linearizable")] {
         let out = tempfile::tempdir().unwrap();
@@ -102,6 +104,7 @@ fn the_bundled_store_agrees_with_the_reference_model() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_run_that_proves_nothing_is_vacuous() {
     let out = tempfile::tempdir().unwrap();
     let (exit, verdict) = test(TestRun::new(&out).options("--min-ok 1000000"));
@@ -110,6 +113,7 @@ fn a_run_that_proves_nothing_is_vacuous() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_run_that_would_have_shown_too_little_is_vacuous() {
     let out = tempfile::tempdir().unwrap();
     let (exit, verdict) = test(TestRun::new(&out).options("--time 3s --keys 4").without("--min-sensitivity"));
@@ -134,6 +138,7 @@ fn a_run_that_would_have_shown_too_little_is_vacuous() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_run_in_which_too_little_raced_is_vacuous_and_one_client_is_not_asked_to() {
     let out = tempfile::tempdir().unwrap();
     let closed_loop = TestRun::new(&out).unthrottled().without("--min-exposure");

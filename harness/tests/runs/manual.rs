@@ -54,6 +54,7 @@ fn run(script: &str, patience: &str) -> (tempfile::TempDir, String) {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_commands_of_the_readme_do_what_it_says() {
     let (directory, printed) = run(&script("README.md"), "--seed 1");
     assert!(printed.lines().count() <= 45 && printed.contains("partition"), "{printed}");
@@ -62,6 +63,7 @@ fn the_commands_of_the_readme_do_what_it_says() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_commands_of_the_tutorial_do_what_it_says() {
     let mut script = script("docs/guides/tutorial.md");
     let suite = "time = \"3s\"\nmin-ok = 1\nmin-exposure = 0\nmin-sensitivity = 0\ntimeout = \"30s\"";

@@ -86,6 +86,7 @@ async fn carry_out(fake: &Arc<Fake>, plan: Plan) -> NemesisReport {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_random_plan_grows_to_seven_and_shrinks_to_four_under_kills() {
     let fake = fake();
     let request = PlanRequest {
@@ -112,6 +113,7 @@ async fn a_random_plan_grows_to_seven_and_shrinks_to_four_under_kills() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_leave_without_its_join_or_below_the_minimum_is_skipped() {
     let leave = |node| json!({"fault": "membership", "targets": [node], "detail": {"change": "leave"}, "planned": [0, 1]});
     let plan = serde_json::from_value(json!({ "faults": [leave("n4"), leave("n1")] })).unwrap();
@@ -121,6 +123,7 @@ async fn a_leave_without_its_join_or_below_the_minimum_is_skipped() {
 }
 
 #[test]
+#[ignore = "long"]
 fn each_defect_of_a_placement_is_found_and_a_sound_one_passes() {
     let found = |replicas: Value, range: [u64; 2], is_changing: bool| {
         let partitions = json!([

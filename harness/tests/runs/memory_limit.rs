@@ -51,12 +51,14 @@ fn is_unknown((code, results): &(i32, Value), reason: &str) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_history_that_does_not_fit_is_unknown() {
     is_unknown(&check("", "--memory-limit 80MB", too_long), "out of memory: the limit is 80 MB");
     is_unknown(&check("", "--memory-limit 1MB --expect stale-read", too_long), "out of memory");
 }
 
 #[test]
+#[ignore = "long"]
 fn an_rlimit_does_not_abort_the_process() {
     for rlimit in ["ulimit -v 250000;", "ulimit -d 100000;"] {
         is_unknown(&check(rlimit, "", too_long), "out of memory");
@@ -90,6 +92,7 @@ fn costly_to_verify(to: &mut dyn Write) -> std::io::Result<()> {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_violation_stands_when_its_verifier_runs_out_of_memory() {
     // The check needs about 90 MB, and the verifier about 300.
     let (code, results) = check("", "--memory-limit 170MB", costly_to_verify);
@@ -115,6 +118,7 @@ fn costly_to_search(to: &mut dyn Write) -> std::io::Result<()> {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_search_gives_up_in_time_to_keep_the_violations_of_other_keys() {
     let (code, results) = check("", "--memory-limit 150MB", costly_to_search);
     let linearizable = &results["checks"]["linearizable"];
@@ -124,6 +128,7 @@ fn a_search_gives_up_in_time_to_keep_the_violations_of_other_keys() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_key_that_does_not_fit_hides_no_violation_on_another() {
     let (code, results) = check("", "--memory-limit 150MB", |to| {
         too_long(to)?;

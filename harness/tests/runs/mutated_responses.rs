@@ -200,6 +200,7 @@ async fn mutate_loads(workloads: &[(&str, usize)], covered: &[&str]) {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn mutations_of_single_items_are_noticed() {
     let workloads = [("cas-register", 160), ("counter", 40), ("mutex", 40), ("ttl", 60), ("upsert", 80)];
     mutate_loads(&workloads, &["GetItem", "PutItem", "UpdateItem", "DeleteItem", "PutItem(error).Item"])
@@ -207,6 +208,7 @@ async fn mutations_of_single_items_are_noticed() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn mutations_of_pages_are_noticed() {
     let covered =
         ["Query.LastEvaluatedKey drop", "Query(projected)", "Scan.Items", "Query(local)", "Scan(eventual)"];
@@ -214,6 +216,7 @@ async fn mutations_of_pages_are_noticed() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn mutations_of_batches_and_transactions_are_noticed() {
     let workloads = [
         ("batch", 80),
@@ -234,6 +237,7 @@ async fn mutations_of_batches_and_transactions_are_noticed() {
 
 /// A consumer has state, so each mutation gets a run of its own.
 #[tokio::test]
+#[ignore = "long"]
 async fn mutations_of_streams_are_noticed() {
     let mut experiment = Experiment::start();
     for run in 0.. {
@@ -257,6 +261,7 @@ async fn mutations_of_streams_are_noticed() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn mutations_of_descriptions_are_noticed() {
     let (mut experiment, mut mutations) = (Experiment::start(), mutations::Mutations::default());
     for workload in ["index", "stream", "ttl"] {

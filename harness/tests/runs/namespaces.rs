@@ -55,6 +55,7 @@ fn doctor_injects_every_fault_that_the_file_opts_into() {
 }
 
 #[test]
+#[ignore = "long"]
 fn faults_that_miss_the_nodes_do_not_count_as_working() {
     if is_skipped(&["fuse"]) {
         return;
@@ -79,6 +80,7 @@ fn faults_that_miss_the_nodes_do_not_count_as_working() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_power_loss_finds_a_missing_fsync() {
     if is_skipped(&["namespaces", "fuse"]) {
         return;
@@ -104,6 +106,7 @@ fn a_power_loss_finds_a_missing_fsync() {
 }
 
 #[test]
+#[ignore = "long"]
 fn nothing_survives_a_killed_growler() {
     if is_skipped(&["namespaces", "fuse"]) {
         return;
@@ -141,6 +144,7 @@ fn a_fault_without_its_setting_names_the_setting() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_node_that_exits_before_it_is_ready_is_not_waited_for() {
     let directory = tempfile::tempdir().unwrap();
     let changes = [

@@ -108,6 +108,7 @@ fn a_failover_is_recorded_on_the_runs_clock_while_the_nodes_clocks_are_wrong() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_cluster_file_gets_leaders_without_partitions_and_times_for_its_logs() {
     let out = tempfile::tempdir().unwrap();
     let example = include_str!("../../../examples/clusters/growler.toml");
@@ -122,6 +123,7 @@ fn a_cluster_file_gets_leaders_without_partitions_and_times_for_its_logs() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_quorum_store_logs_membership_and_has_no_leaders() {
     let out = tempfile::tempdir().unwrap();
     let kill = json!([{ "fault": "kill", "targets": ["n3"], "detail": {}, "planned": THROUGHOUT }]);

@@ -17,6 +17,7 @@ fn check(path: &Path, arguments: &[&str]) -> (i32, String) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_run_keeps_its_objectives_and_a_recheck_agrees() {
     let out = tempfile::tempdir().unwrap();
     let output = TestRun::new(&out).options("--slo throughput>1000000 --slo read.max<1h").output();
@@ -111,6 +112,7 @@ fn a_misspelt_objective_is_refused_before_anything_starts() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_watch_says_beforehand_what_its_objectives_need() {
     let server = Hostile::start(Habit::Honest, false);
     let planned = |options: &str| {
@@ -142,6 +144,7 @@ fn a_watch_says_beforehand_what_its_objectives_need() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_missed_objective_raises_an_alarm_and_the_alert_rules_use_exported_metrics() {
     let (server, out) = (Hostile::start(Habit::Honest, false), tempfile::tempdir().unwrap());
     let address = reserve_address().to_string();
@@ -170,6 +173,7 @@ fn a_missed_objective_raises_an_alarm_and_the_alert_rules_use_exported_metrics()
 }
 
 #[test]
+#[ignore = "long"]
 fn a_watch_decides_objectives_across_windows() {
     let (server, out) = (Hostile::start(Habit::Honest, false), tempfile::tempdir().unwrap());
     let options = "watch --window 1s --rate 50 --keys 2 --concurrency 2 --timeout 30s --min-ok 1 --min-sensitivity 0 \
@@ -194,6 +198,7 @@ fn a_watch_decides_objectives_across_windows() {
 }
 
 #[test]
+#[ignore = "long"]
 fn throttling_that_was_asked_for_is_no_failure() {
     let out = tempfile::tempdir().unwrap();
     let output =

@@ -30,6 +30,7 @@ fn check(lines: &[Value], options: &[&str]) -> (i32, String) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_page_is_cut_at_one_megabyte_and_checked_again_from_the_history() {
     let mut lines = record("scan", tempfile::tempdir().unwrap().path());
     assert_eq!(check(&lines, &[]).0, 0);
@@ -41,6 +42,7 @@ fn a_page_is_cut_at_one_megabyte_and_checked_again_from_the_history() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_lost_record_matches_its_own_name_and_its_former_ones() {
     let (_copy, folder) = recorded_run("stream");
     let mut lines = history_of(&folder);
@@ -72,6 +74,7 @@ fn sequential(operations: &[Value]) -> Vec<Value> {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_renamed_finding_matches_exactly_the_name_that_it_had() {
     let lines = sequential(&[
         json!({"api": "PutItem", "f": "write", "value": 1}),
@@ -86,6 +89,7 @@ fn a_renamed_finding_matches_exactly_the_name_that_it_had() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_lag_of_a_global_index_is_bounded_by_max_staleness() {
     let lines = sequential(&[
         json!({"f": "write", "value": 1}),

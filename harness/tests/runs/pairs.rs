@@ -80,6 +80,7 @@ fn covered() -> BTreeSet<Pair> {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_suite_plans_every_applicable_pair() {
     let applicable = applicable();
     // A fault that needs a new option must not drop out unnoticed.

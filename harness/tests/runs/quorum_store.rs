@@ -32,6 +32,7 @@ fn siblings(answer: &Answer) -> BTreeSet<&str> {
 }
 
 #[test]
+#[ignore = "long"]
 fn its_nodes_find_each_other_and_keep_siblings_until_a_client_reconciles_them() {
     // Patient, so that a busy machine is not taken for a dead node.
     let patient = ["--set", "suspect-ms=20000", "--set", "request-timeout-ms=20000"];

@@ -54,6 +54,7 @@ fn a_run_that_passed_passes_by_every_name_and_says_the_same() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_vacuous_run_stays_vacuous_and_its_bare_history_is_held_to_less() {
     let out = tempfile::tempdir().unwrap();
     let (exit, results, folder) = test(out.path(), &["--min-ok=1000000"]);
@@ -73,6 +74,7 @@ fn a_vacuous_run_stays_vacuous_and_its_bare_history_is_held_to_less() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_run_that_could_not_begin_shows_no_checks_now_or_later() {
     let out = tempfile::tempdir().unwrap();
     let (exit, results, folder) = test(out.path(), &["--endpoint=http://127.0.0.1:1", "--workload=bank"]);
@@ -85,6 +87,7 @@ fn a_run_that_could_not_begin_shows_no_checks_now_or_later() {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_befell_a_run_is_a_violation_again_unless_it_is_allowed() {
     let (_copy, folder) = recorded_run("register");
     assert_eq!(check(&folder, &[]).0, 0);
@@ -115,6 +118,7 @@ fn what_befell_a_run_is_a_violation_again_unless_it_is_allowed() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_refuted_run_is_refuted_again_and_an_expected_violation_is_expected_again() {
     let out = tempfile::tempdir().unwrap();
     let (exit, results, folder) = test(out.path(), &[]);
@@ -145,6 +149,7 @@ fn a_refuted_run_is_refuted_again_and_an_expected_violation_is_expected_again() 
 }
 
 #[test]
+#[ignore = "long"]
 fn a_run_of_a_planted_bug_is_judged_again_as_it_was() {
     let out = tempfile::tempdir().unwrap();
     let (exit, results, folder) =

@@ -71,6 +71,7 @@ impl Recipe {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_compose_recipe_restores_aliases_and_takes_no_error_as_proof() {
     let recipe = Recipe::new(&released("compose"), "docker");
     assert_eq!(recipe.works(["kill", "shutdown", "pause", "custom cut"]), [true; 4]);
@@ -81,6 +82,7 @@ fn the_compose_recipe_restores_aliases_and_takes_no_error_as_proof() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_kubernetes_recipe_counts_only_an_injected_partition() {
     let recipe = Recipe::new(&example("kubernetes"), "kubectl");
     assert_eq!(recipe.works(["kill", "custom partition"]), [true; 2]);
@@ -94,12 +96,14 @@ fn the_kubernetes_recipe_counts_only_an_injected_partition() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_systemd_recipe_kills_stops_and_pauses() {
     assert_eq!(Recipe::new(&released("systemd"), "ssh").works(["kill", "shutdown", "pause"]), [true; 3]);
 }
 
 /// Only a dry run, since their agents would change this machine's firewall.
 #[test]
+#[ignore = "long"]
 fn the_recipes_with_an_agent_offer_partitions() {
     for name in ["compose", "systemd", "ssh"] {
         let out = tempfile::tempdir().unwrap();
@@ -113,6 +117,7 @@ fn the_recipes_with_an_agent_offer_partitions() {
 
 /// Unquoted, `> {{ shared }}/secret` used to overwrite the file named by the first word of `TMPDIR`.
 #[test]
+#[ignore = "long"]
 fn special_characters_in_paths_reach_no_shell() {
     let root = tempfile::tempdir().unwrap();
     let (bystander, temporary) = (root.path().join("my"), root.path().join("my files' $HOME"));

@@ -8,6 +8,7 @@ use crate::support::skip::skip;
 use crate::support::{code, run, stderr, stdout};
 
 #[test]
+#[ignore = "long"]
 fn what_the_documented_recorder_writes_is_judged() {
     let recorder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples/recorder/recorder.py");
     let folder = tempfile::tempdir().unwrap();

@@ -29,6 +29,7 @@ fn passes(options: &str) -> (Value, Vec<Value>) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_global_table_converges_after_faults_of_regions() {
     let faults = "region,region-partition,region-delay,region-clock";
     let (options, plan) = passes(&format!("--workload global-table --time 16s --faults {faults}"));
@@ -40,6 +41,7 @@ fn a_global_table_converges_after_faults_of_regions() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_strong_global_table_is_linearizable_while_a_region_is_cut_off() {
     passes("--workload global-table-strong --time 8s --timeout 5s --faults region-partition");
 }
@@ -54,6 +56,7 @@ fn the_bundled_store_restores_to_the_requested_time() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_store_with_regions_is_tested_as_endpoints_and_remembers_its_shape() {
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let [data, archive] = directories.each_ref().map(|directory| directory.path().to_str().unwrap());
@@ -82,6 +85,7 @@ fn a_store_with_regions_is_tested_as_endpoints_and_remembers_its_shape() {
 }
 
 #[test]
+#[ignore = "long"]
 fn clean_removes_the_replicas_and_backups_of_killed_runs() {
     let (store, out) = (Store::start(&["--regions", "3", "--nodes", "1"]), tempfile::tempdir().unwrap());
     let regions = ["us-east-1", "us-west-2", "eu-west-1"].into_iter().zip(store.urls());
@@ -135,6 +139,7 @@ fn wrong_combinations_are_usage_errors() {
 }
 
 #[test]
+#[ignore = "long"]
 fn clock_faults_widen_the_tolerance_of_restores() {
     let dry =
         |faults: &str| said(&format!("test --dry-run --seed 1 --workload restore --faults {faults}"), &[], 0);

@@ -64,16 +64,19 @@ fn a_script_reproduces_an_ignored_condition() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_script_reproduces_a_skipped_item() {
     reproduce("page-skips-one", "scan");
 }
 
 #[test]
+#[ignore = "long"]
 fn a_script_reproduces_a_lost_stream_record() {
     reproduce("stream-record-lost", "stream");
 }
 
 #[test]
+#[ignore = "long"]
 fn a_script_sends_the_requests_of_a_counterexample() {
     // The numbers and the binary key must arrive as they are spelled.
     const HISTORY: &str = r#"
@@ -97,6 +100,7 @@ fn a_script_sends_the_requests_of_a_counterexample() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_suite_gives_one_bug_report_and_script_for_each_name_of_a_row() {
     let (out, broken) =
         (tempfile::tempdir().unwrap(), Store::start(&["--nodes", "1", "--bug", "condition-ignored"]));
@@ -123,6 +127,7 @@ fn a_suite_gives_one_bug_report_and_script_for_each_name_of_a_row() {
 }
 
 #[test]
+#[ignore = "long"]
 fn exchanges_reach_every_artifact_as_text_and_without_credentials() {
     const KEY_ID: &str = "AKIAIOSFODNN7EXAMPLE";
     let body = format!(

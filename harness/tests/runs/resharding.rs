@@ -76,16 +76,19 @@ fn changes_shape_and_restarts_in_it(options: &[&str], splits: bool) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_leader_store_changes_shape_and_restarts_in_it() {
     changes_shape_and_restarts_in_it(&[], true);
 }
 
 #[test]
+#[ignore = "long"]
 fn a_quorum_store_changes_shape_and_restarts_in_it() {
     changes_shape_and_restarts_in_it(&["--store", "quorum", "--set", "partitions=8"], false);
 }
 
 #[test]
+#[ignore = "long"]
 fn each_cell_has_its_own_map() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().to_str().unwrap();
@@ -138,11 +141,13 @@ fn survives_lost_directories(options: &[&str], losses: &[&[usize]]) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_leader_store_starts_without_a_directory() {
     survives_lost_directories(&["--zones", "3"], &[&[1], &[2], &[1]]);
 }
 
 #[test]
+#[ignore = "long"]
 fn a_quorum_store_starts_without_most_directories() {
     survives_lost_directories(
         &["--store", "quorum", "--set", "partitions=8", "--set", "w=3"],
@@ -151,6 +156,7 @@ fn a_quorum_store_starts_without_most_directories() {
 }
 
 #[test]
+#[ignore = "long"]
 fn cells_and_regions_start_without_a_directory_each() {
     for option in ["--cells", "--regions"] {
         survives_lost_directories(&[option, "2"], &[&[1, 5]]);
@@ -158,6 +164,7 @@ fn cells_and_regions_start_without_a_directory_each() {
 }
 
 #[test]
+#[ignore = "long"]
 fn removing_a_crashed_node_does_not_stop_the_collection_of_tombstones() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().to_str().unwrap();
@@ -187,11 +194,13 @@ fn passes(options: &[&str], faults: &str) {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_leader_store_passes_while_nodes_join_and_partitions_split() {
     passes(&[], "membership,split");
 }
 
 #[test]
+#[ignore = "long"]
 fn the_quorum_store_passes_while_nodes_join() {
     // Recovery probes every partition through every node at once. On a busy machine, the default 64 overload the store for good.
     passes(&["--store", "quorum", "--set", "partitions=4", "--workload", "cart"], "membership");

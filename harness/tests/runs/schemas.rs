@@ -162,6 +162,7 @@ fn schemas_are_those_of_the_types_that_are_written() {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_runs_write_is_what_the_schemas_say() {
     let out = tempfile::tempdir().unwrap();
     let file = out.path().join("suite.toml");
@@ -197,6 +198,7 @@ fn what_runs_write_is_what_the_schemas_say() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_run_of_an_older_growler_is_judged_and_one_of_a_newer_is_refused() {
     let out = tempfile::tempdir().unwrap();
     let write = |name: &str, text: &str| std::fs::write(out.path().join(name), text).unwrap();

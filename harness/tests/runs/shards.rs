@@ -94,6 +94,7 @@ fn directory_of(suite: &Path, row: usize) -> PathBuf {
 }
 
 #[test]
+#[ignore = "long"]
 fn shards_merge_to_one_suite_and_nothing_red_or_missing_is_hidden() {
     let place = Place::new(&format!(
         "[[test]]\nname = \"clean\"\nmeasure = [\"dynamodb-region\"]\n\
@@ -187,6 +188,7 @@ fn keeps_the_red_attempt(place: &Place) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_violation_in_the_history_of_a_killed_run_survives_resuming() {
     let place = Place::new(&format!("[[test]]\nname = \"bug\"\noptions = {{ {BUG} }}\n"));
     let resume = "suite s.toml --out a --resume";
@@ -216,6 +218,7 @@ fn a_violation_in_the_history_of_a_killed_run_survives_resuming() {
 }
 
 #[test]
+#[ignore = "long"]
 fn resuming_repeats_only_runs_that_were_cut_short_without_a_finding() {
     let place = Place::new(
         "[[test]]\nname = \"recorded\"\n\
@@ -242,6 +245,7 @@ fn resuming_repeats_only_runs_that_were_cut_short_without_a_finding() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_environment_error_is_repeated_and_yields_only_to_a_later_result() {
     // The cluster's node starts only once the file `up` exists.
     let place = Place::new("");

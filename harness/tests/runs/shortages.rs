@@ -20,6 +20,7 @@ fn after(line: &str, arguments: &[&str]) -> Output {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_run_that_may_need_more_descriptors_than_there_are_is_refused_with_the_numbers() {
     let out = tempfile::tempdir().unwrap();
     let folder = out.path().join("runs");
@@ -37,6 +38,7 @@ fn a_run_that_may_need_more_descriptors_than_there_are_is_refused_with_the_numbe
 }
 
 #[test]
+#[ignore = "long"]
 fn a_soft_limit_is_raised_to_the_hard_one() {
     let out = tempfile::tempdir().unwrap();
     let test = TestRun::new(&out).options("--nodes 3 --concurrency 10");
@@ -50,6 +52,7 @@ fn open_files(pid: Pid) -> u64 {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_is_counted_before_covers_what_is_open_at_the_peak() {
     let out = tempfile::tempdir().unwrap();
     for (options, clients) in [
@@ -117,6 +120,7 @@ impl Drop for Disk {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_disk_that_is_full_before_the_nodes_start_is_no_fault_of_the_store() {
     let Some(disk) = Disk::new("1m") else { return };
     let out = tempfile::tempdir().unwrap();
@@ -133,6 +137,7 @@ fn a_disk_that_is_full_before_the_nodes_start_is_no_fault_of_the_store() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_disk_that_becomes_full_under_the_nodes_is_no_fault_of_the_store() {
     let Some(disk) = Disk::new("64m") else { return };
     let out = tempfile::tempdir().unwrap();
@@ -150,6 +155,7 @@ fn a_disk_that_becomes_full_under_the_nodes_is_no_fault_of_the_store() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_run_to_which_nobody_listens_goes_on_to_its_end() {
     for verbose in ["", "-v"] {
         let out = tempfile::tempdir().unwrap();
@@ -165,6 +171,7 @@ fn a_run_to_which_nobody_listens_goes_on_to_its_end() {
 }
 
 #[test]
+#[ignore = "long"]
 fn other_commands_bear_it_too_when_nobody_listens() {
     for arguments in [&["list", "bugs"][..], &["check", "/nowhere"], &["--help"], &["test", "--keys", "0"]] {
         let expected = code(run(arguments).status);

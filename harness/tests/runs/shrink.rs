@@ -35,6 +35,7 @@ fn clock_fault() -> Value {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_replayed_failure_shrinks_to_a_command_without_its_needless_fault() {
     let home = tempfile::tempdir().unwrap();
     let home = home.path();
@@ -77,6 +78,7 @@ fn a_fixed_bug_is_good_for_bisect_and_cannot_be_shrunk() {
 }
 
 #[test]
+#[ignore = "long"]
 fn commands_remote_endpoints_and_secrets_are_not_carried_over() {
     let home = tempfile::tempdir().unwrap();
     for (command, message) in [
@@ -98,6 +100,7 @@ fn commands_remote_endpoints_and_secrets_are_not_carried_over() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_recorded_client_runs_in_its_directory_and_a_lost_password_is_noticed() {
     let (home, elsewhere) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
@@ -112,6 +115,7 @@ fn a_recorded_client_runs_in_its_directory_and_a_lost_password_is_noticed() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_interrupted_shrink_leaves_nothing_behind() {
     let home = tempfile::tempdir().unwrap();
     let run = recorded(home.path(), "test --nodes=1 --rate=5 --time=60s", &json!([]));

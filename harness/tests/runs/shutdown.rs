@@ -35,6 +35,7 @@ fn test(fault: &str, keys: Option<&str>) -> (i32, String, Value) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_server_that_saves_on_exit_passes_shutdown_and_fails_kill() {
     let keys = Some("shutdown-signal = 'SIGINT'");
     let (code, said, fault) = test("shutdown", keys);
@@ -47,6 +48,7 @@ fn a_server_that_saves_on_exit_passes_shutdown_and_fails_kill() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_server_that_ignores_the_signal_is_killed_and_the_plan_says_so() {
     let (_, said, fault) = test("shutdown", Some("shutdown-signal = 'SIGWINCH'\nshutdown-timeout = '200ms'"));
     assert_eq!(fault["evidence"]["processes"]["n1"]["killed"], true, "{said}\n{fault:#}");

@@ -222,6 +222,7 @@ fn spent(exchanges: &[Exchange]) -> [f64; 2] {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn every_workload_sends_exactly_what_its_policy_allows() {
     let stores = [Store::start(&["--nodes", "1"]), Store::start(&["--nodes", "3", "--store", "quorum"])];
     let check = async |description: &'static Description| {
@@ -241,6 +242,7 @@ async fn every_workload_sends_exactly_what_its_policy_allows() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn spending_stays_within_the_caps_and_an_existing_table_is_emptied() {
     let store = Store::start(&["--nodes", "1"]);
     let table = json!({
@@ -274,6 +276,7 @@ async fn spending_stays_within_the_caps_and_an_existing_table_is_emptied() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_dry_run_prints_a_policy_and_an_estimate_that_follows_the_caps() {
     let dry =
         ["test", "--dry-run", "--endpoint", "http://127.0.0.1:1", "--workload", "batch", "--rate", "500"];

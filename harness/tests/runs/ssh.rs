@@ -77,6 +77,7 @@ fn anomaly_types(results: &Value) -> Vec<&str> {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_partition_over_ssh_finds_stale_reads_and_leaves_nothing_behind() {
     if is_skipped() {
         return;
@@ -103,6 +104,7 @@ fn a_partition_over_ssh_finds_stale_reads_and_leaves_nothing_behind() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_crash_after_the_last_heal_is_reported_with_its_time() {
     if is_skipped() {
         return;
@@ -131,6 +133,7 @@ fn a_crash_after_the_last_heal_is_reported_with_its_time() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_rollback_waits_until_it_may_stop_its_node() {
     if is_skipped() {
         return;

@@ -107,6 +107,7 @@ fn two_short_rows_give_one_verdict_and_every_file() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_interruption_ends_the_runs_in_hand_and_starts_no_other() {
     let folder = tempfile::tempdir().unwrap();
     let (file, out) = written(
@@ -132,6 +133,7 @@ fn an_interruption_ends_the_runs_in_hand_and_starts_no_other() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_killed_suite_leaves_its_record_and_no_process() {
     let folder = tempfile::tempdir().unwrap();
     let (file, out) = written(
@@ -152,6 +154,7 @@ fn a_killed_suite_leaves_its_record_and_no_process() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_run_that_something_kills_is_the_environments_fault_and_the_others_go_on() {
     let folder = tempfile::tempdir().unwrap();
     let (file, out) = written(

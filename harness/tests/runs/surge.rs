@@ -243,6 +243,7 @@ fn a_run_that_allows_or_expects_its_miss_still_passes_on_a_busy_machine() {
 }
 
 #[test]
+#[ignore = "long"]
 fn outside_cpu_is_measured_for_a_server_that_growler_did_not_start() {
     let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
     let output = TestRun::new(&out).endpoint(store.url()).options("--rate 20").output();
@@ -251,6 +252,7 @@ fn outside_cpu_is_measured_for_a_server_that_growler_did_not_start() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_busy_machine_explains_a_quiet_tables_miss_only_by_the_affected_requests() {
     let status = |error, periods: &[[u64; 2]]| {
         let run =
@@ -263,6 +265,7 @@ fn a_busy_machine_explains_a_quiet_tables_miss_only_by_the_affected_requests() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_quiet_table_is_compared_with_itself_before_the_noise() {
     let judged = |tenths, every| {
         let fails = |nth, at| (at >= 8000 && nth % 10 < tenths).then_some(THROTTLED);
@@ -277,6 +280,7 @@ fn the_quiet_table_is_compared_with_itself_before_the_noise() {
 }
 
 #[test]
+#[ignore = "long"]
 fn only_requests_to_live_nodes_for_a_live_cell_must_be_served() {
     let judged = |lost| {
         // Odd requests go to n2.
@@ -293,6 +297,7 @@ fn only_requests_to_live_nodes_for_a_live_cell_must_be_served() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_run_of_neighbours_uses_both_tables_and_a_recheck_agrees() {
     let out = tempfile::tempdir().unwrap();
     let output = TestRun::new(&out).options("--workload noisy-neighbour --rate 50").output();

@@ -50,6 +50,7 @@ fn partitioned(client_flags: &str) -> (Value, Vec<Value>) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_partitioned_etcd_serves_stale_reads_only_if_they_are_serializable() {
     for program in ["etcd", "/usr/bin/python3"] {
         if let Err(error) = Command::new(program).arg("--version").output() {

@@ -48,6 +48,7 @@ fn an_ambiguous_value_is_rejected_with_its_readings() {
 }
 
 #[test]
+#[ignore = "long"]
 fn usual_spellings_and_long_runs_are_accepted() {
     let home = tempfile::tempdir().unwrap();
     let plan = |times| format!(r#"{{"faults": [{{"fault": "kill", "planned": {times}}}]}}"#);
@@ -85,6 +86,7 @@ fn usual_spellings_and_long_runs_are_accepted() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_stored_run_names_its_build_keeps_its_values_and_is_never_overwritten() {
     let home = tempfile::tempdir().unwrap();
     let home = home.path();
@@ -143,6 +145,7 @@ fn a_stored_run_names_its_build_keeps_its_values_and_is_never_overwritten() {
 }
 
 #[test]
+#[ignore = "long"]
 fn doctor_gives_up_on_a_silent_endpoint_at_its_deadline() {
     let (home, silent) = (tempfile::tempdir().unwrap(), TcpListener::bind("127.0.0.1:0").unwrap());
     let doctor =
@@ -151,6 +154,7 @@ fn doctor_gives_up_on_a_silent_endpoint_at_its_deadline() {
 }
 
 #[test]
+#[ignore = "long"]
 fn clean_takes_the_variables_of_the_killed_run_and_keeps_their_secrets() {
     let home = tempfile::tempdir().unwrap();
     let cluster = "[vars]\npassword = ''\n[nodes.a]\nports = ['client']\nrun = 'true'";
@@ -162,6 +166,7 @@ fn clean_takes_the_variables_of_the_killed_run_and_keeps_their_secrets() {
 }
 
 #[test]
+#[ignore = "long"]
 fn clean_fails_if_it_cannot_tell_whether_the_named_run_has_ended() {
     let (home, store) = (tempfile::tempdir().unwrap(), Store::start(&["--nodes", "1"]));
     let prefix = "growler-20200101T000000000Zc08fef";

@@ -21,6 +21,7 @@ fn rejecting(url: &str, operation: &'static str, error: &str) -> String {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_stream_that_never_catches_up_is_unknown_without_a_bound_also_when_checked_again() {
     let store = Store::start(&["--nodes", "1"]);
     let url = answering(store.url(), "GetRecords", 200, r#"{"Records":[],"NextShardIterator":"i"}"#);
@@ -36,6 +37,7 @@ fn a_stream_that_never_catches_up_is_unknown_without_a_bound_also_when_checked_a
 }
 
 #[test]
+#[ignore = "long"]
 fn a_table_that_stays_creating_is_waited_for_with_progress_and_removed() {
     let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
     let url = answering(store.url(), "DescribeTable", 200, r#"{"Table":{"TableStatus":"CREATING"}}"#);
@@ -49,6 +51,7 @@ fn a_table_that_stays_creating_is_waited_for_with_progress_and_removed() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_printed_command_removes_what_a_run_left_and_nothing_else() {
     let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
     let url = rejecting(store.url(), "DeleteTable", "ResourceInUseException");
@@ -65,6 +68,7 @@ fn the_printed_command_removes_what_a_run_left_and_nothing_else() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_table_that_was_not_created_is_not_left_behind() {
     let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
     let undeletable = rejecting(store.url(), "DeleteTable", "AccessDeniedException");

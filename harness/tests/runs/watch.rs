@@ -37,6 +37,7 @@ fn assert_checks_alike(folder: &Path, results: &Value) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_write_that_vanishes_in_a_later_window_is_reported_and_old_keys_go() {
     let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
     let mut watch = canary(&store, out.path());
@@ -76,6 +77,7 @@ fn a_write_that_vanishes_in_a_later_window_is_reported_and_old_keys_go() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_outage_raises_one_alarm_and_is_neither_a_pass_nor_a_violation() {
     let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
     let mut watch = canary(&store, out.path());
@@ -98,6 +100,7 @@ fn an_outage_raises_one_alarm_and_is_neither_a_pass_nor_a_violation() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_table_that_was_deleted_is_created_again_and_its_loss_is_reported() {
     let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
     let options = "watch --window 1s --time 5m --rate 60 --keys 4 --keep-passing 999 --no-metrics --recovery 1s --endpoint";

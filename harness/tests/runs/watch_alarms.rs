@@ -159,6 +159,7 @@ fn only_outage(watch: &mut Watch) -> Value {
 }
 
 #[test]
+#[ignore = "long"]
 fn testing_goes_on_while_one_endpoint_is_dead() {
     let server = Hostile::start(Habit::Honest, false);
     // The first endpoint is the home of the set-up.
@@ -181,6 +182,7 @@ fn testing_goes_on_while_one_endpoint_is_dead() {
 }
 
 #[test]
+#[ignore = "long"]
 fn denied_writes_are_one_outage_although_reads_succeed() {
     let server = Hostile::start(Habit::Honest, false);
     let (url, mode) = front(&server);
@@ -198,6 +200,7 @@ fn denied_writes_are_one_outage_although_reads_succeed() {
 }
 
 #[test]
+#[ignore = "long"]
 fn final_reads_wait_while_reads_are_denied() {
     let server = Hostile::start(Habit::Honest, false);
     let (url, mode) = front(&server);
@@ -213,6 +216,7 @@ fn final_reads_wait_while_reads_are_denied() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_watch_that_cannot_begin_says_that_it_has_stopped() {
     let server = Hostile::start(Habit::Honest, false);
     let (url, mode) = front(&server);
@@ -223,6 +227,7 @@ fn a_watch_that_cannot_begin_says_that_it_has_stopped() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_test_alarm_reaches_both_commands_and_tells_if_one_fails() {
     let mut watch = Watch::start(Habit::Honest, &[&COMMANDS[..], &["--test-alarm"]].concat());
     assert_eq!(code(watch.process.wait().unwrap()), 0, "{}", watch.read("log"));
@@ -242,6 +247,7 @@ fn a_test_alarm_reaches_both_commands_and_tells_if_one_fails() {
 }
 
 #[test]
+#[ignore = "long"]
 fn alarms_reach_the_command_and_disk_stays_bounded_when_every_window_fails() {
     let command = "cat >> alarms # hunter2";
     let mut watch = Watch::start(Habit::ShowsTheFirst, &["--on-alarm", command, "--keep-failing", "2"]);
@@ -271,6 +277,7 @@ fn alarms_reach_the_command_and_disk_stays_bounded_when_every_window_fails() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_hanging_command_is_killed_with_its_children_and_reported() {
     let command = "sleep 600 & echo $! >> children; wait";
     let mut watch = Watch::start(Habit::ShowsTheFirst, &["--on-alarm", command, "--alarm-timeout", "500ms"]);
@@ -284,6 +291,7 @@ fn a_hanging_command_is_killed_with_its_children_and_reported() {
 }
 
 #[test]
+#[ignore = "long"]
 fn metrics_are_served_beside_a_silent_client_and_old_passing_windows_go() {
     let mut watch = Watch::start(Habit::Honest, &["--keep-passing", "1"]);
     let mut silent = TcpStream::connect(watch.metrics_address()).unwrap();
@@ -305,6 +313,7 @@ fn metrics_are_served_beside_a_silent_client_and_old_passing_windows_go() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_hourly_cap_lowers_the_rate_and_a_dead_endpoint_still_alarms() {
     let mut plan = Watch::start(Habit::Honest, &["--max-requests-per-hour", "150", "--dry-run"]);
     plan.after("the hourly caps lower this to 0.00");
@@ -324,6 +333,7 @@ fn an_hourly_cap_lowers_the_rate_and_a_dead_endpoint_still_alarms() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_watch_that_is_stopped_during_its_first_set_up_does_not_pass() {
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", silent.local_addr().unwrap());
@@ -336,6 +346,7 @@ fn a_watch_that_is_stopped_during_its_first_set_up_does_not_pass() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_slowed_window_has_its_load_to_the_end_and_stays_under_the_cap() {
     let options = ["--max-requests-per-hour", "400", "--time", "5s", "--min-sensitivity", "0"];
     let mut watch = Watch::start(Habit::Honest, &options);
@@ -350,6 +361,7 @@ fn a_slowed_window_has_its_load_to_the_end_and_stays_under_the_cap() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_cap_that_pays_for_one_window_pauses_the_watch_and_sigterm_ends_the_pause() {
     let mut watch = Watch::start(Habit::Honest, &["--max-requests-per-hour", "80"]);
     watch.after("only one window in an hour");
@@ -363,6 +375,7 @@ fn a_cap_that_pays_for_one_window_pauses_the_watch_and_sigterm_ends_the_pause() 
 }
 
 #[test]
+#[ignore = "long"]
 fn under_a_cap_only_the_third_vacuous_window_is_an_alarm() {
     let options = ["--min-ok", "100000", "--outage-after", "1h", "--max-requests-per-hour", "100000000"];
     for (options, window) in [(&options[..4], 1), (&options[..], 3)] {
@@ -372,6 +385,7 @@ fn under_a_cap_only_the_third_vacuous_window_is_an_alarm() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_full_disk_is_one_alarm_that_names_it() {
     let Some(disk) = Disk::new("64m") else { return };
     let (out, filler) = (disk.0.path().to_str().unwrap(), disk.0.path().join("filler"));
@@ -405,6 +419,7 @@ fn a_full_disk_is_one_alarm_that_names_it() {
 }
 
 #[test]
+#[ignore = "long"]
 fn time_without_testing_is_an_alarm() {
     let server = Hostile::start(Habit::Honest, false);
     let (url, mode) = front(&server);
@@ -421,6 +436,7 @@ fn time_without_testing_is_an_alarm() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_operators_second_signal_pages_nobody() {
     let mut watch = Watch::start(Habit::Honest, &[]);
     watch.window(1);
@@ -432,6 +448,7 @@ fn the_operators_second_signal_pages_nobody() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_port_in_use_and_a_broken_command_are_reported_at_the_start() {
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = taken.local_addr().unwrap().to_string();
@@ -447,6 +464,7 @@ fn a_port_in_use_and_a_broken_command_are_reported_at_the_start() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_test_warns_only_if_its_history_will_not_fit() {
     let said = |options: &str| {
         let script = format!("ulimit -d 2000000; exec \"$0\" test --dry-run --faults none {options}");

@@ -94,6 +94,7 @@ fn await_next_agent(node: &RemoteNode) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn a_crash_outlasts_the_connection_and_no_heal_hides_it() {
     let host = Host::new();
     let node = host.start(PATIENCE).await;
@@ -113,6 +114,7 @@ async fn a_crash_outlasts_the_connection_and_no_heal_hides_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn staying_down_is_a_crash_only_if_start_has_worked_before() {
     let host = Host::new();
     let node = RemoteNode::connect(host.config(PATIENCE)).await.unwrap();
@@ -131,6 +133,7 @@ async fn staying_down_is_a_crash_only_if_start_has_worked_before() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn a_failed_rollback_is_no_exit_and_is_finished_later() {
     let host = Host::new();
     let node = upgraded_node(&host).await;
@@ -146,6 +149,7 @@ async fn a_failed_rollback_is_no_exit_and_is_finished_later() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn the_rollback_of_a_host_is_no_exit_but_its_reboot_is() {
     let reboot = format!("rm state/*.json; {POWER_OFF}; {POWER_ON}");
     for (script, exit) in [("kill -9 $(cat state/*.lock)", None), (&reboot, Some(ExitKind::WithAgent))] {
@@ -161,6 +165,7 @@ async fn the_rollback_of_a_host_is_no_exit_but_its_reboot_is() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn a_heal_completes_a_slow_shutdown() {
     let host = Host::new();
     let mut config = host.config(PATIENCE);
@@ -177,6 +182,7 @@ async fn a_heal_completes_a_slow_shutdown() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn a_kill_that_a_supervisor_undoes_has_ended_early() {
     let host = Host::new();
     let node = host.start(PATIENCE).await;
@@ -189,6 +195,7 @@ async fn a_kill_that_a_supervisor_undoes_has_ended_early() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn a_node_that_a_supervisor_started_first_is_not_upgraded() {
     let host = Host::new();
     let node = upgraded_node(&host).await;
@@ -201,6 +208,7 @@ async fn a_node_that_a_supervisor_started_first_is_not_upgraded() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_crash_fails_the_run_although_a_supervisor_restarts_the_node() {
     let host = Host::new();
     let port = free_ports(2);
@@ -219,6 +227,7 @@ fn a_crash_fails_the_run_although_a_supervisor_restarts_the_node() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_run_does_not_pass_if_a_host_stays_off() {
     let store = Store::start(&["--nodes", "1"]);
     let host = Host::new();
@@ -229,6 +238,7 @@ fn a_run_does_not_pass_if_a_host_stays_off() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_run_does_not_pass_if_a_node_that_growler_did_not_start_stays_down() {
     let store = Store::start(&["--nodes", "1"]);
     let host = Host::new();
@@ -237,6 +247,7 @@ fn a_run_does_not_pass_if_a_node_that_growler_did_not_start_stays_down() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_custom_fault_may_reboot_its_host() {
     let store = Store::start(&["--nodes", "1"]);
     let host = Host::new();
@@ -251,6 +262,7 @@ fn a_custom_fault_may_reboot_its_host() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_custom_fault_does_not_explain_an_earlier_reboot() {
     let store = Store::start(&["--nodes", "1"]);
     let host = Host::new();
@@ -260,6 +272,7 @@ fn a_custom_fault_does_not_explain_an_earlier_reboot() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_watch_passes_again_once_its_lost_node_is_back() {
     let store = Store::start(&["--nodes", "1"]);
     let host = Host::new();

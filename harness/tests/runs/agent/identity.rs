@@ -78,6 +78,7 @@ fn agent_keys() -> String {
 }
 
 #[test]
+#[ignore = "long"]
 fn pid_must_name_the_server_behind_a_tcp_endpoint() {
     let server = Server::running("");
     let forwarder = Server::running(&server.port.to_string());
@@ -100,6 +101,7 @@ fn pid_must_name_the_server_behind_a_tcp_endpoint() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_clients_of_a_busy_server_do_not_pass_for_forwarded_connections() {
     let busy = Server::running("");
     let other = Server::running("");
@@ -121,6 +123,7 @@ fn the_clients_of_a_busy_server_do_not_pass_for_forwarded_connections() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn another_server_does_not_pass_for_the_restarted_node() {
     let other = Server::running("");
     let host = Host::new();
@@ -135,6 +138,7 @@ async fn another_server_does_not_pass_for_the_restarted_node() {
 }
 
 #[test]
+#[ignore = "long"]
 fn clean_stops_a_node_that_a_killed_run_started() {
     let commands = "kill = 'kill -9 $(cat pid)'\nstatus = 'kill -0 $(cat pid)'".to_owned();
 
@@ -155,6 +159,7 @@ fn clean_stops_a_node_that_a_killed_run_started() {
 }
 
 #[test]
+#[ignore = "long"]
 fn doctor_fails_for_an_unfit_host_although_other_faults_work() {
     let server = Server::running("");
     let other = Server::running("");
@@ -174,6 +179,7 @@ fn doctor_fails_for_an_unfit_host_although_other_faults_work() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_start_without_a_process_is_reported_first_and_is_unhealed_only_if_something_listens() {
     for (mut server, listens) in [(Server::stopped(""), false), (Server::running(""), true)] {
         server.start = "true".to_owned();

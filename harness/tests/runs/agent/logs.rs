@@ -30,6 +30,7 @@ fn run_with(logs: &str, starts: usize, keys: &str) -> (i32, String) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_failing_log_keeps_only_a_run_with_alarms_from_passing() {
     for (keys, expected) in [(ALARMS, 4), ("", 0)] {
         let (code, summary) = run_with("exit 127", 3, keys);
@@ -39,24 +40,28 @@ fn a_failing_log_keeps_only_a_run_with_alarms_from_passing() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_log_may_take_long_to_fail() {
     let (code, summary) = run_with("sleep 11; echo timed out; exit 1", 3, ALARMS);
     assert!(code == 4 && summary.contains("kept ending on n1"), "{summary}");
 }
 
 #[test]
+#[ignore = "long"]
 fn a_log_that_works_again_has_still_failed() {
     let (code, summary) = run_with(&format!("test $(wc -l <starts) -gt 2 && {WORKING}"), 4, ALARMS);
     assert!(code == 4 && summary.contains("kept ending on n1"), "{summary}");
 }
 
 #[test]
+#[ignore = "long"]
 fn a_working_log_needs_no_note() {
     let (code, summary) = run_with(WORKING, 2, ALARMS);
     assert!(code == 0 && !summary.contains("`logs`"), "{summary}");
 }
 
 #[test]
+#[ignore = "long"]
 fn one_end_of_the_command_or_of_its_agent_is_a_blind_spot() {
     for end in ["exit 1", "{ sleep 2; kill $PPID; sleep 600; }"] {
         let (code, summary) =
@@ -66,6 +71,7 @@ fn one_end_of_the_command_or_of_its_agent_is_a_blind_spot() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_log_that_does_not_arrive_is_a_blind_spot_of_alarms() {
     for (output, words) in [
         ("true", "printed at most a first message"),

@@ -33,6 +33,7 @@ fn assert_swept(place: &Place) {
 }
 
 #[test]
+#[ignore = "long"]
 fn correct_locks_pass_with_fencing_tokens_and_with_owners() {
     for habit in ["honest", "owners"] {
         assert_swept(&test("mutex", habit, 0).0);
@@ -40,12 +41,14 @@ fn correct_locks_pass_with_fencing_tokens_and_with_owners() {
 }
 
 #[test]
+#[ignore = "long"]
 fn broken_locks_are_caught() {
     assert_finds("mutex", "ignores-holder", "lock-held-twice");
     assert_finds("mutex", "repeats-token", "stale-fencing-token");
 }
 
 #[test]
+#[ignore = "long"]
 fn the_picture_blames_the_later_acquire_even_if_its_token_is_less() {
     let directory = tempfile::tempdir().unwrap();
     let (history, page) = (directory.path().join("history.jsonl"), directory.path().join("page.html"));
@@ -77,12 +80,14 @@ fn a_correct_queue_passes_and_is_drained() {
 }
 
 #[test]
+#[ignore = "long"]
 fn only_a_fifo_queue_must_keep_the_order() {
     assert_finds("queue", "reorders", "out-of-order-dequeue");
     test("unordered-queue", "reorders", 0);
 }
 
 #[test]
+#[ignore = "long"]
 fn queues_that_lose_or_repeat_elements_are_caught() {
     assert_finds("unordered-queue", "loses", "lost-");
     let (_, said) = test("queue", "never-removes", 1);
@@ -90,6 +95,7 @@ fn queues_that_lose_or_repeat_elements_are_caught() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_log_that_is_not_polled_to_its_end_counts_as_unread() {
     let place = test("log", "honest", 0).0;
     let text = std::fs::read_to_string(place.run_directory().join("history.jsonl")).unwrap();
@@ -105,6 +111,7 @@ fn a_log_that_is_not_polled_to_its_end_counts_as_unread() {
 }
 
 #[test]
+#[ignore = "long"]
 fn correct_logs_pass_with_and_without_offsets() {
     for habit in ["honest", "no-offsets"] {
         assert_swept(&test("log", habit, 0).0);
@@ -112,6 +119,7 @@ fn correct_logs_pass_with_and_without_offsets() {
 }
 
 #[test]
+#[ignore = "long"]
 fn broken_logs_are_caught() {
     let (place, said) = test("log", "loses", 1);
     let page = std::fs::read_to_string(place.run_directory().join("index.html")).unwrap();
@@ -129,12 +137,14 @@ fn broken_logs_are_caught() {
 }
 
 #[test]
+#[ignore = "long"]
 fn ids_must_be_unique() {
     test("unique-ids", "honest", 0);
     assert_finds("unique-ids", "repeats-id", "duplicate-id");
 }
 
 #[test]
+#[ignore = "long"]
 fn locks_and_ids_are_asked_for_again_after_the_load() {
     assert_finds("mutex", "forgets-at-the-end", "stale-fencing-token");
     assert_finds("unique-ids", "forgets-at-the-end", "duplicate-id");

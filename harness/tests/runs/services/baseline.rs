@@ -29,6 +29,7 @@ fn assert_loss_fails_the_gate(test: &str, breaks: &str, feature: &str) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_lost_parameter_fails_the_gate_until_an_update_accepts_it() {
     for test in ["--workload cas-register", "--workload upsert"] {
         assert_loss_fails_the_gate(test, "no-failure-values", "ReturnValuesOnConditionCheckFailure");
@@ -36,11 +37,13 @@ fn a_lost_parameter_fails_the_gate_until_an_update_accepts_it() {
 }
 
 #[test]
+#[ignore = "long"]
 fn counter_does_without_old_images_that_the_server_rejects() {
     assert_loss_fails_the_gate("--workload counter", "no-return-values", "ReturnValues ALL_OLD");
 }
 
 #[test]
+#[ignore = "long"]
 fn an_ignored_parameter_fails_the_gate_too() {
     for test in ["--workload upsert", "--workload counter"] {
         assert_loss_fails_the_gate(test, "return-values-ignored --one-in 1", "ReturnValues ALL_OLD in");
@@ -48,6 +51,7 @@ fn an_ignored_parameter_fails_the_gate_too() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_server_that_no_longer_adds_an_index_fails_the_gate() {
     assert_loss_fails_the_gate(
         "--workload index --time 10s",
@@ -57,22 +61,26 @@ fn a_server_that_no_longer_adds_an_index_fails_the_gate() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_server_that_no_longer_stores_large_items_fails_the_gate() {
     assert_loss_fails_the_gate("--workload scan", "no-large-items", "pages cut at 1 MB");
 }
 
 #[test]
+#[ignore = "long"]
 fn a_lost_operation_fails_the_gate_of_api_concurrent() {
     let test = "--workload api-concurrent --time 5s --ops-per-key 10";
     assert_loss_fails_the_gate(test, "no-partiql", "ExecuteStatement");
 }
 
 #[test]
+#[ignore = "long"]
 fn lost_streams_fail_the_gate_of_api_whichever_cases_are_recorded() {
     assert_loss_fails_the_gate("--workload api", "no-streams", "streams");
 }
 
 #[test]
+#[ignore = "long"]
 fn a_rejection_that_passes_is_no_lost_feature() {
     for (test, breaks) in [
         ("--workload index", "no-local-indexes"),

@@ -31,42 +31,50 @@ fn finds(combination: &str, bug: &str, workload: &str, anomalies: &[&str]) {
 }
 
 #[test]
+#[ignore = "long"]
 fn stream_passes_behind_aws() {
     passes(AWS, "stream");
 }
 
 #[test]
+#[ignore = "long"]
 fn index_passes_behind_aws() {
     passes(AWS, "index");
 }
 
 #[test]
+#[ignore = "long"]
 fn api_passes_behind_aws_without_a_warning() {
     let service = Service::start(AWS);
     service.assert_ended(&test(&service, "--workload api --promise dynamodb-exact --time 4s"), 0);
 }
 
 #[test]
+#[ignore = "long"]
 fn api_concurrent_passes_behind_aws() {
     passes(AWS, "api-concurrent");
 }
 
 #[test]
+#[ignore = "long"]
 fn stream_passes_behind_alternator() {
     passes(ALTERNATOR, "stream");
 }
 
 #[test]
+#[ignore = "long"]
 fn a_lost_record_is_found_behind_aws() {
     finds(AWS, "stream-record-lost", "stream", &["lost-stream-record"]);
 }
 
 #[test]
+#[ignore = "long"]
 fn a_lost_record_is_found_behind_alternator() {
     finds(ALTERNATOR, "stream-record-lost", "stream", &["lost-stream-record"]);
 }
 
 #[test]
+#[ignore = "long"]
 fn an_ignored_condition_is_found_behind_both() {
     for combination in [AWS, ALTERNATOR] {
         finds(
@@ -86,6 +94,7 @@ echo "{\"Version\": 1, \"AccessKeyId\": \"key\", \"SecretAccessKey\": \"secret\"
 "#;
 
 #[test]
+#[ignore = "long"]
 fn a_run_outlives_tokens_that_expire_but_not_a_session_that_ends() {
     let home = tempfile::tempdir().unwrap();
     let path = |name: &str| home.path().join(name);

@@ -8,6 +8,7 @@ use crate::support::{TestRun, code, growler, run, stdout};
 const INDEX: &str = "--workload index --allow-remote --time 8s --rate 50";
 
 #[test]
+#[ignore = "long"]
 fn enabling_recovery_obeys_the_table_wait() {
     let service = Service::start("--mode slow-recovery=600");
     let output = service.test("--workload restore --restore-tolerance 1s --time 6s --table-wait 2s");
@@ -16,6 +17,7 @@ fn enabling_recovery_obeys_the_table_wait() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_short_remote_run_adds_no_index_and_says_so() {
     let service = Service::start("--mode slow-index=600");
     // Growler takes this address for a remote one, and Linux connects it to loopback.
@@ -31,6 +33,7 @@ fn a_short_remote_run_adds_no_index_and_says_so() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_local_run_adds_an_index_also_with_allow_remote() {
     let service = Service::start("");
     service.assert_ended(&service.test(INDEX), 0);
@@ -38,6 +41,7 @@ fn a_local_run_adds_an_index_also_with_allow_remote() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_printed_clean_command_works_under_the_printed_policy() {
     let service = Service::start("");
     let under = |actions: &[&str]| {

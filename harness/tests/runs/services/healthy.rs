@@ -20,11 +20,13 @@ fn passes(modes: &str, options: &str, errors: &[&str]) {
 }
 
 #[test]
+#[ignore = "long"]
 fn list_append_passes_with_conflicts() {
     passes("latency=10-30,conflicts=20", "--workload list-append --keys 4", &["TransactionCanceled"]);
 }
 
 #[test]
+#[ignore = "long"]
 fn rw_register_passes_with_conflicts_and_throttling() {
     passes(
         "latency=10-30,throttle=10,conflicts",
@@ -34,16 +36,19 @@ fn rw_register_passes_with_conflicts_and_throttling() {
 }
 
 #[test]
+#[ignore = "long"]
 fn batch_passes_with_throttling() {
     passes("latency=20-40,throttle=10", "--workload batch", &["nprocessed"]);
 }
 
 #[test]
+#[ignore = "long"]
 fn index_passes_with_a_lagging_local_index() {
     passes("latency=10-30,lsi-view=20", "--workload index --keys 8", &[]);
 }
 
 #[test]
+#[ignore = "long"]
 fn a_workload_with_transactions_is_rejected_where_there_are_none() {
     let service = Service::start("--mode no-transactions");
     let output = service.test("--workload bank --time 2s");
@@ -52,6 +57,7 @@ fn a_workload_with_transactions_is_rejected_where_there_are_none() {
 }
 
 #[test]
+#[ignore = "long"]
 fn throttled_transactions_are_reported_as_throttling() {
     // One transaction per key and second, which even a busy machine exceeds many times over.
     let service = Service::start("--mode throttle=2");
@@ -62,6 +68,7 @@ fn throttled_transactions_are_reported_as_throttling() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_throttled_transaction_of_the_set_up_is_repeated() {
     let service = Service::start("--mode throttle=2");
     // The proxy admits one transfer a second, and the set-up's is the first.

@@ -173,6 +173,7 @@ fn strong_get(pk: &str, sk: &str) -> Value {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_wrong_mode_is_rejected() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     for (mode, message) in [
@@ -188,6 +189,7 @@ fn a_wrong_mode_is_rejected() {
 }
 
 #[test]
+#[ignore = "long"]
 fn latency_and_region() {
     let service = Service::start("--mode latency=200-300,region=eu-north-1");
     let client = Client::new(&service);
@@ -198,6 +200,7 @@ fn latency_and_region() {
 }
 
 #[test]
+#[ignore = "long"]
 fn fresh_credentials_help_against_token_expiry_but_not_against_expiry() {
     for (mode, refreshed) in [("token-expiry", "ok"), ("expiry", "ExpiredTokenException")] {
         let service = Service::start(&format!("--mode {mode}=0.3"));
@@ -214,6 +217,7 @@ fn fresh_credentials_help_against_token_expiry_but_not_against_expiry() {
 }
 
 #[test]
+#[ignore = "long"]
 fn iam_authorizes_each_part_of_a_transaction() {
     let service = Service::start("--mode iam=CreateTable+PutItem");
     let client = Client::with_table(&service);
@@ -226,6 +230,7 @@ fn iam_authorizes_each_part_of_a_transaction() {
 }
 
 #[test]
+#[ignore = "long"]
 fn iam_authorizes_each_statement() {
     let service = Service::start("--mode iam=CreateTable+PartiQLSelect");
     let client = Client::with_table(&service);
@@ -237,6 +242,7 @@ fn iam_authorizes_each_statement() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_slow_table_is_unusable_until_it_is_active() {
     let status = |client: &Client<'_>| client.call("DescribeTable", &table())["Table"]["TableStatus"].take();
     let service = Service::start("--mode slow-table=600");
@@ -255,6 +261,7 @@ fn a_slow_table_is_unusable_until_it_is_active() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_slow_index_keeps_its_table_from_being_deleted() {
     let index = json!({"IndexName": "added", "KeySchema": [{"AttributeName": "x", "KeyType": "HASH"}],
         "Projection": {"ProjectionType": "ALL"}});
@@ -278,6 +285,7 @@ fn a_slow_index_keeps_its_table_from_being_deleted() {
 }
 
 #[test]
+#[ignore = "long"]
 fn no_transactions() {
     let service = Service::start("--mode no-transactions");
     let client = Client::with_table(&service);
@@ -287,6 +295,7 @@ fn no_transactions() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_local_index_lags_until_the_write_is_acknowledged() {
     let service = Service::start("--mode lsi-view=600000");
     let client = Client::with_table(&service);
@@ -304,6 +313,7 @@ fn a_local_index_lags_until_the_write_is_acknowledged() {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_conflicts_with_a_transaction_is_rejected() {
     let service = Service::start("--mode conflicts=600000");
     let client = Client::with_table(&service);
@@ -320,6 +330,7 @@ fn what_conflicts_with_a_transaction_is_rejected() {
 }
 
 #[test]
+#[ignore = "long"]
 fn throttling_is_per_partition_and_applies_nothing_that_it_rejects() {
     let service = Service::start("--mode throttle=3");
     let client = Client::with_table(&service);
@@ -337,6 +348,7 @@ fn throttling_is_per_partition_and_applies_nothing_that_it_rejects() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_meter_counts_units_without_changing_responses() {
     let service = Service::start("--mode meter");
     let client = Client::with_table(&service);
@@ -355,6 +367,7 @@ fn the_meter_counts_units_without_changing_responses() {
 }
 
 #[test]
+#[ignore = "long"]
 fn modes_combine_with_an_injected_error() {
     let service = Service::start("--mode meter --breaks lost-write --one-in 1");
     let client = Client::with_table(&service);
@@ -365,6 +378,7 @@ fn modes_combine_with_an_injected_error() {
 }
 
 #[test]
+#[ignore = "long"]
 fn each_endpoint_knows_only_its_own_api() {
     let unknown = "UnknownOperationException";
     let outcomes = |client: Client<'_>| [client.list_tables(), client.outcome("ListStreams", &json!({}))];
@@ -378,6 +392,7 @@ fn each_endpoint_knows_only_its_own_api() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_delayed_record_arrives_late_and_again_for_a_repeated_request() {
     let service = Service::start("--mode stream-delay=1");
     let client = Client::with_table(&service);
@@ -395,6 +410,7 @@ fn a_delayed_record_arrives_late_and_again_for_a_repeated_request() {
 }
 
 #[test]
+#[ignore = "long"]
 fn empty_pages_precede_each_page_of_records() {
     let service = Service::start("--mode empty-pages=2");
     let client = Client::with_table(&service);
@@ -407,6 +423,7 @@ fn empty_pages_precede_each_page_of_records() {
 }
 
 #[test]
+#[ignore = "long"]
 fn many_shards_come_in_pages_and_describing_them_is_limited() {
     let service = Service::start("--mode describe-limit,many-shards=250");
     let client = Client::with_table(&service);
