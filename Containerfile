@@ -3,6 +3,7 @@ FROM docker.io/library/rust:1.95-bookworm AS build
 WORKDIR /source
 COPY . .
 RUN cargo build --release --locked --package growler
+RUN tools/releases/notices.py "$(rustc --print host-tuple)" /notices
 
 # Growler gets a role's credentials from the AWS CLI. That of bookworm is too old for EKS Pod Identity.
 # Cluster files reach their hosts with ssh.
@@ -14,6 +15,7 @@ RUN apt-get update \
     && useradd --uid 10001 --gid 10001 --create-home growler
 COPY --from=build /source/target/release/growler /usr/local/bin/growler
 COPY LICENSE /usr/share/doc/growler/
+COPY --from=build /notices /usr/share/doc/growler/notices
 # By number, so that Kubernetes can verify `runAsNonRoot`.
 USER 10001:10001
 WORKDIR /home/growler
