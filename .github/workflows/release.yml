@@ -29,6 +29,7 @@ jobs:
           fi
       - run: cargo install cargo-public-api --version 0.52.0 --locked
       - run: tools/releases/api.py
+      - run: cargo package --workspace --locked
 
   package:
     needs: verify
@@ -44,6 +45,18 @@ jobs:
       - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends musl-tools python3-venv
       - run: rustup target add ${{ matrix.target }}
       - run: .ci/release ${{ matrix.target }}
+      - name: run the default test from the archive
+        run: |
+          tar --extract --file target/growler-*.tar.gz --directory "$RUNNER_TEMP" --strip-components 1
+          "$RUNNER_TEMP/growler" test
+      - name: run the default test from the wheel
+        run: |
+          python3 -m venv "$RUNNER_TEMP/venv"
+          "$RUNNER_TEMP/venv/bin/pip" install target/growler_harness-*.whl
+          "$RUNNER_TEMP/venv/bin/growler" test
+      - if: failure()
+        uses: actions/upload-artifact@v7
+        with: { name: "${{ matrix.target }}-runs", path: runs }
       - name: make the release, unless another job has
         run: gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes || gh release view "$GITHUB_REF_NAME"
         env:
