@@ -18,6 +18,7 @@ use roles::Role;
 use serde_json::Value;
 use summary::Pass;
 
+use crate::collections::collect_tree::CollectTree;
 use crate::finding::wording::clipped;
 use crate::finding::{Note, NoteKind};
 use crate::history::{History, Operation, Outcome, REPLICA_READ, TRANSACTION};
@@ -104,7 +105,7 @@ fn count(
 ) -> (Usage, BTreeMap<&'static str, u64>) {
     if let Some(usage) = own {
         let rest = (history.operations().len() as u64).saturating_sub(usage.examined + usage.context);
-        return (usage, (rest > 0).then_some(("by_model", rest)).into_iter().collect());
+        return (usage, (rest > 0).then_some(("by_model", rest)).into_iter().collect_tree());
     }
 
     let mut usage = Usage::default();

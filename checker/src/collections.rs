@@ -1,5 +1,6 @@
 //! Typed indexes, compact lists, a sort and a parallel map. A map of vectors is too slow for a million operations.
 
+pub(crate) mod collect_tree;
 pub(crate) mod counter_search;
 pub(crate) mod groups;
 pub(crate) mod histogram;

@@ -29,6 +29,7 @@ pub use vacuity::Vacuity;
 use crate::accounting::final_coverage::FinalCoverage;
 use crate::accounting::{account_for, impossible_values};
 use crate::anomaly::admits;
+use crate::collections::collect_tree::CollectTree;
 use crate::finding::{Finding, Note, Verification};
 use crate::history::History;
 use crate::initial::Begun;
@@ -89,7 +90,7 @@ impl Evaluation {
     /// Each check's result by name.
     #[must_use]
     pub fn checks(&self) -> BTreeMap<String, CheckResult> {
-        self.reports.iter().map(|(name, report)| (name.clone(), report.view())).collect()
+        self.reports.iter().map(|(name, report)| (name.clone(), report.view())).collect_tree()
     }
 
     /// What users should know, and is no violation.

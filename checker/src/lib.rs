@@ -84,6 +84,7 @@ pub mod internal {
         pub use crate::evaluation::details::*;
         pub use crate::finding::details::*;
     }
+    pub use crate::collections::collect_tree::CollectTree;
     pub use crate::collections::index_sort::IndexSort;
     pub use crate::convergence::faults::{Fault, faults};
     pub use crate::dynamodb::diagnosis::diagnose_findings;

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::Evaluation;
 use growler_checker::finding::{Note, Verification};
-use growler_checker::internal::Report;
+use growler_checker::internal::{CollectTree, Report};
 use growler_checker::verdict::CheckResult;
 
 use crate::analysis::objective::Assessment;
@@ -159,7 +159,11 @@ impl Judgement {
     /// The checks' results together with those about recovery and crashes, as `results.json` holds them.
     #[must_use]
     pub fn all_checks(&self) -> BTreeMap<String, CheckResult> {
-        VerdictInput::from(self).reports().into_iter().map(|(name, report)| (name, report.view())).collect()
+        VerdictInput::from(self)
+            .reports()
+            .into_iter()
+            .map(|(name, report)| (name, report.view()))
+            .collect_tree()
     }
 
     /// All notes, which do not affect the verdict.

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use growler_checker::history::{Event, EventType, Process};
+use growler_checker::internal::CollectTree;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -88,7 +89,7 @@ impl PlanFile {
     pub fn took_effect(&self) -> (usize, usize, Vec<String>) {
         let own = || self.faults.iter().filter(|fault| fault.fault != TOLD);
         let installed = || own().filter(|f| f.outcome == Some(FaultOutcome::Installed));
-        let kinds: BTreeSet<&str> = installed().map(|fault| fault.fault.as_str()).collect();
+        let kinds: BTreeSet<&str> = installed().map(|fault| fault.fault.as_str()).collect_tree();
         let describe = |kind: &str| {
             let narrow = installed().filter(|f| f.fault == kind).all(FaultEntry::is_of_clients_only);
             if narrow { format!("{kind}{CLIENT_LINKS}") } else { kind.to_owned() }

@@ -36,6 +36,7 @@ use crate::api::exception::Exception;
 use crate::api::server::Dispatcher;
 use crate::api::{Bounds, Service};
 use crate::bugs::Bugs;
+use crate::compile_time::collect_tree::CollectTree;
 use crate::deployment::{CellOptions, cell_of_table};
 use crate::world::World;
 
@@ -63,7 +64,7 @@ impl Cells {
         bounds.connections = bounds.connections.saturating_sub(bulkhead.connections() * nodes.len()).max(1);
         let forwarder =
             |(cell, nodes): (&str, _)| (cell.to_owned(), Forwarder::new(cell, nodes, bulkhead, bugs, world));
-        Some(Self { own, others: nodes.into_iter().map(forwarder).collect() })
+        Some(Self { own, others: nodes.into_iter().map(forwarder).collect_tree() })
     }
 
     fn names(&self) -> impl Iterator<Item = &str> {

@@ -33,7 +33,7 @@ pub use wal::{Flushed, GroupWal, LogBounds, Wal, WalOptions};
 
 use self::spool::Spools;
 use self::tables::{Replacement, Tables};
-use crate::erased::Erased;
+use crate::compile_time::erased::Erased;
 use crate::world::{Disk, DiskLock, Spawn};
 
 /// The number of a replica group; the same on all nodes of a cluster.

@@ -46,10 +46,10 @@ pub mod api;
 pub mod bugs;
 mod cells;
 mod compat;
+mod compile_time;
 pub mod deployment;
 #[doc(hidden)]
 pub mod engine;
-mod erased;
 #[doc(hidden)]
 pub mod expression;
 #[doc(hidden)]

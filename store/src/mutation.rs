@@ -8,6 +8,7 @@ use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
 
+use crate::compile_time::collect_tree::CollectTree;
 use crate::expression::{Condition, Path, SetOperand, SetValue, Update};
 use crate::item::size::{MAX_ITEM, item_size};
 use crate::item::value::MAX_DEPTH;
@@ -48,7 +49,9 @@ impl Mutation {
         };
         match &self.action {
             Action::Put(item) => schema.check_indexed(item),
-            Action::Update(update) => schema.check_indexed(&update.set.iter().filter_map(constant).collect()),
+            Action::Update(update) => {
+                schema.check_indexed(&update.set.iter().filter_map(constant).collect_tree())
+            }
             Action::Delete | Action::Check => Ok(()),
         }
     }

@@ -10,6 +10,7 @@ pub mod protocol;
 use std::sync::LazyLock;
 
 use growler_checker::history::{CONDITION_FAILED, EventType, FINAL};
+use growler_checker::internal::IndexSort;
 use growler_checker::verdict::Check;
 use serde_json::{Value, json};
 
@@ -33,7 +34,7 @@ pub fn workloads() -> &'static [Description] {
     static ALL: LazyLock<Vec<Description>> = LazyLock::new(|| {
         let mut bound: Vec<_> =
             WORKLOADS.iter().filter_map(|one| Some((one, one.external.as_ref()?))).collect();
-        bound.sort_by_key(|(_, binding)| binding.position);
+        bound.index_sort_by_key(|(_, binding)| binding.position);
         let bound = bound.into_iter().map(|(workload, binding)| describe(workload, binding));
         bound.chain(EXTERNAL_ONLY.iter().map(|workload| workload.description.clone())).collect()
     });

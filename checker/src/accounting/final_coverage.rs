@@ -10,6 +10,8 @@ use rustc_hash::FxHashMap;
 use serde_json::Value;
 
 use super::accesses::{Object, each_access};
+use crate::collections::collect_tree::CollectTree;
+use crate::collections::index_sort::IndexSort;
 use crate::convergence::final_reads::{QuietPeriods, Round, SETTLE};
 use crate::dynamodb::global_table::FINAL_READ;
 use crate::history::{Event, History, Key, Operation, Outcome, POLL, elements, key_name, pair};
@@ -83,7 +85,7 @@ impl LastReads<'_> {
 
     /// Whether the last round left out a node that the one before had read.
     fn skips_a_node(&self) -> bool {
-        let nodes: BTreeSet<&str> = self.reads.iter().filter_map(Operation::node).collect();
+        let nodes: BTreeSet<&str> = self.reads.iter().filter_map(Operation::node).collect_tree();
         !nodes.is_empty() && self.earlier.iter().filter_map(Operation::node).any(|node| !nodes.contains(node))
     }
 }
@@ -244,7 +246,7 @@ impl<'f> RunCoverage<'f> {
     /// The coverage.
     #[must_use]
     pub fn finish(mut self) -> FinalCoverage {
-        self.objects.values_mut().for_each(|object| object.sweep.sort_by_key(|event| event.index));
+        self.objects.values_mut().for_each(|object| object.sweep.index_sort_by_key(|event| event.index));
         let outcome = |object: &RunObject| {
             object.best.unwrap_or_else(|| outcome(self.state, &pair(&object.sweep).unwrap_or_default()))
         };

@@ -11,6 +11,7 @@ use super::request::Syntax;
 use super::validation::Invalid;
 use super::value::AttributeValue::{B, L, M, N, S};
 use super::value::{AttributeValue, Item, Text, Type, sorted};
+use crate::collections::collect_tree::CollectTree;
 
 /// Why an expression has no value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -310,7 +311,7 @@ pub(super) fn project<'a>(item: &Item, paths: impl IntoIterator<Item = &'a Path>
 fn project_members(members: &Item, paths: &[&[Segment]]) -> Item {
     let part =
         |(name, value): (&Text, _)| Some((name.clone(), part(value, &Segment::Name(name.clone()), paths)?));
-    members.iter().filter_map(part).collect()
+    members.iter().filter_map(part).collect_tree()
 }
 
 fn part(value: &AttributeValue, at: &Segment, paths: &[&[Segment]]) -> Option<AttributeValue> {

@@ -8,6 +8,7 @@ use super::expression::{Action, Condition, Path};
 use super::role::Role;
 pub use super::style::Style;
 use super::value::{Item, Text, Type, canonical};
+use crate::collections::collect_tree::CollectTree;
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
@@ -99,7 +100,7 @@ impl KeySchema {
     #[must_use]
     pub fn extract(&self, item: &Item) -> Item {
         let value = |key: &Attribute| Some((key.name.clone(), item.get(&key.name)?.canonical()));
-        self.attributes().filter_map(value).collect()
+        self.attributes().filter_map(value).collect_tree()
     }
 }
 
@@ -125,7 +126,7 @@ impl Schema {
     pub(super) fn entry(&self, index: &Index, item: &Item) -> Option<Item> {
         let projected = item.iter().filter(|(name, _)| self.projects(index, name));
         let is_indexed = index.key.attributes().all(|key| item.contains_key(&key.name));
-        is_indexed.then(|| projected.map(|(name, value)| (name.clone(), value.clone())).collect())
+        is_indexed.then(|| projected.map(|(name, value)| (name.clone(), value.clone())).collect_tree())
     }
 }
 

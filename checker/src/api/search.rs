@@ -14,6 +14,7 @@ use super::request::{Index, KeySchema, Search, Select, Syntax};
 use super::response::{Page, Read};
 use super::table::{Content, Table};
 use super::value::{AttributeValue, Item, canonical, sorted};
+use crate::collections::collect_tree::CollectTree;
 use crate::collections::index_sort::IndexSort;
 
 /// Each round has at least as many Scans as the read has pages. If so many requests meet a stale replica with probability q,
@@ -266,7 +267,7 @@ impl Snapshot {
     pub(super) fn new(table: &Table, index: &Index, entries: &[Item]) -> Self {
         let entries: Vec<Item> = entries.iter().map(canonical).collect();
         let mut by_key: BTreeMap<Item, Vec<&Item>> =
-            table.cells.keys().map(|key| (key.clone(), Vec::new())).collect();
+            table.cells.keys().map(|key| (key.clone(), Vec::new())).collect_tree();
         entries
             .iter()
             .for_each(|entry| by_key.entry(table.schema.key.extract(entry)).or_default().push(entry));

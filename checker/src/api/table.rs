@@ -9,6 +9,7 @@ use super::request::{Call, Index, Request, Schema, Syntax};
 use super::stream::{ExpectedRecord, Record, Stream};
 use super::validation::Validation;
 use super::value::{AttributeValue, Item, Type};
+use crate::collections::collect_tree::CollectTree;
 
 /// An item, or its absence.
 pub(super) type Version = Option<Arc<Item>>;
@@ -199,7 +200,7 @@ impl Table {
     /// Takes the items of a complete Scan, by key, as the truth.
     pub(super) fn adopt(&mut self, mut items: BTreeMap<Item, Item>) {
         (self.is_stale, self.has_unknown_item) = (false, false);
-        let keys: BTreeSet<Item> = self.cells.keys().chain(items.keys()).cloned().collect();
+        let keys: BTreeSet<Item> = self.cells.keys().chain(items.keys()).cloned().collect_tree();
         for key in keys {
             let (item, content) = (items.remove(&key), self.content(&key));
             let is_known = content.versions().is_some() && content.admits(item.as_ref());

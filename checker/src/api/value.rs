@@ -12,6 +12,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use smol_str::ToSmolStr;
 
 use super::number::Number;
+use crate::collections::collect_tree::CollectTree;
 
 pub type Text = smol_str::SmolStr;
 
@@ -171,7 +172,7 @@ impl AttributeValue {
 }
 
 pub(super) fn canonical(item: &Item) -> Item {
-    item.iter().map(|(name, value)| (name.clone(), value.canonical())).collect()
+    item.iter().map(|(name, value)| (name.clone(), value.canonical())).collect_tree()
 }
 
 fn plain(text: &Text) -> Text {

@@ -21,6 +21,7 @@ use super::request::{
     Call, Change, Get, Index, KeySchema, Projection, Request, Schema, Search, Style, Syntax, Write,
 };
 use super::value::Item;
+use crate::collections::collect_tree::CollectTree;
 use crate::collections::index_sort::IndexSort;
 
 type Body = Map<String, Value>;
@@ -235,7 +236,7 @@ fn object(name: &str, value: impl Into<Value>) -> Value {
 }
 
 fn whole(write: &Write, attributes: &Item) -> Item {
-    attributes.iter().chain(&write.key).map(|(name, value)| (name.clone(), value.clone())).collect()
+    attributes.iter().chain(&write.key).map(|(name, value)| (name.clone(), value.clone())).collect_tree()
 }
 
 fn batch_write(writes: &[Write]) -> Value {

@@ -8,6 +8,7 @@ use super::request::{Call, Change, Request, ReturnValues, Schema, Syntax, Write}
 use super::response::{CONDITION_FAILED, DUPLICATE_ITEM, Response, VALIDATION, returned};
 use super::validation::{Invalid, Validation, has_bad_index_key};
 use super::value::{AttributeValue, Item, canonical};
+use crate::collections::collect_tree::CollectTree;
 
 /// Updates that copy values can double an item again and again. The model stops following one of so many values.
 const VALUES_MAX: usize = 1000;
@@ -202,7 +203,7 @@ fn effect(
     let before = before.ok_or(Obstacle::Unspecified);
     match &write.change {
         Change::Put(attributes) => {
-            storable(canonical(attributes).into_iter().chain(write.canonical_key()).collect(), schema)
+            storable(canonical(attributes).into_iter().chain(write.canonical_key()).collect_tree(), schema)
         }
         Change::Delete => Ok(None),
         Change::Check => Ok(before?.cloned()),

@@ -23,6 +23,7 @@ use serde_json::{Value, json};
 
 use super::faults::{Fault, faults};
 use crate::anomaly;
+use crate::collections::collect_tree::CollectTree;
 use crate::finding::Finding;
 use crate::finding::facts::eventual::EventualFacts;
 use crate::history::{Event, History, Operation, POLL, Process};
@@ -91,7 +92,7 @@ struct FaultInterval<'h> {
 /// The eras, in order; there is always one.
 fn eras(events: &[Event]) -> Vec<FaultInterval<'_>> {
     let faults = faults(events);
-    let mut nodes: BTreeSet<&str> = events.iter().filter_map(|event| event.node.as_deref()).collect();
+    let mut nodes: BTreeSet<&str> = events.iter().filter_map(|event| event.node.as_deref()).collect_tree();
     for partition in faults.iter().filter(|fault| fault.kind == "partition") {
         nodes.extend(cut_links(partition.value).flat_map(|(one, other)| [one, other]));
     }
@@ -139,7 +140,7 @@ struct Sides<'h> {
 
 impl<'h> Sides<'h> {
     fn new<'c>(nodes: &BTreeSet<&'h str>, cut: impl Iterator<Item = (&'c str, &'c str)>) -> Self {
-        let cut: BTreeSet<(&str, &str)> = cut.collect();
+        let cut: BTreeSet<(&str, &str)> = cut.collect_tree();
         let reach = |one: &str, other: &str| !cut.contains(&(one, other)) && !cut.contains(&(other, one));
         let (mut of, mut names) = (BTreeMap::new(), Vec::new());
         for &first in nodes {

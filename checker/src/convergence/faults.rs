@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
+use crate::collections::collect_tree::CollectTree;
 use crate::history::Event;
 use actions::{Action, actions};
 use names::Name;
@@ -263,8 +264,8 @@ fn only_restarts(subject: &str, value: &Value, names: &[Name<'_>]) -> bool {
 /// The elements of a list, or the keys of an object.
 fn named_nodes(value: &Value) -> BTreeSet<&str> {
     match value {
-        Value::Array(nodes) => nodes.iter().filter_map(Value::as_str).collect(),
-        Value::Object(by_node) => by_node.keys().map(String::as_str).collect(),
+        Value::Array(nodes) => nodes.iter().filter_map(Value::as_str).collect_tree(),
+        Value::Object(by_node) => by_node.keys().map(String::as_str).collect_tree(),
         _ => BTreeSet::new(),
     }
 }

@@ -14,6 +14,7 @@ mod reversals;
 use std::collections::BTreeSet;
 
 use crate::anomaly::{ABORTED_READ, FUTURE_READ, PHANTOM_VALUE};
+use crate::collections::collect_tree::CollectTree;
 use crate::finding::Finding;
 use crate::finding::facts::copies::CopyFacts;
 use crate::history::{History, Key, Operation, Outcome};
@@ -40,7 +41,7 @@ impl Check for GlobalTable {
 
     fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
         let mut findings = Findings::new();
-        let regions: BTreeSet<&str> = history.operations().iter().filter_map(region).collect();
+        let regions: BTreeSet<&str> = history.operations().iter().filter_map(region).collect_tree();
         if regions.len() < 2 {
             findings
                 .undecided("the history names fewer than two regions, so nothing was replicated".to_owned());

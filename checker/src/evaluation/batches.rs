@@ -24,6 +24,8 @@ use super::{Evaluation, Finished, Plan, Progress};
 use crate::accounting::accesses::load_end_ns;
 use crate::accounting::checks::is_per_key;
 use crate::accounting::impossible_values;
+use crate::collections::collect_tree::CollectTree;
+use crate::collections::index_sort::IndexSort;
 use crate::finding::{Note, NoteKind};
 use crate::history::{Event, History, Key};
 use crate::model::descriptor_of;
@@ -95,7 +97,7 @@ impl Standing {
     pub fn new(plan: &Plan, extent: Extent) -> Self {
         let mut evaluation = plan.begin();
         evaluation.responses = evaluation.responses.without_counts();
-        let unfinished = evaluation.planned.iter().map(|&check| (check, 0)).collect();
+        let unfinished = evaluation.planned.iter().map(|&check| (check, 0)).collect_tree();
         Self { evaluation, unfinished, extent }
     }
 
@@ -165,7 +167,7 @@ pub fn evaluate_stored(
         }
     };
     // A huge key may exhaust the time or the memory, so it comes last.
-    batches.sort_by_key(|batch| batch.bytes.max(extent.batch_bytes));
+    batches.index_sort_by_key(|batch| batch.bytes.max(extent.batch_bytes));
     for batch in &batches {
         run.check(Some(batch), &per_key)?;
     }
@@ -260,7 +262,7 @@ impl Ledger<'_, '_> {
         merge::add_all(&mut sums, self.current.clone());
         let mut standing = self.start.clone();
         let mut sums = Vec::from_iter(sums);
-        sums.sort_by_key(|(check, _)| {
+        sums.index_sort_by_key(|(check, _)| {
             standing.evaluation.planned.iter().take_while(|name| *name != check).count()
         });
 

@@ -93,5 +93,11 @@ impl Facts {
 
 /// Reads facts. Those of another release may have other rules; a report then derives them again from the history.
 pub(super) fn or_unstated<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Facts, D::Error> {
-    Ok(serde_json::from_value(Value::deserialize(deserializer)?).unwrap_or_default())
+    Ok(decode(Value::deserialize(deserializer)?))
+}
+
+/// Not generic, so that it is compiled once.
+#[inline(never)]
+fn decode(stored: Value) -> Facts {
+    serde_json::from_value(stored).unwrap_or_default()
 }

@@ -29,6 +29,7 @@ use final_total::Ending;
 use serde_json::Value;
 
 use crate::anomaly;
+use crate::collections::collect_tree::CollectTree;
 use crate::collections::index_sort::IndexSort;
 use crate::finding::facts::bank::{Amount, BankFacts};
 use crate::finding::wording::shown;
@@ -70,7 +71,8 @@ impl Bank {
             Some((read, balances)) => (Expected::of(&balances), Some(*read)),
             None => {
                 // Without a snapshot the total is unknown, but any read names the accounts.
-                let accounts = reads(operations).find_map(whole).unwrap_or_default().into_keys().collect();
+                let accounts =
+                    reads(operations).find_map(whole).unwrap_or_default().into_keys().collect_tree();
                 (Expected { accounts, total: None }, None)
             }
         };
@@ -101,7 +103,7 @@ struct Expected {
 
 impl Expected {
     fn of(balances: &Balances) -> Self {
-        Self { accounts: balances.keys().cloned().collect(), total: Some(total(balances)) }
+        Self { accounts: balances.keys().cloned().collect_tree(), total: Some(total(balances)) }
     }
 }
 

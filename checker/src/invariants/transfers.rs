@@ -38,6 +38,7 @@ use symptom::Symptom;
 
 use super::bank::{Balances, Bank, Blame, Transfer, WrongTotals, is_snapshot, reads};
 use crate::anomaly::{ABORTED_READ, DOUBLE_APPLY};
+use crate::collections::collect_tree::CollectTree;
 use crate::finding::Finding;
 use crate::history::{History, Operation};
 use crate::verdict::collector::Findings;
@@ -175,7 +176,7 @@ impl Transfers {
     /// The accounts that are searched together, sorted: those that transfers name, and those that all snapshots show.
     fn accounts<'a>(&self, transfers: &'a [Transfer<'_>], reads: &[&Operation<'a>]) -> Vec<&'a str> {
         let mut accounts: BTreeSet<_> =
-            transfers.iter().flat_map(|transfer| [&*transfer.from, &*transfer.to]).collect();
+            transfers.iter().flat_map(|transfer| [&*transfer.from, &*transfer.to]).collect_tree();
         let snapshots =
             || reads.iter().filter(|read| is_snapshot(read)).filter_map(|read| read.result()?.as_object());
         for name in snapshots().next().into_iter().flat_map(|balances| balances.keys()) {

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
 use super::{LEAST, Reason, Rng, SensitivityPlan, Tally};
+use crate::collections::collect_tree::CollectTree;
 use crate::collections::parallel::in_parallel;
 
 /// One kind of fault: its number of sites, and the sites sampled.
@@ -64,7 +65,7 @@ fn take_turns(
     for (number, outcome) in tried.into_iter().flatten() {
         tallies[number].1.count(outcome);
     }
-    tallies.into_iter().filter(|(_, tally)| tally.places > 0).collect()
+    tallies.into_iter().filter(|(_, tally)| tally.places > 0).collect_tree()
 }
 
 /// The first random stream for shuffles. Lower streams sample sites.

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use growler_checker::internal::ErrorClass::{self, MissingTable, ServerError, Throttled, TimedOut};
+use growler_checker::internal::IndexSort;
 
 /// How often each error occurred, by its name in the history.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -41,7 +42,7 @@ impl Refusals {
     /// The counts as text, most frequent first.
     pub(crate) fn counts(&self) -> String {
         let mut all: Vec<_> = self.0.iter().collect();
-        all.sort_by_key(|(error, count)| (std::cmp::Reverse(**count), *error));
+        all.index_sort_by_key(|(error, count)| (std::cmp::Reverse(**count), *error));
         all.iter().map(|(error, count)| format!("{count} {error}")).collect::<Vec<_>>().join(", ")
     }
 

@@ -16,7 +16,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::history::Key;
-use growler_checker::internal::IndexSort;
+use growler_checker::internal::{CollectTree, IndexSort};
 use rustc_hash::FxHashMap;
 
 use crate::files::test_file::Timings;
@@ -187,7 +187,7 @@ struct Parts<'d> {
 
 impl<'d> Parts<'d> {
     fn new<'n>(names: impl Iterator<Item = &'n str>, disturbed: &'d [(u64, u64)], run_ns: u64) -> Self {
-        let count = names.collect::<BTreeSet<_>>().len().max(1);
+        let count = names.collect_tree::<BTreeSet<_>>().len().max(1);
         let seconds = run_ns.div_ceil(SECOND).max(1);
         let second_ns = SECOND * seconds.saturating_mul(count as u64).div_ceil(SLICES_MAX).max(1);
         Self { tallies: FxHashMap::default(), disturbed, run_ns, second_ns }
@@ -227,7 +227,7 @@ impl<'d> Parts<'d> {
             let (overall, calm) = (Share::of(&seconds), Share::of(&calm));
             (name, Part { seconds, second_ns, overall, calm })
         });
-        finished.collect()
+        finished.collect_tree()
     }
 }
 

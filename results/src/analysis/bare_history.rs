@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use growler_checker::history::{Event, Process};
-use growler_checker::internal::{self, Fault};
+use growler_checker::internal::{self, CollectTree, Fault};
 use serde_json::Value;
 
 use crate::history::timestamp::shift;
@@ -64,7 +64,7 @@ pub(crate) fn faults(events: &[Event], origin_ns: u64) -> (Option<PlanFile>, Opt
     }
 
     let faults: Vec<FaultEntry> = known.iter().map(|fault| entry(fault, events, origin_ns)).collect();
-    let unknown: BTreeSet<_> = unknown.iter().map(|fault| clipped(fault.kind)).collect();
+    let unknown: BTreeSet<_> = unknown.iter().map(|fault| clipped(fault.kind)).collect_tree();
     let names: Vec<_> = unknown.into_iter().take(NAMES_MAX).collect();
     let note = format!(
         "growler cannot tell when some of the nemesis' faults ended, and does not show them: {}",

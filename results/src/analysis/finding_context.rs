@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::anomaly::{NODE_CRASHED, NOT_RECOVERED};
-use growler_checker::internal::IndexSort;
+use growler_checker::internal::{CollectTree, IndexSort};
 use growler_checker::verdict::Anomaly;
 
 use crate::files::contents::Contents;
@@ -61,7 +61,7 @@ impl<'a> Situation<'a> {
         let recent = healed.partition_point(|(_, ns)| *ns <= RECENT_NS);
         healed.truncate(recent.max(usize::from(active.is_empty())));
         let partitions: BTreeSet<&str> = match &incident {
-            Incident::Operations(steps) => steps.iter().filter_map(|step| step.op.partition()).collect(),
+            Incident::Operations(steps) => steps.iter().filter_map(|step| step.op.partition()).collect_tree(),
             Incident::Recovery(miss) if miss.partition != WHOLE => [miss.partition.as_str()].into(),
             _ => BTreeSet::new(),
         };

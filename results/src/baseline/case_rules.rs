@@ -2,6 +2,7 @@
 
 use growler_checker::Evaluation;
 use growler_checker::finding::{BaselineStatus, Finding};
+use growler_checker::internal::IndexSort;
 use growler_checker::internal::api::{CaseFailure, CaseOutcome, CaseStatus, StepResult};
 
 use super::changes::{Change, Changes};
@@ -142,7 +143,7 @@ impl CaseRules<'_> {
         let mut steps: Vec<_> = unknown.filter(|step| !self.permits_step(failure, step)).collect();
 
         if let Some(before) = self.record.failures.get(&case.id) {
-            steps.sort_by_key(|step| !is_regression(step, failure, &before.signature));
+            steps.index_sort_by_key(|step| !is_regression(step, failure, &before.signature));
         }
         steps
     }

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use growler_checker::internal::CollectTree;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -48,7 +49,7 @@ fn patterns(ids: &[&str]) -> BTreeSet<String> {
         }
     }
 
-    heads_by_suffix.into_iter().map(|(suffix, heads)| braced(&Vec::from_iter(heads)) + &suffix).collect()
+    heads_by_suffix.into_iter().map(|(suffix, heads)| braced(&Vec::from_iter(heads)) + &suffix).collect_tree()
 }
 
 fn braced(names: &[&str]) -> String {

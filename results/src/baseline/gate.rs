@@ -7,7 +7,7 @@ use growler_checker::anomaly::dynamodb::SERVER_CRASH;
 use growler_checker::finding::BaselineStatus;
 use growler_checker::internal::api::{CaseFailure, CaseOutcome, cases_of};
 use growler_checker::internal::features::{FeatureStatus, FeatureSupport};
-use growler_checker::internal::{IndexSort, Report};
+use growler_checker::internal::{CollectTree, IndexSort, Report};
 use serde::{Deserialize, Serialize};
 
 use super::case_rules::CaseRules;
@@ -135,7 +135,7 @@ impl Gate {
     /// What the baseline covers of the sweep, and the run of the baseline.
     fn coverage(&self, observed: &Record) -> Changes {
         let Record { recorded, skip, unsupported, .. } = &self.record;
-        let mut covered: BTreeSet<&String> = recorded.iter().chain(skip).chain(unsupported).collect();
+        let mut covered: BTreeSet<&String> = recorded.iter().chain(skip).chain(unsupported).collect_tree();
         if self.written {
             covered.extend(observed.recorded.union(&observed.unsupported));
         }

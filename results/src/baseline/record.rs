@@ -6,6 +6,7 @@ use growler_checker::Evaluation;
 use growler_checker::anomaly::dynamodb::SERVER_CRASH;
 use growler_checker::anomaly::{NODE_CRASHED, SLO_MISSED};
 use growler_checker::finding::{Finding, Verification};
+use growler_checker::internal::CollectTree;
 use growler_checker::internal::api::{CaseFailure, CaseOutcome, CaseStatus, FailureRecord, cases_of};
 use growler_checker::internal::features::{FeatureStatus, FeatureSupport};
 use serde::{Deserialize, Serialize};
@@ -70,7 +71,7 @@ impl Record {
 
         let crashes =
             record.failures.iter().filter(|(_, failure)| failure.signature.primary.name == SERVER_CRASH);
-        record.skip = crashes.map(|(id, _)| id.clone()).collect();
+        record.skip = crashes.map(|(id, _)| id.clone()).collect_tree();
         // Skipping those cases ends the crashes, so a later one is new.
         if !record.skip.is_empty() {
             record.anomalies.remove(NODE_CRASHED);
@@ -120,7 +121,7 @@ impl Record {
 
 fn decided(features: &FeatureSupport) -> BTreeMap<String, bool> {
     let decided = features.iter().filter(|(_, status)| **status != FeatureStatus::Undecided);
-    decided.map(|(name, status)| (name.clone(), *status == FeatureStatus::Supported)).collect()
+    decided.map(|(name, status)| (name.clone(), *status == FeatureStatus::Supported)).collect_tree()
 }
 
 /// The outcome of each case of a run.
@@ -133,7 +134,7 @@ fn crash_suspects(evaluation: &Evaluation) -> BTreeSet<String> {
     let Some(cases) = cases_of(evaluation) else { return BTreeSet::new() };
 
     let sweep = cases.outcomes.iter().filter(|case| !case.is_random).map(|case| &case.id);
-    sweep.filter(|id| cases.crash_suspects.contains(id)).cloned().collect()
+    sweep.filter(|id| cases.crash_suspects.contains(id)).cloned().collect_tree()
 }
 
 pub(super) fn failure_of(case: &CaseOutcome) -> Option<&CaseFailure> {
@@ -151,7 +152,8 @@ pub(super) fn is_recordable(finding: &Finding) -> bool {
 /// The names of the findings that belong to no case.
 fn anomalies(evaluation: &Evaluation) -> BTreeSet<String> {
     let failures = case_outcomes(evaluation).filter_map(failure_of);
-    let groups: BTreeSet<_> = failures.map(|failure| &failure.group).filter(|ops| !ops.is_empty()).collect();
+    let groups: BTreeSet<_> =
+        failures.map(|failure| &failure.group).filter(|ops| !ops.is_empty()).collect_tree();
 
     let mut names = BTreeSet::new();
     for (check, report) in &evaluation.reports {

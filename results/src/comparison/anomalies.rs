@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use growler_checker::anomaly::SLO_MISSED;
-use growler_checker::internal::IndexSort;
+use growler_checker::internal::{CollectTree, IndexSort};
 
 use super::file::{AnomalyChange, AnomalyStatus, GuaranteeChange, GuaranteeStatus};
 use super::input::{AnomalySummary, Row, Run};
@@ -12,7 +12,7 @@ use crate::audit::{Answer, Asked};
 /// The anomalies of a row on either side, new ones first.
 pub(super) fn compare(a: Option<&Row>, b: Option<&Row>) -> Vec<AnomalyChange> {
     let runs = a.into_iter().chain(b).flat_map(|row| &row.runs);
-    let names: BTreeSet<&String> = runs.flat_map(|run| run.anomalies.keys()).collect();
+    let names: BTreeSet<&String> = runs.flat_map(|run| run.anomalies.keys()).collect_tree();
     let is_same_test = a.zip(b).is_none_or(|(a, b)| a.other_workload(b).is_none());
     let change = |name: &String| {
         let (in_a, in_b) = (instances(a, name), instances(b, name));
@@ -49,7 +49,7 @@ pub(super) fn newly_missed<'r>(a: Option<&Row>, b: Option<&'r Row>) -> BTreeSet<
     let failed =
         instances(b, SLO_MISSED).into_iter().filter(|(_, found)| !known.is_empty() && !found.allowed);
     let missed = failed.flat_map(|(run, _)| &run.missed);
-    missed.filter(|objective| known.iter().all(|(run, _)| !run.missed.contains(objective))).collect()
+    missed.filter(|objective| known.iter().all(|(run, _)| !run.missed.contains(objective))).collect_tree()
 }
 
 /// The guarantees whose results differ.

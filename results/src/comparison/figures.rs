@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use growler_checker::internal::CollectTree;
+
 use super::file::{Change, FigureChange, Options, Outcome, Rule};
 use super::input::Row;
 use super::interval::{Difference, Sample, mean};
@@ -45,7 +47,7 @@ struct Estimate {
 fn estimates(a: &Row, b: &Row, options: &Options) -> Vec<Estimate> {
     let runs = || a.measured().chain(b.measured()).map(|(_, performance)| performance);
     let has_faults = runs().any(|performance| performance.faults_ns > 0);
-    let mut figures: BTreeSet<Figure> = options.figures.iter().cloned().collect();
+    let mut figures: BTreeSet<Figure> = options.figures.iter().cloned().collect_tree();
     if figures.is_empty() {
         // The maximum is a single request: any interval would be arbitrary.
         let stored = runs().flat_map(|performance| performance.figures().into_keys());
@@ -136,7 +138,7 @@ impl Values {
         let enough = figure.metric.min_samples();
         let of_run =
             |(seed, run): (u64, &Performance)| Some((seed, (value(run, enough)?, run.get(figure)?.samples)));
-        let runs: BTreeMap<u64, (f64, u64)> = row.measured().filter_map(of_run).collect();
+        let runs: BTreeMap<u64, (f64, u64)> = row.measured().filter_map(of_run).collect_tree();
         let problem = if row.measured().next().is_none() {
             Some("no comparable run")
         } else if row.measured().all(|(_, run)| run.get(figure).is_none()) {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use growler_checker::internal::CollectTree;
 use serde_json::{Value, json};
 
 use super::file::{Builds, SettingChange};
@@ -16,7 +17,7 @@ const BUILD: &str = "growler-build";
 pub(super) fn builds(a: &Input, b: &Input) -> Option<Builds> {
     let [a, b] = [a, b].map(|input| {
         let tests = input.rows.iter().flat_map(|row| &row.runs).filter_map(|run| run.test.as_ref());
-        let builds: BTreeSet<&String> = tests.filter_map(|test| test.versions.get(BUILD)).collect();
+        let builds: BTreeSet<&String> = tests.filter_map(|test| test.versions.get(BUILD)).collect_tree();
         builds.into_iter().cloned().collect::<Vec<_>>()
     });
     (a != b && !a.is_empty() && !b.is_empty()).then_some(Builds { a, b })
@@ -32,7 +33,7 @@ pub(super) fn compare(a: &Input, b: &Input) -> Vec<SettingChange> {
             continue;
         };
         shared += 1;
-        let names: BTreeSet<&String> = in_a.keys().chain(in_b.keys()).collect();
+        let names: BTreeSet<&String> = in_a.keys().chain(in_b.keys()).collect_tree();
         for name in names.into_iter().filter(|name| in_a.get(*name) != in_b.get(*name)) {
             let difference = (name.clone(), in_a.get(name).cloned(), in_b.get(name).cloned());
             differences.entry(difference).or_default().push(row.name.clone());
@@ -56,7 +57,7 @@ fn settings(input: &Input, row: &Row) -> Option<BTreeMap<String, String>> {
     all.insert("seed".to_owned(), json!(seeds));
     all.insert("parallel".to_owned(), json!(input.parallel));
     all.insert("host".to_owned(), json!(test.host));
-    let versions: BTreeMap<_, _> = test.versions.iter().filter(|(name, _)| *name != BUILD).collect();
+    let versions: BTreeMap<_, _> = test.versions.iter().filter(|(name, _)| *name != BUILD).collect_tree();
     all.insert("versions".to_owned(), json!(versions));
     // Checkouts are in different directories.
     if let Some(Value::String(path)) = all.get_mut("cluster") {

@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 
 use growler_checker::finding::Note;
 use growler_checker::history::Operation;
-use growler_checker::internal::ModelKind;
 use growler_checker::internal::features::FeatureSupport;
+use growler_checker::internal::{CollectTree, ModelKind};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -190,7 +190,7 @@ impl Pacing {
         delays_ns.sort_unstable();
         let rank =
             |metric: &Metric| Some((metric.name().to_owned(), percentile(&delays_ns, metric.permille()?)?));
-        Self { delays_ns: Metric::ALL.iter().filter_map(rank).collect(), ..Self::default() }
+        Self { delays_ns: Metric::ALL.iter().filter_map(rank).collect_tree(), ..Self::default() }
     }
 
     /// Adds the percentiles of the timer delays outside surges, ns.

@@ -26,7 +26,7 @@ use growler_checker::history::{
     Event, EventType, FINAL, Key, PairError, Process, TRANSACTION, has_only_completions, pair,
     with_invocations,
 };
-use growler_checker::internal::as_given;
+use growler_checker::internal::{CollectTree, as_given};
 use serde_json::Value;
 
 use super::Format;
@@ -153,7 +153,7 @@ pub fn export_annotated(
 
 /// The events of one object, and those of the nemesis.
 fn of_key(events: &[Event], asked: &str) -> Result<Vec<Event>, ExportError> {
-    let keys: BTreeSet<&Key> = events.iter().filter_map(|event| event.key.as_ref()).collect();
+    let keys: BTreeSet<&Key> = events.iter().filter_map(|event| event.key.as_ref()).collect_tree();
     let mut fitting = keys.iter().filter(|key| key.to_string() == asked);
     let key = match (fitting.next(), fitting.next()) {
         (Some(key), None) => Key::clone(key),

@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 use minijinja::value::Serde;
 use minijinja::{Value, context};
 
+use growler_checker::internal::CollectTree;
+
 use crate::text::words::{count, duration};
 use crate::verdict::figures::{Figure, Metric, Performance, Scope};
 
@@ -15,7 +17,7 @@ pub(super) fn table(performance: &Performance) -> Value {
     let metrics = || Metric::ALL.iter().copied().filter(is_column);
     let figures = performance.figures().into_keys().filter(|figure| figure.metric != Metric::Recovery);
     let groups: BTreeSet<(Option<String>, Scope)> =
-        figures.map(|figure| (figure.operation, figure.scope)).collect();
+        figures.map(|figure| (figure.operation, figure.scope)).collect_tree();
     let row = |(operation, scope): (Option<String>, Scope)| {
         let get = |metric| performance.get(&Figure::new(operation.as_deref(), scope, metric));
         let cell = |metric: Metric| match get(metric) {

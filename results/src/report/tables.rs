@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use growler_checker::internal::{IndexSort, ModelKind};
+use growler_checker::internal::{CollectTree, IndexSort, ModelKind};
 use growler_checker::verdict::CheckResult;
 use minijinja::value::Serde;
 use minijinja::{Value, context};
@@ -138,7 +138,7 @@ fn recovery(recovery: &Recovery) -> Value {
 fn matrix(recoveries: &[Recovery]) -> Option<Value> {
     let parts = || recoveries.iter().flat_map(|r| r.per.iter().map(|part| (r.healed_ns, part)));
     let named = |of: fn(&PartRecovery) -> &String| {
-        let names: BTreeSet<_> = parts().map(|(_, part)| of(part)).collect();
+        let names: BTreeSet<_> = parts().map(|(_, part)| of(part)).collect_tree();
         let mut names: Vec<String> = names.into_iter().cloned().collect();
         names.index_sort_by(|a, b| counted_up(a).cmp(&counted_up(b)));
         names

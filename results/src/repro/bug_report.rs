@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::anomaly::descriptor::Descriptor;
-use growler_checker::internal::IndexSort;
+use growler_checker::internal::{CollectTree, IndexSort};
 use growler_checker::promise;
 use growler_checker::verdict::Anomaly;
 
@@ -141,7 +141,7 @@ impl BugReport<'_> {
         );
         let exchanges = self.exchanges.iter().flat_map(|finding| &finding.exchanges);
         let apis: BTreeSet<_> =
-            exchanges.filter(|exchange| exchange.is_primary()).map(|exchange| &exchange.api).collect();
+            exchanges.filter(|exchange| exchange.is_primary()).map(|exchange| &exchange.api).collect_tree();
         let apis = apis.into_iter().filter(|api| api.chars().all(|c| c.is_ascii_alphabetic()));
         let links: Vec<_> = apis.map(|api| format!("[{api}]({})", reference(api))).collect();
         match links.is_empty() {

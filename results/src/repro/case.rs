@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use growler_checker::anomaly::descriptor::{Descriptor, Script};
 use growler_checker::anomaly::dynamodb::{ITEM_NOT_CREATED, WRONG_CURSOR};
 use growler_checker::dynamodb::{global_table, restore};
-use growler_checker::internal::IndexSort;
+use growler_checker::internal::{CollectTree, IndexSort};
 use growler_checker::verdict::Anomaly;
 use serde_json::{Value, json};
 
@@ -225,7 +225,7 @@ fn complete_token_pair(steps: &mut Vec<Vec<Value>>, script: Script, table: &Valu
     let own = steps.iter().flatten().filter(|entry| entry.get("optional").is_none());
     let uses: Vec<Value> = own.filter(|entry| entry["api"] == "TransactWriteItems").cloned().collect();
     let tokens: BTreeSet<_> =
-        uses.iter().map(|entry| entry["params"]["ClientRequestToken"].as_str()).collect();
+        uses.iter().map(|entry| entry["params"]["ClientRequestToken"].as_str()).collect_tree();
     if tokens.len() < uses.len() {
         return;
     }

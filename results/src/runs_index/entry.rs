@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use growler_checker::internal::CollectTree;
 use jiff::Timestamp;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -112,7 +113,7 @@ impl Entry {
         let test: Option<TestFile> = self.file(path, "test.json");
         if let Some(plan) = self.file::<PlanFile>(path, "plan.json") {
             let faults = plan.faults.into_iter().filter(|fault| fault.outcome != Some(FaultOutcome::Skipped));
-            self.faults = faults.map(|fault| fault.fault).filter(|kind| kind != TOLD).collect();
+            self.faults = faults.map(|fault| fault.fault).filter(|kind| kind != TOLD).collect_tree();
         }
         if let Some(results) = self.file::<Results>(path, "results.json") {
             self.verdict = Some(results.verdict);

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use growler_checker::internal::CollectTree;
+
 use super::file::{Row, Run, SuiteFile, reason};
 use super::runs::SuiteRuns;
 use super::table;
@@ -89,7 +91,7 @@ fn reasons(suite: &SuiteFile, runs: &SuiteRuns) -> Vec<String> {
 }
 
 fn target(suite: &SuiteFile) -> String {
-    let targets: BTreeSet<String> = suite.own_rows().map(target_of).collect();
+    let targets: BTreeSet<String> = suite.own_rows().map(target_of).collect_tree();
     abridged(&Vec::from_iter(targets))
 }
 

@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::dynamodb::restore::{BACKUP, RESTORE, RESTORE_STEP};
 use growler_checker::history::{Key, Operation, Outcome, Overlaps, POLL, TRANSACTION, objects_of};
-use growler_checker::internal::is_request;
+use growler_checker::internal::{CollectTree, is_request};
 use growler_checker::verdict::{Dropped, Facet};
 use serde::{Deserialize, Serialize};
 
@@ -77,7 +77,7 @@ impl Exposure {
     #[must_use]
     pub fn of<'d>(operations: &[Operation<'_>], dropped: impl IntoIterator<Item = &'d Dropped>) -> Self {
         let denied = dropped.into_iter().filter(|dropped| dropped.facet != Facet::Images);
-        let denied: BTreeSet<Option<u64>> = denied.map(|dropped| dropped.op).collect();
+        let denied: BTreeSet<Option<u64>> = denied.map(|dropped| dropped.op).collect_tree();
         let mut keys: BTreeMap<Option<&Key>, Vec<Write>> = BTreeMap::new();
         let mut objects: BTreeMap<String, Vec<Write>> = BTreeMap::new();
         for operation in operations {

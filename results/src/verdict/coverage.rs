@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use growler_checker::history::{Event, EventType, Process};
+use growler_checker::internal::CollectTree;
 use growler_checker::sensitivity::Sensitivity;
 use serde::{Deserialize, Serialize};
 
@@ -96,7 +97,7 @@ impl Coverage {
         Self {
             min_ok,
             never_ok: never_ok.map(str::to_owned).collect(),
-            faults: faults.collect(),
+            faults: faults.collect_tree(),
             ..Self::default()
         }
     }

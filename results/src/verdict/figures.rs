@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
+use growler_checker::internal::CollectTree;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::text::values::strip_suffix_in_any_case;
@@ -74,7 +75,7 @@ impl Performance {
     /// All stored figures, ordered by operation, scope and metric. Names from a later version are skipped.
     #[must_use]
     pub fn figures(&self) -> BTreeMap<Figure, Measurement> {
-        self.figures.iter().filter_map(|(name, value)| Some((name.parse().ok()?, *value))).collect()
+        self.figures.iter().filter_map(|(name, value)| Some((name.parse().ok()?, *value))).collect_tree()
     }
 
     /// The time in a scope, ns.

@@ -4,8 +4,8 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::finding::{Finding, Severity};
-use growler_checker::internal::IndexSort;
 use growler_checker::internal::Report;
+use growler_checker::internal::{CollectTree, IndexSort};
 use growler_checker::verdict::Anomaly;
 use serde_json::Value;
 
@@ -22,7 +22,7 @@ pub(super) fn shorten(report: &mut Report) {
     if report.findings.len() <= LISTED {
         return;
     }
-    let keys: BTreeSet<_> = report.findings.iter().map(|finding| &finding.anomaly.key).collect();
+    let keys: BTreeSet<_> = report.findings.iter().map(|finding| &finding.anomaly.key).collect_tree();
     let share = (LISTED / keys.len()).max(1);
     let mut by_name: BTreeMap<String, u64> = BTreeMap::new();
     let mut by_key = BTreeMap::new();

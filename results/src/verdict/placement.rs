@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::anomaly::{MISPLACED_REPLICA, UNDER_REPLICATED};
 use growler_checker::finding::Finding;
-use growler_checker::internal::Report;
 use growler_checker::internal::facts::run::RunFacts;
+use growler_checker::internal::{CollectTree, Report};
 use growler_checker::verdict::CheckResult;
 use serde::{Deserialize, Serialize};
 
@@ -94,8 +94,10 @@ impl FinalPlacement {
         };
         let is_member = |node: &&String| self.members.contains(node);
         // Without cells growler's own list counts, so that a cluster cannot pass by forgetting a node.
-        let members: BTreeSet<_> =
-            if cell.cell.is_some() { &cell.nodes } else { &self.members }.iter().filter(is_member).collect();
+        let members: BTreeSet<_> = if cell.cell.is_some() { &cell.nodes } else { &self.members }
+            .iter()
+            .filter(is_member)
+            .collect_tree();
         let wanted = cell.replication_factor.min(members.len()).max(1);
         let mut found = Vec::new();
         for partition in &cell.partitions {

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::finding::{Finding, Note, Severity};
-use growler_checker::internal::Report;
+use growler_checker::internal::{CollectTree, Report};
 use growler_checker::sensitivity::{Sensitivity, shows_as};
 use growler_checker::verdict::{Anomaly, CheckResult, Validity};
 use serde::{Deserialize, Serialize};
@@ -125,7 +125,9 @@ pub enum Limitation {
 /// The number of a check's findings with each name, listed or not.
 pub(crate) fn counts_by_name(check: &CheckResult) -> BTreeMap<&str, u64> {
     let listed = grouped(check.anomalies.iter().map(|anomaly| (anomaly.kind.as_str(), anomaly))).into_iter();
-    listed.map(|(name, all)| (name, findings::total(name, all.len(), [&check.stats].into_iter()))).collect()
+    listed
+        .map(|(name, all)| (name, findings::total(name, all.len(), [&check.stats].into_iter())))
+        .collect_tree()
 }
 
 /// The number of keys on which a check found anomalies: ` on 2 of 40 keys`. Empty if it does not count keys, or there is
@@ -171,15 +173,17 @@ impl Results {
         let (permitted, forbidden): (Vec<&Finding>, Vec<&Finding>) =
             found.iter().copied().partition(is_permitted);
         let names =
-            |found: &[&Finding]| found.iter().map(|one| one.name().to_owned()).collect::<BTreeSet<_>>();
+            |found: &[&Finding]| found.iter().map(|one| one.name().to_owned()).collect_tree::<BTreeSet<_>>();
         let mut notes = input.notes();
         notes.extend(violation_notes::hidden_by_known(reports).map(Note::remark));
         notes.extend(violation_notes::permitted(reports, &permitted).map(Note::remark));
         let details = input.run.as_ref().map(|run| run.coverage.sensitivity.clone()).unwrap_or_default();
-        let shares: BTreeMap<String, f64> =
-            by_kind(&details).into_iter().map(|(kind, tally)| (kind.to_owned(), tally.share())).collect();
+        let shares: BTreeMap<String, f64> = by_kind(&details)
+            .into_iter()
+            .map(|(kind, tally)| (kind.to_owned(), tally.share()))
+            .collect_tree();
         let intervals =
-            by_kind(&details).into_iter().map(|(kind, t)| (kind.to_owned(), t.interval())).collect();
+            by_kind(&details).into_iter().map(|(kind, t)| (kind.to_owned(), t.interval())).collect_tree();
         let kinds = by_kind(&details).into_keys().filter(|kind| permits(shows_as(kind)));
         let sensitivity_allowed = kinds.map(str::to_owned).collect();
         Self {
@@ -199,7 +203,7 @@ impl Results {
             run: None,
             seed: None,
             allowed: names(&permitted).difference(&names(&forbidden)).cloned().collect(),
-            checks: reports.iter().map(|(name, report)| (name.clone(), report.view())).collect(),
+            checks: reports.iter().map(|(name, report)| (name.clone(), report.view())).collect_tree(),
             findings: found.into_iter().cloned().collect(),
             stats: input.stats,
             failures: input.failures.clone(),
@@ -303,7 +307,7 @@ impl Results {
         let is_viewed = |Finding { check, anomaly, .. }: &Finding| {
             viewed.get(&(check, &anomaly.ops)).is_some_and(|all| all.contains(&anomaly))
         };
-        let names: BTreeSet<&str> = self.findings.iter().map(Finding::name).collect();
+        let names: BTreeSet<&str> = self.findings.iter().map(Finding::name).collect_tree();
         self.findings.iter().all(is_viewed)
             && viewed.values().flatten().all(|one| names.contains(one.kind.as_str()))
     }

@@ -15,6 +15,7 @@ use super::backend::{
     Alteration, Ask, Backend, BackendError, Consistency, Got, IndexRange, Page, QueryRange, ScanRange,
     TableDescription, TableStatus, Together, Transacted, Transaction, Written,
 };
+use crate::compile_time::collect_tree::CollectTree;
 use crate::item::key::{KeyRange, is_void};
 use crate::item::size::item_size;
 use crate::item::{Item, PrimaryKey, TableSchema};
@@ -220,7 +221,7 @@ impl Backend for MemoryBackend {
                 let (key, shown) = schema.entry(index, item)?;
                 Some((key, if range.whole { item.clone() } else { shown }))
             };
-            let entries: BTreeMap<Vec<u8>, Item> = table.items.values().filter_map(entry).collect();
+            let entries: BTreeMap<Vec<u8>, Item> = table.items.values().filter_map(entry).collect_tree();
             Ok(page(&entries, range.keys, range.forward, range.max_bytes, range.max_items))
         })?
     }

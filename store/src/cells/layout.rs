@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 
+use crate::compile_time::collect_tree::CollectTree;
 use crate::deployment::CellOptions;
 use crate::engine::Engine;
 use crate::member::MemberError;
@@ -15,7 +16,7 @@ const NO_CELLS: &str = "no cells";
 
 /// Records the cells in a new data directory, or checks them against the record.
 pub(crate) async fn keep_layout(node: &str, options: &CellOptions, world: &World) -> Result<(), MemberError> {
-    let cells = Vec::from_iter(options.nodes.values().map(String::as_str).collect::<BTreeSet<_>>());
+    let cells = Vec::from_iter(options.nodes.values().map(String::as_str).collect_tree::<BTreeSet<_>>());
     let wanted = match options.nodes.get(node) {
         Some(own) => format!("cell {own} of {}", cells.join(", ")),
         None if cells.is_empty() => NO_CELLS.to_owned(),

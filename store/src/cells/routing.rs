@@ -9,6 +9,7 @@ use super::listing::{self, Listing};
 use super::tables::{CellOf, cell_of_statement, elements, table_in};
 use crate::api::api_error::ApiError;
 use crate::api::exception::Exception;
+use crate::compile_time::collect_tree::CollectTree;
 
 /// Where a request goes.
 pub(super) enum Route<'cell> {
@@ -45,11 +46,14 @@ pub(super) fn route<'cell>(
             let actions = elements(&request["TransactItems"]).iter().filter_map(Value::as_object);
             let names =
                 actions.flat_map(|action| action.values()).filter_map(|action| action.get("TableName"));
-            return transaction(names.map(named).collect(), cell_of);
+            return transaction(names.map(named).collect_tree(), cell_of);
         }
         "ExecuteTransaction" => {
             let statements = elements(&request["TransactStatements"]).iter();
-            return transaction(statements.map(|one| cell_of_statement(one, cell_of)).collect(), cell_of);
+            return transaction(
+                statements.map(|one| cell_of_statement(one, cell_of)).collect_tree(),
+                cell_of,
+            );
         }
         "ExecuteStatement" => return Ok(Route::One(cell_of_statement(&request, cell_of))),
         "TagResource" | "UntagResource" | "ListTagsOfResource" => {

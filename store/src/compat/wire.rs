@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use crate::compile_time::collect_tree::CollectTree;
 use crate::item::{Item, PrimaryKey};
 use crate::leader::protocol::command::{Command, Reply, TableEntry, TableId};
 use crate::leader::protocol::operation as own;
@@ -86,7 +87,7 @@ pub(crate) fn outcome(outcome: own::Outcome) -> Result<Outcome, Refusal> {
 }
 
 fn entries(tables: &Entries) -> Arc<BTreeMap<TableId, TableEntry>> {
-    Arc::new(tables.iter().map(|(id, table)| (*id, table.stored().clone())).collect())
+    Arc::new(tables.iter().map(|(id, table)| (*id, table.stored().clone())).collect_tree())
 }
 
 impl GroupState {

@@ -9,6 +9,7 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use super::ast::{Comparator, Condition, Operand, Path, Projection, Step};
+use crate::compile_time::collect_tree::CollectTree;
 use crate::item::{AttributeValue, Item, Number};
 
 impl Path {
@@ -199,5 +200,5 @@ fn select_names(names: &BTreeMap<String, Selection>, map: &Item) -> Item {
     names
         .iter()
         .filter_map(|(name, selection)| Some((name.clone(), selection.select(map.get(name)?)?)))
-        .collect()
+        .collect_tree()
 }

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::compile_time::collect_tree::CollectTree;
 use crate::item::AttributeValue;
 use crate::item::json::{RawItem, ValueError, check_name};
 
@@ -95,7 +96,7 @@ fn tracked<T>(
             return Err(PlaceholderError::Key { parameter, key: key.clone() });
         }
     }
-    Ok(map.into_iter().map(|(key, value)| (key, (value, false))).collect())
+    Ok(map.into_iter().map(|(key, value)| (key, (value, false))).collect_tree())
 }
 
 fn unused<T>(parameter: &'static str, map: &BTreeMap<String, (T, bool)>) -> Result<(), PlaceholderError> {

@@ -9,6 +9,7 @@ use super::index::{Index, Projected};
 use super::key::{END, KeyAttribute, KeyValue, MAX_HASH_KEY, MAX_SORT_KEY};
 use super::schema::{SchemaMismatch, TableSchema};
 use super::value::Item;
+use crate::compile_time::collect_tree::CollectTree;
 
 /// A change of one index entry.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -52,7 +53,7 @@ impl TableSchema {
         let parts = index.key_parts();
         let keys = self.key_attributes().chain(&parts).map(|key| &key.name);
         let shown = |name: &String| Some((name.clone(), item.get(name)?.clone()));
-        keys.chain(also).filter_map(shown).collect()
+        keys.chain(also).filter_map(shown).collect_tree()
     }
 
     /// What a change of an item changes in an index: nothing, an entry, or two when it moves.

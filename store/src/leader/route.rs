@@ -35,8 +35,8 @@ use super::state_machine::query;
 use super::state_machine::state::NoSuchTable;
 use crate::api::BackendError;
 use crate::bugs::{Bug, Bugs};
+use crate::compile_time::erased::Erased;
 use crate::deployment::Deployment;
-use crate::erased::Erased;
 use crate::peer::{CallError, Connector};
 use crate::world::{Clock, Mono};
 

@@ -12,6 +12,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::compat::raft::format_1_name;
+use crate::compile_time::collect_tree::CollectTree;
 use crate::engine::{Converter, EngineError, GroupId, GroupRead, GroupRows, TableId, Value};
 use crate::item::{Billing, Extras, Item, KeyAttribute, TableSchema};
 use crate::leader::protocol::command::{Command, TableEntry, TableState};
@@ -34,7 +35,7 @@ fn leader(value: Value<'_>, bytes: &[u8]) -> Result<Vec<u8>> {
         Value::Meta("position") => {
             let Position { applied, membership, tables } = decode(bytes)?;
             let tables: BTreeMap<_, _> =
-                tables.into_iter().map(|(id, table)| (id, table.upgrade())).collect();
+                tables.into_iter().map(|(id, table)| (id, table.upgrade())).collect_tree();
             let age_ms = 0_u64;
             to_stdvec(&(applied, membership, tables, age_ms))
         }

@@ -6,6 +6,7 @@ use nix::sys::resource::{Resource, getrlimit};
 
 use super::{NodeConfig, NodeError};
 use crate::api::Bounds;
+use crate::compile_time::collect_tree::CollectTree;
 use crate::deployment::Deployment;
 use crate::peer::MAX_HANDSHAKES;
 use crate::world::{Clock, Disk, HostClock, HostDisk, Rng, TokioNet, TokioSpawn, VolatileDisk, World};
@@ -21,7 +22,7 @@ pub(super) fn world(config: NodeConfig, deployment: &Deployment) -> Result<World
     let disk: Arc<dyn Disk> =
         if config.volatile_disk { Arc::new(VolatileDisk::new(Arc::new(disk))) } else { Arc::new(disk) };
     let addresses = config.peers.iter().map(|(name, address)| (name.clone(), address.to_string()));
-    let addresses = addresses.chain(deployment.addresses.clone()).collect();
+    let addresses = addresses.chain(deployment.addresses.clone()).collect_tree();
     Ok(World {
         clock,
         disk,

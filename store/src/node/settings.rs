@@ -17,6 +17,7 @@ use serde::Serialize;
 pub(crate) use leader::parse as parse_leader;
 pub(super) use quorum::parse as parse_quorum;
 
+use crate::compile_time::collect_tree::CollectTree;
 use crate::deployment::Deployment;
 use crate::quorum::options::Quorum;
 
@@ -186,7 +187,7 @@ pub fn complete_settings(
     }
     deployment(style, given)?;
     let defaults = style.settings().map(|info| (info.name.to_owned(), info.default.to_owned()));
-    Ok(defaults.chain(given.clone()).collect())
+    Ok(defaults.chain(given.clone()).collect_tree())
 }
 
 /// The deployment of a founder with these settings. Those that a mode's `Options` hold are ignored.

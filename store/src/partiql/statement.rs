@@ -1,5 +1,6 @@
 //! The syntax tree of a statement, before its table is known.
 
+use crate::compile_time::collect_tree::CollectTree;
 use crate::expression::{Condition, Path, Update};
 use crate::item::{AttributeValue, Item};
 
@@ -73,6 +74,6 @@ impl Select {
         let shown = |column: &Column| -> Option<(String, AttributeValue)> {
             Some((column.name.clone(), column.path.get(&item)?.clone()))
         };
-        columns.iter().filter_map(shown).collect()
+        columns.iter().filter_map(shown).collect_tree()
     }
 }

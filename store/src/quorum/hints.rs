@@ -10,6 +10,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::catalogue::TableId;
+use crate::compile_time::collect_tree::CollectTree;
 use crate::world::Mono;
 
 /// The engine table of all hints.
@@ -72,7 +73,7 @@ impl HintList {
 
     /// The nodes that hints are kept for, and how many.
     pub(crate) fn nodes(&self) -> BTreeMap<String, usize> {
-        self.by_node.iter().map(|(node, keys)| (node.clone(), keys.len())).collect()
+        self.by_node.iter().map(|(node, keys)| (node.clone(), keys.len())).collect_tree()
     }
 
     /// Up to `limit` hints for a node.

@@ -26,6 +26,7 @@ use super::version::Rules;
 use super::wire::Request;
 use crate::admin::Administered;
 use crate::api::Backend;
+use crate::compile_time::collect_tree::CollectTree;
 use crate::deployment::Deployment;
 use crate::item::PrimaryKey;
 use crate::member::{Foundation, Member, MemberError, Plan};
@@ -159,7 +160,7 @@ impl Member for QuorumMember {
             (name_of(&node).to_owned(), is_up && reached)
         };
         let mut members: BTreeMap<String, bool> =
-            self.node.cluster.membership.view().into_iter().map(is_up).collect();
+            self.node.cluster.membership.view().into_iter().map(is_up).collect_tree();
         members.insert(self.node.replica.node().to_owned(), true);
         let said = |(node, is_up)| (node, Value::from(if is_up { "up" } else { "down" }));
         let members: Map<String, Value> = members.into_iter().map(said).collect();

@@ -18,6 +18,7 @@ use parking_lot::Mutex;
 use super::disk::{Disk, DiskFile, DiskLock, OpenMode};
 use super::extents::Extents;
 use super::memory_disk::MemoryFile;
+use crate::compile_time::collect_tree::CollectTree;
 
 /// How much a power loss tears at once: a disk writes whole sectors.
 const SECTOR: usize = 512;
@@ -123,7 +124,7 @@ impl Disk for VolatileDisk {
     }
 
     fn list(&self, path: &Path) -> io::Result<Vec<String>> {
-        let mut found: BTreeSet<String> = self.inner.under.list(path)?.into_iter().collect();
+        let mut found: BTreeSet<String> = self.inner.under.list(path)?.into_iter().collect_tree();
         for (name, file) in &self.inner.names.lock().current {
             if name.parent() == Some(path)
                 && let Some(last) = name.file_name()

@@ -12,6 +12,7 @@ use crate::api::table::Table;
 use crate::api::validation::Invalid;
 use crate::api::value::AttributeValue::{L, M, N};
 use crate::api::value::{AttributeValue, Item};
+use crate::collections::collect_tree::CollectTree;
 
 /// The last write to a table, if it was invalid and accepted.
 #[derive(Debug, Clone)]
@@ -27,7 +28,7 @@ pub(super) struct InvalidWrite {
 impl InvalidWrite {
     pub(super) fn new(op: u64, request: &Arc<Request>, reason: Invalid, table: &Table) -> Self {
         let keyed = table.items().map(|item| (table.schema.key.extract(item), item.clone()));
-        let before = keyed.filter(|(key, _)| !table.is_stale() && !table.is_frozen(key)).collect();
+        let before = keyed.filter(|(key, _)| !table.is_stale() && !table.is_frozen(key)).collect_tree();
 
         Self { op, request: Arc::clone(request), reason, schema: Arc::clone(&table.schema), before }
     }

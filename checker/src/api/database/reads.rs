@@ -14,6 +14,7 @@ use crate::api::search::{CONFIRMATIONS, Expectation, Snapshot};
 use crate::api::stream::WrongRecord;
 use crate::api::validation::Validation;
 use crate::api::value::{AttributeValue, Item, Text, canonical, sorted};
+use crate::collections::collect_tree::CollectTree;
 
 impl Database {
     /// The verdict on a read that was rejected or is invalid.
@@ -208,7 +209,7 @@ impl Database {
     fn scan(&mut self, request: &Arc<Request>, name: &Text, read: &Read) -> Verdict {
         let Some(table) = self.table(name) else { return Verdict::Unchecked };
         let items: BTreeMap<Item, Item> =
-            read.items().map(|item| (table.schema.key.extract(&item), item)).collect();
+            read.items().map(|item| (table.schema.key.extract(&item), item)).collect_tree();
         let mut keys = table.cells.keys().chain(items.keys());
         let is_stray = |key: &Item| table.may_have_invalid_keys && !table.is_valid_key(key);
         let wrong = keys.find(|key| !table.content(key).admits(items.get(*key)));
@@ -353,7 +354,7 @@ fn place(write: &Write) -> (Text, Item) {
 fn is_result_of(request: &Request, difference: &Difference) -> bool {
     request.writes().iter().any(|write| match &write.change {
         Change::Put(attributes) => {
-            let item: Item = canonical(attributes).into_iter().chain(write.canonical_key()).collect();
+            let item: Item = canonical(attributes).into_iter().chain(write.canonical_key()).collect_tree();
             serde_json::to_value(item).is_ok_and(|item| item == difference.actual)
         }
         Change::Delete => difference.actual.is_null(),

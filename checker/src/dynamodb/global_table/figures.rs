@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value, json};
 
 use super::access::Access;
+use crate::collections::collect_tree::CollectTree;
 use crate::convergence::faults::{Fault, faults};
 use crate::history::{History, Key};
 use crate::verdict::collector::{Findings, distribution};
@@ -53,7 +54,7 @@ impl<'h> Figures<'h> {
 
     /// Measures a key without violations.
     pub(super) fn add(&mut self, key: &Key, accesses: &[Access<'h>]) {
-        let regions: BTreeSet<_> = accesses.iter().map(|access| access.region).collect();
+        let regions: BTreeSet<_> = accesses.iter().map(|access| access.region).collect_tree();
         for write in accesses.iter().filter(|access| access.is_acknowledged_write()) {
             for region in regions.iter().filter(|region| **region != write.region && !write.value.is_null()) {
                 self.measure_lag(write, region, accesses);

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::access::Access;
 use super::order::{OutOfSteps, contradiction};
 use crate::anomaly::dynamodb::{REPLICATED_DELETE_UNDONE, REPLICATED_WRITE_LOST};
+use crate::collections::collect_tree::CollectTree;
 use crate::collections::index_sort::IndexSort;
 use crate::finding::Finding;
 use crate::finding::cause::{Cause, Evidence, MissedWrite, Persistence, Repetition, causes};
@@ -125,7 +126,7 @@ impl<'a, 'h> Reversal<'a, 'h> {
     /// The number of other regions that had a final read, and ended with the old value too.
     fn agreeing_regions(&self) -> usize {
         let finals = self.all.iter().filter(|other| other.is_final() && other.region != self.read.region);
-        let regions: BTreeSet<&str> = finals.map(|read| read.region).collect();
+        let regions: BTreeSet<&str> = finals.map(|read| read.region).collect_tree();
         let last_reads =
             regions.iter().filter_map(|region| self.all.iter().rfind(|last| last.is_read_in(region)));
         last_reads.filter(|last| last.value == self.read.value).count()

@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use super::attributes;
 use crate::anomaly::dynamodb::WRONG_BATCH_RESULT;
+use crate::collections::collect_tree::CollectTree;
 use crate::dynamodb::call::Call;
 use crate::dynamodb::item::Item;
 use crate::dynamodb::rule::Inspection;
@@ -31,7 +32,7 @@ pub(super) fn inspect_get(inspection: &mut Inspection<'_>, call: &Call) {
         for (request, returned) in tables(inspection, call, member) {
             let is_read = member == "Responses";
             let requested: BTreeSet<_> =
-                elements(&request["Keys"]).iter().map(|key| Item(key).key()).collect();
+                elements(&request["Keys"]).iter().map(|key| Item(key).key()).collect_tree();
             let items = elements(if is_read { returned } else { &returned["Keys"] });
             if !is_read && !items.is_empty() && returned["ConsistentRead"] != request["ConsistentRead"] {
                 inspection.oddity("`UnprocessedKeys` without the request's `ConsistentRead`");

@@ -11,6 +11,7 @@ use crate::anomaly::dynamodb::{
     RESTORE_FUTURE_WRITE, RESTORE_INDEX_MISMATCH, RESTORE_MISSING_WRITE, RESTORE_PHANTOM,
     RESTORE_TORN_TRANSACTION,
 };
+use crate::collections::collect_tree::CollectTree;
 use crate::finding::facts::copies::{CopyFacts, Restore};
 use crate::finding::{Facts, Finding, Op};
 use crate::history::{TRANSACTION, key_name};
@@ -76,7 +77,7 @@ impl<'a, 'h> Restored<'a, 'h> {
             self.check_transactions(&sources);
         }
         let Some(index) = contents.index.as_deref().map(by_key) else { return self.found };
-        for key in items.keys().chain(index.keys()).collect::<BTreeSet<_>>() {
+        for key in items.keys().chain(index.keys()).collect_tree::<BTreeSet<_>>() {
             let [item, entry] = [&items, &index].map(|rows| rows.get(key).map_or(&[][..], Vec::as_slice));
             if item != entry {
                 let restore = self.restore.clone();

@@ -9,6 +9,7 @@ use crate::anomaly::dynamodb::{
     DUPLICATE_STREAM_RECORD, LOST_STREAM_RECORD, PHANTOM_STREAM_RECORD, REORDERED_STREAM_RECORD,
     WRONG_STREAM_RECORD,
 };
+use crate::collections::collect_tree::CollectTree;
 use crate::finding::Finding;
 use crate::finding::facts::dynamodb::DynamodbFacts;
 use crate::finding::facts::dynamodb::stream::{Evidence, Record, StreamFacts, Write};
@@ -90,7 +91,7 @@ impl<'h> Writes<'h> {
         findings: &mut Findings,
     ) -> ItemResult {
         let (matched, phantoms, duplicates) = self.match_writes(records, findings);
-        let delivered: BTreeSet<Change> = records.iter().filter_map(|one| one.record.change()).collect();
+        let delivered: BTreeSet<Change> = records.iter().filter_map(|one| one.record.change()).collect_tree();
         // If a record's old image differs from the previous new image, it identifies the change that must precede the record.
         let mut gaps = Vec::new();
         let mut previous = &Value::Null;
@@ -103,7 +104,7 @@ impl<'h> Writes<'h> {
             previous = &record.new;
         }
         let needed: BTreeMap<Change, usize> =
-            gaps.iter().rev().filter_map(|(at, _, change)| Some(((*change)?, *at))).collect();
+            gaps.iter().rev().filter_map(|(at, _, change)| Some(((*change)?, *at))).collect_tree();
         let moved = self.check_order(&matched, &needed, findings);
         let (mut pending, mut lost) = (Vec::new(), BTreeSet::new());
         for (change, write) in &self.by_change {
@@ -120,7 +121,7 @@ impl<'h> Writes<'h> {
         }
         // The other anomalies also break the chain of images, next to a misplaced or missing record.
         let misplaced = moved.iter().map(|at| matched[*at].delivery).chain(phantoms);
-        let left: BTreeSet<_> = misplaced.clone().map(|one| one.record.new.to_string()).collect();
+        let left: BTreeSet<_> = misplaced.clone().map(|one| one.record.new.to_string()).collect_tree();
         for (at, previous, _) in gaps {
             let one = &matched[at];
             let is_explained = moved.range(at.saturating_sub(1)..=at).next().is_some()

@@ -11,6 +11,8 @@ use super::tally::{OBSERVATIONS, Tally};
 use super::{Run, Storage};
 use crate::accounting::checks::lists_every_key;
 use crate::anomaly::{self, PHANTOM_VALUE};
+use crate::collections::collect_tree::CollectTree;
+use crate::collections::index_sort::IndexSort;
 use crate::evaluation::Evaluation;
 use crate::finding::facts::register::{RegisterFacts, Source};
 use crate::finding::{Facts, Finding, Narrator, Op};
@@ -71,7 +73,7 @@ fn recheck_together(run: &mut Run<'_, '_>, check: &str, sum: &mut Sum) -> Result
         add_new(&mut report.unknown, new.unknown.clone());
     } else {
         // Among more findings, a rare kind may be only counted.
-        let kinds: BTreeSet<_> = new.findings.iter().map(kind_of).collect();
+        let kinds: BTreeSet<_> = new.findings.iter().map(kind_of).collect_tree();
         if !new.undiagnosed.is_empty()
             || !report.findings.iter().all(|finding| kinds.contains(&kind_of(finding)))
         {
@@ -137,7 +139,7 @@ fn cite_other_keys(report: &mut Report, tally: &Tally, storage: &dyn Storage) ->
             found.into_iter().for_each(|found| found.push(events_of(operation)));
         }
     })?;
-    events.sort_by_key(|event| event.index);
+    events.index_sort_by_key(|event| event.index);
     let operations = pair(&events).map_err(|error| error.to_string())?;
     let text = Narrator::new(&operations);
 

@@ -7,6 +7,7 @@ use serde_json::Value;
 use super::stats;
 use crate::accounting::blind_spots;
 use crate::accounting::checks::lists_every_key;
+use crate::collections::collect_tree::CollectTree;
 use crate::collections::index_sort::IndexSort;
 use crate::evaluation::Finished;
 use crate::finding::{Finding, Note, Verification};
@@ -129,9 +130,9 @@ fn is_additive(outcome: &Finished) -> bool {
 
 /// A finding may rely on the earlier ones of its key, so a key keeps all or none.
 fn keep_new_kinds(earlier: &Report, report: &mut Report) {
-    let mut kinds: BTreeSet<_> = earlier.findings.iter().map(kind_of).collect();
+    let mut kinds: BTreeSet<_> = earlier.findings.iter().map(kind_of).collect_tree();
     let new = report.findings.iter().filter(|finding| kinds.insert(kind_of(finding)));
-    let keys: BTreeSet<_> = new.map(|finding| finding.anomaly.key.clone()).collect();
+    let keys: BTreeSet<_> = new.map(|finding| finding.anomaly.key.clone()).collect_tree();
     report.findings.retain(|finding| keys.contains(&finding.anomaly.key));
     report.reach.retain(|reach| keys.contains(&reach.key));
 }

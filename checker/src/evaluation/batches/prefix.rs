@@ -7,6 +7,7 @@ use serde_json::Value;
 use super::{Run, Selection, Storage};
 use crate::accounting::checks::{OnPrefix, on_prefix};
 use crate::anomaly::PHANTOM_VALUE;
+use crate::collections::index_sort::IndexSort;
 use crate::evaluation::{Finished, Plan};
 use crate::finding::Severity;
 use crate::history::{Event, EventType, History, Operation, Outcome, Process, pair};
@@ -121,6 +122,6 @@ fn later_writes(events: &[Event], storage: &dyn Storage) -> Result<Option<Vec<Ev
             }
         }
     })?;
-    writes.sort_by_key(|event| event.index);
+    writes.index_sort_by_key(|event| event.index);
     Ok((writes.len() <= LATER_WRITES_MAX).then_some(writes))
 }

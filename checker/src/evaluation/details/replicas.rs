@@ -14,6 +14,7 @@ use serde_json::Value;
 
 use super::case::Case;
 use super::elements::returned;
+use crate::collections::collect_tree::CollectTree;
 use crate::collections::index_sort::IndexSort;
 use crate::finding::Facts;
 use crate::finding::details::{Details, Replicas, ReplicatedWrite, WriteStatus};
@@ -92,7 +93,7 @@ fn credibility(case: Case<'_, '_>, replicas: &Replicas, read: u64) -> Option<(us
 fn final_reads<'h>(case: Case<'_, 'h>) -> Option<(Vec<Operation<'h>>, Vec<String>)> {
     let replica_reads = case.of_key().filter(|op| op.is_replica_read());
     let last: BTreeMap<&str, Operation<'h>> =
-        replica_reads.map(|op| (op.node().unwrap_or("?"), *op)).collect();
+        replica_reads.map(|op| (op.node().unwrap_or("?"), *op)).collect_tree();
     let (others, replicas): (Vec<_>, Vec<_>) =
         last.iter().partition(|(_, op)| op.completion.and_then(Event::error_name) == Some(NOT_A_REPLICA));
 

@@ -6,6 +6,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 
 use crate::accounting::accesses::{Object, each_access, load_end_ns, writes};
+use crate::collections::collect_tree::CollectTree;
 use crate::convergence::final_reads::{QuietPeriods, Reader, Round, SETTLE, Timing};
 use crate::finding::cause::Persistence;
 use crate::history::{History, Operation, Outcome, elements};
@@ -131,7 +132,7 @@ impl<'h> Accesses<'_, 'h> {
         let Some(last_final) = finals.last() else { return Vec::new() };
         let round = Round::at(last_final.call, self.writes.iter().copied());
         let in_round = self.reads.iter().filter(|read| read.call < round.end);
-        let last: BTreeMap<_, _> = in_round.map(|&read| (Reader::of(read), read)).collect();
+        let last: BTreeMap<_, _> = in_round.map(|&read| (Reader::of(read), read)).collect_tree();
 
         let mut latest = BTreeMap::new();
         for &read in finals {

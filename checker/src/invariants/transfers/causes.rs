@@ -8,6 +8,7 @@ use super::bounds::{Bounds, OutOfBounds};
 use super::problem::Problem;
 use super::sweep::{End, Fault, Swept};
 use super::symptom::Symptom;
+use crate::collections::collect_tree::CollectTree;
 use crate::collections::index_sort::IndexSort;
 use crate::finding::cause::{Cause, Evidence, MissedWrite, Persistence, causes};
 use crate::finding::details::Suspect;
@@ -191,7 +192,7 @@ impl<'a, 'h> Causes<'a, 'h> {
             let lasts = by_read.get(&found.read.index)?.iter().any(|wrong| wrong.lasts);
             lasts.then_some((at, Found { symptom, culprit: missed.index, ..*found }))
         };
-        let mut losses: BTreeMap<_, _> = self.found.iter().enumerate().filter_map(as_loss).collect();
+        let mut losses: BTreeMap<_, _> = self.found.iter().enumerate().filter_map(as_loss).collect_tree();
         let mut reads: BTreeMap<u64, BTreeSet<u64>> = BTreeMap::new();
         for loss in losses.values() {
             reads.entry(loss.culprit).or_default().insert(loss.read.index);
@@ -209,7 +210,8 @@ impl<'a, 'h> Causes<'a, 'h> {
     ) -> Vec<OutOfBounds<'h>> {
         let is_affected = |account: &str| effect.from == account || effect.to == account;
         let counts = |read: &Operation<'_>, account: &str| is_affected(account) && self.counts(read, account);
-        let anyway: BTreeSet<_> = remaining.iter().map(|wrong| (wrong.read.index, wrong.account)).collect();
+        let anyway: BTreeSet<_> =
+            remaining.iter().map(|wrong| (wrong.read.index, wrong.account)).collect_tree();
         let mut wrong =
             Bounds::check(self.initial, &self.with_faults(Some(at), is_affected), self.reads, counts).wrong;
         wrong.retain(|wrong| {

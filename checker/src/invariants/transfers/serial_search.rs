@@ -9,6 +9,7 @@ use std::cmp::Reverse;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::problem::{BalanceVector, Move, Problem, gained};
+use crate::collections::index_sort::IndexSort;
 use crate::finding::facts::order::Respects;
 use crate::history::Operation;
 use crate::verdict::Budget;
@@ -322,7 +323,7 @@ impl<'p> Search<'p> {
 /// Puts each job after the certain jobs of its session that completed before it began.
 fn order_sessions(jobs: &mut [Job]) {
     let mut by_call: Vec<usize> = (0..jobs.len()).collect();
-    by_call.sort_by_key(|&at| jobs[at].call);
+    by_call.index_sort_by_key(|&at| jobs[at].call);
     let mut latest = FxHashMap::<u64, Vec<usize>>::default();
     for at in by_call {
         let Some(session) = jobs[at].session else { continue };

@@ -10,6 +10,7 @@
 use super::sweep::{Mode, Sweep};
 use super::witness::{Progress, Ranking, Witness, depth_first};
 use super::{Answer, Exhausted, Guide, Input, JobId, Limits, Moment, Outcome};
+use crate::collections::index_sort::IndexSort;
 use crate::specification::Model;
 
 /// The exact sweep is cheap while it has taken no more than `HEAD_START` steps, and `CHEAP` for each event passed.
@@ -113,7 +114,7 @@ impl<M: Model> Portfolio<'_, M> {
         }
 
         loop {
-            self.witnesses.sort_by_key(Witness::pace);
+            self.witnesses.index_sort_by_key(Witness::pace);
             let before = self.steps;
             let most = self.witnesses.first()?.steps.saturating_add(GRACE);
             let order = self.run_witness(0, turn, most);

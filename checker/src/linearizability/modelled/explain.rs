@@ -12,7 +12,7 @@ use crate::anomaly::{
 use crate::finding::cause::{Evidence, causes};
 use crate::finding::facts::object::{ObjectFacts, Proof};
 use crate::finding::{Facts, Finding, Op};
-use crate::history::{Operation, Outcome};
+use crate::history::{Key, Operation, Outcome};
 use crate::linearizability::counterexample::minimise::Core;
 use crate::provenance::ObjectKind;
 
@@ -57,8 +57,26 @@ impl<O: Clone> Object<'_, O> {
         fault: Option<Fault>,
         about: Vec<Value>,
     ) -> Finding {
-        let indexes = self.indexes(certificate);
-        let members: Vec<&Operation<'_>> = certificate.members.iter().map(|&at| self.operation(at)).collect();
+        let members = certificate.members.iter().map(|&at| self.operation(at)).collect();
+        let fault = fault.map(|fault| (fault, self.operation(fault.denied)));
+        Counterexample { key: self.key, operations: &self.ops, members, fault }.finding(objects, about)
+    }
+}
+
+/// A certificate without the model's types, so that its explanation is compiled once for all models.
+struct Counterexample<'a> {
+    key: Option<&'a Key>,
+    /// All operations of the object.
+    operations: &'a [Operation<'a>],
+    members: Vec<&'a Operation<'a>>,
+    /// The diagnosis, with the operation that it blames.
+    fault: Option<(Fault, &'a Operation<'a>)>,
+}
+
+impl Counterexample<'_> {
+    fn finding(self, objects: Option<ObjectKind>, about: Vec<Value>) -> Finding {
+        let members = self.members;
+        let indexes: Vec<u64> = members.iter().map(|member| member.index).collect();
         let mut proof = Proof::new(&indexes, about);
         if objects == Some(ObjectKind::Queue) {
             proof.enqueued = members[proof.omitted..].iter().copied().map(enqueued).collect();
@@ -66,7 +84,7 @@ impl<O: Clone> Object<'_, O> {
 
         // The diagnosis of API calls gives the same specific names, and also says which call is at fault.
         let has_api_calls = members.iter().any(|op| op.api().is_some());
-        let Some(Fault { kind, why, denied }) = fault else {
+        let Some((Fault { kind, why, .. }, culprit)) = self.fault else {
             let is_lock = objects == Some(ObjectKind::Lock);
             if is_lock && are_two_holders(&members) && !has_api_calls {
                 let mut finding =
@@ -77,7 +95,6 @@ impl<O: Clone> Object<'_, O> {
             return Finding::new(NONLINEARIZABLE, self.key, indexes, ObjectFacts::NoOrder { proof });
         };
 
-        let culprit = self.operation(denied);
         let op = Op::from(culprit);
         let (facts, also_fits) = match (objects, kind) {
             (None, _) => (ObjectFacts::Custom { why: why.to_owned(), proof }, None),
@@ -85,7 +102,8 @@ impl<O: Clone> Object<'_, O> {
             (_, LOST_ENQUEUE) => {
                 let element = culprit.argument().clone();
                 let candidates = members.iter().filter(|member| is_left_in_queue(member, &members)).count();
-                let also_fits = has_failed_removal(&self.ops, culprit, &members).then_some(ABORTED_READ);
+                let also_fits =
+                    has_failed_removal(self.operations, culprit, &members).then_some(ABORTED_READ);
                 (ObjectFacts::LostEnqueue { enqueue: op, element, candidates, proof }, also_fits)
             }
             (_, OUT_OF_ORDER_DEQUEUE) => (ObjectFacts::OutOfOrderDequeue { proof }, None),

@@ -11,6 +11,7 @@ use std::ops::Range;
 
 use super::certificate;
 use super::{Entry, Modelled, Vocabulary, Weak};
+use crate::collections::index_sort::IndexSort;
 use crate::history::Moment;
 use crate::linearizability::counterexample::minimise::{Core, Minimiser};
 use crate::linearizability::general::{Input, Limits};
@@ -89,7 +90,7 @@ impl<V: Vocabulary> Modelled<V> {
         let core = match nearby.map(|core| (search.attempt(&core.members), core)) {
             Some((Some(true), core)) if core.irreducible => Some(core),
             Some((Some(true), Core { mut members, .. })) => {
-                members.sort_by_key(|&member| Reverse(entries[member].ret));
+                members.index_sort_by_key(|&member| Reverse(entries[member].ret));
                 Some(search.core(&members))
             }
             // The weakened past takes too many requests. `shrink_ending` avoids it.

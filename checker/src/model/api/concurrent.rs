@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::{outcome, request};
 use crate::api::{Call, Item, Outcome, Request, Response, Schema, Text, Transition, transition};
+use crate::collections::collect_tree::CollectTree;
 use crate::dynamodb::error_class::says_unsupported;
 use crate::finding::{Note, NoteKind};
 use crate::history::{History, Operation};
@@ -42,7 +43,7 @@ impl Check for Concurrent {
             Call::CreateTable(schema) => Some((schema.name.clone(), Arc::new(schema.clone()))),
             _ => None,
         };
-        let schemas: BTreeMap<_, _> = creations.filter_map(schema).collect();
+        let schemas: BTreeMap<_, _> = creations.filter_map(schema).collect_tree();
         let budget = &Budget { steps: budget.steps / STEP_COST, ..*budget };
         let check = |is_lenient| Modelled::new(Items { schemas: &schemas, is_lenient });
         let mut report = check(false).examine(history, budget);

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::gaps::can_sum_to;
 use super::whole;
+use crate::collections::collect_tree::CollectTree;
 use crate::convergence::final_reads::{FinalReads, QuietPeriods, SETTLE, Timing};
 use crate::finding::Op;
 use crate::finding::facts::object::{CounterCause, ObjectFacts, number};
@@ -190,7 +191,7 @@ fn check_final(
     let expected = possible_range(certain, &optional);
     let values: BTreeSet<i128> = reads.iter().copied().map(sum_of).collect();
     let verdicts: BTreeMap<i128, Option<bool>> =
-        values.iter().map(|&sum| (sum, can_sum_to(sum - certain, &optional))).collect();
+        values.iter().map(|&sum| (sum, can_sum_to(sum - certain, &optional))).collect_tree();
     let right = reads.iter().find(|read| verdicts[&sum_of(read)] == Some(true));
 
     let mut wrong = Vec::new();

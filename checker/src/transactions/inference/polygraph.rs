@@ -7,6 +7,7 @@
 //! precedes T1.
 
 use crate::collections::groups::Groups;
+use crate::collections::index_sort::IndexSort;
 use crate::transactions::cycles::real_time;
 use crate::transactions::graph::{Edge, Edges, Label, Relation};
 use crate::transactions::observations::NONE;
@@ -51,7 +52,7 @@ impl<'p> Polygraph<'p> {
                 writer => edges.add(writer, read.reader + self.offset, Relation::Read, read.key),
             }
         }
-        initial.sort_by_key(|read| read.key);
+        initial.index_sort_by_key(|read| read.key);
         let mut first = 0;
         for versions in history.versions.chunk_by(|one, other| one.key == other.key) {
             let key = versions[0].key;

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
+use growler_checker::internal::IndexSort;
 use growler_results::internal::Coverage;
 use growler_workloads::internal::{Effect, Kind, Rule, Shape, Survey, Target};
 use rand::SeedableRng;
@@ -134,7 +135,7 @@ impl<'s> Schedule<'s> {
     pub(super) fn new(survey: &'s Survey, gate: &Gate, seed: u64) -> Self {
         let mut targets = survey.targets.clone();
         targets.shuffle(&mut ChaCha8Rng::seed_from_u64(seed));
-        targets.sort_by_key(|target| !target.is_regular);
+        targets.index_sort_by_key(|target| !target.is_regular);
 
         let mut cases = HashSet::new();
         let mut calls = HashSet::new();
@@ -150,7 +151,7 @@ impl<'s> Schedule<'s> {
             let rank = (standing, !is_new_case, !is_new_call && !is_new_effect, rule.effect.is_transient());
             ranked.push((rank, Entry::new(target, standing)));
         }
-        ranked.sort_by_key(|(rank, _)| *rank);
+        ranked.index_sort_by_key(|(rank, _)| *rank);
 
         let calls = survey.calls.values().sum::<u32>() as usize;
         Self {

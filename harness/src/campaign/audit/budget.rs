@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use growler_checker::internal::IndexSort;
+
 use crate::run::Need;
 use crate::spec::TestSpec;
 
@@ -60,7 +62,7 @@ fn share(needs: &[f64], total: f64) -> Vec<f64> {
     let suffices = needs.iter().sum::<f64>() <= total;
     let part = if suffices { f64::max } else { f64::min };
     let mut ordered = needs.to_vec();
-    ordered.sort_by(|one, other| if suffices { other.total_cmp(one) } else { one.total_cmp(other) });
+    ordered.index_sort_by(|one, other| if suffices { other.total_cmp(one) } else { one.total_cmp(other) });
     let (mut left, mut level) = (total, 0.0);
     for (served, need) in ordered.iter().enumerate() {
         level = left / (needs.len() - served) as f64;

@@ -2,6 +2,7 @@
 
 use anyhow::{bail, ensure};
 use clap::Args;
+use growler_checker::internal::IndexSort;
 use growler_workloads::audit::{GUARANTEES, Guarantee};
 use growler_workloads::workload::Description;
 
@@ -68,7 +69,7 @@ impl Selection {
     pub(crate) fn guarantees(&self) -> Vec<&'static Guarantee> {
         let mut selected: Vec<_> = GUARANTEES.iter().filter(|row| self.includes(row.workload)).collect();
         // A defect that shows with one client explains findings of the others.
-        selected.sort_by_key(|row| row.workload != API);
+        selected.index_sort_by_key(|row| row.workload != API);
         selected
     }
 

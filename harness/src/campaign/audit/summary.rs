@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::anomaly::dynamodb::{ATTRIBUTE_NOT_REMOVED, is_specific};
+use growler_checker::internal::IndexSort;
 use growler_checker::sensitivity::is_judged;
 use growler_results::audit::{Answer, Asked, CauseGroup, FindingCount};
 use growler_results::verdict::{Exposure, Limitation, Verdict};
@@ -16,7 +17,7 @@ pub(super) fn row(outcome: &Outcome, findings: &[Finding<'_>]) -> Asked {
     let Outcome { guarantee, run, results, .. } = outcome;
     let mut against: Vec<_> =
         findings.iter().filter(|f| f.attribution.breaks.contains(&guarantee.workload)).collect();
-    against.sort_by_key(|finding| finding.status);
+    against.index_sort_by_key(|finding| finding.status);
     let is_violation = run.verdict == Some(Verdict::Violation);
     // Under a baseline a run passes with anomalies, and still does not show that its guarantee is kept.
     let own = findings.iter().filter(|f| f.workload == guarantee.workload);
@@ -97,7 +98,7 @@ pub(super) fn causes(findings: &[Finding<'_>], rows: &[Asked]) -> Vec<CauseGroup
     }
     let mut by_cause = Vec::from_iter(by_cause);
     // What one client can provoke is to be fixed first.
-    by_cause.sort_by_key(|(cause, findings)| {
+    by_cause.index_sort_by_key(|(cause, findings)| {
         (findings.iter().all(|one| one.is_known()), *cause != Cause::Requests)
     });
     by_cause.iter().map(|(cause, findings)| group(*cause, findings, rows)).collect()
@@ -132,7 +133,7 @@ fn group(cause: Cause, findings: &[&Finding<'_>], rows: &[Asked]) -> CauseGroup 
         entry.count += 1;
     }
     group.findings = counts.into_values().collect();
-    group.findings.sort_by_key(|entry| {
+    group.findings.index_sort_by_key(|entry| {
         let is_elsewhere = group.breaks.first() != Some(&entry.workload);
         (entry.status, entry.side_effect, is_elsewhere, !is_specific(&entry.anomaly), Reverse(entry.count))
     });

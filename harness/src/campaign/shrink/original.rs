@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, anyhow, bail};
 use clap::Args;
 use growler_checker::anomaly::admits;
+use growler_checker::internal::IndexSort;
 use growler_checker::verdict::Anomaly;
 use growler_nemesis::{Plan, PlannedFault, TOLD};
 use growler_results::internal::{PhaseKind, ResultDirectory};
@@ -278,7 +279,7 @@ fn check_commands(arguments: &Arguments, allowed: bool) -> anyhow::Result<()> {
 /// Growler's own faults, without their outcomes, by start, and timed from the start of the main phase.
 fn faults(plan: &Plan, main_start_ns: u64) -> Vec<PlannedFault> {
     let mut order: Vec<usize> = (0..plan.faults.len()).filter(|&i| plan.faults[i].fault != TOLD).collect();
-    order.sort_by_key(|&i| plan.faults[i].planned[0]);
+    order.index_sort_by_key(|&i| plan.faults[i].planned[0]);
     let planned = |fault: PlannedFault| PlannedFault {
         planned: {
             let [start, end] = fault.planned.map(|at| at.saturating_sub(main_start_ns));

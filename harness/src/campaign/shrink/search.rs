@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use clap::{Args, value_parser};
+use growler_checker::internal::IndexSort;
 use serde::Serialize;
 
 use super::candidate::Candidate;
@@ -267,7 +268,7 @@ fn guesses(original: &Candidate, findings: &[u64]) -> Vec<Candidate> {
         *votes.entry(episode).or_default() += 1;
     }
     let mut likely = Vec::from_iter(votes);
-    likely.sort_by_key(|&(_, votes)| Reverse(votes));
+    likely.index_sort_by_key(|&(_, votes)| Reverse(votes));
     let mut spans: Vec<_> = likely.iter().take(GUESSES).map(|&(episode, _)| (episode, episode + 1)).collect();
     let end = first.map_or(episodes.len(), begun);
     spans.extend([2, 4, end].map(|count| (end.saturating_sub(count), end)));

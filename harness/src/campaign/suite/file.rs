@@ -3,6 +3,7 @@
 use std::fmt;
 
 use anyhow::{Context, bail};
+use growler_checker::internal::IndexSort;
 use growler_results::suite::Map;
 use growler_results::verdict::Verdict;
 use serde::de::{self, MapAccess, SeqAccess, Visitor};
@@ -255,7 +256,7 @@ impl<'de> Deserialize<'de> for Options {
                     entries.push(entry);
                 }
                 // The parser gives them in the order of their names.
-                entries.sort_by_key(|(name, _)| name.span().start);
+                entries.index_sort_by_key(|(name, _)| name.span().start);
                 Ok(Options(entries))
             }
         }

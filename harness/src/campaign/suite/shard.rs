@@ -4,6 +4,8 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::time::Duration;
 
+use growler_checker::internal::IndexSort;
+
 /// An estimate of a run's set-up, recovery and checking.
 const OVERHEAD: Duration = Duration::from_secs(5);
 
@@ -11,7 +13,7 @@ const OVERHEAD: Duration = Duration::from_secs(5);
 /// Equal runs therefore go round the shards, which spreads a row's seeds over the machines.
 pub(super) fn assign(times: &[Duration], count: u32) -> Vec<u32> {
     let mut order: Vec<usize> = (0..times.len()).collect();
-    order.sort_by_key(|run| Reverse(times[*run]));
+    order.index_sort_by_key(|run| Reverse(times[*run]));
     let mut loads: BinaryHeap<_> = (1..=count).map(|index| Reverse((Duration::ZERO, index))).collect();
     let mut shards = vec![0; times.len()];
     for run in order {

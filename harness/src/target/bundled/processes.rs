@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
+use growler_checker::internal::IndexSort;
 use growler_nemesis::cluster::{ClusterError, NodeName, ProcessState, Processes, Shutdown};
 use growler_nemesis::{Exit, LocalProcesses, NodeCommand, ProxyNetwork};
 use parking_lot::Mutex;
@@ -73,7 +74,7 @@ impl NodeProcesses {
     pub(crate) fn unexpected_exits(&self) -> Vec<Exit> {
         let mut exits = self.earlier_exits.lock().clone();
         exits.extend(self.all().iter().flat_map(|node| node.process.unexpected_exits()));
-        exits.sort_by_key(|exit| exit.time);
+        exits.index_sort_by_key(|exit| exit.time);
         exits
     }
 

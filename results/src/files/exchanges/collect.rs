@@ -6,7 +6,7 @@ use std::rc::Rc;
 use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::dynamodb::redaction::redact;
 use growler_checker::history::{Operation, Outcome};
-use growler_checker::internal::IndexSort;
+use growler_checker::internal::{CollectTree, IndexSort};
 use growler_checker::verdict::Anomaly;
 
 use super::body::{abbreviate, shorten};
@@ -153,7 +153,7 @@ impl Collector<'_> {
         let Some(&first) = proof.iter().min() else { return };
         let requests = selection.exchanges.iter().filter(|exchange| exchange.role == Role::Proof);
         let requested: BTreeSet<_> =
-            requests.flat_map(|exchange| keys_in(exchange.request.as_bytes())).collect();
+            requests.flat_map(|exchange| keys_in(exchange.request.as_bytes())).collect_tree();
         let key = selection.key.clone();
         let concerns =
             |item: &ItemKey| key.as_ref().map_or_else(|| requested.contains(item), |key| item.is(key));

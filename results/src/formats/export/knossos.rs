@@ -18,6 +18,7 @@
 use std::collections::BTreeSet;
 
 use growler_checker::history::{Event, EventType, Key, Operation, Outcome, Process, pair};
+use growler_checker::internal::CollectTree;
 use serde_json::{Value, json};
 
 use super::ExportError;
@@ -112,8 +113,10 @@ fn kind_of(operation: &Operation<'_>) -> EventType {
 /// The writes that make every object initially absent.
 fn first_writes(events: &[Event], absent: &Value) -> Vec<Event> {
     let clients = || events.iter().filter(|event| event.process != Process::Nemesis);
-    let keys: BTreeSet<Option<&Key>> =
-        clients().filter(|event| event.kind == EventType::Invoke).map(|event| event.key.as_ref()).collect();
+    let keys: BTreeSet<Option<&Key>> = clients()
+        .filter(|event| event.kind == EventType::Invoke)
+        .map(|event| event.key.as_ref())
+        .collect_tree();
     let last =
         clients().filter_map(|event| if let Process::Client(n) = event.process { Some(n) } else { None });
     let process = Process::Client(last.max().map_or(0, |n| n.saturating_add(1)));

@@ -13,6 +13,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use growler_checker::history::{Operation, Outcome, POLL, Process};
+use growler_checker::internal::CollectTree;
 use serde_json::Value;
 
 pub(super) const SEND: &str = "send";
@@ -78,7 +79,7 @@ pub(super) fn is_bare_poll(operation: &Operation<'_>) -> bool {
 }
 
 pub(super) fn assigned_keys(assign: &Operation<'_>) -> BTreeSet<String> {
-    assign.argument().as_array().into_iter().flatten().map(name).collect()
+    assign.argument().as_array().into_iter().flatten().map(name).collect_tree()
 }
 
 /// The key and the offset of an acknowledged send.

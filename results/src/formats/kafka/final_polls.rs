@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use growler_checker::history::{Operation, Outcome, POLL, Process};
+use growler_checker::internal::CollectTree;
 use serde_json::Value;
 
 use super::calls::{ASSIGN, CRASH, Call, SEND, Translated, acknowledged, assigned_keys, is_bare_poll};
@@ -62,7 +63,8 @@ pub(super) fn implied_rewinds(operations: &[Operation<'_>]) -> Vec<usize> {
         return Vec::new();
     };
 
-    let keys: BTreeSet<String> = operations.iter().filter_map(acknowledged).map(|(key, _)| key).collect();
+    let keys: BTreeSet<String> =
+        operations.iter().filter_map(acknowledged).map(|(key, _)| key).collect_tree();
     let mut rewinds: Vec<usize> = late_consumers(operations)
         .iter()
         .filter(|consumer| consumer.assigned_at > crash.call && consumer.keys.is_superset(&keys))
@@ -119,7 +121,7 @@ impl Consumer {
 
         // A response omits the logs that have no more records. If it has any record, it may only have been full.
         let shows_ends = all_succeeded && calls.is_empty();
-        let returned: BTreeSet<String> = calls.iter().map(|poll| poll.key.clone()).collect();
+        let returned: BTreeSet<String> = calls.iter().map(|poll| poll.key.clone()).collect_tree();
         for key in keys - &returned {
             let next = reached.get(&key).map_or(0, |offset| offset.saturating_add(1));
             let argument = shows_ends.then_some(next).into();

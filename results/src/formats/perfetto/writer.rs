@@ -8,6 +8,7 @@ use std::collections::BinaryHeap;
 use std::fmt::{self, Display};
 use std::io::{self, Write};
 
+use growler_checker::internal::IndexSort;
 use serde_json::{Map, Value, json};
 
 use crate::text::visible::visible;
@@ -53,7 +54,7 @@ impl<'w> Writer<'w> {
         mut items: Vec<(u64, u64, T)>,
         slice: impl Fn(T) -> io::Result<Slice>,
     ) -> io::Result<()> {
-        items.sort_by_key(|&(start, ..)| start);
+        items.index_sort_by_key(|&(start, ..)| start);
         let first_tid = self.last_id + 1;
         let (mut busy, mut free) = (BinaryHeap::new(), BinaryHeap::new());
         for (start, end, item) in items {

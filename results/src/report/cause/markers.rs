@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use growler_checker::internal::IndexSort;
+use growler_checker::internal::{CollectTree, IndexSort};
 
 use crate::analysis::finding_context::{Incident, Situation, of_partition, title};
 use crate::files::contents::Contents;
@@ -89,7 +89,7 @@ fn events(contents: &Contents<'_>, situation: &Situation<'_>) -> Vec<Marker> {
             events.push(marker(to, "fault", &format!("{} ends", title(fault))));
         }
     }
-    let partitions: BTreeSet<_> = situation.leadership.iter().map(|l| l.partition).collect();
+    let partitions: BTreeSet<_> = situation.leadership.iter().map(|l| l.partition).collect_tree();
     for tenure in contents.leaders.iter().filter(|tenure| partitions.contains(tenure.partition.as_str())) {
         let (node, object) = (&tenure.node, of_partition(" ", &tenure.partition));
         events.push(marker(tenure.from_ns, "leader", &format!("{node} claims to lead{object}")));

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::dynamodb::stream::{Change, StreamRecord};
 use growler_checker::history::{Key, Operation, Outcome, POLL};
+use growler_checker::internal::CollectTree;
 use growler_checker::internal::facts::dynamodb::stream::{Evidence, Record, StreamFacts, Write};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -114,7 +115,7 @@ impl<'h> Log<'h> {
             })
         });
         let on_key = operations.iter().filter(|op| op.key() == Some(key));
-        let writes: BTreeMap<_, _> = on_key.filter_map(|op| Some((change(op)?, op))).collect();
+        let writes: BTreeMap<_, _> = on_key.filter_map(|op| Some((change(op)?, op))).collect_tree();
         Some(Self { key: text(&key.to_string()), deliveries: deliveries.collect(), writes })
     }
 
@@ -135,7 +136,7 @@ impl<'h> Log<'h> {
         let is_near = |at: usize| at + NEIGHBOURS >= first && at < end && (at <= first || at >= last);
         let is_shown = |at| is_near(at) || (!is_crossing && at == first + 1 && at + 1 == last);
         let mut listed: BTreeSet<Change> =
-            self.deliveries.iter().filter_map(|one| one.record.change()).collect();
+            self.deliveries.iter().filter_map(|one| one.record.change()).collect_tree();
         listed.extend(lost.map(|(change, _)| change));
         let undelivered = |change, mark| Row { write: self.write_cells(change), mark, ..Row::default() };
         let gap = |at| lost.filter(|lost| lost.1 == at).map(|(change, _)| undelivered(change, "lost"));

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::history::{Event, Extra, Operation, Outcome, Timestamp, Version};
-use growler_checker::internal::IndexSort;
+use growler_checker::internal::{CollectTree, IndexSort};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -119,7 +119,7 @@ fn values(answers: &[Operation<'_>]) -> Vec<Cell> {
     let lists: Vec<Option<BTreeSet<String>>> =
         answers.iter().map(|op| elements(&answered(op)?.value)).collect();
     let are_lists = lists.iter().flatten().any(|list| !list.is_empty());
-    let all: BTreeSet<&String> = lists.iter().flatten().flatten().collect();
+    let all: BTreeSet<&String> = lists.iter().flatten().flatten().collect_tree();
     let cell = |(op, list): (&Operation<'_>, &Option<BTreeSet<String>>)| {
         let event = answered(op)?;
         let Some(list) = list.as_ref().filter(|_| are_lists) else {
@@ -153,7 +153,7 @@ fn nothing(extra: &Extra) -> String {
 fn elements(value: &Value) -> Option<BTreeSet<String>> {
     match value {
         Value::Null => Some(BTreeSet::new()),
-        Value::Array(items) => Some(items.iter().map(Value::to_string).collect()),
+        Value::Array(items) => Some(items.iter().map(Value::to_string).collect_tree()),
         _ => None,
     }
 }
@@ -186,7 +186,7 @@ fn timestamp(timestamp: &Timestamp) -> Cell {
 fn contexts(extras: &[Option<&Extra>]) -> Vec<Option<Cell>> {
     let clock = |extra: &&Option<&Extra>| -> Option<BTreeMap<String, u64>> {
         let entries = extra.as_ref()?.context.as_ref()?.clock()?.iter();
-        Some(entries.map(|(actor, n)| (actor.to_string(), *n)).collect())
+        Some(entries.map(|(actor, n)| (actor.to_string(), *n)).collect_tree())
     };
     let clocks: Vec<Option<BTreeMap<String, u64>>> = extras.iter().map(|extra| clock(&extra)).collect();
     let mut furthest: BTreeMap<&String, u64> = BTreeMap::new();

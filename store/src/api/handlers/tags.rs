@@ -10,6 +10,7 @@ use crate::api::backend::{Backend, BackendError};
 use crate::api::exception::Exception;
 use crate::api::response::reply::{Reply, reply_member};
 use crate::compat::table::is_reserved;
+use crate::compile_time::collect_tree::CollectTree;
 use crate::item::TableSchema;
 use crate::item::definition::TableDefinition;
 
@@ -120,7 +121,7 @@ pub(crate) fn tag_map(tags: &[Tag]) -> Result<BTreeMap<String, String>, ApiError
             )));
         }
     }
-    let map: BTreeMap<_, _> = tags.iter().map(|tag| (tag.key.clone(), tag.value.clone())).collect();
+    let map: BTreeMap<_, _> = tags.iter().map(|tag| (tag.key.clone(), tag.value.clone())).collect_tree();
     if map.len() < tags.len() {
         return Err(invalid("Duplicate tag keys"));
     }

@@ -8,6 +8,7 @@ use std::ops::AddAssign;
 use serde::Serialize;
 
 use crate::api::backend::Consistency;
+use crate::compile_time::collect_tree::CollectTree;
 use crate::item::size::{self, item_size, write_units};
 use crate::item::{Index, Item, TableSchema};
 use crate::mutation::MutationReply;
@@ -122,7 +123,7 @@ impl Usage {
         }
         let parts = |of: &BTreeMap<String, f64>| {
             let of = of.iter().filter(|_| by_part);
-            of.map(|(name, units)| (name.clone(), Capacity::of(*units))).collect()
+            of.map(|(name, units)| (name.clone(), Capacity::of(*units))).collect_tree()
         };
         Some(ConsumedCapacity {
             table_name: table.to_owned(),

@@ -4,6 +4,7 @@ use serde::Serialize;
 
 use super::description::view_name;
 use crate::api::arn;
+use crate::compile_time::collect_tree::CollectTree;
 use crate::item::json::Wire;
 use crate::item::size::item_size;
 use crate::item::{Item, TableSchema, View};
@@ -62,7 +63,7 @@ impl RecordResponse {
     ) -> Self {
         let keys = record.new.as_ref().or(record.old.as_ref()).map(|item| {
             let key = |name: &String| Some((name.clone(), item.get(name)?.clone()));
-            schema.key_attributes().filter_map(|attribute| key(&attribute.name)).collect::<Item>()
+            schema.key_attributes().filter_map(|attribute| key(&attribute.name)).collect_tree::<Item>()
         });
         let new_image = record.new.clone().filter(|_| matches!(view, View::New | View::Both));
         let old_image = record.old.clone().filter(|_| matches!(view, View::Old | View::Both));

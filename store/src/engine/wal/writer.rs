@@ -10,6 +10,7 @@ use super::record::Record;
 use super::replay::{Needed, Replayed, note};
 use super::segment::{self, SegmentNumber};
 use super::{Flushed, GroupId};
+use crate::compile_time::collect_tree::CollectTree;
 use crate::engine::EngineError;
 use crate::world::{Disk, DiskFile, OpenMode};
 
@@ -96,7 +97,7 @@ impl Writer {
             ahead: segment_bytes as usize / AHEAD,
             durable: length,
             needed,
-            purged: purged.collect(),
+            purged: purged.collect_tree(),
             buffer: Vec::new(),
             failed: None,
             disk,

@@ -21,6 +21,7 @@ use serde_json::{Value, json};
 
 use crate::api::BackendError;
 use crate::bugs::Bug;
+use crate::compile_time::collect_tree::CollectTree;
 use crate::item::definition::TableDefinition;
 use crate::item::index::{Index, IndexId};
 use crate::item::{EntryChange, Item};
@@ -298,7 +299,7 @@ impl IndexFeed<'_> {
 
     /// Tells every partition to take nothing more from a sealed one, and then lets its children go ahead.
     async fn finish(&mut self) -> Result<(), BackendError> {
-        let parts = self.router.partitions().into_iter().map(|target| (target, Vec::new())).collect();
+        let parts = self.router.partitions().into_iter().map(|target| (target, Vec::new())).collect_tree();
         self.deliver(parts).await?;
         self.note(Feed { through: FINISHED, is_filled: true }).await
     }

@@ -13,6 +13,7 @@ use std::time::Duration;
 use futures_util::future::try_join_all;
 
 use crate::api::BackendError;
+use crate::compile_time::collect_tree::CollectTree;
 use crate::item::size::item_size;
 use crate::leader::backup::archive::manifest::{Change, Cut, Manifest, Mark};
 use crate::leader::protocol::command::TableId;
@@ -88,7 +89,7 @@ struct Log {
 
 impl Pass {
     fn through(&self) -> BTreeMap<GroupId, u64> {
-        self.logs.iter().map(|(group, log)| (*group, log.through)).collect()
+        self.logs.iter().map(|(group, log)| (*group, log.through)).collect_tree()
     }
 }
 
@@ -194,8 +195,8 @@ impl Cutter<'_> {
             let note = if log.mark.is_sealed { FINISHED } else { log.through };
             (note > log.noted).then_some((*group, note))
         };
-        let marks = logs.iter().map(|(group, log)| (*group, log.mark)).collect();
-        let notes = logs.iter().filter_map(note).collect();
+        let marks = logs.iter().map(|(group, log)| (*group, log.mark)).collect_tree();
+        let notes = logs.iter().filter_map(note).collect_tree();
         Ok(Some(Increment { cut: Cut { through, ahead }, changes, marks, gap: None, notes }))
     }
 

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use futures_util::{StreamExt, TryStreamExt, stream};
 
 use crate::api::BackendError;
+use crate::compile_time::collect_tree::CollectTree;
 use crate::item::Item;
 use crate::item::archiving::{Restoring, Selection};
 use crate::item::definition::TableDefinition;
@@ -152,7 +153,7 @@ impl Restorer {
 
     async fn load(&self, table: TableId, attempt: u64, writes: Writes) -> Result<(), BackendError> {
         // Only the last write of an item matters.
-        let writes: Writes = writes.into_iter().collect::<BTreeMap<_, _>>().into_iter().collect();
+        let writes: Writes = writes.into_iter().collect_tree::<BTreeMap<_, _>>().into_iter().collect();
         import_all(&self.router, table, writes, Option::as_ref, move |chunk| Import::Restore(attempt, chunk))
             .await
             .map(drop)

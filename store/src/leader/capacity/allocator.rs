@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::buckets::LEASE;
+use crate::compile_time::collect_tree::CollectTree;
 use crate::leader::admission::share;
 use crate::leader::protocol::map::PartitionMap;
 use crate::leader::protocol::types::NodeId;
@@ -66,7 +67,7 @@ impl Allocator {
         }
         let node = report.node;
         self.reports.insert(node, (now, report));
-        self.pools.iter().flat_map(|(resource, pool)| self.grants(node, *resource, pool, map)).collect()
+        self.pools.iter().flat_map(|(resource, pool)| self.grants(node, *resource, pool, map)).collect_tree()
     }
 
     /// Forgets silent nodes. If all are, another node has been allocating, and the balances are outdated.
@@ -93,7 +94,7 @@ impl Allocator {
             let claims: Vec<_> = demands(group).map(|demand| (1.0, demand.max(least))).collect();
             ((resource, group), divide(rate, &claims)[place])
         };
-        map.open().zip(rates).map(grant).collect()
+        map.open().zip(rates).map(grant).collect_tree()
     }
 
     /// Ends the windows that have lasted so long, and gives each one's limit and the part of it that was used.

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::types::NodeId;
 use super::wire::{CATALOGUE, GroupId, partition_name};
 use crate::admin::{ClusterView, NodeView, PartitionView};
+use crate::compile_time::collect_tree::CollectTree;
 
 /// The shape of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -110,7 +111,7 @@ impl PartitionMap {
             state: NodeState::Active,
             has_started: false,
         };
-        let nodes: BTreeMap<NodeId, NodeRecord> = (1..).zip(founders.iter().map(record)).collect();
+        let nodes: BTreeMap<NodeId, NodeRecord> = (1..).zip(founders.iter().map(record)).collect_tree();
         let replication_factor = replicas.unwrap_or(founders.len() as u32);
         let mut loads = BTreeMap::new();
         let start = |slice: u32| (u128::from(slice) << 64).div_ceil(partitions.into());
@@ -124,7 +125,7 @@ impl PartitionMap {
             version: 0,
             replication_factor,
             catalogue: deal(&nodes, replication_factor.max(3), &mut BTreeMap::new()),
-            partitions: (1..=partitions).map(|group| (group, partition(group))).collect(),
+            partitions: (1..=partitions).map(|group| (group, partition(group))).collect_tree(),
             abandoned: BTreeSet::new(),
             departed: BTreeSet::new(),
             next_node: nodes.len() as NodeId + 1,

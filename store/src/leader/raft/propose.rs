@@ -5,7 +5,7 @@ use std::sync::Arc;
 use openraft::Raft;
 use openraft::errors::{ClientWriteError, ForwardToLeader, RaftError};
 
-use crate::erased::Erased;
+use crate::compile_time::erased::Erased;
 use crate::leader::protocol::command::{Command, Reply};
 use crate::leader::protocol::group::{NotLeader, ProposeError};
 use crate::leader::protocol::types::TypeConfig;

@@ -40,6 +40,7 @@ use super::planted_bugs::Planted;
 use super::propose::{RaftHandle, not_leader, propose};
 use crate::bugs::Bug;
 use crate::compat;
+use crate::compile_time::collect_tree::CollectTree;
 use crate::engine::GroupWal;
 use crate::item::{Item, PrimaryKey};
 pub use crate::leader::options::{GroupOptions, Reads, Timing};
@@ -181,7 +182,8 @@ impl RaftGroup {
 
     /// Founds the group with these members, unless it exists. One member alone must do it, once.
     pub async fn found(&self, members: impl IntoIterator<Item = NodeId>) -> io::Result<()> {
-        let members: BTreeMap<NodeId, EmptyNode> = members.into_iter().map(|id| (id, EmptyNode {})).collect();
+        let members: BTreeMap<NodeId, EmptyNode> =
+            members.into_iter().map(|id| (id, EmptyNode {})).collect_tree();
         let found = async {
             if self.raft.is_initialized().await.map_err(io::Error::other)? {
                 return Ok(());
@@ -407,7 +409,7 @@ impl RaftGroup {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let matched = metrics.replication.as_ref().filter(|_| metrics.state == ServerState::Leader)?;
-        let matched = matched.iter().filter_map(|(node, last)| Some((*node, last.index()?))).collect();
+        let matched = matched.iter().filter_map(|(node, last)| Some((*node, last.index()?))).collect_tree();
         let (term, committed) = (metrics.current_term, metrics.local_committed.index().unwrap_or(0));
         Some(GroupReport { leader: self.member(), term, members, since, committed, matched })
     }

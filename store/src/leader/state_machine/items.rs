@@ -8,6 +8,7 @@ use super::changelog;
 use super::index_entries;
 use super::load::Heat;
 use crate::bugs::{Bug, Bugs};
+use crate::compile_time::collect_tree::CollectTree;
 use crate::engine::{GroupRows, GroupWrite, TableId as EngineTable};
 use crate::expression::Condition;
 use crate::item::global::Mode;
@@ -271,7 +272,7 @@ fn sets_as_lists(item: &Item) -> Item {
             scalar => scalar.clone(),
         }
     }
-    item.iter().map(|(name, value)| (name.clone(), convert(value))).collect()
+    item.iter().map(|(name, value)| (name.clone(), convert(value))).collect_tree()
 }
 
 /// The outcome of a write that the table's state rules out. The node that sent it may have a stale catalogue.

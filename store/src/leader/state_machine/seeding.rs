@@ -15,6 +15,7 @@ use super::load::median;
 use super::seal::{Seal, hashed_tables};
 use super::state::{POSITION, Position};
 use crate::bugs::{Bug, Bugs};
+use crate::compile_time::collect_tree::CollectTree;
 use crate::engine::{
     Direction, Engine, GroupRead, GroupRows, KeyRange, Seeded, Seeder, TableId as EngineTable,
 };
@@ -57,7 +58,7 @@ pub(crate) async fn prepare(
         match (Phase::of(&rows)?, Seal::of(&rows)?) {
             (Phase::Sealed, Some(Seal { position, .. })) => {
                 let tables = position.tables.values().flat_map(hashed_tables);
-                let tallies = tables.map(|table| (table, Tally::default())).collect();
+                let tallies = tables.map(|table| (table, Tally::default())).collect_tree();
                 engine
                     .seed_group(group, rows, Inheritance { range: child.range, position, tallies, bugs })
                     .await?;
@@ -112,13 +113,13 @@ impl Seeder for Inheritance {
                 metas.extend(parent.metas(&marks_of(index.id))?);
             }
             entry.derived = Arc::new(Derived {
-                tallies: extras.indexes().map(|index| (index.id, tally(entries_of(index.id)))).collect(),
-                feeds: entry.cursors().iter().map(|cursor| (cursor.id, fed)).collect(),
+                tallies: extras.indexes().map(|index| (index.id, tally(entries_of(index.id)))).collect_tree(),
+                feeds: entry.cursors().iter().map(|cursor| (cursor.id, fed)).collect_tree(),
                 shards: extras
                     .stream()
                     .iter()
                     .map(|stream| (stream.id, Shard { first, last: None }))
-                    .collect(),
+                    .collect_tree(),
                 trimmed: 0,
             });
             let Tally { items, bytes } = tally(entry.id);

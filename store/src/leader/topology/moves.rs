@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::bugs::Bug;
 use crate::compat::raft::logged;
+use crate::compile_time::collect_tree::CollectTree;
 use crate::leader::protocol::command::Command;
 use crate::leader::protocol::control::Logged;
 use crate::leader::protocol::reconfiguration::{GroupReport, Step};
@@ -39,7 +40,7 @@ pub(crate) async fn report(router: &Router, moving: &BTreeSet<GroupId>) -> NodeR
         Some((replica.id(), replica.report()?))
     });
     let reports: Vec<_> = reports.collect();
-    NodeReport { led: join_all(reports).await.into_iter().flatten().collect(), hosted: router.hosted() }
+    NodeReport { led: join_all(reports).await.into_iter().flatten().collect_tree(), hosted: router.hosted() }
 }
 
 /// Takes a step, if the group's membership is still the one set at `since`. The next report shows what came of it.

@@ -33,6 +33,7 @@ use super::resolution::{decide, end, settle};
 use crate::api::BackendError;
 use crate::api::backend::{Transacted, Transaction};
 use crate::bugs::Bug;
+use crate::compile_time::collect_tree::CollectTree;
 use crate::item::KeyValue;
 use crate::leader::options::Options;
 use crate::leader::protocol::command::{Command, Reply};
@@ -116,7 +117,7 @@ impl Watch {
     fn stalled(&mut self, now: Mono, unfinished: &Unfinished) -> Vec<AttemptId> {
         let held = unfinished.held.iter().map(|(id, _)| *id);
         let all = held.chain(unfinished.committed.iter().map(|(id, _)| *id));
-        self.since = all.map(|id| (id, self.since.get(&id).copied().unwrap_or(now))).collect();
+        self.since = all.map(|id| (id, self.since.get(&id).copied().unwrap_or(now))).collect_tree();
         self.since.iter().filter(|(_, since)| now - **since >= STALLED).map(|(id, _)| *id).collect()
     }
 }

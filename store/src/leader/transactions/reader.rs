@@ -10,6 +10,7 @@ use futures_util::future::try_join_all;
 use crate::api::BackendError;
 use crate::api::backend::Together;
 use crate::bugs::Bug;
+use crate::compile_time::collect_tree::CollectTree;
 use crate::item::PrimaryKey;
 use crate::leader::protocol::command::TableId;
 use crate::leader::protocol::operation::{Operation, Outcome};
@@ -73,6 +74,8 @@ impl Reader<'_> {
             }
         });
         let parts: Option<Vec<_>> = try_join_all(looks).await?.into_iter().collect();
-        Ok(parts.map(|parts| parts.into_iter().flatten().collect::<BTreeMap<_, _>>().into_values().collect()))
+        Ok(parts.map(|parts| {
+            parts.into_iter().flatten().collect_tree::<BTreeMap<_, _>>().into_values().collect()
+        }))
     }
 }

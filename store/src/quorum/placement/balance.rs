@@ -3,6 +3,8 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::compile_time::collect_tree::CollectTree;
+
 /// The members and their zones. A node without a zone is a zone of its own.
 pub(crate) type Zones<'a> = BTreeMap<&'a str, Option<&'a str>>;
 
@@ -18,7 +20,7 @@ pub(crate) fn rebalance(
     };
     let lists: Vec<Vec<&str>> = owners.iter().map(staying).collect();
     let load = |id: &&str| lists.iter().filter(|list| list.contains(id)).count();
-    let loads = zones.keys().map(|id| (*id, load(id))).collect();
+    let loads = zones.keys().map(|id| (*id, load(id))).collect_tree();
     let mut balance = Balance { zones, lists, loads };
     for partition in 0..owners.len() {
         balance.fill(partition, copies);

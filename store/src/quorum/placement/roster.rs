@@ -14,6 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::balance::{Zones, rebalance};
+use crate::compile_time::collect_tree::CollectTree;
 use crate::quorum::ring::Ring;
 use crate::quorum::version::Hasher;
 
@@ -89,8 +90,13 @@ impl Roster {
         let owners = |partition| ring.preference(partition).take(copies).map(str::to_owned).collect();
         let owners = (0..ring.partitions()).map(owners).collect();
         Self {
-            nodes: founders.iter().map(|name| (name.clone(), record(name))).collect(),
-            stable: Assignment { epoch: 0, basis: 0, members: founders.iter().cloned().collect(), owners },
+            nodes: founders.iter().map(|name| (name.clone(), record(name))).collect_tree(),
+            stable: Assignment {
+                epoch: 0,
+                basis: 0,
+                members: founders.iter().cloned().collect_tree(),
+                owners,
+            },
         }
     }
 
@@ -165,8 +171,8 @@ impl Roster {
         // Concurrent removals may ask for too much. Some then wait for a join.
         let missing = copies.saturating_sub(in_state(NodeState::Active).count());
         let nodes = in_state(NodeState::Active).chain(in_state(NodeState::Leaving).take(missing));
-        let zones: Zones<'_> = nodes.map(|(id, node)| (id.as_str(), node.zone.as_deref())).collect();
-        let members: BTreeSet<String> = zones.keys().map(|id| (*id).to_owned()).collect();
+        let zones: Zones<'_> = nodes.map(|(id, node)| (id.as_str(), node.zone.as_deref())).collect_tree();
+        let members: BTreeSet<String> = zones.keys().map(|id| (*id).to_owned()).collect_tree();
         let owners = rebalance(&self.stable.owners, &self.stable.members, &zones, copies);
         let differs = members != self.stable.members || owners != self.stable.owners;
         let (epoch, basis) = (self.stable.epoch + 1, self.version());

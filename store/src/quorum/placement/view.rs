@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::roster::{Assignment, NodeState, Roster};
+use crate::compile_time::collect_tree::CollectTree;
 use crate::quorum::options::{Options, Quorum};
 use crate::quorum::ring::{PartitionId, Ring, hash_of};
 
@@ -72,7 +73,7 @@ impl View {
         };
         let placements = (0..ring.partitions()).map(placement).collect();
         let in_state = |state| roster.nodes.iter().filter(move |(_, node)| node.state == state);
-        let gone = in_state(NodeState::Gone).map(|(id, _)| id.clone()).collect();
+        let gone = in_state(NodeState::Gone).map(|(id, _)| id.clone()).collect_tree();
         let keeps_tombstones = target.is_some() || pledged.is_some() || in_state(NodeState::Lost).count() > 0;
         let assignments = [Some(&roster.stable), pledged, target.as_ref()].into_iter().flatten();
         let voters = assignments.map(|assignment| assignment.members.clone()).collect();

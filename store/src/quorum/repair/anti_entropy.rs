@@ -10,6 +10,7 @@ use std::io;
 use rand::RngExt;
 
 use crate::bugs::Bug;
+use crate::compile_time::collect_tree::CollectTree;
 use crate::quorum::catalogue::TableId;
 use crate::quorum::hints::Key;
 use crate::quorum::merkle::FAN_OUT;
@@ -122,10 +123,10 @@ impl QuorumNode {
         let ours = self.replica.digests(table, partition, &leaves).map_err(unreadable)?;
         let request = Request::Digests { table, partition, leaves };
         let theirs: BTreeMap<Key, u64> = match self.cluster.peers.ask_in_background(peer, &request).await? {
-            Answer::Digests(theirs) => theirs.into_iter().collect(),
+            Answer::Digests(theirs) => theirs.into_iter().collect_tree(),
             answer => return Err(odd(&answer)),
         };
-        let keys: BTreeSet<&Key> = ours.keys().chain(theirs.keys()).collect();
+        let keys: BTreeSet<&Key> = ours.keys().chain(theirs.keys()).collect_tree();
         let differing = keys.into_iter().filter(|key| ours.get(*key) != theirs.get(*key));
         let mut differing = differing.cloned().collect::<Vec<Key>>().into_iter();
         while differing.len() > 0 {

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use super::log::{Change, decode};
 use super::{GROUP, Replica, Row};
+use crate::compile_time::collect_tree::CollectTree;
 use crate::engine::{Direction, GroupRead, GroupRows, KeyRange as Rows};
 use crate::item::key::{KeyRange, is_void};
 use crate::item::size::item_size;
@@ -87,7 +88,7 @@ impl Replica {
                     let (_, row) = recent.iter().rev().find(|(at, _)| *at < durable)?;
                     Some((key.clone(), row.as_ref().map(|row| row.state.clone()).unwrap_or_default()))
                 })
-                .collect();
+                .collect_tree();
             let hinted = live.index.hints.keys_of(table).filter(|key| with_hints && range.contains(*key));
             let hinted: Vec<Key> = hinted.cloned().collect();
             (above, hinted, self.inner.engine.read(GROUP))
@@ -150,7 +151,12 @@ impl Replica {
     #[must_use]
     pub fn roots(&self) -> BTreeMap<(TableId, PartitionId), u64> {
         let live = self.inner.live.lock();
-        live.index.trees.iter().map(|(at, tree)| (*at, tree.root())).filter(|(_, root)| *root != 0).collect()
+        live.index
+            .trees
+            .iter()
+            .map(|(at, tree)| (*at, tree.root()))
+            .filter(|(_, root)| *root != 0)
+            .collect_tree()
     }
 
     /// Calls `look` with a partition's tree, which is empty if the partition never had a row.

@@ -16,6 +16,7 @@ use rand::RngExt;
 use rand::rngs::ChaCha8Rng;
 
 use crate::api::BackendError;
+use crate::compile_time::collect_tree::CollectTree;
 use crate::item::TableSchema;
 use crate::quorum::catalogue::{TableEntry, TableId};
 use crate::quorum::node::{Outcome, QuorumNode};
@@ -159,7 +160,7 @@ impl<'a> Proposer<'a> {
         let (node, name, step) = (self.node, self.name, &step);
         let view = node.cluster.view();
         let (mut asked, shape) = (FuturesUnordered::new(), view.shape);
-        for voter in view.voters.iter().flatten().collect::<BTreeSet<_>>() {
+        for voter in view.voters.iter().flatten().collect_tree::<BTreeSet<_>>() {
             asked.push(async move { (voter, ask(node, voter, shape, name, step).await) });
         }
         let (mut granted, mut merged) = (BTreeSet::new(), Acceptor::default());

@@ -11,6 +11,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::{Deserialize, Serialize};
 
 use super::State;
+use crate::compile_time::collect_tree::CollectTree;
 
 /// No real counter gets this high. A forged context beyond it could overflow the actor's next event.
 const FORGED: u64 = 1 << 62;
@@ -115,7 +116,7 @@ impl Clock {
     /// The counters by actor name, such as `n1/3`.
     #[must_use]
     pub fn to_text(&self) -> BTreeMap<String, u64> {
-        self.iter().map(|(actor, counter)| (actor.to_string(), counter)).collect()
+        self.iter().map(|(actor, counter)| (actor.to_string(), counter)).collect_tree()
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use growler_checker::internal::IndexSort;
 use growler_checker::internal::api::{
     Call, Change, Database, Failure, FailureRecord, Kind, Manifest, Request, Schema, Text, Write,
 };
@@ -79,7 +80,7 @@ impl Selection {
         };
         cases.retain(|case| self.is_supported(case) && !self.is_skipped(case));
         // The clean-up is not checked, so even the shortest run tests what it relies on.
-        cases.sort_by_key(|case| !case.tests_deletion());
+        cases.index_sort_by_key(|case| !case.tests_deletion());
         cases
     }
 

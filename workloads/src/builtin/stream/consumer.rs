@@ -11,6 +11,7 @@ use std::time::Duration;
 use std::vec::IntoIter;
 
 use futures_util::future::join_all;
+use growler_checker::internal::IndexSort;
 use growler_checker::internal::api::IteratorType;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -348,6 +349,6 @@ fn readable(shards: &mut BTreeMap<String, Position>) -> Vec<(&String, &mut Posit
         .zip(flags)
         .filter_map(|(shard, is_readable)| is_readable.then_some(shard))
         .collect();
-    readable.sort_by_key(|(_, shard)| shard.turn);
+    readable.index_sort_by_key(|(_, shard)| shard.turn);
     readable
 }

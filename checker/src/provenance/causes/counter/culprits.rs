@@ -7,6 +7,7 @@ use super::super::sums::Sums;
 use super::super::{Cause, call, cite, end};
 use super::bounds::Span;
 use super::sum;
+use crate::collections::collect_tree::CollectTree;
 use crate::finding::cause::{self, Evidence, MissedWrite, Persistence, Repetition};
 use crate::finding::facts::object::{CounterCause, CounterFault, ObjectFacts, number};
 use crate::history::{Moment, Operation, Outcome};
@@ -249,7 +250,7 @@ impl<'o, 'h> Increments<'o, 'h> {
             (CounterFault::RepeatedIncrement, repeated),
         ];
         let mut found: BTreeMap<CounterFault, Vec<usize>> =
-            selections.into_iter().filter_map(|(fault, adds)| Some((fault, adds?))).collect();
+            selections.into_iter().filter_map(|(fault, adds)| Some((fault, adds?))).collect_tree();
 
         // Some old increments add up to almost any gap, so only the closest matches count as evidence.
         let closest = found.values().map(|adds| self.distance(adds, since)).min()?;

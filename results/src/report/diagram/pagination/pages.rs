@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use growler_checker::dynamodb::item::INDEX_KEY;
 use growler_checker::history::{Operation, Outcome};
-use growler_checker::internal::IndexSort;
+use growler_checker::internal::{CollectTree, IndexSort};
 use serde_json::Value;
 
 use crate::report::diagram::table::{list, text};
@@ -189,7 +189,8 @@ impl Pages {
             let page =
                 Some(&other.list[place.0]).filter(|page| page.request["TotalSegments"] == *segments)?;
             let in_segment = other.items().filter(|((at, _), _)| other.list[*at].segment == page.segment);
-            let is_before: BTreeMap<_, _> = in_segment.map(|(at, item)| (&item.key, at < place)).collect();
+            let is_before: BTreeMap<_, _> =
+                in_segment.map(|(at, item)| (&item.key, at < place)).collect_tree();
             Some((
                 self.place(|own| own.segment == page.segment, |item| is_before.get(&item.key).copied())?,
                 scan,

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use growler_checker::history::Operation;
+use growler_checker::internal::CollectTree;
 use growler_checker::internal::details::{Bounds, Observation, Range, Series, precedes};
 use serde::Serialize;
 
@@ -163,7 +164,7 @@ pub(super) fn chart(contents: &Contents<'_>, bounds: &Bounds, series: &Series<'_
 
     let ends = others.iter().chain([&seen]).flat_map(|one| [one.op.call, one.op.ret.unwrap_or(one.op.call)]);
     let mut ranks: BTreeMap<usize, usize> =
-        steps.iter().map(|step| step.0).chain(ends).map(|at| (at, 0)).collect();
+        steps.iter().map(|step| step.0).chain(ends).map(|at| (at, 0)).collect_tree();
     ranks.values_mut().enumerate().for_each(|(rank, slot)| *slot = rank + 1);
     let x = |position: usize| rounded(ranks[&position] as f64 / (ranks.len() as f64 + 0.5) * 97.0);
 

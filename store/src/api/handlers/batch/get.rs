@@ -14,6 +14,7 @@ use crate::api::request::legacy;
 use crate::api::request::parameters::{ProjectionRequest, check_scalars, consistency, schema};
 use crate::api::response::consumed_capacity::{ConsumedCapacity, Usage, UsageByTable, shown_by_table};
 use crate::api::response::reply::{Reply, reply};
+use crate::compile_time::collect_tree::CollectTree;
 use crate::expression::Projection;
 use crate::item::json::{RawItem, Wire, check_item};
 use crate::item::size::item_size;
@@ -103,7 +104,7 @@ pub(crate) async fn batch_get_item(
     let found = read(backend, &wanted).await?;
     let mut used = UsageByTable::new();
     let mut responses: BTreeMap<&str, Vec<Item>> =
-        tables.iter().map(|table| (table.given.as_str(), Vec::new())).collect();
+        tables.iter().map(|table| (table.given.as_str(), Vec::new())).collect_tree();
     let mut unprocessed_keys = BTreeMap::new();
     for ((table, key, _), found) in wanted.iter().zip(found) {
         let name = table.given.as_str();
@@ -116,7 +117,7 @@ pub(crate) async fn batch_get_item(
         responses.entry(name).or_default().extend(item);
     }
     let answer = BatchGetResponse {
-        responses: responses.iter().map(|(name, items)| (*name, Wire(items.as_slice()))).collect(),
+        responses: responses.iter().map(|(name, items)| (*name, Wire(items.as_slice()))).collect_tree(),
         unprocessed_keys,
         consumed_capacity: shown_by_table(asked, &used),
     };

@@ -10,6 +10,7 @@ use crate::api::api_error::{ApiError, invalid};
 use crate::api::backend::{Backend, IndexRange, call_items};
 use crate::api::request::parameters::consistency;
 use crate::api::request::start_key;
+use crate::compile_time::collect_tree::CollectTree;
 use crate::expression::KeyCondition;
 use crate::item::key::{KeyRange, resume_at, segment_range};
 use crate::item::{Index, Item, KeyValue, Projected, SchemaMismatch, TableSchema};
@@ -172,5 +173,5 @@ pub(super) fn key_after(schema: &TableSchema, index: Option<&str>, last: &Item) 
     let index = index.and_then(|name| schema.extras.index(name));
     let of_index = index.map(Index::key_parts).unwrap_or_default();
     let keys = schema.key_attributes().chain(&of_index);
-    keys.filter_map(|key| Some((key.name.clone(), last.get(&key.name)?.clone()))).collect()
+    keys.filter_map(|key| Some((key.name.clone(), last.get(&key.name)?.clone()))).collect_tree()
 }

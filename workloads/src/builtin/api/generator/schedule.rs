@@ -7,6 +7,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
+use growler_checker::internal::IndexSort;
 use growler_checker::internal::api::{
     Ending, Failure, Kind, Ledger, Purpose, RANDOM, Standing, Text, group_cases,
 };
@@ -85,7 +86,7 @@ impl Schedule {
             }
         }
 
-        schedule.last.make_contiguous().sort_by_key(|task| (task.rank, task.is_alone));
+        schedule.last.make_contiguous().index_sort_by_key(|task| (task.rank, task.is_alone));
         schedule
     }
 

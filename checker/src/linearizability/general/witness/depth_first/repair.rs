@@ -14,6 +14,7 @@ use super::super::super::timeline::{is_endless, number};
 use super::super::levels::OpenJob;
 use super::{DepthFirst, Node, Task};
 use crate::collections::ids::Id;
+use crate::collections::index_sort::IndexSort;
 use crate::specification::Model;
 
 /// The longest backjump, in writes.
@@ -107,7 +108,7 @@ impl<M: Model> DepthFirst<'_, M> {
             members.get(used..members.partition_point(|job| call(job) <= target.ret))
         });
         let mut unused: Vec<&[JobId]> = unused.filter(|members| members.len() >= length).collect();
-        unused.sort_by_key(|members| Reverse(members.last().map(call)));
+        unused.index_sort_by_key(|members| Reverse(members.last().map(call)));
         unused.iter().take(CLASSES).map(|members| members[..length].to_vec()).collect()
     }
 

@@ -1,0 +1,4 @@
+//! What exists only to shorten the build.
+
+pub(crate) mod collect_tree;
+pub(crate) mod erased;
