@@ -14,7 +14,7 @@ use minijinja::value::Serde;
 use serde::Serialize;
 
 use super::Vars;
-use super::template_engine::{check_size, environment};
+use super::template_engine::{render, uses_any};
 
 /// The variables that describe one node, or leave one out.
 const OF_NODE: [&str; 8] = ["node", "index", "ip", "address", "port", "data", "log", "peers"];
@@ -123,8 +123,7 @@ impl Variables {
 
     /// Renders a template. An undefined variable is an error.
     pub(crate) fn fill(&self, template: &str) -> anyhow::Result<String> {
-        check_size(template)?;
-        environment().render_str(template, Value::from(Serde(self))).map_err(|e| {
+        render(template, Value::from(Serde(self)))?.map_err(|e| {
             let known: Vec<&str> = self.own.address.keys().map(String::as_str).collect();
             let ports = if known.is_empty() { "none".to_owned() } else { known.join(", ") };
             let written =
@@ -138,12 +137,7 @@ impl Variables {
 
 /// Whether a template uses a variable of the node for which it is rendered.
 pub(super) fn names_node(template: &str) -> bool {
-    if check_size(template).is_err() {
-        return false;
-    }
-
-    let used = environment().template_from_str(template).map(|template| template.undeclared_variables(false));
-    used.is_ok_and(|used| OF_NODE.iter().any(|name| used.contains(*name)))
+    uses_any(template, &OF_NODE)
 }
 
 #[cfg(test)]
@@ -163,11 +157,11 @@ mod tests {
         ];
 
         for (start, link, end) in chains {
-            for length in [50, 100, 120, 248, 100_000] {
+            for length in [50, 100, 120, 248, 3_000, 100_000] {
                 let template = [start, &link.repeat(length), end].concat();
                 let is_rendered = place.fill(&template).is_ok();
                 names_node(&template);
-                assert!(if is_rendered { length < 100_000 } else { length > 50 }, "{length} times {link}");
+                assert_eq!(is_rendered, length < 100_000, "{length} times {link}");
             }
         }
 

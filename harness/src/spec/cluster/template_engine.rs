@@ -1,31 +1,70 @@
-//! The template engine, and the limits that keep it from overflowing the stack.
+//! The template engine, with a stack that fits each template.
 //!
 //! The engine limits nested brackets and blocks. It recurses without a limit over chains, such as `a + a + …`,
 //! `not not …` and `elif`. Plain text and strings may have any length.
 
-use anyhow::{bail, ensure};
-use minijinja::{Environment, UndefinedBehavior};
+use std::panic::resume_unwind;
+use std::thread;
 
-/// The most names, literals and operators in one tag.
-const TOKENS_MAX: usize = 250;
-const ELIFS_MAX: usize = 100;
+use anyhow::{Context, ensure};
+use minijinja::{Environment, UndefinedBehavior, Value};
 
-pub(super) fn environment() -> Environment<'static> {
+const DEPTH_MAX: usize = 20_000;
+/// Every thread's stack has room for this.
+const SHALLOW_DEPTH: usize = 100;
+const STACK_BYTES_PER_LEVEL: usize = 20 << 10;
+
+/// The outer error is for a template that is too large.
+pub(super) fn render(template: &str, context: Value) -> anyhow::Result<Result<String, minijinja::Error>> {
+    with_stack_for(template, || environment().render_str(template, context))
+}
+
+/// Whether a template uses any of these variables.
+pub(super) fn uses_any(template: &str, variables: &[&str]) -> bool {
+    let used = with_stack_for(template, || {
+        environment().template_from_str(template).map(|template| template.undeclared_variables(false))
+    });
+    matches!(used, Ok(Ok(used)) if variables.iter().any(|name| used.contains(*name)))
+}
+
+fn environment() -> Environment<'static> {
     let mut environment = Environment::new();
     environment.set_undefined_behavior(UndefinedBehavior::Strict);
     environment
 }
 
-pub(super) fn check_size(template: &str) -> anyhow::Result<()> {
+fn with_stack_for<T: Send>(template: &str, work: impl FnOnce() -> T + Send) -> anyhow::Result<T> {
+    let depth = depth(template);
+    if depth <= SHALLOW_DEPTH {
+        return Ok(work());
+    }
+    ensure!(
+        depth <= DEPTH_MAX,
+        "a template has more than {DEPTH_MAX} `elif` branches, or names, values and operators in one tag"
+    );
+
+    thread::scope(|scope| {
+        let builder = thread::Builder::new().stack_size(depth * STACK_BYTES_PER_LEVEL);
+        let worker =
+            builder.spawn_scoped(scope, work).context("cannot start a thread for a long template")?;
+        Ok(worker.join().unwrap_or_else(|panic| resume_unwind(panic)))
+    })
+}
+
+/// An upper bound of the engine's recursion: the `elif` branches, and the tokens of the longest tag.
+fn depth(template: &str) -> usize {
     let mut elifs = 0;
+    let mut longest = 0;
     let mut rest = template;
     while let Some((_, tag)) = rest.split_once('{') {
-        rest = match tag.as_bytes().first() {
-            Some(b'{') => after_tag(&tag[1..], "}}")?,
-            Some(b'%') => after_tag(&tag[1..], "%}")?,
-            Some(b'#') => after(tag, "#}"),
-            _ => tag,
+        let (tokens, following) = match tag.as_bytes().first() {
+            Some(b'{') => scan_tag(&tag[1..], "}}"),
+            Some(b'%') => scan_tag(&tag[1..], "%}"),
+            Some(b'#') => (0, after(tag, "#}")),
+            _ => (0, tag),
         };
+        longest = tokens.max(longest);
+        rest = following;
 
         let Some(statement) = tag.strip_prefix('%') else { continue };
         let statement = statement.trim_start_matches(['-', '+']).trim_start();
@@ -34,25 +73,26 @@ pub(super) fn check_size(template: &str) -> anyhow::Result<()> {
         }
 
         elifs += usize::from(statement.starts_with("elif"));
-        ensure!(elifs <= ELIFS_MAX, "a template has more than {ELIFS_MAX} `elif` branches");
     }
-    Ok(())
+    elifs + longest
 }
 
 fn after<'t>(text: &'t str, end: &str) -> &'t str {
     text.split_once(end).map_or("", |(_, rest)| rest)
 }
 
-/// Skips to the end of a tag, unless it is too long.
-fn after_tag<'t>(mut rest: &'t str, closing: &str) -> anyhow::Result<&'t str> {
+/// The number of names, literals and operators in a tag, and the text from its end.
+fn scan_tag<'t>(mut rest: &'t str, closing: &str) -> (usize, &'t str) {
     let mut open_braces = 0_usize;
-    for _ in 0..=TOKENS_MAX {
+    let mut tokens = 0;
+    loop {
         rest = rest.trim_start();
-        let Some(first) = rest.chars().next() else { return Ok(rest) };
+        let Some(first) = rest.chars().next() else { return (tokens, rest) };
         if open_braces == 0 && rest.starts_with(closing) {
-            return Ok(rest);
+            return (tokens, rest);
         }
 
+        tokens += 1;
         rest = &rest[first.len_utf8()..];
         match first {
             '{' => open_braces += 1,
@@ -62,7 +102,6 @@ fn after_tag<'t>(mut rest: &'t str, closing: &str) -> anyhow::Result<&'t str> {
             _ => (),
         }
     }
-    bail!("a template has more than {TOKENS_MAX} names, values and operators in one tag")
 }
 
 fn is_in_word(letter: char) -> bool {

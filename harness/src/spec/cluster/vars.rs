@@ -10,7 +10,7 @@ use minijinja::context;
 use minijinja::value::Serde;
 use serde::{Deserialize, Serialize};
 
-use super::template_engine::{check_size, environment};
+use super::template_engine::render;
 use crate::spec::Secrets;
 use crate::spec::hint::proposal;
 
@@ -101,9 +101,7 @@ impl Vars {
         if self.0.is_empty() {
             return Ok(command);
         }
-        check_size(&command)?;
-        let filled =
-            environment().render_str(&command, context! { vars => minijinja::Value::from(Serde(self)) });
+        let filled = render(&command, context! { vars => minijinja::Value::from(Serde(self)) })?;
         filled.map_err(|e| anyhow!("`{command}`: {}; a client's command has only `vars`", e.kind()))
     }
 }
