@@ -16,6 +16,9 @@ use super::supplied::{is_secret_name, named_values, replaced, start_in_argument,
 /// The length of `linearizable`.
 const WORD_CHARS_MAX: usize = 12;
 
+/// A shorter plain secret is common in growler's own text, as the dummy keys `growler`, `secret` and `testing` are.
+const RARE_CHARS_MIN: usize = 8;
+
 /// What joins the words of a path or a name.
 const SEPARATORS: [char; 5] = ['/', '.', '-', '_', '+'];
 
@@ -190,10 +193,14 @@ fn is_in_syntax(command: &str, place: &Range<usize>) -> bool {
     is_file || names_secret || rest.starts_with("://")
 }
 
-/// Growler's own text without the registered secrets, except for short ones, and for plain ones in paths and names.
+/// Growler's own text without the registered secrets, except for short ones, and for plain ones that occur by chance.
 #[must_use]
 pub fn masked(text: &str) -> Cow<'_, str> {
-    masked_unless(text, is_in_name)
+    masked_unless(text, is_own_word)
+}
+
+fn is_own_word(text: &str, place: &Range<usize>) -> bool {
+    place.len() < RARE_CHARS_MIN || is_in_name(text, place)
 }
 
 /// The same for a user's command or URL, where far fewer names are a coincidence.
@@ -248,4 +255,23 @@ pub fn masked_json(json: String) -> String {
         rest = &rest[end..];
     }
     kept + rest
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_secret_is_redacted_from_six_characters() {
+        let mut secrets = SecretSet::default();
+        for secret in ["Zq9x5", "Zq&8x6", "zqword"] {
+            secrets.add(secret);
+        }
+        secrets.register();
+
+        let text = "Zq9x5 Zq%268x6 zqword";
+        assert_eq!(masked_output(text), "Zq9x5 REDACTED REDACTED");
+        assert_eq!(masked_command(text), "Zq9x5 REDACTED REDACTED");
+        assert_eq!(masked(text), "Zq9x5 REDACTED zqword");
+    }
 }

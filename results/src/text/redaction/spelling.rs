@@ -6,7 +6,10 @@
 use std::ops::Range;
 
 /// A shorter secret would match unrelated text, as `test` does in `pytest`.
-pub(super) const CHARS_MIN: usize = 8;
+pub(super) const CHARS_MIN: usize = 6;
+
+/// The same for what an ellipsis leaves of a secret. A secret has many parts, so more texts match by chance.
+const PART_CHARS_MIN: usize = 8;
 
 /// JSON in JSON in JSON puts so many before a quote.
 const BACKSLASHES_MAX: usize = 7;
@@ -24,7 +27,7 @@ pub(super) struct Pattern {
 
 impl Pattern {
     pub(super) fn new(secret: &str) -> Self {
-        let beginning: String = secret.chars().take(CHARS_MIN).collect();
+        let beginning: String = secret.chars().take(PART_CHARS_MIN).collect();
         let runs = beginning.split(|c: char| !c.is_ascii_alphanumeric());
         let anchor = runs.max_by_key(|run| run.len()).unwrap_or_default();
         Self { secret: secret.to_owned(), anchor: anchor.to_owned() }
@@ -53,9 +56,9 @@ impl Pattern {
         starts.into_iter().filter_map(|start| Some(start..end_from(&self.secret, text, start)?)).collect()
     }
 
-    /// The occurrences of its last [`CHARS_MIN`] or more characters at `start`.
+    /// The occurrences of its last [`PART_CHARS_MIN`] or more characters at `start`.
     fn find_tails(&self, text: &str, start: usize) -> impl Iterator<Item = Range<usize>> {
-        let cuts = self.secret.char_indices().rev().skip(CHARS_MIN - 1);
+        let cuts = self.secret.char_indices().rev().skip(PART_CHARS_MIN - 1);
         let matching = cuts.filter(move |(_, first)| !spelling_lengths(*first, &text[start..]).is_empty());
         matching.filter_map(move |(cut, _)| Some(start..end_from(&self.secret[cut..], text, start)?))
     }
@@ -81,7 +84,7 @@ fn end_from(secret: &str, text: &str, start: usize) -> Option<usize> {
             next.extend(spelling_lengths(c, &text[end..]).into_iter().map(|length| end + length));
         }
         if next.is_empty() {
-            return ends.into_iter().find(|&end| matched >= CHARS_MIN && is_cut_off(&text[end..]));
+            return ends.into_iter().find(|&end| matched >= PART_CHARS_MIN && is_cut_off(&text[end..]));
         }
 
         next.sort_unstable();
