@@ -13,6 +13,7 @@ mod reader;
 pub(crate) mod requests;
 mod source;
 mod tape;
+mod temporary_file;
 pub(crate) mod timestamp;
 pub(crate) mod writer;
 

@@ -220,8 +220,7 @@ impl<'a> Intake<'a> {
 
     fn move_to_disk(&mut self) -> Result<(), RecordingError> {
         let failed = |error| failure(&self.file, error);
-        let writer =
-            Writer::new(&self.file, self.reading.limits, clients_of(self.reading.test)).map_err(failed)?;
+        let writer = Writer::new(&self.file, self.reading.limits, clients_of(self.reading.test));
         let writer = self.writer.insert(writer);
         std::mem::take(&mut self.events).into_iter().try_for_each(|event| writer.push(event)).map_err(failed)
     }

@@ -62,8 +62,7 @@ impl LongHistory {
     }
 
     fn divide(&self) -> Result<Division, String> {
-        // If this fills the disk, the verdict gets the space back.
-        let file = self.log.file.sibling()?;
+        let file = self.log.file.sibling();
         let mut buckets: Vec<_> = (0..=u8::MAX).map(|_| (Tape::new(&file, BUCKET_BLOCK_BYTES), 0)).collect();
         let failure = each_record(&self.log, |record| {
             let (bucket, bytes) = &mut buckets[(record.hash >> BUCKET_SHIFT) as usize];

@@ -1,6 +1,6 @@
 //! Runs the steps after the load so that neither a lack of memory nor Ctrl-C can keep a run from writing its verdict.
 
-use growler_results::internal::{Limits, Reading, Recording, RecordingError};
+use growler_results::internal::{Limits, Reading, Recording};
 use growler_results::verdict::Verdict;
 use growler_workloads::dynamodb::outcome::is_refusal;
 
@@ -60,15 +60,7 @@ impl Guard {
             let progress = reading_progress(|line| display.phase("check", line));
             let reading =
                 Reading { limits, test: Some(&test), is_refusal, progress: &progress, ..Reading::default() };
-            let recording = match Recording::read(&file, reading) {
-                // The history may have filled the disk, and still fit in memory.
-                Err(RecordingError::Disk(why)) => {
-                    display.say(&format!("warning: {why}"));
-                    Recording::read(&file, Reading { limits: Limits::NONE, ..reading })
-                }
-                read => read,
-            };
-            Ok(recording
+            Ok(Recording::read(&file, reading)
                 .map_err(|e| e.to_string())
                 .and_then(|recording| Loaded::new(recording).map_err(|e| e.to_string())))
         };

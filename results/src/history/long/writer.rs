@@ -13,7 +13,8 @@ use super::chunks::Chunks;
 use super::record::{self, each_record};
 use crate::history::limits::Limits;
 use crate::history::requests::{Clients, RequestCollector};
-use crate::history::tape::{Tape, TemporaryFile};
+use crate::history::tape::Tape;
+use crate::history::temporary_file::TemporaryFile;
 
 const BLOCK_BYTES: usize = 64 << 10;
 
@@ -36,9 +37,9 @@ pub(crate) struct Writer {
 }
 
 impl Writer {
-    pub(crate) fn new(history: &Path, limits: Limits, clients: Clients) -> Result<Self, WriteError> {
-        let file = TemporaryFile::beside(history).map_err(WriteError::Disk)?;
-        Ok(Self {
+    pub(crate) fn new(history: &Path, limits: Limits, clients: Clients) -> Self {
+        let file = TemporaryFile::for_history(history);
+        Self {
             log: Tape::new(&file, BLOCK_BYTES),
             record: Vec::new(),
             nemesis: Vec::new(),
@@ -51,7 +52,7 @@ impl Writer {
             retired: FxHashMap::default(),
             sample: Sample::default(),
             requests: RequestCollector::new(clients, Some(Tape::new(&file, BLOCK_BYTES))),
-        })
+        }
     }
 
     pub(crate) fn push(&mut self, event: Event) -> Result<(), WriteError> {
