@@ -45,7 +45,8 @@ pub(crate) use baseline::{API, BaselineOptions, case_plan, sweep_of};
 pub(crate) use bounds::Bounds;
 pub(crate) use client::{ClientCommand, UserClient};
 pub(crate) use cluster::{
-    Addresses, ClusterFile, Commands, Condition, HttpProbe, Lifecycle, Member, Node, Variables, needs,
+    Addresses, ClusterFile, Commands, Condition, HealCheck, HttpProbe, Lifecycle, Member, Node, Variables,
+    needs,
 };
 pub(crate) use custom::{CUSTOM, PROPOSE};
 pub(crate) use growler_results::secrets::redacted;

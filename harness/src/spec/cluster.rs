@@ -37,6 +37,7 @@ use crate::mechanism::Mechanism;
 use agent::{AgentKeys, have_agents};
 pub(crate) use condition::{Condition, HttpProbe};
 use membership::MembershipCommands;
+pub(crate) use own_fault::HealCheck;
 use own_fault::OwnFault;
 pub(crate) use support::needs;
 pub(crate) use template_context::{Addresses, Member, Ports, Variables};
@@ -260,7 +261,8 @@ impl ClusterFile {
         for (name, fault) in &written.faults {
             let targets = if fault.get_ref().is_per_node() { nodes.len() } else { 1 };
             for (index, node) in nodes.values().enumerate().take(targets) {
-                let checked = fault.get_ref().check(&example(index, &node.ports));
+                let has_log = matches!(node.lifecycle, Lifecycle::Process(_));
+                let checked = fault.get_ref().check(&example(index, &node.ports), has_log);
                 checked.with_context(|| format!("{}: faults.{name}", text.at(fault)))?;
             }
         }

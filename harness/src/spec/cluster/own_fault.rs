@@ -1,18 +1,38 @@
 //! `[faults.NAME]` in a cluster file: a custom fault.
 
+use anyhow::ensure;
 use serde::Deserialize;
 
 use super::template_context::names_node;
+use super::template_engine::uses_any;
 use super::{ClusterFile, Condition, Variables};
 
+const NO_OPS: [&str; 5] = [":", "true", "/bin/true", "/usr/bin/true", "exit 0"];
+
 #[derive(Debug, Clone, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(crate) struct OwnFault {
     pub(crate) begin: String,
     /// Heals it. It may run more than once.
+    #[serde(default = "default_end")]
     pub(crate) end: String,
-    /// Succeeds while the fault has an effect.
+    /// Succeeds once the fault has had an effect.
     pub(crate) proof: Condition,
+    /// Succeeds until the fault is healed.
+    still_active: Option<Condition>,
+}
+
+/// What verifies that a custom fault is healed.
+#[derive(Debug, PartialEq)]
+pub(crate) enum HealCheck<'a> {
+    /// This probe must fail.
+    StillActive(&'a Condition),
+    /// `proof` must fail.
+    Proof,
+    /// `end` must succeed. `proof` may stay true.
+    EndOnly,
+    /// The fault is an event that is not undone.
+    Nothing,
 }
 
 impl OwnFault {
@@ -21,13 +41,55 @@ impl OwnFault {
         names_node(&self.begin) || names_node(&self.end)
     }
 
-    /// Checks that its templates render for this node.
-    pub(super) fn check(&self, place: &Variables) -> anyhow::Result<()> {
+    /// Whether `begin` is told when to stop.
+    pub(crate) fn expires(&self) -> bool {
+        uses_any(&self.begin, &["duration"])
+    }
+
+    /// `end` is the rendered command.
+    pub(crate) fn heal_check(&self, end: &str, proof_held_before: bool) -> HealCheck<'_> {
+        match &self.still_active {
+            Some(probe) => HealCheck::StillActive(probe),
+            None if does_nothing(end) => HealCheck::Nothing,
+            None if proof_held_before || stays_true(&self.proof) => HealCheck::EndOnly,
+            None => HealCheck::Proof,
+        }
+    }
+
+    /// Checks that its templates render for this node. `has_log`: growler keeps the node's log.
+    pub(super) fn check(&self, place: &Variables, has_log: bool) -> anyhow::Result<()> {
         let place = &place.with_duration(1);
         place.fill(&self.begin)?;
         place.fill(&self.end)?;
-        // A line stays in the log, so it would also prove every later fault.
-        self.proof.check(place, false)
+        self.proof.check(place, has_log)?;
+
+        let Some(probe) = &self.still_active else { return Ok(()) };
+        ensure!(
+            !matches!(probe, Condition::Log(_)),
+            "`still-active` cannot be a log probe: a line stays in the log"
+        );
+        probe.check(place, has_log)
+    }
+}
+
+fn default_end() -> String {
+    "true".to_owned()
+}
+
+fn does_nothing(script: &str) -> bool {
+    let lines = script.lines().map(str::trim).filter(|line| !line.starts_with('#'));
+    let code = lines.map(|line| line.split_once(" #").map_or(line, |(code, _)| code));
+    let mut commands = code.flat_map(|line| line.split(';')).map(str::trim);
+
+    commands.all(|command| command.is_empty() || NO_OPS.contains(&command))
+}
+
+/// Whether a probe is constant, or searches a node's log, which never retracts a line.
+fn stays_true(probe: &Condition) -> bool {
+    match probe {
+        Condition::Log(_) => true,
+        Condition::Command(command) => does_nothing(command) || uses_any(command, &["log"]),
+        Condition::Http(_) => false,
     }
 }
 
@@ -35,5 +97,33 @@ impl ClusterFile {
     /// Whether it has a custom fault of this name that runs once for each target.
     pub(crate) fn has_per_node_fault(&self, name: &str) -> bool {
         self.faults.get(name).is_some_and(OwnFault::is_per_node)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_proof_verifies_a_heal_only_if_end_can_make_it_fail() {
+        let own = Condition::Command("is-on".to_owned());
+        let cases = [
+            ("proof = 'p'", HealCheck::Nothing),
+            ("proof = 'p'\nend = ''", HealCheck::Nothing),
+            ("proof = 'p'\nend = ' :; '", HealCheck::Nothing),
+            ("proof = 'p'\nend = 'true # an event; no undo'", HealCheck::Nothing),
+            ("proof = 'p'\nend = ': >rules'", HealCheck::Proof),
+            ("proof = 'p'\nend = 'true; undo'", HealCheck::Proof),
+            ("proof = 'p'\nend = 'undo || true'", HealCheck::Proof),
+            ("proof = 'true'\nend = 'undo'", HealCheck::EndOnly),
+            ("proof = { log = 'on' }\nend = 'undo'", HealCheck::EndOnly),
+            ("proof = 'grep on {{ log }}'\nend = 'undo'", HealCheck::EndOnly),
+            ("proof = 'true'\nstill-active = 'is-on'", HealCheck::StillActive(&own)),
+        ];
+
+        for (keys, check) in cases {
+            let fault: OwnFault = toml::from_str(&format!("begin = 'b'\n{keys}")).unwrap();
+            assert_eq!(fault.heal_check(&fault.end, false), check, "{keys}");
+        }
     }
 }

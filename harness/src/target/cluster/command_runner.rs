@@ -2,8 +2,9 @@
 //!
 //! A command may succeed without doing anything, or fail and still take effect. So only an observation changes what growler
 //! believes about a node. [`injection`] begins faults, [`healing`] ends them, and [`ownership`] decides what growler may stop.
-//! [`tear_down`] decides what it may destroy.
+//! [`tear_down`] decides what it may destroy, and [`custom`] runs the faults that the file defines.
 
+mod custom;
 mod healing;
 mod injection;
 mod ownership;
@@ -94,6 +95,8 @@ enum Origin {
     PossiblyFound,
     /// It was surely down, and growler started it.
     Started,
+    /// `set-up` started it, and `tear-down` will stop it.
+    SetUp,
     /// Growler ran `start`, but does not know whether that is why it runs.
     Doubtful,
 }
@@ -103,7 +106,6 @@ enum Origin {
 enum Existence {
     #[default]
     Absent,
-    Unknown,
     /// With the reason to assume so.
     Present(String),
 }
@@ -112,7 +114,7 @@ enum Existence {
 #[derive(Debug, Default)]
 struct InFlight {
     injection: Option<Instant>,
-    /// Another fault was open at the injection, so an effect does not show that it has arrived.
+    /// The effect may be older than the injection, and so does not show that it has arrived.
     is_masked: bool,
     start: Option<Instant>,
 }
@@ -139,6 +141,8 @@ pub(super) struct CommandRunner {
     turns: Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<InFlight>>>>,
     /// The `duration` of each custom fault, and when that is over.
     durations: Mutex<BTreeMap<String, (u64, Instant)>>,
+    /// By journal entry: the length of the node's log when a custom fault last began.
+    proof_offsets: Mutex<BTreeMap<String, u64>>,
     pub(super) interventions: Interventions,
     pub(super) heals: Arc<HealTracker>,
     existence: Mutex<Existence>,
@@ -160,6 +164,7 @@ impl CommandRunner {
             records: Mutex::default(),
             turns: Mutex::default(),
             durations: Mutex::default(),
+            proof_offsets: Mutex::default(),
             interventions: Interventions::default(),
             heals: Arc::default(),
             existence: Mutex::default(),
@@ -201,10 +206,10 @@ impl CommandRunner {
         outcome.map(drop).map_err(|failure| failure.reason)
     }
 
-    /// Renders a command for a node, runs it, and returns its stdout.
-    pub(super) async fn run(&self, what: &str, place: &Variables, template: &str) -> Result<String, String> {
+    /// Renders a command for a node, runs it, and returns its output.
+    pub(super) async fn run(&self, what: &str, place: &Variables, template: &str) -> Result<Output, String> {
         let command = render(what, place, template)?;
-        self.execute(what, &command).await.map(|output| output.stdout).map_err(|failure| failure.reason)
+        self.execute(what, &command).await.map_err(|failure| failure.reason)
     }
 
     /// Runs a probe once. Returns its output if it succeeds.
@@ -225,7 +230,10 @@ impl CommandRunner {
                 let outcome = self.probe_http(place, page).await;
                 outcome.map_err(|failure| Failure { reason: self.redact(&failure.reason), ..failure })
             }
-            Condition::Log(text) => self.probe_log(place, text),
+            Condition::Log(text) => {
+                let offset = self.record(&place.own.node).log_offset;
+                probe_log(place, text, offset)
+            }
         };
         outcome.map_err(|failure| Failure { reason: format!("{what}: {}", failure.reason), ..failure })
     }
@@ -243,19 +251,9 @@ impl CommandRunner {
         }
     }
 
-    fn probe_log(&self, place: &Variables, text: &str) -> Result<String, Failure> {
-        let offset = self.record(&place.own.node).log_offset;
-        let log = since(&place.log, offset).map_err(|e| not_run(format!("{}: {e}", place.log)))?;
-
-        match log.contains(text) {
-            true => Ok(text.to_owned()),
-            false => Err(Failure::new(FailureKind::Negative, format!("its log does not contain `{text}`"))),
-        }
-    }
-
     /// Call it before a node starts: log probes ignore the lines of its earlier processes.
     pub(super) fn starts(&self, place: &Variables) {
-        self.record(&place.own.node).log_offset = std::fs::metadata(&place.log).map_or(0, |log| log.len());
+        self.record(&place.own.node).log_offset = log_length(place);
     }
 
     pub(super) async fn until_ready(&self, place: &Variables, ready: &Condition) -> Result<(), String> {
@@ -275,6 +273,12 @@ impl CommandRunner {
     /// A node's state for the nemesis, which takes any state but running as evidence of a fault or a crash.
     pub(super) fn state(&self, node: &str) -> ProcessState {
         self.record(node).faulted.unwrap_or(ProcessState::Running)
+    }
+
+    fn external_nodes(&self) -> Vec<&NodeName> {
+        let external =
+            self.file.nodes.iter().filter(|(_, node)| !matches!(node.lifecycle, Lifecycle::Process(_)));
+        external.map(|(name, _)| name).collect()
     }
 
     fn commands(&self, node: &str) -> Result<&Commands, String> {
@@ -303,7 +307,7 @@ impl CommandRunner {
         };
 
         match self.execute("status", &status).await {
-            Ok(output) => Observation::Status(output.stdout),
+            Ok(output) => Observation::Status(output),
             Err(failure) => Observation::StatusFailed(failure, self.contact(node).await),
         }
     }
@@ -340,12 +344,6 @@ impl CommandRunner {
             None => format!("fault {name}"),
         }
     }
-
-    /// The variables of a custom fault's commands.
-    pub(super) fn custom_place(&self, name: &str, place: &Variables) -> Variables {
-        let seconds = self.durations.lock().get(name).map_or(1, |(seconds, _)| *seconds);
-        place.with_duration(seconds)
-    }
 }
 
 fn render(what: &str, place: &Variables, template: &str) -> Result<String, String> {
@@ -354,6 +352,23 @@ fn render(what: &str, place: &Variables, template: &str) -> Result<String, Strin
 
 fn not_run(reason: String) -> Failure {
     Failure::new(FailureKind::NotRun, reason)
+}
+
+fn not_journaled(error: &std::io::Error) -> String {
+    format!("skipped because the fault journal cannot be written: {error}")
+}
+
+fn log_length(place: &Variables) -> u64 {
+    std::fs::metadata(&place.log).map_or(0, |log| log.len())
+}
+
+fn probe_log(place: &Variables, text: &str, offset: u64) -> Result<String, Failure> {
+    let log = since(&place.log, offset).map_err(|e| not_run(format!("{}: {e}", place.log)))?;
+
+    match log.contains(text) {
+        true => Ok(text.to_owned()),
+        false => Err(Failure::new(FailureKind::Negative, format!("its log does not contain `{text}`"))),
+    }
 }
 
 /// A file's text after this offset.

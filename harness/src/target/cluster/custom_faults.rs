@@ -43,11 +43,14 @@ impl CustomFaults for Nodes {
     }
 
     async fn begin_on(&self, name: &str, node: &str) -> Result<(), ClusterError> {
+        let place = self.place(node)?;
+        let proof_held_before = self.runner.proof_holds_before(name, place).await;
+
         // The fault explains a lost host only if the node was seen after this time.
         let began = Instant::now();
         self.refresh_targets(name, node).await;
         self.runner
-            .begin_custom(name, self.place(node)?, began)
+            .begin_custom(name, place, began, proof_held_before)
             .await
             .map_err(|why| error("begin", name, &why))
     }
@@ -60,7 +63,7 @@ impl CustomFaults for Nodes {
     }
 
     async fn shows_on(&self, name: &str, node: &str) -> bool {
-        let (Some(fault), Ok(place)) = (self.file.faults.get(name), self.place(node)) else { return false };
-        self.runner.holds("proof", &self.runner.custom_place(name, place), &fault.proof).await.is_ok()
+        let Ok(place) = self.place(node) else { return false };
+        self.runner.is_proven(name, place).await
     }
 }

@@ -12,9 +12,29 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, bail};
 use nix::fcntl::{Flock, FlockArg};
 use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
 
-/// The command that heals each active fault.
-type Open = BTreeMap<String, String>;
+/// The active faults, by name.
+type Open = BTreeMap<String, Entry>;
+
+/// How to heal a fault.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(untagged)]
+enum Entry {
+    Command(String),
+    /// Written only where a command does not say enough, since earlier releases cannot read it.
+    Custom {
+        end: String,
+        proof_held_before: bool,
+    },
+}
+
+impl Entry {
+    fn command(&self) -> String {
+        let (Self::Command(command) | Self::Custom { end: command, .. }) = self;
+        command.clone()
+    }
+}
 
 /// Begins the entry of a node that growler found down and started. Its command stops the node.
 pub(super) const START: &str = "start ";
@@ -42,15 +62,20 @@ impl Journal {
         Ok(Self { path, file: Mutex::new((Some(file), open)) })
     }
 
-    pub(super) fn broken(&self) -> Open {
-        let mut open = self.file.lock().1.clone();
+    fn commands(&self) -> BTreeMap<String, String> {
+        self.file.lock().1.iter().map(|(name, entry)| (name.clone(), entry.command())).collect()
+    }
+
+    /// The active faults, with the commands that heal them.
+    pub(super) fn broken(&self) -> BTreeMap<String, String> {
+        let mut open = self.commands();
         open.retain(|entry, _| !entry.starts_with(START));
         open
     }
 
     /// The nodes that growler started, with the commands that stop them.
     pub(super) fn started(&self) -> BTreeMap<String, String> {
-        let entries = self.file.lock().1.clone().into_iter();
+        let entries = self.commands().into_iter();
         entries.filter_map(|(entry, stop)| Some((entry.strip_prefix(START)?.to_owned(), stop))).collect()
     }
 
@@ -69,12 +94,33 @@ impl Journal {
 
     /// The command that heals an open fault.
     pub(super) fn command(&self, what: &str) -> Option<String> {
-        self.file.lock().1.get(what).cloned()
+        self.file.lock().1.get(what).map(Entry::command)
+    }
+
+    /// Whether a custom fault's `proof` succeeded before its `begin`. None unless the fault is open.
+    pub(super) fn proof_held_before(&self, what: &str) -> Option<bool> {
+        self.file
+            .lock()
+            .1
+            .get(what)
+            .map(|entry| matches!(entry, Entry::Custom { proof_held_before: true, .. }))
     }
 
     /// Records a fault and the command that heals it. Call it before the fault is injected.
     pub(super) fn breaks(&self, what: &str, mend: &str) -> std::io::Result<()> {
-        self.change(|open| open.insert(what.to_owned(), mend.to_owned()))
+        self.change(|open| open.insert(what.to_owned(), Entry::Command(mend.to_owned())))
+    }
+
+    /// The same for a custom fault.
+    pub(super) fn record_custom(
+        &self,
+        what: &str,
+        end: String,
+        proof_held_before: bool,
+    ) -> std::io::Result<()> {
+        let entry =
+            if proof_held_before { Entry::Custom { end, proof_held_before } } else { Entry::Command(end) };
+        self.change(|open| open.insert(what.to_owned(), entry))
     }
 
     pub(super) fn is_mended(&self, what: &str) -> std::io::Result<()> {

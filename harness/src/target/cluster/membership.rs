@@ -11,6 +11,7 @@ use growler_nemesis::cluster::{
 };
 
 use super::interventions::Action;
+use super::transport::Output;
 use super::{Nodes, error, layout};
 use crate::spec::Variables;
 
@@ -80,7 +81,7 @@ impl Nodes {
     }
 
     /// Runs a command for some running member.
-    async fn ask(&self, action: &'static str, command: Option<&String>) -> Result<String, ClusterError> {
+    async fn ask(&self, action: &'static str, command: Option<&String>) -> Result<Output, ClusterError> {
         let command =
             command.ok_or_else(|| error(action, "cluster", "the cluster file has no command for it"))?;
         let place = self.bystander(action)?;
@@ -124,9 +125,8 @@ impl Membership for Nodes {
             return Ok(cells.map(|cells| cells.into_iter().flat_map(|cell| cell.nodes).collect()));
         }
         let output = self.ask("members", commands.members.as_ref()).await?;
-        let words: Vec<_> = output.split(|c: char| c.is_whitespace() || ",\"[]".contains(c)).collect();
-        let listed: Vec<_> =
-            self.places.keys().filter(|node| words.contains(&node.as_str())).cloned().collect();
+        let nodes: Vec<_> = self.places.keys().map(String::as_str).collect();
+        let listed = parse_members(&output, &nodes);
         // An empty list would confirm every leave.
         if listed.is_empty() {
             return Err(error("list", "members", "the output names no node"));
@@ -162,12 +162,37 @@ impl Splits for Nodes {
 impl Placements for Nodes {
     async fn placement(&self) -> Result<Vec<Placement>, ClusterError> {
         let output = self.ask("placement", self.file.membership.placement.as_ref()).await?;
-        let cells: Result<Vec<_>, _> = serde_json::Deserializer::from_str(&output).into_iter().collect();
-        match cells {
-            Ok(cells) if cells.is_empty() => Err(error("read", "placement", "the command printed nothing")),
-            cells => cells.map_err(|e| error("read", "placement", &e.to_string())),
-        }
+        parse_placement(&output).map_err(|why| error("read", "placement", &why))
     }
+}
+
+/// The nodes that stdout names, or else those that stderr lists.
+fn parse_members(output: &Output, nodes: &[&str]) -> Vec<NodeName> {
+    let named_in = |text: &str| -> Vec<NodeName> {
+        let named = nodes.iter().filter(|node| words(text).any(|word| word == **node));
+        named.map(|node| (*node).to_owned()).collect()
+    };
+
+    let on_stdout = named_in(&output.stdout);
+    if !on_stdout.is_empty() {
+        return on_stdout;
+    }
+
+    // A message such as "Connection to n1 closed" would confirm that all other nodes have left.
+    let lists: Vec<_> =
+        output.stderr.lines().filter(|line| words(line).all(|word| nodes.contains(&word))).collect();
+    let listed = named_in(&lists.join("\n"));
+    if listed == named_in(&output.stderr) { listed } else { Vec::new() }
+}
+
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|c: char| c.is_whitespace() || ",\"[]".contains(c)).filter(|word| !word.is_empty())
+}
+
+fn parse_placement(output: &Output) -> Result<Vec<Placement>, String> {
+    let text = [&output.stdout, &output.stderr].into_iter().find(|text| !text.is_empty());
+    let cells = serde_json::Deserializer::from_str(text.ok_or("the command printed nothing")?).into_iter();
+    cells.collect::<Result<_, _>>().map_err(|e| e.to_string())
 }
 
 /// Removes a directory's contents, but not the directory, which may be a mount point.
@@ -181,4 +206,42 @@ fn empty(directory: &Path) -> std::io::Result<()> {
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn output(stdout: &str, stderr: &str) -> Output {
+        Output { stdout: stdout.to_owned(), stderr: stderr.to_owned() }
+    }
+
+    #[test]
+    fn stderr_gives_the_members_only_as_a_plain_list() {
+        let cases = [
+            ("members: n1 n2", "n3", "n1 n2"),
+            ("", r#"["n1", "n3"]"#, "n1 n3"),
+            ("", "n1\nn2\nConnection to n1 closed.", "n1 n2"),
+            ("", "Connection to n1 closed.", ""),
+            ("", "n1\nn2 (leader)", ""),
+        ];
+
+        for (stdout, stderr, members) in cases {
+            assert_eq!(
+                parse_members(&output(stdout, stderr), &["n1", "n2", "n3"]).join(" "),
+                members,
+                "{stderr}"
+            );
+        }
+    }
+
+    #[test]
+    fn stderr_gives_the_placement_if_stdout_is_empty() {
+        let cell = r#"{"replication_factor": 1, "is_changing": false, "nodes": ["n1"], "partitions": []}"#;
+        let cases = [(cell, "Warning", true), ("", cell, true), ("", "Warning", false), ("", "", false)];
+
+        for (stdout, stderr, is_read) in cases {
+            assert_eq!(parse_placement(&output(stdout, stderr)).is_ok(), is_read, "{stdout} {stderr}");
+        }
+    }
 }

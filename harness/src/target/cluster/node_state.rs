@@ -4,7 +4,7 @@ use std::fmt;
 
 use growler_nemesis::cluster::ProcessState;
 
-use super::transport::{Contact, Failure, FailureKind};
+use super::transport::{Contact, Failure, FailureKind, Output};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum NodeState {
@@ -26,8 +26,8 @@ impl fmt::Display for NodeState {
 
 #[derive(Debug)]
 pub(super) enum Observation {
-    /// `status` succeeded, with this on stdout.
-    Status(String),
+    /// `status` succeeded.
+    Status(Output),
     /// `status` fails for a dead node, but also if it cannot ask. So the endpoint was tried too.
     StatusFailed(Failure, Contact),
     /// The node has no `status`.
@@ -37,7 +37,7 @@ pub(super) enum Observation {
 impl Observation {
     pub(super) fn state(&self) -> NodeState {
         NodeState::Known(match self {
-            Self::Status(stdout) => parse_state(stdout),
+            Self::Status(output) => parse_state(output),
             Self::StatusFailed(failure, contact) if confirms_death(failure, *contact) => ProcessState::Dead,
             Self::StatusFailed(failure, _) => return NodeState::Unknown(failure.reason.clone()),
             Self::Endpoint(Contact::Responds | Contact::Accepts) => ProcessState::Running,
@@ -53,6 +53,16 @@ impl Observation {
     /// Whether it runs, or at least its endpoint responds.
     pub(super) fn is_available(&self) -> bool {
         self.shows(ProcessState::Running) || matches!(self, Self::StatusFailed(_, Contact::Responds))
+    }
+
+    /// Whether nothing shows that it exists. `status` may know a stopped node, and a silent one may be paused.
+    pub(super) fn is_absent(&self) -> bool {
+        match self {
+            Self::Status(_) => false,
+            // Its host may not exist yet.
+            Self::StatusFailed(_, Contact::Unreachable) => true,
+            Self::StatusFailed(..) | Self::Endpoint(_) => self.shows(ProcessState::Dead),
+        }
     }
 
     /// Whether it is dead, and a broken path to its host cannot explain that.
@@ -75,12 +85,40 @@ fn confirms_death(status: &Failure, contact: Contact) -> bool {
     }
 }
 
-/// Parses the states that docker, systemd and kubectl print, after any login banner. Other output means running, since the
+/// The state follows any login banner on stdout, or is among the warnings on stderr. Other output means running, since the
 /// command succeeded.
-fn parse_state(stdout: &str) -> ProcessState {
-    match stdout.lines().next_back().unwrap_or_default().trim().to_lowercase().as_str() {
-        "paused" | "stopped" => ProcessState::Stopped,
-        "dead" | "down" | "exited" | "inactive" | "failed" | "created" => ProcessState::Dead,
-        _ => ProcessState::Running,
+fn parse_state(output: &Output) -> ProcessState {
+    let on_stdout = output.stdout.lines().next_back().and_then(named_state);
+    on_stdout.or_else(|| output.stderr.lines().rev().find_map(named_state)).unwrap_or(ProcessState::Running)
+}
+
+/// The states that docker, systemd and kubectl print.
+fn named_state(line: &str) -> Option<ProcessState> {
+    match line.trim().to_lowercase().as_str() {
+        "running" | "active" | "up" => Some(ProcessState::Running),
+        "paused" | "stopped" => Some(ProcessState::Stopped),
+        "dead" | "down" | "exited" | "inactive" | "failed" | "created" => Some(ProcessState::Dead),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stderr_gives_the_state_if_stdout_names_none() {
+        let cases = [
+            ("", "exited", ProcessState::Dead),
+            ("Welcome", "Warning\npaused\nConnection closed.", ProcessState::Stopped),
+            ("Welcome\nexited", "Warning", ProcessState::Dead),
+            ("running", "failed", ProcessState::Running),
+            ("4711", "setlocale failed", ProcessState::Running),
+        ];
+
+        for (stdout, stderr, state) in cases {
+            let output = Output { stdout: stdout.to_owned(), stderr: stderr.to_owned() };
+            assert_eq!(parse_state(&output), state, "{output:?}");
+        }
     }
 }

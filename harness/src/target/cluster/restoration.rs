@@ -123,6 +123,8 @@ impl Nodes {
 
     pub(super) async fn leave_as_found(&self) -> Vec<String> {
         let mut troubles = self.heal_all(self.file.deadline / 2).await;
+
+        self.runner.leave_to_tear_down();
         let starts = Starts { file: &self.file, runner: &self.runner, agents: self.agents.get() };
         troubles.extend(starts.undo().await.unhealed);
         if let Some(agents) = self.agents.get() {

@@ -2,6 +2,7 @@
 //!
 //! All seeds run at once, with short deadlines. The assertions hold for any timing.
 
+mod custom_faults;
 mod hosts;
 
 use std::collections::BTreeMap;
@@ -130,7 +131,7 @@ async fn simulate(seed: u64, file: Arc<ClusterFile>) -> (usize, bool) {
         };
         assert!(names(remedy), "{context}");
     }
-    assert!(!hosts.log().contains("tear-down"), "{context}");
+    assert!(before == [Host::DEAD; 3] || !hosts.log().contains("tear-down"), "{context}");
     (installed, after != before)
 }
 
@@ -151,17 +152,18 @@ async fn a_cluster_ends_as_it_began_or_the_verdict_says_what_is_left() {
 async fn only_what_set_up_created_is_torn_down() {
     let [none, prints, fails] = STATUSES;
     let cases = [
-        // Stopped nodes, whatever their status does.
-        (Host::DEAD, none, None, false),
+        // Stopped nodes, which only `status` or `exists` can tell from absent ones.
+        (Host::DEAD, none, None, true),
         (Host::DEAD, prints, None, false),
-        (Host::DEAD, fails, None, false),
+        (Host::DEAD, fails, None, true),
         (Host::DEAD, fails, Some("status n1"), false),
-        // Absent nodes, whose data may have outlived them.
-        (Host::ABSENT, none, None, false),
-        (Host::ABSENT, fails, None, false),
-        (Host::ABSENT, prints, None, false),
+        // Absent nodes.
+        (Host::ABSENT, none, None, true),
+        (Host::ABSENT, fails, None, true),
+        (Host::ABSENT, prints, None, true),
         (Host::ABSENT, none, Some("status n1"), true),
         // Running nodes, even if `exists` fails.
+        (Host::RUNNING, none, None, false),
         (Host::RUNNING, none, Some("is-cut n1"), false),
     ];
 
@@ -177,6 +179,20 @@ async fn only_what_set_up_created_is_torn_down() {
         assert_eq!(hosts.log().contains("tear-down"), is_torn_down, "{before:?} {status} {exists:?}");
         assert_eq!(nodes.runner.spared().concat().contains("`tear-down n1`"), !is_torn_down);
     }
+}
+
+#[tokio::test]
+async fn what_set_up_started_is_journaled_and_then_left_to_tear_down() {
+    let file = ClusterFile { set_up: Some("up n1".to_owned()), ..Arc::unwrap_or_clone(file("")) };
+    let hosts = Hosts::new([Host::ABSENT; 3], 0, 0.0);
+    let nodes = nodes(&Arc::new(file), &hosts, Journal::default());
+
+    nodes.begin().await.unwrap();
+    assert_eq!(nodes.runner.journal.started().len(), 3);
+
+    assert!(nodes.leave_as_found().await.is_empty());
+    assert_eq!(hosts.log(), "up n1: Works, tear-down n1: Works");
+    assert!(nodes.runner.journal.started().is_empty());
 }
 
 #[tokio::test]

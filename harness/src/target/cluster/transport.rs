@@ -32,7 +32,7 @@ const QUOTED_MAX: usize = 300;
 #[derive(Debug, Default)]
 pub(super) struct Output {
     pub(super) stdout: String,
-    /// Never parsed: ssh and Compose print warnings here.
+    /// Parsed only if stdout has no result: ssh and Compose print warnings here.
     pub(super) stderr: String,
 }
 

@@ -11,7 +11,6 @@ use growler_nemesis::cluster::{NodeName, ProcessState};
 use super::{CommandRunner, InFlight, Origin, Outage, render};
 use crate::spec::Variables;
 use crate::target::cluster::heal::{self, Heal, HealReport, OpenFault};
-use crate::target::cluster::interventions::Action;
 use crate::target::cluster::transport::{Contact, FailureKind};
 
 /// What an entry of the journal is about.
@@ -182,7 +181,7 @@ impl CommandRunner {
             .find(|entry| self.journal.command(entry).is_some())
     }
 
-    fn close(&self, entry: &str) -> Result<(), String> {
+    pub(super) fn close(&self, entry: &str) -> Result<(), String> {
         self.journal.is_mended(entry).map_err(|e| format!("cannot update the fault journal: {e}"))
     }
 
@@ -266,26 +265,6 @@ impl CommandRunner {
 
     fn has_custom_fault(&self, node: &str) -> bool {
         self.file.faults.keys().any(|name| self.journal.command(&self.custom_entry(name, node)).is_some())
-    }
-
-    async fn heal_custom(&self, entry: &str, name: &str, place: &Variables) -> Result<(), String> {
-        let mut in_flight = self.turn(entry).await;
-        let Some(end) = self.journal.command(entry) else { return Ok(()) };
-        let place = self.custom_place(name, place);
-        let proof = &self.file.faults[name].proof;
-
-        in_flight.await_injection(|| async { self.holds("proof", &place, proof).await.is_ok() }).await;
-
-        self.execute("end", &end).await.map_err(|failure| failure.reason)?;
-        match self.holds("proof", &place, proof).await {
-            Ok(_) => Err("`end` succeeded, but `proof` still does".to_owned()),
-            Err(failure) if failure.kind == FailureKind::Negative => {
-                let target = self.custom_target(name, &place.own.node);
-                self.interventions.end(target, &Action::CustomFault(name.to_owned()));
-                self.close(entry)
-            }
-            Err(failure) => Err(format!("`end` succeeded, but cannot be verified: {}", failure.reason)),
-        }
     }
 
     /// The nodes that went down after their restart, although no open fault can explain that, and when if that is known.

@@ -1,14 +1,11 @@
 //! Begins faults by the user's commands: within `max-unavailable`, and only once the journal says how to heal them.
 
-use std::time::{Duration, Instant};
-
 use futures_util::future::join_all;
 use growler_nemesis::cluster::{ClusterError, ProcessState};
 
-use super::{CommandRunner, Outage, render};
+use super::{CommandRunner, Outage, not_journaled, render};
 use crate::spec::Variables;
 use crate::target::cluster::error;
-use crate::target::cluster::interventions::Action;
 
 impl CommandRunner {
     /// Kills, stops or pauses a node, and verifies that.
@@ -49,8 +46,7 @@ impl CommandRunner {
     }
 
     pub(super) fn write_ahead(&self, entry: &str, undo: &str) -> Result<(), String> {
-        let written = self.journal.breaks(entry, undo);
-        written.map_err(|e| format!("skipped because the fault journal cannot be written: {e}"))
+        self.journal.breaks(entry, undo).map_err(|e| not_journaled(&e))
     }
 
     /// Counts the node as unavailable, unless that would exceed `max-unavailable`. Nodes that are down by themselves count too.
@@ -81,7 +77,7 @@ impl CommandRunner {
     }
 
     /// Whether a member that no fault holds is not known to be available.
-    async fn is_missing(&self, node: &str) -> bool {
+    pub(super) async fn is_missing(&self, node: &str) -> bool {
         let settings = &self.file.nodes[node];
         let is_expected = {
             let record = self.record(node);
@@ -117,35 +113,5 @@ impl CommandRunner {
         record.faulted = None;
         record.is_away = false;
         record.is_member = true;
-    }
-
-    /// Sets `duration` for a custom fault that is about to begin. It also covers an overlapping one of the same name.
-    pub(in crate::target::cluster) fn set_duration(&self, name: &str, length: Duration) {
-        let now = Instant::now();
-        let mut durations = self.durations.lock();
-        let remaining = durations.get(name).map(|(_, end)| end.saturating_duration_since(now));
-        let length = length.max(remaining.unwrap_or_default());
-
-        // Rounded up, with a second for the heal to begin.
-        durations.insert(name.to_owned(), (length.as_secs() + 2, now + length));
-    }
-
-    pub(in crate::target::cluster) async fn begin_custom(
-        &self,
-        name: &str,
-        place: &Variables,
-        began: Instant,
-    ) -> Result<(), String> {
-        let fault = self.file.faults.get(name).ok_or("the cluster file has no such fault")?;
-        let place = self.custom_place(name, place);
-        let begin = render("begin", &place, &fault.begin)?;
-        let entry = self.custom_entry(name, &place.own.node);
-
-        let mut in_flight = self.turn(&entry).await;
-        in_flight.is_masked = self.journal.command(&entry).is_some();
-        self.write_ahead(&entry, &render("end", &place, &fault.end)?)?;
-        let target = self.custom_target(name, &place.own.node);
-        self.interventions.begin(target, Action::CustomFault(name.to_owned()), began);
-        self.send("begin", &begin, &mut in_flight.injection).await
     }
 }

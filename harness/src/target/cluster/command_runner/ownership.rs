@@ -4,7 +4,7 @@ use futures_util::future::join_all;
 use growler_nemesis::cluster::ProcessState;
 
 use super::{CommandRunner, FIRST_OBSERVATIONS, LOOK_EVERY, NodeRecord, Origin, render};
-use crate::spec::{Lifecycle, Variables};
+use crate::spec::Variables;
 use crate::target::cluster::node_state::Observation;
 
 impl CommandRunner {
@@ -27,9 +27,7 @@ impl CommandRunner {
             return Ok(());
         };
 
-        let external =
-            self.file.nodes.iter().filter(|(_, node)| !matches!(node.lifecycle, Lifecycle::Process(_)));
-        let external: Vec<_> = external.map(|(name, _)| name).collect();
+        let external = self.external_nodes();
         let observations = join_all(external.iter().map(|node| self.observe_untouched(node))).await;
         let observations: Vec<_> = external.into_iter().zip(observations).collect();
         self.note_existence(&observations).await;
@@ -46,19 +44,27 @@ impl CommandRunner {
 
         // In a live cluster, a supervisor may have started a node meanwhile.
         let was_down = observations.iter().all(|(node, _)| self.record(node).origin == Origin::Unknown);
-        if was_down && self.skipped_tear_down().is_some() {
+        if was_down && self.file.tear_down.is_some() {
             join_all(observations.iter().map(|(node, _)| self.adopt(node))).await;
         }
         outcome.map(drop)
     }
 
-    /// Undertakes to stop a node if `set-up` has started it, since `tear-down` will not.
+    /// Undertakes to stop a node if `set-up` has started it, in case `tear-down` is skipped or growler is killed.
     async fn adopt(&self, node: &str) {
         if let Ok(kill) = self.kill_command(node)
             && self.observe(node).await.is_available()
         {
-            self.note_start(node, true);
+            let origin = if self.skipped_tear_down().is_some() { Origin::Started } else { Origin::SetUp };
+            self.record(node).origin = origin;
             self.journal.record_start(node, &kill);
+        }
+    }
+
+    /// Leaves the nodes that `set-up` started to `tear-down`, which may fail if they are already stopped.
+    pub(in crate::target::cluster) fn leave_to_tear_down(&self) {
+        for node in self.places.keys().filter(|node| self.record(node).origin == Origin::SetUp) {
+            self.journal.forget_start(node);
         }
     }
 

@@ -1,5 +1,4 @@
-//! Runs `tear-down` only if `set-up` is known to have created the cluster. Only `exists` can show that, since data
-//! outlives nodes and their containers.
+//! Runs `tear-down` only if `set-up` has created the cluster. `exists` shows that; without it, no node may have existed.
 
 use growler_nemesis::cluster::NodeName;
 
@@ -8,8 +7,7 @@ use crate::spec::{Condition, Variables};
 use crate::target::cluster::node_state::Observation;
 use crate::target::cluster::transport::FailureKind;
 
-const UNKNOWN: &str = "growler cannot tell whether the nodes had data before set-up (to tell it, set `exists` to a \
-                       command that succeeds if their data is there)";
+const SET_EXISTS: &str = "set `exists` to a command that succeeds if the nodes' data is already there";
 
 impl CommandRunner {
     /// The node ran before `set-up`. No other evidence overrides that.
@@ -29,9 +27,29 @@ impl CommandRunner {
         let existence = match self.file.exists.clone().zip(self.places.values().next()) {
             Some((command, place)) => self.probe_existence(place, &Condition::Command(command)).await,
             None if observations.is_empty() => Existence::Absent,
-            None => Existence::Unknown,
+            None => self.infer_existence(observations),
         };
         *self.existence.lock() = existence;
+    }
+
+    /// Decides without `exists`. Data can outlive its nodes, so the user is told what will run.
+    fn infer_existence(&self, observations: &[(&NodeName, Observation)]) -> Existence {
+        if let Some((node, _)) = observations.iter().find(|(_, seen)| !seen.is_absent()) {
+            return Existence::Present(format!("{node} may have existed before set-up ({SET_EXISTS})"));
+        }
+
+        let Some(command) = self.tear_down_command() else { return Existence::Absent };
+        if removes_compose_volumes(&command) {
+            return Existence::Present(format!(
+                "it removes volumes, which may be older than their containers ({SET_EXISTS})"
+            ));
+        }
+
+        let command = self.redact(&command);
+        tracing::warn!(
+            "found no node, so tear-down will run at the end: `{command}`; to protect older data, {SET_EXISTS}"
+        );
+        Existence::Absent
     }
 
     async fn probe_existence(&self, place: &Variables, exists: &Condition) -> Existence {
@@ -58,14 +76,53 @@ impl CommandRunner {
 
     /// A note with the reason and the command, if `tear-down` must not run.
     pub(super) fn skipped_tear_down(&self) -> Option<String> {
-        let command = self.places.values().next()?.fill(self.file.tear_down.as_ref()?).unwrap_or_default();
-        let existence = self.existence.lock().clone();
-        let reason = match existence {
-            Existence::Absent => return None,
-            Existence::Unknown => UNKNOWN.to_owned(),
-            Existence::Present(reason) => reason,
-        };
+        let command = self.tear_down_command()?;
+        let Existence::Present(reason) = self.existence.lock().clone() else { return None };
 
         Some(format!("skipped tear-down, because {reason}: `{command}`"))
+    }
+
+    fn tear_down_command(&self) -> Option<String> {
+        Some(self.places.values().next()?.fill(self.file.tear_down.as_ref()?).unwrap_or_default())
+    }
+}
+
+/// A released example had `docker compose down -v`, so a user may have copied it without meaning to lose data.
+fn removes_compose_volumes(script: &str) -> bool {
+    let script = script.replace("\\\n", " ");
+    script.to_lowercase().contains("compose") && script.split(['\n', ';', '&', '|']).any(is_down_with_volumes)
+}
+
+fn is_down_with_volumes(command: &str) -> bool {
+    let words = command.split(|c: char| c.is_whitespace() || "'\"()<>".contains(c));
+    words.skip_while(|word| *word != "down").any(is_volumes_flag)
+}
+
+fn is_volumes_flag(word: &str) -> bool {
+    match word.strip_prefix("--") {
+        Some(name) => name.starts_with("volume") && !name.ends_with("=false"),
+        None => word.starts_with('-') && word.contains('v'),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::removes_compose_volumes;
+
+    #[test]
+    fn only_a_compose_down_with_volumes_needs_exists() {
+        let cases = [
+            ("docker compose down -v", true),
+            ("ssh host 'docker-compose -f a.yml down -vt 5'", true),
+            ("cd stack && podman compose down \\\n --volumes", true),
+            ("$COMPOSE down --volumes=true", true),
+            ("docker compose down --remove-orphans", false),
+            ("ssh -v host docker compose down; rm -v pid", false),
+            ("./stack.sh down -v", false),
+        ];
+
+        for (script, removes) in cases {
+            assert_eq!(removes_compose_volumes(script), removes, "{script}");
+        }
     }
 }

@@ -70,6 +70,10 @@ impl World {
             return self.apply(second);
         }
 
+        if command == "true" {
+            return Some("");
+        }
+
         let (action, node) = command.split_once(' ').unwrap();
         if action == "start" && self.is_corrupt {
             return Some("");

@@ -1,0 +1,162 @@
+//! Begins, proves and heals the faults under `[faults.NAME]`.
+
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+use tokio::time::{sleep, timeout};
+
+use super::{CommandRunner, LOOK_EVERY, log_length, not_journaled, probe_log, render};
+use crate::spec::{Condition, HealCheck, Variables};
+use crate::target::cluster::interventions::Action;
+use crate::target::cluster::transport::FailureKind;
+
+/// The time that `proof` gets before even the shortest fault.
+const PRIOR_PROBE_MIN: Duration = Duration::from_secs(1);
+
+const PROOF_REMAINS: &str = "`end` succeeded, but `proof` still does (if it stays true after a heal, set \
+                             `still-active` to a probe that fails then)";
+const FAULT_REMAINS: &str = "`end` succeeded, but `still-active` does too";
+
+impl CommandRunner {
+    /// Sets `duration` for a custom fault that is about to begin. It also covers an overlapping one of the same name.
+    pub(in crate::target::cluster) fn set_duration(&self, name: &str, length: Duration) {
+        let now = Instant::now();
+        let mut durations = self.durations.lock();
+        let remaining = durations.get(name).map(|(_, end)| end.saturating_duration_since(now));
+        let length = length.max(remaining.unwrap_or_default());
+
+        // Rounded up, with a second for the heal to begin.
+        durations.insert(name.to_owned(), (length.as_secs() + 2, now + length));
+    }
+
+    /// The variables of a custom fault's commands.
+    fn custom_place(&self, name: &str, place: &Variables) -> Variables {
+        let seconds = self.durations.lock().get(name).map_or(1, |(seconds, _)| *seconds);
+        place.with_duration(seconds)
+    }
+
+    /// Whether `proof` holds without the fault. It runs only if it would verify the heal, since it delays `begin`.
+    pub(in crate::target::cluster) async fn proof_holds_before(&self, name: &str, place: &Variables) -> bool {
+        let Some(fault) = self.file.faults.get(name) else { return false };
+        let end = self.custom_place(name, place).fill(&fault.end);
+        if !end.is_ok_and(|end| fault.heal_check(&end, false) == HealCheck::Proof) {
+            return false;
+        }
+
+        // An overlapping fault of the same name makes it hold.
+        let entry = self.custom_entry(name, &place.own.node);
+        let _turn = self.turn(&entry).await;
+        if let Some(held) = self.journal.proof_held_before(&entry) {
+            return held;
+        }
+
+        let holds = timeout(self.prior_probe_limit(name), self.is_proven(name, place)).await.unwrap_or(false);
+        if holds {
+            tracing::warn!(
+                "the heal of `{entry}` will not be verified, because `proof` succeeds before `begin`: set `still-active`"
+            );
+        }
+        holds
+    }
+
+    /// A `proof` that waits for the fault's effect must not use up the fault's time.
+    fn prior_probe_limit(&self, name: &str) -> Duration {
+        let remaining =
+            self.durations.lock().get(name).map(|(_, end)| end.saturating_duration_since(Instant::now()));
+        remaining.map_or(self.file.deadline, |remaining| remaining / 2).max(PRIOR_PROBE_MIN)
+    }
+
+    pub(in crate::target::cluster) async fn begin_custom(
+        &self,
+        name: &str,
+        place: &Variables,
+        began: Instant,
+        proof_held_before: bool,
+    ) -> Result<(), String> {
+        let fault = self.file.faults.get(name).ok_or("the cluster file has no such fault")?;
+        let place = self.custom_place(name, place);
+        let begin = render("begin", &place, &fault.begin)?;
+        let end = render("end", &place, &fault.end)?;
+        let entry = self.custom_entry(name, &place.own.node);
+
+        let mut in_flight = self.turn(&entry).await;
+        let proof_may_be_old = fault.heal_check(&end, proof_held_before) != HealCheck::Proof;
+        in_flight.is_masked = proof_may_be_old || self.journal.command(&entry).is_some();
+        self.journal.record_custom(&entry, end, proof_held_before).map_err(|e| not_journaled(&e))?;
+        self.proof_offsets.lock().insert(entry, log_length(&place));
+
+        let target = self.custom_target(name, &place.own.node);
+        self.interventions.begin(target, Action::CustomFault(name.to_owned()), began);
+        self.send("begin", &begin, &mut in_flight.injection).await
+    }
+
+    /// Whether `proof` succeeds. A log probe ignores the lines before `begin`, which would prove every later fault.
+    pub(in crate::target::cluster) async fn is_proven(&self, name: &str, place: &Variables) -> bool {
+        let Some(fault) = self.file.faults.get(name) else { return false };
+        let Condition::Log(text) = &fault.proof else {
+            return self.holds("proof", &self.custom_place(name, place), &fault.proof).await.is_ok();
+        };
+
+        let offset = self.proof_offsets.lock().get(&self.custom_entry(name, &place.own.node)).copied();
+        offset.is_some_and(|offset| probe_log(place, text, offset).is_ok())
+    }
+
+    pub(super) async fn heal_custom(&self, entry: &str, name: &str, place: &Variables) -> Result<(), String> {
+        let mut in_flight = self.turn(entry).await;
+        let Some(end) = self.journal.command(entry) else { return Ok(()) };
+        let place = &self.custom_place(name, place);
+        let fault = &self.file.faults[name];
+
+        in_flight.await_injection(|| self.is_proven(name, place)).await;
+        self.execute("end", &end).await.map_err(|failure| failure.reason)?;
+
+        match fault.heal_check(&end, self.journal.proof_held_before(entry) == Some(true)) {
+            HealCheck::StillActive(probe) => self.refute("still-active", place, probe, FAULT_REMAINS).await?,
+            HealCheck::Proof => self.refute("proof", place, &fault.proof, PROOF_REMAINS).await?,
+            HealCheck::EndOnly => (),
+            HealCheck::Nothing => self.await_event(name, place).await,
+        }
+
+        let target = self.custom_target(name, &place.own.node);
+        self.interventions.end(target, &Action::CustomFault(name.to_owned()));
+        self.close(entry)
+    }
+
+    /// Succeeds if the probe ran, and its result is "no".
+    async fn refute(
+        &self,
+        key: &str,
+        place: &Variables,
+        probe: &Condition,
+        otherwise: &str,
+    ) -> Result<(), String> {
+        match self.holds(key, place, probe).await {
+            Ok(_) => Err(otherwise.to_owned()),
+            Err(failure) if failure.kind == FailureKind::Negative => Ok(()),
+            Err(failure) => Err(format!("`end` succeeded, but cannot be verified: {}", failure.reason)),
+        }
+    }
+
+    /// Gives an event such as a reboot its `deadline` to pass, so that it does not count against the recovery.
+    async fn await_event(&self, name: &str, place: &Variables) {
+        let began = Instant::now();
+        while began.elapsed() < self.file.deadline
+            && self.may_be_under_way(name, &place.own.node).await
+            && self.is_proven(name, place).await
+        {
+            sleep(LOOK_EVERY).await;
+        }
+    }
+
+    /// Whether an event expires by itself, or an external node that it may have hit is unavailable.
+    async fn may_be_under_way(&self, name: &str, node: &str) -> bool {
+        if self.file.faults[name].expires() {
+            return true;
+        }
+
+        let target = self.custom_target(name, node);
+        let mut targets = self.external_nodes();
+        targets.retain(|node| target.is_none_or(|target| target == node.as_str()));
+        join_all(targets.iter().map(|node| self.is_missing(node))).await.contains(&true)
+    }
+}
