@@ -16,6 +16,7 @@ mod summary;
 use std::path::Path;
 
 use growler_checker::finding::NoteKind;
+use growler_checker::internal::CollectTree;
 use growler_results::audit::{Answer, Asked, Audit, AuditFile};
 use growler_results::internal::BaselineFile;
 use growler_results::suite::SuiteFile;
@@ -83,8 +84,8 @@ pub(crate) fn evaluate(
                 .push(note.to_string());
         }
     }
-    audit.cases = outcomes.iter().flat_map(Outcome::cases).collect();
-    audit.features = outcomes.iter().flat_map(Outcome::features).collect();
+    audit.cases = outcomes.iter().flat_map(Outcome::cases).collect_tree();
+    audit.features = outcomes.iter().flat_map(Outcome::features).collect_tree();
     let gated = outcomes
         .iter()
         .filter(|one| one.limitation().is_none() && !unlisted.contains(&one.guarantee.workload));

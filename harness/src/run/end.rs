@@ -9,7 +9,7 @@ use std::sync::Arc;
 use growler_checker::Evaluation;
 use growler_checker::finding::{Finding, Note};
 use growler_checker::history::{History, pair};
-use growler_checker::internal::{Plan, Report};
+use growler_checker::internal::{CollectTree, Plan, Report};
 use growler_checker::verdict::Validity;
 use growler_nemesis::stage::Capability;
 use growler_results::exchanges::{self, ExchangesFile};
@@ -317,7 +317,8 @@ async fn measure_sensitivity(
     };
     run.progress.phase("sensitivity", "");
     let plan = planning(run, &**driver, loaded.history);
-    let found = input.evaluation.checks().into_iter().map(|(name, check)| (name, check.anomalies)).collect();
+    let found =
+        input.evaluation.checks().into_iter().map(|(name, check)| (name, check.anomalies)).collect_tree();
     let (seed, until) = (run.spec.seeds.stream("sensitivity"), pace.measured_by());
     let work = guard.run("measuring sensitivity failed", move || {
         sensitivity::measure_loaded(&plan(), loaded, found, seed, until)

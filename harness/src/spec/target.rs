@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::bail;
+use growler_checker::internal::CollectTree;
 use growler_nemesis::Capabilities;
 use growler_nemesis::internal::Property;
 use growler_results::test_file::TestFile;
@@ -233,7 +234,7 @@ impl Store {
             bail!("--nodes 0: at least one node is needed");
         }
         set.iter().try_for_each(|(name, _)| What::Settings.check(name))?;
-        let settings = complete_settings(style, nodes, &set.iter().cloned().collect())?;
+        let settings = complete_settings(style, nodes, &set.iter().cloned().collect_tree())?;
         let found: Vec<Bug> =
             planted.iter().map(|name| bug_of(style, name)).collect::<anyhow::Result<_>>()?;
         bugs::together(&found)?;

@@ -18,6 +18,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow, bail};
 use futures_util::future::join_all;
+use growler_checker::internal::CollectTree;
 use growler_nemesis::cluster::{CLIENTS, NodeName, ProcessState, Processes};
 use growler_nemesis::{ClockPages, ProxyNetwork};
 use growler_store::node::Style;
@@ -194,9 +195,9 @@ impl Bundled {
 
 fn clock_pages(layout: &Layout, observer: &Observer) -> anyhow::Result<ClockPages> {
     let names = layout.hosts.iter().map(|host| &host.node.name);
-    let pages = names.map(|name| (name.clone(), layout.clock_page(name))).collect();
+    let pages = names.map(|name| (name.clone(), layout.clock_page(name))).collect_tree();
     let ports: BTreeMap<_, _> =
-        layout.hosts.iter().map(|host| (host.node.name.clone(), host.client)).collect();
+        layout.hosts.iter().map(|host| (host.node.name.clone(), host.client)).collect_tree();
     let observer = observer.clone();
     let report: growler_nemesis::clock::WallClockReport = Arc::new(move |node| {
         let (observer, port) = (observer.clone(), ports.get(&node).copied());

@@ -35,6 +35,7 @@ use std::time::{Duration, Instant};
 use anyhow::Context;
 use async_trait::async_trait;
 use futures_util::future::join_all;
+use growler_checker::internal::CollectTree;
 use growler_nemesis::cluster::{
     CLIENTS, Clocks, Cluster, ClusterError, CustomFaults, Disks, Membership, Network, NodeName, Placements,
     ProcessState, Processes, Roles, Splits,
@@ -125,7 +126,7 @@ impl OwnCluster {
         let mut ports = Ports::default();
         let addresses = choose_ports(file, &mut ports)?;
         let log_of = |node: &NodeName| (node.clone(), logs.join(node).join("node.log"));
-        let logs: BTreeMap<_, _> = file.nodes.keys().map(log_of).collect();
+        let logs: BTreeMap<_, _> = file.nodes.keys().map(log_of).collect_tree();
         let mut paths = PlainPaths::default();
         let endpoints = own_endpoints(file, &places(file, &addresses, None, &logs, &data, &mut paths)?)?;
         let names: Vec<_> = file.nodes.keys().cloned().collect();
@@ -180,7 +181,8 @@ impl OwnCluster {
     pub(crate) async fn mend(file: &Arc<ClusterFile>) -> anyhow::Result<HealReport> {
         let scratch = Scratch::create().context("cannot create a scratch directory for command output")?;
         let addresses = choose_ports(file, &mut Ports::default())?;
-        let logs = file.nodes.keys().map(|node| (node.clone(), scratch.path().join("node.log"))).collect();
+        let logs =
+            file.nodes.keys().map(|node| (node.clone(), scratch.path().join("node.log"))).collect_tree();
         let mut paths = PlainPaths::default();
         let mut places = places(file, &addresses, None, &logs, scratch.path(), &mut paths)?;
         places.values_mut().for_each(|place| place.retain(|node| !file.nodes[node].is_spare));
@@ -452,6 +454,6 @@ impl Roles for Nodes {
             let answer = tokio::time::timeout(LEADS_WITHIN, self.runner.holds("leads", place, leads)).await;
             answer.is_ok_and(|leads| leads.is_ok()).then(|| (node.clone(), Some(node.clone())))
         });
-        join_all(asked).await.into_iter().flatten().collect()
+        join_all(asked).await.into_iter().flatten().collect_tree()
     }
 }

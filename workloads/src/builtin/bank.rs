@@ -8,7 +8,7 @@
 
 mod transfers;
 
-use growler_checker::internal::{BANK_PROMISES, check_of_transfers};
+use growler_checker::internal::{BANK_PROMISES, CollectTree, check_of_transfers};
 use growler_checker::invariants::bank::{Balances, Bank as Conservation};
 use growler_checker::provenance::Provenance;
 use growler_checker::verdict::Check;
@@ -58,7 +58,7 @@ pub(crate) static BANK: Descriptor = Descriptor {
 };
 
 fn checks(_: &Description, shape: &Shape, promise: &str) -> Vec<Box<dyn Check>> {
-    let initial: Balances = initial_balances(shape).into_iter().collect();
+    let initial: Balances = initial_balances(shape).into_iter().collect_tree();
     let mut checks: Vec<Box<dyn Check>> =
         vec![Box::new(Conservation::new(initial.clone())), Box::new(Provenance::of_bank(initial.clone()))];
     checks.extend(check_of_transfers(promise, initial));

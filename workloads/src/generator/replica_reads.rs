@@ -14,6 +14,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use growler_checker::history::{Event, EventType, REPLICA_READ, Version};
+use growler_checker::internal::CollectTree;
 use serde_json::Value;
 
 use super::final_reads::refused_by_cap;
@@ -219,7 +220,7 @@ impl ReplicaReads {
     /// Tells of writes that are open when the load ends, by the sessions that wait for them.
     #[must_use]
     pub fn after(self, writing: impl IntoIterator<Item = u64>) -> Self {
-        Self { writing: writing.into_iter().map(|client| (client, Duration::ZERO)).collect(), ..self }
+        Self { writing: writing.into_iter().map(|client| (client, Duration::ZERO)).collect_tree(), ..self }
     }
 
     /// Whether the first round can begin. The time of the first question counts as that of open writes.

@@ -7,6 +7,7 @@ use anyhow::Context;
 use growler_checker::anomaly::dynamodb::ATTRIBUTE_NOT_REMOVED;
 use growler_checker::finding::{self, BaselineStatus};
 use growler_checker::history::History;
+use growler_checker::internal::CollectTree;
 use growler_checker::internal::api::Feature;
 use growler_results::audit::Answer;
 use growler_results::internal::Changes;
@@ -94,14 +95,14 @@ impl Outcome {
         let stats = self.results.as_ref().and_then(|results| results.checks.get(API)?.stats.get("features"));
         let Some(counts) = stats else { return BTreeMap::new() };
         let count = |name: &str| (name.to_owned(), counts[name].as_u64().unwrap_or_default());
-        Feature::ALL.iter().map(|feature| count(feature.name())).collect()
+        Feature::ALL.iter().map(|feature| count(feature.name())).collect_tree()
     }
 
     /// The numbers of cases, by outcome. Empty unless the check `api` ran.
     pub(super) fn cases(&self) -> BTreeMap<String, u64> {
         let stats = self.results.as_ref().and_then(|results| results.checks.get(API)?.stats.get("cases"));
         let counts = stats.and_then(serde_json::Value::as_object).into_iter().flatten();
-        counts.filter_map(|(name, count)| Some((name.clone(), count.as_u64()?))).collect()
+        counts.filter_map(|(name, count)| Some((name.clone(), count.as_u64()?))).collect_tree()
     }
 
     /// How the run counts, given the findings of all runs.

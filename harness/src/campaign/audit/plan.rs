@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use growler_checker::anomaly::dynamodb::ATTRIBUTE_NOT_REMOVED;
+use growler_checker::internal::CollectTree;
 use growler_results::audit::Audit;
 use growler_workloads::audit::{GUARANTEES, Guarantee};
 use growler_workloads::internal::{TableKind, table_kind};
@@ -333,7 +334,7 @@ fn in_first_region(guarantee: &Guarantee, options: &RunOptions) -> anyhow::Resul
 /// A list of `NAME=VALUE` as a TOML table. A name's last value counts.
 fn inline_table(pairs: &serde_json::Value) -> String {
     let pairs = pairs.as_array().into_iter().flatten().filter_map(|pair| pair.as_str()?.split_once('='));
-    let pairs: BTreeMap<_, _> = pairs.collect();
+    let pairs: BTreeMap<_, _> = pairs.collect_tree();
     let entries: Vec<_> =
         pairs.iter().map(|(name, value)| format!("{} = {}", json!(name), json!(value))).collect();
     format!("{{ {} }}", entries.join(", "))

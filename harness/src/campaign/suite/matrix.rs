@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::bail;
+use growler_checker::internal::CollectTree;
 use growler_results::suite::Row;
 use serde_json::Value;
 
@@ -137,10 +138,10 @@ impl Source<'_> {
 
     fn rows_of(&self, test: &Test, defaults: &[Entry], most: usize) -> anyhow::Result<Vec<PlannedRow>> {
         let mut options: FlatOptions =
-            defaults.iter().map(|entry| (entry.option.clone(), entry.value.clone())).collect();
+            defaults.iter().map(|entry| (entry.option.clone(), entry.value.clone())).collect_tree();
         let own = self.flat(&test.options)?;
         let matrix = self.matrix(test, &own)?;
-        let mut origins: Origins = origins_of(defaults, true).collect();
+        let mut origins: Origins = origins_of(defaults, true).collect_tree();
         origins.extend(origins_of(&own, false));
         origins.extend(origins_of(&self.flat(&test.matrix)?, false));
         origins.retain(|option, _| !self.overrides.contains_key(option));

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use futures_util::future::join_all;
+use growler_checker::internal::CollectTree;
 use growler_checker::verdict::Validity;
 use growler_results::Results;
 use growler_results::suite::{Measured, Row, Run, SuiteFile, SuiteFolder};
@@ -310,7 +311,7 @@ impl Runner {
     fn figures(&self, document: &Value) -> std::collections::BTreeMap<String, Value> {
         let suite = &self.reports.borrow().suite;
         let figures = suite.map.iter().flat_map(|map| &map.figures);
-        figures.filter_map(|figure| Some((figure.label.clone(), figure.of_run(document)?))).collect()
+        figures.filter_map(|figure| Some((figure.label.clone(), figure.of_run(document)?))).collect_tree()
     }
 
     fn finish(self) -> Reports {

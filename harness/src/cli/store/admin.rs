@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow, bail};
 use clap::Args;
+use growler_checker::internal::CollectTree;
 use growler_store::admin::{AdminRequest, ClusterView, PartitionView};
 use growler_store::peer::Secret;
 use serde_json::json;
@@ -137,7 +138,7 @@ impl Connection {
             peers.entry(status.node.cluster()).or_default().push((status.node.name.clone(), status.peer));
         }
         let cells = peers.into_iter().map(|(cell, peers)| (cell, AdminClient::new(secret.clone(), &peers)));
-        Ok(Self { data: Some(data), cells: cells.collect(), nodes })
+        Ok(Self { data: Some(data), cells: cells.collect_tree(), nodes })
     }
 
     /// `region` or `cell`.

@@ -7,6 +7,7 @@ use std::{io, thread};
 
 use anyhow::{Context, anyhow, ensure};
 use clap::Args;
+use growler_checker::internal::CollectTree;
 use growler_results::verdict::Verdict;
 use growler_store::deployment::Deployment;
 use growler_store::node::{NodeConfig, Style, deployment, run_in};
@@ -127,13 +128,15 @@ impl NodeCommand {
                 .usage();
         }
         self.check_regions().usage()?;
-        let mut deployment = deployment(self.style, &self.set.iter().cloned().collect()).environment()?;
+        let mut deployment =
+            deployment(self.style, &self.set.iter().cloned().collect_tree()).environment()?;
         deployment.join = self.join;
         deployment.address = is_reachable.then(|| advertised.to_string());
-        deployment.zones = self.zone.iter().cloned().collect();
-        deployment.addresses = self.address.iter().map(|(name, to)| (name.clone(), to.to_string())).collect();
-        deployment.set_cells(self.cell.iter().cloned().collect());
-        deployment.set_regions(self.region.iter().cloned().collect());
+        deployment.zones = self.zone.iter().cloned().collect_tree();
+        deployment.addresses =
+            self.address.iter().map(|(name, to)| (name.clone(), to.to_string())).collect_tree();
+        deployment.set_cells(self.cell.iter().cloned().collect_tree());
+        deployment.set_regions(self.region.iter().cloned().collect_tree());
         if let Some(archive) = &self.archive {
             let directory =
                 self.region_of(&self.name).map_or_else(|| archive.clone(), |region| archive.join(region));
@@ -197,9 +200,9 @@ impl NodeCommand {
             data_dir: self.data,
             client_listen: self.client,
             peer_listen: self.listen,
-            peers: self.peer.into_iter().collect(),
+            peers: self.peer.into_iter().collect_tree(),
             secret,
-            settings: self.set.into_iter().collect(),
+            settings: self.set.into_iter().collect_tree(),
             clock_page: self.clock_page,
             volatile_disk: self.volatile_disk,
             bugs: self.bug,

@@ -186,8 +186,8 @@ impl Criteria for Recorded {
 
 /// The child's part: checks the window in `folder`, and writes its verdict and report.
 pub(crate) fn check_window(mut spec: TestSpec, folder: &Path) -> Result<Verdict, CommandError> {
-    let handover =
-        serde_json::from_reader(std::io::stdin().lock()).context("--check-window is for a watch itself");
+    let input = std::io::read_to_string(std::io::stdin()).context("cannot read standard input").usage()?;
+    let handover = serde_json::from_slice(input.as_bytes()).context("--check-window is for a watch itself");
     let Handover { test, mut notes, cap, halted, elapsed, pace, faults, functions, races } =
         handover.usage()?;
     notes.cap = cap.map(|(what, limit)| CapReached { what: what.leak(), limit });

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Context;
+use growler_checker::internal::CollectTree;
 use growler_nemesis::stage::Capability;
 use serde::Deserialize;
 
@@ -49,7 +50,7 @@ impl MembershipCommands {
 impl ClusterFile {
     /// Each node's zone or cell, where it has one.
     pub(crate) fn labels(&self, label: fn(&Node) -> &Option<String>) -> BTreeMap<String, String> {
-        self.nodes.iter().filter_map(|(name, node)| Some((name.clone(), label(node).clone()?))).collect()
+        self.nodes.iter().filter_map(|(name, node)| Some((name.clone(), label(node).clone()?))).collect_tree()
     }
 
     pub(crate) fn spares(&self) -> Vec<String> {

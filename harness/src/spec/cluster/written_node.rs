@@ -5,6 +5,7 @@ use std::num::NonZeroU16;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
+use growler_checker::internal::CollectTree;
 use nix::sys::signal::Signal;
 use serde::Deserialize;
 use toml::Spanned;
@@ -59,9 +60,9 @@ impl WrittenNode {
     pub(super) fn ports(&self) -> Ports {
         match &self.ports {
             None => Ports::new(),
-            Some(WrittenPorts::Named(names)) => names.iter().map(|name| (name.clone(), None)).collect(),
+            Some(WrittenPorts::Named(names)) => names.iter().map(|name| (name.clone(), None)).collect_tree(),
             Some(WrittenPorts::Fixed(ports)) => {
-                ports.iter().map(|(name, port)| (name.clone(), Some(port.get()))).collect()
+                ports.iter().map(|(name, port)| (name.clone(), Some(port.get()))).collect_tree()
             }
         }
     }

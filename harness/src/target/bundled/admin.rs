@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use growler_checker::internal::CollectTree;
 use growler_store::admin::{AdminRequest, ClusterView, call};
 use growler_store::peer::Secret;
 use growler_store::world::{HostClock, Rng, SimDisk, TokioNet, TokioSpawn, World};
@@ -26,7 +27,7 @@ impl AdminClient {
             clock: Arc::new(HostClock::new()),
             // A client stores nothing.
             disk: Arc::new(SimDisk::new()),
-            net: Arc::new(TokioNet::new(addresses.collect())),
+            net: Arc::new(TokioNet::new(addresses.collect_tree())),
             rng: Rng::new(0, "owner"),
             spawn: Arc::new(TokioSpawn::new(tokio::runtime::Handle::current())),
         };

@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::Context;
 use async_trait::async_trait;
 use futures_util::future::join_all;
+use growler_checker::internal::CollectTree;
 use growler_nemesis::cluster::{
     Clocks, Cluster, ClusterError, Membership, Network, NodeName, PlacedPartition, Placement, Placements,
     ProcessState, Processes, Roles, Splits,
@@ -48,15 +49,15 @@ impl Cluster for LocalCluster {
     }
 
     fn zones(&self) -> BTreeMap<NodeName, String> {
-        self.roster().filter_map(|node| Some((node.name, node.zone?))).collect()
+        self.roster().filter_map(|node| Some((node.name, node.zone?))).collect_tree()
     }
 
     fn cells(&self) -> BTreeMap<NodeName, String> {
-        self.roster().filter_map(|node| Some((node.name, node.cell?))).collect()
+        self.roster().filter_map(|node| Some((node.name, node.cell?))).collect_tree()
     }
 
     fn regions(&self) -> BTreeMap<NodeName, String> {
-        self.roster().filter_map(|node| Some((node.name, node.region?))).collect()
+        self.roster().filter_map(|node| Some((node.name, node.region?))).collect_tree()
     }
 
     fn membership(&self) -> Option<&dyn Membership> {
@@ -314,7 +315,7 @@ impl Roles for LocalCluster {
                 }
             }
         }
-        best.into_iter().map(|(partition, leader)| (partition, leader.map(|(_, node)| node))).collect()
+        best.into_iter().map(|(partition, leader)| (partition, leader.map(|(_, node)| node))).collect_tree()
     }
 }
 

@@ -6,6 +6,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
+use growler_checker::internal::CollectTree;
 use growler_nemesis::cluster::{CLIENTS, NodeName};
 use growler_nemesis::network::switch::SwitchNetwork;
 use growler_nemesis::{Link, NodeCommand, ProxyNetwork};
@@ -65,7 +66,7 @@ pub(super) fn places(
             let through =
                 |address: &SocketAddr| network.and_then(|n| n.way(own, node, *address)).unwrap_or(*address);
             let there = addresses.get(node).into_iter().flatten();
-            let address = there.map(|(port, address)| (port.clone(), through(address))).collect();
+            let address = there.map(|(port, address)| (port.clone(), through(address))).collect_tree();
             Member::new(node, place, ip(file, place), address)
         };
         let folder = data.join(own);

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context, anyhow};
+use growler_checker::internal::CollectTree;
 use growler_nemesis::clock::process::ProcessClocks;
 use growler_nemesis::cluster::NodeName;
 use growler_nemesis::disk::FuseDisks;
@@ -50,7 +51,7 @@ impl Sandbox {
                 Mechanism::Clocks => ProcessClocks::create(nodes).map(|clocks| sandbox.clocks = Some(clocks)),
                 Mechanism::Disks => {
                     let directories: BTreeMap<_, _> =
-                        nodes.iter().map(|node| (node.clone(), data.join(node))).collect();
+                        nodes.iter().map(|node| (node.clone(), data.join(node))).collect_tree();
                     FuseDisks::mount(&directories).map(|disks| sandbox.disks = Some(disks))
                 }
             };

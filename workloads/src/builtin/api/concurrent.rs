@@ -5,6 +5,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use growler_checker::internal::CollectTree;
 use growler_checker::internal::api::{
     Call, Change, Get, Item, Outcome, Request, Schema, Transition, Write, outcome, transition,
 };
@@ -62,7 +63,7 @@ impl ConcurrentGenerator {
         let number = self.unread.len();
         let schema = Arc::clone(&self.schemas[number % self.schemas.len()]);
         let key: Item =
-            schema.key.attributes().map(|key| (key.name.clone(), numbered(key.kind, number))).collect();
+            schema.key.attributes().map(|key| (key.name.clone(), numbered(key.kind, number))).collect_tree();
         let name = Key::from(format!("item-{number}"));
         let request = Arc::new(Call::Get(Get::new(&schema.name, key.clone())).into());
         self.unread.push_back(invocation_of(request, None).on(name.clone()));

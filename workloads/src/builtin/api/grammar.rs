@@ -12,6 +12,7 @@ mod writes;
 
 use std::sync::Arc;
 
+use growler_checker::internal::CollectTree;
 use growler_checker::internal::api::{
     AttributeValue, Call, Item, Request, Schema, Style, Syntax, Text, Type,
 };
@@ -158,7 +159,7 @@ impl Round {
         let pool = self.below(self.pools.len());
         let at = self.below(self.pools[pool].keys.len());
         let key = self.pools[pool].keys[at].clone();
-        let key = key.into_iter().map(|(name, value)| (name, self.respelled(&value))).collect();
+        let key = key.into_iter().map(|(name, value)| (name, self.respelled(&value))).collect_tree();
         (Arc::clone(&self.pools[pool].schema), key)
     }
 

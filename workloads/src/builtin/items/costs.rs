@@ -2,6 +2,7 @@
 //! and not a violation.
 
 use growler_checker::dynamodb::item::Layout;
+use growler_checker::internal::CollectTree;
 use serde::{Deserialize, Serialize};
 
 use super::{GET, Items, PUT, write};
@@ -107,7 +108,8 @@ fn odd_collection(told: Option<Collection>, has_local_index: bool, partition: &s
         (None, true) => "a put into a table with a local index returns no item collection".to_owned(),
         (Some(_), false) => "a table without a local index has item collections".to_owned(),
         (Some(Collection { key, gigabytes }), true) => {
-            let expected = Item([("pk".to_owned(), AttributeValue::from(partition))].into_iter().collect());
+            let expected =
+                Item([("pk".to_owned(), AttributeValue::from(partition))].into_iter().collect_tree());
             if key.as_ref() != Some(&expected) {
                 "a put returns the item collection of another partition key".to_owned()
             } else if !matches!(gigabytes[..], [from, to] if 0.0 <= from && from <= to) {

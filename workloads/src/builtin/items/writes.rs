@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::dynamodb::item::{INDEX_KEY, Layout};
+use growler_checker::internal::CollectTree;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -234,5 +235,5 @@ impl Items {
 /// The key of a step's item, as an item.
 fn key(step: &ItemOp<'_>) -> Item {
     let part = |(name, text): (&str, &str)| (name.to_owned(), AttributeValue::from(text));
-    Item([("pk", step.partition.as_str()), ("sk", &step.sort)].into_iter().map(part).collect())
+    Item([("pk", step.partition.as_str()), ("sk", &step.sort)].into_iter().map(part).collect_tree())
 }

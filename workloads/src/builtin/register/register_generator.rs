@@ -14,6 +14,7 @@
 
 use std::collections::BTreeMap;
 
+use growler_checker::internal::CollectTree;
 use rand::Rng;
 
 use crate::generator::prelude::*;
@@ -127,7 +128,7 @@ impl Generator for RegisterGenerator {
 
     fn outage_begins(&mut self) {
         let known = |state: &KeyState| Some((state.key.clone(), state.latest.clone()?));
-        self.before_outage = self.keys.states().iter().filter_map(known).collect();
+        self.before_outage = self.keys.states().iter().filter_map(known).collect_tree();
     }
 
     fn burst(&mut self, seed: u64) -> Option<Invocation> {

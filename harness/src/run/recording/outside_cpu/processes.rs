@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
+use growler_checker::internal::CollectTree;
 use growler_nemesis::internal::ProcStat;
 
 pub(super) struct Processes {
@@ -20,7 +21,7 @@ impl Processes {
             let id: u32 = entry.file_name().to_str()?.parse().ok()?;
             Some((id, ProcStat::parse(&fs::read(entry.path().join("stat")).ok()?)?))
         };
-        let all: BTreeMap<_, _> = fs::read_dir(proc).ok()?.flatten().filter_map(process).collect();
+        let all: BTreeMap<_, _> = fs::read_dir(proc).ok()?.flatten().filter_map(process).collect_tree();
         all.contains_key(&own_id).then_some(Self { own_id, all })
     }
 

@@ -8,6 +8,8 @@ use std::fs;
 use std::net::IpAddr;
 use std::path::Path;
 
+use growler_checker::internal::CollectTree;
+
 use super::processes::Processes;
 use crate::target::System;
 
@@ -50,7 +52,7 @@ impl Ports {
         if self.is_foreign && !self.numbers.iter().all(is_open) {
             return None;
         }
-        let held: BTreeMap<u32, _> = processes.ids().map(|id| (id, socket_inodes(&proc, id))).collect();
+        let held: BTreeMap<u32, _> = processes.ids().map(|id| (id, socket_inodes(&proc, id))).collect_tree();
         let (ours, mut ports) = (processes.tree([processes.own_id]), self.numbers.clone());
         loop {
             for listener in listeners.iter().filter(|listener| ports.contains(&listener.local.1)) {

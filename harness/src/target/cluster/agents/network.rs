@@ -5,6 +5,7 @@ use std::net::IpAddr;
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
+use growler_checker::internal::CollectTree;
 use growler_nemesis::ProxyNetwork;
 use growler_nemesis::cluster::{
     CLIENTS, ClusterError, Flaw, Grudge, Impairment, Impairments, Network, NodeName,
@@ -30,7 +31,7 @@ impl Links {
     fn losses(&self, node: &str) -> Losses {
         let impaired = self.impairments.iter().filter(|((_, to), _)| to == node);
         let mut losses: Losses =
-            impaired.map(|((from, _), how)| (from.clone(), Loss::Random(how.loss))).collect();
+            impaired.map(|((from, _), how)| (from.clone(), Loss::Random(how.loss))).collect_tree();
 
         losses.extend(self.cuts.get(node).into_iter().flatten().map(|from| (from.clone(), Loss::Total)));
         losses

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use growler_checker::internal::CollectTree;
 use growler_checker::internal::api::{
     Attempt, Call, Ending, Exchange, Item, Ledger, Request, Role, Schema, Table,
 };
@@ -201,7 +202,7 @@ fn begin(task: &Task, slots: &[Slot], shared: &mut Shared) -> Steps {
     };
 
     let placement = Placement {
-        tables: slots.iter().map(|slot| (&slot.logical, &slot.schema.name)).collect(),
+        tables: slots.iter().map(|slot| (&slot.logical, &slot.schema.name)).collect_tree(),
         namespace: &shared.pool.namespace,
         prefix: attempt.prefix.as_deref(),
     };

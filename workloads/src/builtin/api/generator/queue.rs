@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use growler_checker::internal::CollectTree;
 use growler_checker::internal::api::{Database, Purpose, Request};
 
 use super::pool::{Demand, Pool};
@@ -67,7 +68,7 @@ impl Queue {
         let heads =
             self.lines.iter_mut().filter_map(|(demand, line)| Some((*line.keys().next()?, (demand, line))));
         let heads: BTreeMap<_, _> =
-            heads.filter(|((rank, _), _)| !only_recorded || *rank == Rank::Recorded).collect();
+            heads.filter(|((rank, _), _)| !only_recorded || *rank == Rank::Recorded).collect_tree();
 
         let mut reserved = Vec::new();
         heads.into_values().find_map(|(demand, line)| {

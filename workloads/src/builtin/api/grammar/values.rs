@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use growler_checker::internal::CollectTree;
 use growler_checker::internal::api::AttributeValue::{B, Bool, L, M, N, Null, S};
 use growler_checker::internal::api::{Attribute, AttributeValue, Binary, Item, Schema, Text, Type};
 
@@ -99,7 +100,7 @@ impl Round {
             }
             L(list) => L(list.iter().map(|element| self.respelled(element)).collect()),
             M(members) => {
-                M(members.iter().map(|(name, value)| (name.clone(), self.respelled(value))).collect())
+                M(members.iter().map(|(name, value)| (name.clone(), self.respelled(value))).collect_tree())
             }
             set if set.kind().is_set() => {
                 let elements: Vec<_> =
@@ -143,7 +144,7 @@ impl Round {
             Type::Bool => Bool(self.chance(50)),
             Type::Null => Null(true),
             Type::L => L((0..length).map(|_| self.value(depth + 1)).collect()),
-            Type::M => M((0..length.min(3)).map(|_| (self.name(), self.value(depth + 1))).collect()),
+            Type::M => M((0..length.min(3)).map(|_| (self.name(), self.value(depth + 1))).collect_tree()),
             Type::Ss | Type::Ns | Type::Bs => {
                 let mut elements: Vec<AttributeValue> = Vec::new();
                 for _ in 0..length.clamp(1, 3) {
@@ -213,7 +214,8 @@ impl Round {
         let mut keys = Vec::new();
         for (partition, sort) in parts {
             let sort = schema.key.sort.as_ref().map(|key| key.name.clone()).zip(sort);
-            let mut key = schema.key.extract(&sort.into_iter().chain([(name.clone(), partition)]).collect());
+            let mut key =
+                schema.key.extract(&sort.into_iter().chain([(name.clone(), partition)]).collect_tree());
             while !usable(&key) {
                 let fresh = self.below(1 << 30);
                 key.insert(name.clone(), numbered(*kind, fresh));

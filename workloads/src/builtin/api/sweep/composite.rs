@@ -1,5 +1,6 @@
 //! Global indexes whose partition and sort keys have several attributes.
 
+use growler_checker::internal::CollectTree;
 use growler_checker::internal::api::{
     Action, Attribute, Call, Change, Comparator, Condition, Index, Item, Request, Schema, Search, Type,
 };
@@ -28,7 +29,7 @@ pub(super) fn add(sweep: &mut Sweep) {
 }
 
 fn usual(index: &Index) -> Item {
-    index.key.attributes().map(|key| (key.name.clone(), scalar(key.kind, USUAL))).collect()
+    index.key.attributes().map(|key| (key.name.clone(), scalar(key.kind, USUAL))).collect_tree()
 }
 
 /// One batch of the usual item, and of two that differ from it in each of these attributes.
@@ -157,7 +158,7 @@ fn collisions(sweep: &mut Sweep, schema: &Schema, index: &Index) {
             item(&[("h1", string("a")), ("h2", string(&format!("b{separator}c")))]),
         ];
         let key = keys[0].iter().map(|(name, value)| equals(name, value.clone())).collect();
-        let items = keys.map(|key| usual(index).into_iter().chain(key).collect());
+        let items = keys.map(|key| usual(index).into_iter().chain(key).collect_tree());
         let steps = vec![
             batch(schema, items.into()),
             Call::Search(Search { key, ..scan_of(schema, Some(index)) }).into(),

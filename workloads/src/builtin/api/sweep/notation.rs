@@ -1,5 +1,6 @@
 //! Short constructors for values, expressions and requests.
 
+use growler_checker::internal::CollectTree;
 use growler_checker::internal::api::{
     Action, AttributeValue, Binary, Call, Change, Comparator, Condition, Get, Index, Item, Operand, Path,
     Request, Schema, Search, Segment, Text, Type, Write,
@@ -28,7 +29,7 @@ pub(super) fn map(members: &[(&str, AttributeValue)]) -> AttributeValue {
 }
 
 pub(super) fn item(attributes: &[(&str, AttributeValue)]) -> Item {
-    attributes.iter().map(|(name, value)| (Text::from(*name), value.clone())).collect()
+    attributes.iter().map(|(name, value)| (Text::from(*name), value.clone())).collect_tree()
 }
 
 /// The string, number or binary that is written with these digits.

@@ -2,6 +2,7 @@
 //!
 //! A server may apply a PartiQL WHERE to the whole table, or lose the key condition in a formula.
 
+use growler_checker::internal::CollectTree;
 use growler_checker::internal::api::{AttributeValue, Call, Change, Condition, Item, Request, Syntax, Type};
 use itertools::iproduct;
 
@@ -39,7 +40,7 @@ fn connectives(sweep: &mut Sweep) {
 }
 
 fn item_with(value: Option<AttributeValue>) -> Item {
-    value.into_iter().map(|value| ("a".into(), value)).collect()
+    value.into_iter().map(|value| ("a".into(), value)).collect_tree()
 }
 
 /// Puts the tested item, and those of the other partition. The first of these has the same sort key.
