@@ -1,4 +1,4 @@
-# Runs the gate, `.ci/run`, on every pull request and on every push to main.
+# Runs the gate, `.ci/run`, with a job for each part, on every pull request and on every push to main.
 name: gate
 on:
   push:
@@ -15,16 +15,24 @@ concurrency:
 jobs:
   gate:
     runs-on: ubuntu-latest
-    timeout-minutes: 120
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [lints, short, checker, store, harness]
     steps:
       - uses: actions/checkout@v6
       # A newer clippy may have new lints.
       - run: .ci/toolchain
+      - uses: Swatinem/rust-cache@v2
+        with:
+          key: ${{ matrix.part }}
+          save-if: ${{ github.ref == 'refs/heads/main' }}
       # Without this, Ubuntu's AppArmor makes the tests of namespaces and disks skip.
       - run: sudo sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.part }}
 
-  # The README's first command. The gate builds only the tests' profile.
+  # The README's first command, as a newcomer runs it: without a cache.
   first-run:
     runs-on: ubuntu-latest
     timeout-minutes: 30

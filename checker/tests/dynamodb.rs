@@ -15,7 +15,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use crate::oracle_scale::times;
+use crate::oracle_scale::sample;
 
 const HISTORIES: u64 = 10_000;
 
@@ -85,7 +85,7 @@ fn changes(execution: &Execution) -> Vec<[Value; 2]> {
 #[test]
 fn a_stream_is_valid_exactly_if_it_is_an_execution_of_the_writes() {
     let (check, mut counts) = (checks_for("stream", "dynamodb-region").unwrap().remove(0), [0; 2]);
-    for seed in 0..HISTORIES * times() {
+    for seed in 0..sample(HISTORIES) {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let mut ops: Vec<_> = (1..=3).map(|value| random_op(rng, "write", json!(value))).collect();
         let deleted = rng.random_range(1..=3);
@@ -125,7 +125,7 @@ fn a_stream_is_valid_exactly_if_it_is_an_execution_of_the_writes() {
         );
         counts[usize::from(is_valid)] += 1;
     }
-    assert!(counts.iter().all(|count| *count > HISTORIES * times() / 4), "{counts:?}");
+    assert!(counts.iter().all(|count| *count > sample(HISTORIES) / 4), "{counts:?}");
 }
 
 #[test]
@@ -205,7 +205,7 @@ fn may_show(key: &str, ops: &[Op], execution: &Execution, read: &Op, entry: Opti
 #[test]
 fn a_local_index_is_valid_exactly_if_it_reflects_the_acknowledged_writes() {
     let (mut counts, mut missed) = ([0; 2], 0);
-    for seed in 0..HISTORIES * times() {
+    for seed in 0..sample(HISTORIES) {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let (key, has_table_read) = (["g0/00", "g0/01"][rng.random_range(0..2)], rng.random());
         let values = [json!(1), json!(2), json!(4), if rng.random() { json!(5) } else { Value::Null }];
@@ -233,7 +233,7 @@ fn a_local_index_is_valid_exactly_if_it_reflects_the_acknowledged_writes() {
     }
     eprintln!("{counts:?}, missed {missed}");
     assert!(
-        counts.iter().all(|count| *count > HISTORIES * times() / 5) && missed * 100 < counts[0],
+        counts.iter().all(|count| *count > sample(HISTORIES) / 5) && missed * 100 < counts[0],
         "{counts:?}, {missed}"
     );
 }

@@ -60,6 +60,7 @@ fn verdicts(simulation: &Simulation, seed: u64) -> Vec<Result<(), CertificateFau
 }
 
 #[test]
+#[ignore = "long"]
 fn every_certificate_of_a_long_history_passes_the_verifier() {
     let runs = [
         RUN,

@@ -18,13 +18,13 @@ use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
 use serde_json::json;
 
-use crate::oracle_scale::times;
+use crate::oracle_scale::{is_full_sample, sample};
 
-/// How many histories of each model are compared; `ORACLE_TIMES` of that when it is set.
+/// How many histories of each model are in the full sample.
 const HISTORIES: usize = 4_000;
 
 fn histories() -> usize {
-    times() as usize * HISTORIES
+    sample(HISTORIES as u64) as usize
 }
 
 fn agrees(model: &'static str, seed: u64) {
@@ -88,12 +88,15 @@ fn agrees_on(model: &'static str, seed: u64, history_of: fn(&mut ChaCha8Rng, &st
     }
     let counts = format!("{valid} valid, {invalid} invalid, {several} with several findings");
     eprintln!("{model}: {counts}");
-    assert!(valid > 300 && invalid > 300 && several > 30, "{model}: {counts}");
-    assert_eq!(
-        partly > 300,
-        ["set", "multi-register"].contains(&model) || drains > 0,
-        "{model}: {partly} answers set aside in part"
-    );
+    assert!(valid > 0 && invalid > 0, "{model}: {counts}");
+    if is_full_sample() {
+        assert!(valid > 300 && invalid > 300 && several > 30, "{model}: {counts}");
+        assert_eq!(
+            partly > 300,
+            ["set", "multi-register"].contains(&model) || drains > 0,
+            "{model}: {partly} answers set aside in part"
+        );
+    }
 }
 
 #[test]

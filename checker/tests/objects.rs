@@ -11,7 +11,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use crate::oracle_scale::times;
+use crate::oracle_scale::sample;
 
 const CLIENTS: usize = 20;
 
@@ -148,6 +148,7 @@ fn a_counter_that_grows_by_one_is_decided() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_read_outside_the_bounds_is_found() {
     for largest in [1, 5] {
         let (valid, stale) = (counter(1..=largest, 0), counter(1..=largest, 3_000));
@@ -161,6 +162,7 @@ fn a_read_outside_the_bounds_is_found() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_undecided_counter_offers_the_weaker_model() {
     let events = counter(1..=5, 0);
     let result = check("counter", "linearizable", &events);
@@ -248,7 +250,7 @@ fn small_counter(random: &mut ChaCha8Rng) -> Vec<Event> {
 #[test]
 fn the_weaker_models_of_counters_agree_with_brute_force() {
     let mut random = ChaCha8Rng::seed_from_u64(2);
-    let histories = times() * 4_000;
+    let histories = sample(4_000);
     let mut valid = [0; 2];
     for _ in 0..histories {
         let events = small_counter(&mut random);

@@ -4,7 +4,7 @@
 //! measured in steps, which do not depend on the machine. That these are a measure of time is held by a test of its own,
 //! which a busy machine could disturb:
 //!
-//! `cargo test --release -p growler-checker --test checker scale:: -- --ignored`
+//! `cargo test --release -p growler-checker --test checker benchmark_ -- --ignored`
 
 use std::collections::BTreeMap;
 
@@ -197,6 +197,7 @@ fn in_sequence(calls: impl Iterator<Item = (&'static str, i64)>) -> Vec<Event> {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_wrong_sum_late_in_a_long_history_is_proven_by_a_few_operations() {
     for wrong in [-7, 1_000_000] {
         let mut sum = 0;
@@ -255,7 +256,7 @@ fn ns_for_a_step(events: &[Event], expected: Validity) -> f64 {
 
 #[test]
 #[ignore = "it measures time: see the first lines of this file"]
-fn a_step_takes_as_long_wherever_it_is_taken_within_a_factor_of_five() {
+fn benchmark_a_step_takes_as_long_wherever_it_is_taken_within_a_factor_of_five() {
     let unique =
         Simulation { keys: 1, hot: 0.0, clients: 10, images: 0.0, indeterminate: 0.0, deletes: 0.0, ..RUN };
     let few = |values, ops| Simulation { values: Some(values), ops, ..unique };

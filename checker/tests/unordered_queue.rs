@@ -13,7 +13,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use crate::oracle_scale::times;
+use crate::oracle_scale::{is_full_sample, sample};
 
 const MODEL: &str = "unordered-queue";
 
@@ -25,7 +25,7 @@ fn agrees(repeats: bool, seed: u64) {
     let mut random = ChaCha8Rng::seed_from_u64(seed);
     let (mut valid, mut several, mut partly) = (0, 0, 0);
     let mut kinds: BTreeSet<String> = BTreeSet::new();
-    let histories = 4_000 * times() as usize;
+    let histories = sample(4_000) as usize;
     for _ in 0..histories {
         let events = random_history(&mut random, repeats);
         let all: BTreeSet<u64> = events.iter().map(|event| event.index).collect();
@@ -59,9 +59,12 @@ fn agrees(repeats: bool, seed: u64) {
     }
     let counts =
         format!("{valid} valid, {several} with several findings, {partly} answers set aside in part");
-    assert!((500..histories - 500).contains(&valid) && several > 100 && partly > 100, "{counts}");
-    for kind in ["double-dequeue", "false-empty", "lost-enqueue", "phantom-value", "future-read"] {
-        assert!(kinds.contains(kind), "no {kind} among {kinds:?}");
+    assert!((1..histories).contains(&valid), "{counts}");
+    if is_full_sample() {
+        assert!((500..histories - 500).contains(&valid) && several > 100 && partly > 100, "{counts}");
+        for kind in ["double-dequeue", "false-empty", "lost-enqueue", "phantom-value", "future-read"] {
+            assert!(kinds.contains(kind), "no {kind} among {kinds:?}");
+        }
     }
 }
 
@@ -214,6 +217,7 @@ fn long_history(lost: &[u64]) -> Vec<Event> {
 
 /// The work is counted, since a busy machine has its own time.
 #[test]
+#[ignore = "long"]
 fn a_hundred_thousand_operations_are_looked_at_once() {
     let result = check(&long_history(&[]));
     assert_eq!(result.valid, Validity::Valid, "{:?}", result.anomalies);

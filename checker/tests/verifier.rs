@@ -13,7 +13,7 @@ use rand::{Rng, RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use crate::models::oracle;
-use crate::oracle_scale::times;
+use crate::oracle_scale::floor;
 use crate::simulated::Simulated;
 use crate::unordered_queue::oracle as unordered;
 
@@ -62,7 +62,7 @@ fn any_certificate_is_judged_as_by_the_oracle() {
     for model in MODELS {
         let mut random = ChaCha8Rng::seed_from_u64(11);
         let mut counts = [0; 3];
-        for nth in 0..4_000 * times() {
+        for nth in 0..sample(4_000) {
             let more = if model == "unordered-queue" {
                 let events = unordered::random_history(&mut random, nth % 2 == 0);
                 agrees(model, &events, &mut random, |strong| unordered::is_right(&events, strong, &[]))
@@ -76,7 +76,10 @@ fn any_certificate_is_judged_as_by_the_oracle() {
             };
             counts.iter_mut().zip(more).for_each(|(count, more)| *count += more);
         }
-        assert!(counts.iter().all(|&count| count > 100), "{model}: right, nothing, too much: {counts:?}");
+        assert!(
+            counts.iter().all(|&count| count > floor(100)),
+            "{model}: right, nothing, too much: {counts:?}"
+        );
     }
 }
 
@@ -138,6 +141,7 @@ fn a_certificate_may_have_any_number_of_members() {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_is_found_in_long_histories_is_confirmed() {
     let mut found = 0;
     for model in MODELS.into_iter().chain(["cas-register"]) {

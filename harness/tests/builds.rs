@@ -1,4 +1,4 @@
-//! `cargo test` reuses the dependencies that `cargo run` has built.
+//! `cargo test` reuses everything that `cargo run` has built.
 
 use std::collections::BTreeSet;
 use std::process::Command;
@@ -27,18 +27,13 @@ fn crates(kinds: &str) -> BTreeSet<String> {
     stdout(&output).lines().map(|line| line.trim_end_matches(" (*)").to_owned()).collect()
 }
 
-/// The tests optimise the checker, so it and its dependants may as well have the feature `schema` only there.
-fn is_rebuilt_anyway(line: &str) -> bool {
-    line.starts_with("growler-checker ") || line.starts_with("growler-results ")
-}
-
 #[test]
 fn the_tests_enable_no_feature_that_the_binary_lacks() {
     let of_binary = crates("normal,build");
     let of_tests = crates("normal,build,dev");
     assert!(of_binary.len() > 100 && of_tests.len() > of_binary.len());
 
-    if let Some(rebuilt) = of_binary.difference(&of_tests).find(|line| !is_rebuilt_anyway(line)) {
+    if let Some(rebuilt) = of_binary.difference(&of_tests).next() {
         let (package, _) = rebuilt.split_once('[').unwrap();
         let needed = Vec::from_iter(of_tests.iter().filter(|line| line.starts_with(package)));
         panic!(

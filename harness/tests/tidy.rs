@@ -64,7 +64,7 @@ fn crates_import_only_what_the_house_plan_allows() {
             "growler",
             &["growler-checker", "growler-workloads", "growler-nemesis", "growler-results", "growler-store"],
         ),
-        ("growler-shared-features", &["growler-nemesis"]),
+        ("growler-shared-features", &["growler-nemesis", "growler-results"]),
         ("growler-zoo", &["growler-workloads"]),
         ("growler-bench", &["growler", "growler-checker", "growler-results", "growler-workloads"]),
     ]);
@@ -235,6 +235,22 @@ fn every_test_file_is_declared() {
         .filter(|path| !targets.contains(root().join(path).as_path()) && !is_declared(path))
         .collect();
     assert!(undeclared.is_empty(), "these files need a `mod` line, or they never run: {undeclared:?}");
+}
+
+/// `.ci/long` runs only the main test binary of some crates, so a long test elsewhere would never run.
+#[test]
+fn every_long_test_is_run() {
+    let script = std::fs::read_to_string(root().join(".ci/long")).unwrap();
+    let metadata = MetadataCommand::new().manifest_path(root().join("Cargo.toml")).no_deps().exec().unwrap();
+    let targets = Vec::from_iter(metadata.packages.iter().flat_map(|package| &package.targets));
+
+    for (path, _) in sources().iter().filter(|(_, text)| text.contains("#[ignore = \"long\"]")) {
+        let directory = path.iter().next().unwrap().to_str().unwrap();
+        let is_in_script = script.contains(&format!("    {directory}) "));
+        let is_integration_test = path.starts_with(Path::new(directory).join("tests"));
+        let is_own_binary = targets.iter().any(|target| target.src_path.ends_with(path));
+        assert!(is_in_script && is_integration_test && !is_own_binary, ".ci/long misses {}", path.display());
+    }
 }
 
 #[test]

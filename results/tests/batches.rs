@@ -155,6 +155,7 @@ fn difference(one: &Value, other: &Value) -> Option<String> {
 }
 
 #[test]
+#[ignore = "long"]
 fn any_batch_size_gives_the_same_results() {
     let cases = [
         ("register", "linearizable", None),

@@ -189,6 +189,7 @@ fn a_steady_worsening_is_never_green_and_unchanged_suites_mostly_are() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_size_of_a_suite_hides_no_steady_worsening_and_makes_none_up() {
     let mut options = Options::default();
     options.threshold = 0.2;

@@ -8,6 +8,7 @@ use growler_results::history::ReadHistory;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
+use crate::oracle_scale::sample;
 use crate::support::log::LOG;
 
 fn parse(format: Format, text: &str) -> Result<ReadHistory, String> {
@@ -444,7 +445,7 @@ fn seeds() -> impl Strategy<Value = String> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 4000, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: sample(4000) as u32, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn garbage_is_refused_and_never_panics(

@@ -18,6 +18,8 @@ mod left_out;
 mod long_histories;
 mod maelstrom;
 mod objectives;
+#[path = "../../tools/test-support/oracle_scale.rs"]
+mod oracle_scale;
 mod parsers;
 mod perfetto;
 mod ranges;

@@ -9,7 +9,9 @@ use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{RngExt, SeedableRng};
 use serde_json::Value;
 
-const EVENTS: usize = 10_000;
+use crate::oracle_scale::sample;
+
+const EVENTS: u64 = 10_000;
 
 /// Values in both notations, separated by spaces. Commas are white space in EDN.
 const COMMON_VALUES: &str = r#"true false 0 7 -3 1.5 9223372036854775807 "a" "a\n" "final" "eventual" "condition-failed"
@@ -32,7 +34,7 @@ fn random_events(required: [&str; 3], values: &str, entry: fn(&str, &str) -> Str
     let mut rng = ChaCha8Rng::seed_from_u64(1);
 
     let mut events = Vec::new();
-    for _ in 0..EVENTS {
+    for _ in 0..sample(EVENTS) {
         let mut entries = required.map(str::to_owned).to_vec();
         entries.retain(|_| rng.random_bool(0.97));
         for _ in 0..rng.random_range(1..=3) {
@@ -65,7 +67,7 @@ fn the_json_parsers_agree() {
             assert_eq!(read(Format::JsonArray, &format!("[{first},{last}]")), lines, "{line}");
         }
     }
-    assert!(accepted > EVENTS / 5, "{accepted}");
+    assert!(accepted > sample(EVENTS) as usize / 5, "{accepted}");
 }
 
 #[test]
@@ -82,7 +84,7 @@ fn the_edn_parsers_agree() {
         assert_eq!(fast, general, "{entries}");
         accepted += usize::from(general.is_some());
     }
-    assert!(accepted > EVENTS / 5, "{accepted}");
+    assert!(accepted > sample(EVENTS) as usize / 5, "{accepted}");
 }
 
 #[test]

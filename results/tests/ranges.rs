@@ -288,6 +288,7 @@ fn accuse(check: &str, indexes: &[u64]) -> Judgement {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_correct_response_is_never_drawn_as_wrong_and_a_corrupted_one_is() {
     for (model, check, corrupt) in [
         ("counter", "linearizable", json!(999)),

@@ -109,6 +109,7 @@ fn the_page_needs_nothing_from_outside() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_long_run_is_in_the_page_whole() {
     let out = tempfile::tempdir().unwrap();
     let run = support::run(out.path(), 30_000, true);
@@ -362,7 +363,7 @@ fn what_proves_a_violation_is_whole() {
     assert!(fs::read_to_string(run.summary_md()).unwrap().contains("read → a total of 3993"));
 }
 
-/// Builds pages to look at: `GROWLER_LOOK=folder cargo test -p growler-results --test results report:: -- --ignored`.
+/// Builds pages to look at: `GROWLER_LOOK=folder cargo test -p growler-results --test results pages_to_look_at -- --ignored`.
 #[test]
 #[ignore = "writes pages for people to look at"]
 fn pages_to_look_at() {

@@ -19,6 +19,7 @@ use jiff::Timestamp;
 use rand::prelude::*;
 use serde_json::{Value, from_value, json};
 
+use crate::oracle_scale::sample;
 use crate::support;
 
 const SEEDS: u64 = 20;
@@ -333,7 +334,7 @@ fn inspect(path: &Path, sample: &Sample, problems: &mut Vec<String>) -> usize {
 #[test]
 fn every_report_parses_and_holds_no_secret() {
     let mut problems = Vec::new();
-    for seed in 0..SEEDS {
+    for seed in 0..sample(SEEDS) {
         let sample = Sample::new(seed);
         let out = tempfile::TempDir::with_prefix(format!("seed-{seed}-")).unwrap();
         write_run(out.path(), &sample.text);

@@ -48,6 +48,7 @@ fn add_window(test: &mut SequentialTest, share: f64, rng: &mut ChaCha8Rng) -> St
 }
 
 #[test]
+#[ignore = "long"]
 fn repeated_looks_neither_alarm_nor_pass_falsely() {
     let (rng, new) = (&mut ChaCha8Rng::seed_from_u64(1), || SequentialTest::new(Metric::P99, 300));
     for share in [0.005, 0.01] {

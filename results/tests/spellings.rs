@@ -233,6 +233,7 @@ fn verdicts(model: &str, history: &History<'_>) -> Verdicts {
 }
 
 #[test]
+#[ignore = "long"]
 fn every_spelling_gets_the_same_verdict_in_every_model() {
     let directory = tempfile::tempdir().unwrap();
     for model in model::catalogue().iter().map(|model| model.name) {

@@ -211,6 +211,7 @@ impl Copy {
             .env("CARGO_PROFILE_RELEASE_DEBUG", "false")
             .env("CARGO_PROFILE_RELEASE_STRIP", "false")
             .env("CARGO_INCREMENTAL", "1")
+            .env("ORACLE_TIMES", "1")
             .args([what, "--release", "--offline", "--quiet", "-p", "growler-checker"]);
         cargo
     }
@@ -219,7 +220,7 @@ impl Copy {
     fn test(&self) -> Result<Option<String>, String> {
         self.build("test", &["--no-run", "--test", TESTS])?;
         let mut cargo = self.cargo("test");
-        cargo.args(["--test", TESTS, ISOLATION]);
+        cargo.args(["--test", TESTS, "--", "--include-ignored", ISOLATION]);
         let output = run(&cargo, self.patience[Notices::Isolation as usize])?;
         if output.status.success() {
             return Ok(None);

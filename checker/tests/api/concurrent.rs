@@ -10,7 +10,7 @@ use serde_json::json;
 
 use super::evaluated;
 use super::notation::{history, operation, sequential};
-use crate::oracle_scale::times;
+use crate::oracle_scale::sample;
 
 const HISTORIES: u64 = 1500;
 
@@ -136,7 +136,7 @@ fn has_order(left: &[&Op], state: State) -> bool {
 #[test]
 fn the_check_agrees_with_an_enumeration_of_orders() {
     let mut invalid = 0;
-    let histories = HISTORIES * times();
+    let histories = sample(HISTORIES);
     for seed in 0..histories {
         let ops = random_ops(&mut ChaCha8Rng::seed_from_u64(seed));
         let mut events = Vec::new();

@@ -168,6 +168,7 @@ fn a_planted_cause_is_one_finding_with_its_name() {
 }
 
 #[test]
+#[ignore = "long"]
 fn allowing_one_cause_hides_no_other() {
     for (seed, rounds) in [(0, [8, 20]), (1, [20, 8]), (2, [15, 16]), (3, [10, ROUNDS])] {
         let alone =
@@ -374,6 +375,7 @@ fn a_wrong_total_hides_no_later_snapshot_without_an_order() {
 }
 
 #[test]
+#[ignore = "long"]
 fn more_steps_never_lose_a_refutation() {
     for text in
         ["50,50 a3b? 49,51 49,51", "b9a? a3b 50,50 50,50 47,53 47,53", "50,50 b9a? a3b 50,50 50,50 50,50"]

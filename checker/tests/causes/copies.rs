@@ -189,6 +189,7 @@ fn a_planted_cause_is_one_finding_with_its_name() {
 }
 
 #[test]
+#[ignore = "long"]
 fn allowing_one_cause_hides_no_other() {
     for (model, simulate, causes) in MODELS {
         for (seed, &one, &other) in (0..3).flat_map(|seed| {

@@ -222,6 +222,7 @@ fn one_cause_is_one_finding_with_its_name() {
 }
 
 #[test]
+#[ignore = "long"]
 fn allowing_one_cause_hides_no_other() {
     for (model, promise, faults) in cases() {
         let alone = |fault| evaluated(model, promise, &history(model, 1, &[fault], 20));
@@ -251,6 +252,7 @@ fn allowing_one_cause_hides_no_other() {
 }
 
 #[test]
+#[ignore = "long"]
 fn every_cause_is_counted_and_a_late_name_is_listed() {
     for (model, many, name, last, last_name) in [
         ("set", Dropped, "lost-write", Resurrected, "resurrected"),

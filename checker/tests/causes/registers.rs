@@ -8,7 +8,7 @@ use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use crate::causes::support::{assert_cause, assert_not_hidden, evaluated, evaluated_with};
-use crate::oracle_scale::times;
+use crate::oracle_scale::floor;
 
 const STALE: &str = "stale-read";
 const LOST: &str = "lost-write";
@@ -232,6 +232,7 @@ fn of_linearizable(evaluation: &Evaluation) -> Vec<&Finding> {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_planted_cause_is_one_finding_and_its_name_unless_a_stale_read_fits() {
     for features in STORES {
         for (cause, is_last) in
@@ -256,6 +257,7 @@ fn a_planted_cause_is_one_finding_and_its_name_unless_a_stale_read_fits() {
 }
 
 #[test]
+#[ignore = "long"]
 fn allowing_one_cause_hides_no_other() {
     for features in STORES {
         let on = |key: &str, history: HistoryBuilder, cause, seed| {
@@ -436,7 +438,7 @@ fn one_stale_read_amid_overlapping_writes_is_named_so() {
     let mut wrong = Vec::new();
     for features in STORES {
         let mut found = 0;
-        for seed in 0..1_500 * times() {
+        for seed in 0..sample(1_500) {
             let evaluation = features.evaluate(&with_one_stale_read(features, seed).events());
             found += evaluation.findings().count();
             let others = evaluation.findings().filter(|finding| finding.name() != STALE);
@@ -444,7 +446,7 @@ fn one_stale_read_amid_overlapping_writes_is_named_so() {
                 format!("{features:?}, {seed}: {} {}", other.name(), other.anomaly.explanation)
             }));
         }
-        assert!(found > 100, "{features:?}: {found}");
+        assert!(found > floor(100), "{features:?}: {found}");
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
 }

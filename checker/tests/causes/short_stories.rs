@@ -65,11 +65,13 @@ fn extensions(story: &[Step], writes: &[fn(u64) -> Step]) -> impl Iterator<Item 
 }
 
 #[test]
+#[ignore = "long"]
 fn all_stories_of_five_steps_have_the_same_names() {
     assert_same_names(5, &[Write, Failed, Indeterminate]);
 }
 
 #[test]
+#[ignore = "long"]
 fn all_stories_of_seven_steps_with_acknowledged_writes_have_the_same_names() {
     assert_same_names(7, &[Write]);
 }

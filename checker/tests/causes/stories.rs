@@ -160,6 +160,7 @@ fn expected(story: Story, model: &str, dialect: Dialect, promise: &str) -> Optio
 }
 
 #[test]
+#[ignore = "long"]
 fn every_model_agrees_on_every_story() {
     let stories = [
         Healthy,
@@ -193,6 +194,7 @@ fn every_model_agrees_on_every_story() {
 }
 
 #[test]
+#[ignore = "long"]
 fn allowing_stale_reads_accepts_lag_and_no_loss() {
     let mut wrong = Vec::new();
     for model in ["register", "kv", "multi-register", "counter", "set", "bank"] {

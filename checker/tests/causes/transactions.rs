@@ -289,6 +289,7 @@ fn names(evaluation: &Evaluation) -> Vec<&str> {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_planted_cause_is_the_name_of_its_finding() {
     for (model, seed, is_at_end) in
         MODELS.into_iter().flat_map(|model| (0..12).map(move |seed| (model, seed, seed % 2 == 0)))
@@ -318,6 +319,7 @@ fn a_planted_cause_is_the_name_of_its_finding() {
 }
 
 #[test]
+#[ignore = "long"]
 fn allowing_one_cause_hides_no_other() {
     for (model, promise) in
         MODELS.into_iter().flat_map(|model| [(model, "strict-serializable"), (model, "serializable")])

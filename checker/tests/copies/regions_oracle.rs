@@ -6,7 +6,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
 use super::{any_sequence, check, names};
-use crate::oracle_scale::times;
+use crate::oracle_scale::{floor, is_full_sample};
 
 const REGIONS: [&str; 3] = ["A", "B", "C"];
 
@@ -129,7 +129,7 @@ fn is_valid(ops: &[Op]) -> bool {
 #[test]
 fn the_check_agrees_with_the_oracle() {
     let (mut counts, mut found) = ([0; 2], String::new());
-    for seed in 0..15_000 * times() {
+    for seed in 0..sample(15_000) {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let mut ops = simulate(rng);
         assert_eq!(check("global-table", &events(&ops)).valid, Validity::Valid, "seed {seed}: {ops:#?}");
@@ -147,8 +147,10 @@ fn the_check_agrees_with_the_oracle() {
         counts[usize::from(expected)] += 1;
         found += &names(&result);
     }
-    assert!(counts.iter().all(|&count| count > 2000), "{counts:?}");
-    for name in ["diverged", "write-lost", "delete-undone", "stale", "aborted", "phantom", "future"] {
-        assert!(found.contains(name), "{name}");
+    assert!(counts.iter().all(|&count| count > floor(2000)), "{counts:?}");
+    if is_full_sample() {
+        for name in ["diverged", "write-lost", "delete-undone", "stale", "aborted", "phantom", "future"] {
+            assert!(found.contains(name), "{name}");
+        }
     }
 }

@@ -11,7 +11,7 @@ use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use super::{any_sequence, check, names};
-use crate::oracle_scale::times;
+use crate::oracle_scale::floor;
 
 const KEYS: [&str; 3] = ["a", "b", "c"];
 
@@ -136,7 +136,7 @@ fn oracle(writes: &[Write], window: [u64; 2], state: State) -> (bool, bool) {
 #[test]
 fn the_check_agrees_with_the_oracle() {
     let mut counts = [0; 4];
-    for seed in 0..10_000 * times() {
+    for seed in 0..sample(10_000) {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let (writes, states) = simulate(rng);
         let (cut, tolerance, is_backup) = (rng.random_range(0..=6), rng.random_range(0..4), rng.random());
@@ -165,5 +165,5 @@ fn the_check_agrees_with_the_oracle() {
         assert_eq!(names(&result) == "restore-torn-transaction", case == 1, "seed {seed}");
         counts[case] += 1;
     }
-    assert!(counts.iter().all(|&count| count > 500), "{counts:?}");
+    assert!(counts.iter().all(|&count| count > floor(500)), "{counts:?}");
 }

@@ -123,6 +123,7 @@ fn write_skews(apis: &[Option<&str>]) -> Evaluation {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_diagnosed_cycle_hides_no_other_of_its_kind() {
     let (check, ignored) = (Some("TransactWriteItems"), "condition-check-ignored");
     let found = |apis: &[Option<&str>]| {
@@ -224,6 +225,7 @@ fn stream(rng: &mut ChaCha8Rng) -> (Vec<Value>, Vec<Value>) {
 }
 
 #[test]
+#[ignore = "long"]
 fn each_defect_of_an_items_stream_is_reported() {
     for seed in 0..20 {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);

@@ -10,7 +10,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use crate::oracle_scale::times;
+use crate::oracle_scale::floor;
 
 const NODES: [&str; 5] = ["n1", "n2", "n3", "n4", "n5"];
 
@@ -218,7 +218,7 @@ fn random(rng: &mut ChaCha8Rng) -> Vec<Event> {
 #[test]
 fn counts_what_the_definition_counts() {
     let (mut valid, mut invalid, mut judged) = (0, 0, 0);
-    for seed in 0..3_000 * times() {
+    for seed in 0..sample(3_000) {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let events = random(&mut rng);
         let floor = Floor {
@@ -242,5 +242,8 @@ fn counts_what_the_definition_counts() {
         judged += counts.len();
         if short > 0 { invalid += 1 } else { valid += 1 }
     }
-    assert!(valid > 500 && invalid > 500 && judged > 2_000, "{valid} {invalid} {judged}");
+    assert!(
+        valid > floor(500) && invalid > floor(500) && judged > floor(2_000),
+        "{valid} {invalid} {judged}"
+    );
 }

@@ -17,7 +17,7 @@ use crate::eventual::rules::{self, Ending, ending};
 use crate::eventual::rules_of_siblings::{Counts, siblings};
 use crate::eventual::simulated::{Flaws, Plan, history};
 use crate::eventual::undressed::undress;
-use crate::oracle_scale::times;
+use crate::oracle_scale::{floor, sample};
 
 const SETTLE: Duration = Duration::from_secs(1);
 
@@ -154,7 +154,7 @@ fn vary_final_reads(rng: &mut ChaCha8Rng, events: &mut [Event]) {
 #[test]
 fn an_honest_store_raises_no_alarm() {
     let mut undecided = 0;
-    for seed in 0..3_000 * times() {
+    for seed in 0..sample(3_000) {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let plan = plan(&mut rng, Flaws::default());
         let mut events = history(&mut rng, plan);
@@ -171,13 +171,13 @@ fn an_honest_store_raises_no_alarm() {
             undecided += u64::from(result.valid == Validity::Unknown);
         }
     }
-    assert!(undecided > 50 && undecided < 4_500 * times(), "{undecided}");
+    assert!(undecided > floor(50) && undecided < sample(4_500), "{undecided}");
 }
 
 #[test]
 fn the_checks_say_what_the_rules_say_of_a_store_that_misbehaves() {
     let mut seen = Counts::new();
-    for seed in 0..4_000 * times() {
+    for seed in 0..sample(4_000) {
         let mut rng = ChaCha8Rng::seed_from_u64(1_000_000 + seed);
         let mut flaw = || if rng.random_bool(0.25) { 0.3 } else { 0.0 };
         let flaws = Flaws {
@@ -207,5 +207,5 @@ fn the_checks_say_what_the_rules_say_of_a_store_that_misbehaves() {
         }
     }
     assert_eq!(seen.len(), 7, "every anomaly is seen: {seen:?}");
-    assert!(seen.values().all(|&count| count > 30), "{seen:?}");
+    assert!(seen.values().all(|&count| count > floor(30)), "{seen:?}");
 }

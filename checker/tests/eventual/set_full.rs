@@ -12,7 +12,7 @@ use rand::{Rng, RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use crate::eventual::reading::{Op, Out, keys};
-use crate::oracle_scale::times;
+use crate::oracle_scale::floor;
 
 /// What Jepsen's checker tracks of an element: (position, time) of each.
 #[derive(Default, Clone, Debug)]
@@ -147,7 +147,7 @@ fn count(result: &CheckResult, name: &str) -> u64 {
 #[test]
 fn says_what_jepsen_says() {
     let mut seen = [0_u64; 4];
-    for seed in 0..8_000 * times() {
+    for seed in 0..sample(8_000) {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let events = random(&mut rng);
         let expected = keys(&events).values().next().map(|ops| jepsen(ops)).unwrap_or_default();
@@ -189,7 +189,7 @@ fn says_what_jepsen_says() {
         seen[valid as usize] += 1;
         seen[3] += u64::from(found.stale > 0);
     }
-    assert!(seen.iter().all(|&times| times > 200), "{seen:?}");
+    assert!(seen.iter().all(|&times| times > floor(200)), "{seen:?}");
 }
 
 /// Adds 1 and 2, an ordinary read shows both, and then three nodes say what they hold themselves.

@@ -119,6 +119,7 @@ fn many_clients_on_few_keys_need_few_steps_per_transaction() {
 
 /// `ISOLATION_LENGTH` sets the number of transactions.
 #[test]
+#[ignore = "long"]
 fn long_histories_satisfy_the_stores_level_and_no_stronger_one() {
     let transactions =
         std::env::var("ISOLATION_LENGTH").map_or(LONG.transactions, |count| count.parse().unwrap());

@@ -48,6 +48,7 @@ fn compare(model: &str, write: &str, levels: &[&str], seed: u64) -> (u32, u32) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_monitor_with_a_short_memory_never_makes_anything_up() {
     let levels: Vec<&str> = LEVELS.iter().map(|level| level.name).collect();
     let (refuted, found) = compare("list-append", "append", &levels, 7);

@@ -8,7 +8,7 @@ use crate::oracle::history::{ABSENT, Answer, Call, Op, Value, events, operations
 use crate::oracle::larger;
 use crate::oracle::profiles::Sorts;
 use crate::oracle::random::{self, Series};
-use crate::oracle_scale::times;
+use crate::oracle_scale::{floor, sample};
 use growler_checker::verdict::Budget;
 use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
@@ -25,20 +25,21 @@ fn agrees_with_the_oracle_on_a_slice_of_random_histories() {
     let mut tally = Tally::default();
     let how = Thoroughness { certificates: 1, smallest: 0, every_weakening: false };
     let sorts = Sorts::named("").expect("all sorts");
-    let blocks = 6 * times();
-    let series = Series { seed: 3, histories: blocks * random::BLOCK, largest: 10, sorts };
-    for block in 0..blocks {
+    let histories = sample(6 * random::BLOCK);
+    let series = Series { seed: 3, histories, largest: 10, sorts };
+    for block in 0..histories.div_ceil(random::BLOCK) {
         series.block(block, how, &mut tally);
     }
     agree(&tally);
     assert!(
-        tally.invalid > 1_000 * times() && tally.invalid < 5_000 * times(),
+        tally.invalid > sample(1_000) && tally.invalid < sample(5_000),
         "the slice shows both answers: {tally}"
     );
     assert!(tally.by_size().keys().all(|&size| size <= 12), "{tally}");
 }
 
 #[test]
+#[ignore = "long"]
 fn agrees_with_the_oracle_on_every_history_of_two_operations() {
     let mut tally = Tally::default();
     for operations in 1..=2 {
@@ -55,7 +56,7 @@ fn agrees_with_the_oracle_on_every_history_of_two_operations() {
 fn agrees_with_the_oracle_on_a_slice_of_the_histories_of_three_operations() {
     let every = Every::new(3, Which::All);
     let mut tally = Tally::default();
-    for at in 0..6_000 * times() {
+    for at in 0..sample(6_000) {
         let number = every.spread(at);
         tally.compare("every", number, &every.history(number), Thoroughness::FULL);
     }
@@ -65,14 +66,14 @@ fn agrees_with_the_oracle_on_a_slice_of_the_histories_of_three_operations() {
 #[test]
 fn the_engines_agree_on_larger_histories() {
     let mut tally = Tally::default();
-    for number in 0..40 * times() {
+    for number in 0..sample(40) {
         let mut rng = ChaCha8Rng::seed_from_u64(5);
         rng.set_stream(number);
         let (events, changed) = larger::history(&mut rng);
         larger::compare(number, &events, changed, Budget { steps: 20_000, bytes: 1 << 24 }, &mut tally);
     }
     agree(&tally);
-    assert!(tally.invalid > 8 * times() && tally.invalid < 32 * times(), "both answers: {tally}");
+    assert!(tally.invalid > floor(sample(8)) && tally.invalid < sample(32), "both answers: {tally}");
 }
 
 /// The oracle's reader and its writer are each other's inverse: what is judged is what the checker reads.

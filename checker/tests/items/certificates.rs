@@ -4,7 +4,7 @@ use crate::oracle::history::{Answer, Call, Op, Value, events};
 use crate::oracle::orders::{as_recorded, fault_of_certificate, linearizable, weakened};
 use crate::oracle::weakened::job;
 use crate::oracle::{profiles, random};
-use crate::oracle_scale::times;
+use crate::oracle_scale::floor;
 use growler_checker::evidence::certificate::{CertificateFault, Strength, verify, verify_with};
 use growler_checker::history::Moment;
 use growler_checker::linearizability::{END, Job};
@@ -86,7 +86,7 @@ impl Compared {
     fn assert_many_of_each(&self) {
         let Self { right, proves_nothing, not_needed } = self;
         let least = right.min(proves_nothing).min(not_needed);
-        assert!(*least > 600, "right {right}, prove nothing {proves_nothing}, too large {not_needed}");
+        assert!(*least > floor(600), "right {right}, prove nothing {proves_nothing}, too large {not_needed}");
     }
 }
 
@@ -170,7 +170,7 @@ fn wild(rng: &mut impl Rng, count: usize) -> Vec<Op> {
 fn agrees_with_the_oracle_on_histories_of_every_sort() {
     let mut rng = ChaCha8Rng::seed_from_u64(5);
     let mut compared = Compared::default();
-    for _ in 0..2_500 * times() {
+    for _ in 0..sample(2_500) {
         let profile = profiles::draw(&mut rng);
         let count = rng.random_range(2..=10);
         let ops = random::history(&mut rng, profile, count);
@@ -183,7 +183,7 @@ fn agrees_with_the_oracle_on_histories_of_every_sort() {
 fn agrees_with_the_oracle_on_histories_full_of_deletes_and_conditions() {
     let mut rng = ChaCha8Rng::seed_from_u64(6);
     let mut compared = Compared::default();
-    for _ in 0..1_500 * times() {
+    for _ in 0..sample(1_500) {
         let count = rng.random_range(4..=10);
         let ops = wild(&mut rng, count);
         compared.compare_some(&mut rng, &ops);

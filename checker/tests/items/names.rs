@@ -14,7 +14,7 @@ use crate::oracle::aside::after;
 use crate::oracle::history::{ABSENT, Answer, Call, Op, Value, events};
 use crate::oracle::orders::{LATER, Meaning, Needs, as_recorded, meanings, orderable, weakened};
 use crate::oracle::{profiles, random};
-use crate::oracle_scale::times;
+use crate::oracle_scale::is_full_sample;
 use effects::{a_look, a_write, at, end, leaves, precedes, saw, wrote};
 use growler_checker::linearizability::Linearizable;
 use growler_checker::verdict::{Anomaly, Budget, Check};
@@ -440,7 +440,7 @@ fn every_name_is_true_of_the_history_that_bears_it() {
     let mut rng = ChaCha8Rng::seed_from_u64(13);
     let mut named: BTreeMap<String, u32> = BTreeMap::new();
     let mut untrue: Vec<String> = Vec::new();
-    for _ in 0..40_000 * times() {
+    for _ in 0..sample(40_000) {
         let profile = profiles::draw(&mut rng);
         let count = rng.random_range(2..=9);
         let ops = random::history(&mut rng, profile, count);
@@ -463,6 +463,8 @@ fn every_name_is_true_of_the_history_that_bears_it() {
     let few = untrue.iter().take(20).map(String::as_str).collect::<String>();
     assert!(untrue.is_empty(), "{} names of {named:?} are not true:\n{few}", untrue.len());
     let all: u32 = named.values().sum();
-    assert!(named.len() == 12 && named.values().all(|&count| count >= 5), "each is shown: {named:?}");
+    if is_full_sample() {
+        assert!(named.len() == 12 && named.values().all(|&count| count >= 5), "each is shown: {named:?}");
+    }
     assert!(named["nonlinearizable"] * 20 < all, "most findings have a name of their own: {named:?}");
 }

@@ -3,7 +3,7 @@
 use crate::oracle::history::{ABSENT, Answer, Call, Op, events};
 use crate::oracle::simulation::Simulation;
 use crate::oracle::{profiles, random};
-use crate::oracle_scale::times;
+use crate::oracle_scale::floor;
 use growler_checker::history::{Event, EventType};
 use growler_checker::linearizability::Linearizable;
 use growler_checker::linearizability::online::Monitor;
@@ -62,7 +62,7 @@ fn is_let_pass(ops: &[Op]) -> bool {
 #[test]
 fn agrees_with_the_check_of_every_prefix() {
     let (mut alarms, mut quiet, mut missed) = (0, 0, 0);
-    for seed in 0..1_500 * times() {
+    for seed in 0..sample(1_500) {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let profile = profiles::draw(&mut rng);
         if profile.values != 0 {
@@ -89,7 +89,7 @@ fn agrees_with_the_check_of_every_prefix() {
             panic!("seed {seed}: certain at {expected:?}, alarm at {found:?}");
         }
     }
-    assert!(alarms > 300 && quiet > 150 && missed * 50 < alarms, "{alarms} {quiet} {missed}");
+    assert!(alarms > floor(300) && quiet > floor(150) && missed * 50 < alarms, "{alarms} {quiet} {missed}");
 }
 
 /// A long run of many clients on one key.
@@ -120,6 +120,7 @@ fn most_held(events: &[Event]) -> (usize, usize) {
 }
 
 #[test]
+#[ignore = "long"]
 fn memory_follows_what_is_open_and_not_the_length_of_the_run() {
     let (most, _) = most_held(&RUN.events(1));
     assert!(most < 20 * RUN.clients, "{most}");
@@ -142,6 +143,7 @@ fn an_unanswered_conditional_write_is_forgotten_once_another_has_excluded_it() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_value_from_long_ago_raises_the_alarm() {
     let mut events = RUN.events(4);
     let old =

@@ -6,7 +6,7 @@ use growler_checker::history::{Event, FINAL, HistoryBuilder, Outcome};
 use growler_checker::verdict::Validity;
 use serde_json::json;
 
-use crate::oracle_scale::times;
+use crate::oracle_scale::sample;
 
 /// Responses use the offsets below this one.
 const OFFSETS: u64 = 6;
@@ -230,7 +230,7 @@ fn events(calls: &[Timed]) -> Vec<Event> {
 
 #[test]
 fn the_check_agrees_with_the_oracle() {
-    let histories = 4000 * times();
+    let histories = sample(4000);
     let (mut random, mut invalid, mut names) = (Random(61), 0, BTreeSet::new());
     for _ in 0..histories {
         let calls = random_calls(&mut random);

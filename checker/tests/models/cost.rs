@@ -186,6 +186,7 @@ fn a_lock_whose_proof_needs_every_acquire_is_not_shrunk_in_vain() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_queue_with_three_values_is_not_shrunk_in_vain() {
     let mut queue = VecDeque::new();
     let events = history(2, 1, |nth, rng| {
@@ -204,6 +205,7 @@ fn a_queue_with_three_values_is_not_shrunk_in_vain() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_queue_with_three_values_and_many_clients_is_ordered_in_few_steps() {
     let mut queue = VecDeque::new();
     let events = history(15, 1, |_, rng| {

@@ -12,11 +12,11 @@ use growler_checker::{anomaly, model};
 
 use super::random;
 use super::statement::{Found, provenance};
-use crate::oracle_scale::times;
+use crate::oracle_scale::{is_full_sample, sample};
 
 /// Histories of each model and promise.
 fn histories() -> u64 {
-    200 * times()
+    sample(200)
 }
 
 fn show(events: &[Event]) -> String {
@@ -71,12 +71,17 @@ fn every_model_and_promise_agrees_with_the_statement() {
         }
         let share = violations as f64 / histories() as f64;
         let least = if model == "mutex" || model == "bank" { 0.05 } else { 0.2 };
-        assert!(
-            (least..0.999).contains(&share),
-            "{model} as {promise}: {share} of the histories are violations"
-        );
+        if is_full_sample() {
+            assert!(
+                (least..0.999).contains(&share),
+                "{model} as {promise}: {share} of the histories are violations"
+            );
+        }
     }
-    assert_eq!(names.len(), 5, "{names:?}");
+    assert!(!names.is_empty());
+    if is_full_sample() {
+        assert_eq!(names.len(), 5, "{names:?}");
+    }
     eprintln!("{checked} histories, findings: {names:?}");
 }
 

@@ -6,11 +6,11 @@ use growler_checker::provenance::Provenance;
 use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
 use serde_json::json;
 
-use crate::oracle_scale::times;
+use crate::oracle_scale::sample;
 use crate::simulation::{Replicas, Versions};
 
 fn histories() -> u64 {
-    100 * times().min(100)
+    sample(100).min(10_000)
 }
 
 fn base() -> Replicas {

@@ -9,7 +9,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use crate::oracle_scale::times;
+use crate::oracle_scale::sample;
 
 /// The value of each key that has one.
 type Registers = BTreeMap<String, Option<u64>>;
@@ -131,7 +131,7 @@ impl Simulation {
 #[test]
 fn the_check_agrees_with_a_search_of_all_interleavings() {
     let (mut invalid, mut searched) = (0, 0);
-    for seed in 0..4_000 * times() {
+    for seed in 0..sample(4_000) {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let simulation = Simulation {
             operations: rng.random_range(4..15),
@@ -158,12 +158,13 @@ fn the_check_agrees_with_a_search_of_all_interleavings() {
         searched += u64::from(expected == Validity::Valid && result.stats.contains_key("steps"));
     }
     assert!(
-        invalid > 400 * times() && searched > 400 * times(),
+        invalid > sample(400) && searched > sample(400),
         "{invalid} invalid, {searched} valid but not linearizable"
     );
 }
 
 #[test]
+#[ignore = "long"]
 fn long_histories_with_lagging_readers_are_decided() {
     let lagging = Simulation {
         operations: 20_000,

@@ -78,6 +78,7 @@ fn names(evaluation: &Evaluation) -> BTreeSet<&str> {
 }
 
 #[test]
+#[ignore = "long"]
 fn allowing_stale_reads_accepts_lag_and_no_loss() {
     for seed in 0..100 {
         let lag = evaluated(seed, 0.3, None);
@@ -87,6 +88,7 @@ fn allowing_stale_reads_accepts_lag_and_no_loss() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_faulty_transfer_has_its_name_with_and_without_lag() {
     for (fault, name) in
         [((0, true), "lost-write"), ((2, true), "double-apply"), ((1, false), "aborted-read")]

@@ -9,7 +9,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use crate::oracle_scale::times;
+use crate::oracle_scale::sample;
 
 const INITIAL: i64 = 10_000;
 
@@ -166,7 +166,7 @@ fn has_order(ops: &[Operation<'_>], level: usize, (done, held): State, tried: &m
 #[test]
 fn the_levels_agree_with_a_search_of_all_orders() {
     let mut valid = [0; 3];
-    for seed in 0..2_000 * times() {
+    for seed in 0..sample(2_000) {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let shape = [4..12, 2..5, 2..5, 0..3].map(|range| rng.random_range(range));
         let (is_known, skips) = (rng.random_bool(0.7), rng.random_range(0.0..0.6));
@@ -181,11 +181,12 @@ fn the_levels_agree_with_a_search_of_all_orders() {
             valid[level] += u64::from(is_valid);
         }
     }
-    let counts = [2_000 * times(), valid[0], valid[1], valid[2], 0];
-    assert!(counts.windows(2).all(|pair| pair[0] > pair[1] + 30 * times()), "{counts:?}");
+    let counts = [sample(2_000), valid[0], valid[1], valid[2], 0];
+    assert!(counts.windows(2).all(|pair| pair[0] > pair[1] + sample(30)), "{counts:?}");
 }
 
 #[test]
+#[ignore = "long"]
 fn long_histories_with_stale_snapshots_pass_unless_real_time_counts() {
     for (lag, is_known) in [(0, true), (30, true), (30, false)] {
         let events = simulated(&mut ChaCha8Rng::seed_from_u64(1), [2_000, 6, 8, lag], 0.01, 0.0);

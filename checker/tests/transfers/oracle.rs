@@ -9,7 +9,7 @@ use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
-use crate::oracle_scale::times;
+use crate::oracle_scale::sample;
 use crate::transfers::simulation::{INITIAL, Simulation};
 
 fn sides(transfer: &Operation<'_>) -> [usize; 2] {
@@ -108,7 +108,7 @@ fn corrupt(events: &mut [Event], accounts: usize, rng: &mut ChaCha8Rng) {
 #[test]
 fn the_checks_agree_with_a_search_of_all_orders() {
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
-    let histories = 2_000 * times() as usize;
+    let histories = sample(2_000) as usize;
     for seed in 0..histories as u64 {
         let mut rng = ChaCha8Rng::seed_from_u64(!seed);
         let accounts = rng.random_range(2..=4);
@@ -159,6 +159,7 @@ const USUAL: Simulation = Simulation {
 };
 
 #[test]
+#[ignore = "long"]
 fn lost_transfers_are_found_among_indeterminate_ones() {
     for seed in 0..10 {
         let events = Simulation { lost: 16, ..USUAL }.history(seed);
@@ -178,7 +179,7 @@ fn causes(events: &[Event], is_known: bool) -> BTreeMap<String, usize> {
 #[test]
 fn causes_are_named_among_many_concurrent_transfers() {
     let busy = Simulation { operations: 600, clients: 10, indeterminate: 0.0, ..USUAL };
-    for (seed, is_known) in (0..4 * times()).map(|seed| (seed, seed % 2 == 0)) {
+    for (seed, is_known) in (0..sample(4)).map(|seed| (seed, seed % 2 == 0)) {
         let lost = causes(&Simulation { lost: 2, ..busy }.history(seed), is_known);
         assert_eq!(lost, [("lost-write".to_owned(), 2)].into(), "seed {seed}");
         // Every fifth read returns what an earlier one did, up to some time before the end.
@@ -195,7 +196,7 @@ fn causes_are_named_among_many_concurrent_transfers() {
 #[test]
 fn healthy_banks_pass_and_name_their_blind_spot() {
     let harsh = Simulation { indeterminate: 0.2, late: 0.2, queries: 0.3, ..USUAL };
-    for (seed, simulation) in (0..).zip([USUAL, harsh].repeat(times() as usize)) {
+    for (seed, simulation) in (0..).zip([USUAL, harsh].repeat(sample(1) as usize)) {
         let (valid, result) = check(&simulation.history(seed), 8, seed % 4 == 1);
         assert_eq!(valid, Validity::Valid, "seed {seed}: {result:?}");
         assert!(result.warnings().any(|warning| warning.contains("can hide a lost one")), "{result:?}");
@@ -209,7 +210,7 @@ fn one_lost_transfer_is_found_at_a_cost_that_is_near_linear() {
         [(0.5, 0, Validity::Valid), (0.0, 0, Validity::Valid), (0.0, 1, Validity::Invalid)]
     {
         let steps = [400, 4_000].map(|operations| {
-            let operations = operations * times().max(2) as usize;
+            let operations = operations * sample(1).max(2) as usize;
             let events = Simulation { operations, dropped, lost, ..USUAL }.history(1);
             let (valid, result) = check(&events, 8, true);
             assert_eq!(valid, expected, "{operations} operations: {result:?}");

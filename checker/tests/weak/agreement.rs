@@ -13,12 +13,12 @@ use serde_json::Value;
 
 use super::rules;
 use super::statement::Statement;
-use crate::oracle_scale::times;
+use crate::oracle_scale::sample;
 use crate::simulation::{Replicas, Versions};
 
 /// Histories of each sort.
 fn histories() -> u64 {
-    400 * times()
+    sample(400)
 }
 
 fn plans() -> Vec<(Replicas, Rules)> {

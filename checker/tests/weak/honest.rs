@@ -10,11 +10,11 @@ use growler_checker::history::Event;
 use growler_checker::history::Rules;
 use growler_checker::verdict::{Budget, Check, Validity};
 
-use crate::oracle_scale::times;
+use crate::oracle_scale::sample;
 use crate::simulation::{Replicas, Versions};
 
 fn histories() -> u64 {
-    200 * times()
+    sample(200)
 }
 
 fn pass(checks: &[&dyn Check], events: &[Event], name: &str) {

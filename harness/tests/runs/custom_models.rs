@@ -9,7 +9,7 @@ use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 use tempfile::{TempDir, tempdir};
 
-use crate::support::oracle_scale::times;
+use crate::support::oracle_scale::sample;
 use crate::support::{
     Running, TestRun, code, eventually, growler, json, latest, processes_with, run, stderr, stdout,
 };
@@ -86,7 +86,7 @@ fn draw_history(key: u64, rng: &mut ChaCha8Rng, lines: &mut Vec<String>) {
 #[ignore = "long"]
 fn a_register_as_a_custom_model_gives_the_verdicts_of_the_built_in_one() {
     const KEYS: u64 = 1_000;
-    for seed in 0..2 * times() {
+    for seed in 0..sample(2) {
         let (place, mut rng, mut lines) = (tempdir().unwrap(), ChaCha8Rng::seed_from_u64(seed), Vec::new());
         (0..KEYS).for_each(|key| draw_history(key, &mut rng, &mut lines));
         let history = store(&place, &lines);

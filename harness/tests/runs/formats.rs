@@ -48,7 +48,7 @@ fn wrong(cases: &[(PathBuf, i32)], options: &[&str]) -> Vec<String> {
 
 #[test]
 #[ignore = "needs GROWLER_CORPORA"]
-fn porcupines_etcd_logs_get_their_verdicts() {
+fn corpus_porcupines_etcd_logs_get_their_verdicts() {
     let corpora = corpora();
     let folder = corpora.join("porcupine-etcd");
     let verdicts = fs::read_to_string(folder.join("verdicts.jsonl")).unwrap();
@@ -68,7 +68,7 @@ fn porcupines_etcd_logs_get_their_verdicts() {
 
 #[test]
 #[ignore = "needs GROWLER_CORPORA"]
-fn knossos_histories_get_the_verdicts_of_their_folders() {
+fn corpus_knossos_histories_get_the_verdicts_of_their_folders() {
     let corpora = corpora();
     // Two of the good ones hold nothing but what the nemesis did.
     let is_empty = |file: &Path| !fs::read_to_string(file).unwrap().contains(":type :ok");
@@ -85,7 +85,7 @@ fn knossos_histories_get_the_verdicts_of_their_folders() {
 
 #[test]
 #[ignore = "needs GROWLER_CORPORA"]
-fn porcupines_key_value_histories_and_a_lock_get_their_verdicts() {
+fn corpus_porcupines_key_value_histories_and_a_lock_get_their_verdicts() {
     let corpora = corpora();
     let named = files(&corpora.join("porcupine-kv")).into_iter();
     let mut cases: Vec<_> =

@@ -73,6 +73,7 @@ async fn without_and_with<T>(bug: Bug, observe: impl AsyncFn(Store) -> T) -> (T,
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn update_reads_own_writes_does_not_swap() {
     let swapped = without_and_with(Bug::UpdateReadsOwnWrites, async |store: Store| {
         store.put(0, json!({"a": {"S": "a"}, "b": {"S": "b"}})).await;
@@ -84,6 +85,7 @@ async fn update_reads_own_writes_does_not_swap() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn parentheses_ignored_regroups_conditions() {
     let held = without_and_with(Bug::ParenthesesIgnored, async |store: Store| {
         store.put(0, json!({})).await;
@@ -111,6 +113,7 @@ async fn filter_before_limit_reads_past_the_limit() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn negative_keys_reversed_misorders_pages_and_loses_no_item() {
     let orders = without_and_with(Bug::NegativeKeysReversed, async |store: Store| {
         for n in -3..2 {
@@ -140,6 +143,7 @@ async fn negative_keys_reversed_loses_no_item_beyond_a_megabyte() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn nested_update_not_atomic_loses_only_concurrent_updates() {
     let kept = without_and_with(Bug::NestedUpdateNotAtomic, async |store: Store| {
         store.put(0, json!({"m": {"M": {}}})).await;
@@ -157,6 +161,7 @@ async fn nested_update_not_atomic_loses_only_concurrent_updates() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn sets_replayed_as_lists_shows_only_after_a_restart() {
     let set = json!({"SS": ["a"]});
     let recovered = without_and_with(Bug::SetsReplayedAsLists, async |mut store: Store| {

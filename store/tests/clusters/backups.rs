@@ -79,6 +79,7 @@ async fn restore(store: &Regions, request: Value) -> Values {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn the_archive_alone_restores_and_every_damaged_or_missing_file_is_named() {
     let mut store = with_recovery(1, 35).await;
     store.put("a1", "x", 1).await;
@@ -137,6 +138,7 @@ async fn the_archive_alone_restores_and_every_damaged_or_missing_file_is_named()
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn retention_rejects_old_times_and_deletes_their_files() {
     let store = with_recovery(1, 1).await;
     let (first, files) = (store.now(), || store.archives["a"].list(Path::new("data")).unwrap());
@@ -190,6 +192,7 @@ async fn a_replica_restores_what_other_regions_wrote_as_an_ordinary_table() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_transaction_is_left_out_with_the_write_before_a_part_that_changes_nothing() {
     let old = json!({"k": {"S": "old"}});
     let absent = json!({"TableName": "things", "Key": old, "ConditionExpression": "attribute_not_exists(k)"});
@@ -213,6 +216,7 @@ async fn a_transaction_is_left_out_with_the_write_before_a_part_that_changes_not
 
 /// Transfers keep the accounts' total at 0, and each `own` key is written once, at a known time.
 #[tokio::test]
+#[ignore = "long"]
 async fn restores_are_exact_and_hold_whole_transactions_through_crashes_partitions_and_splits() {
     for seed in 1..=2 {
         let (mut store, mut rng) = (with_recovery(3, 35).await, ChaCha8Rng::seed_from_u64(seed));

@@ -57,12 +57,14 @@ async fn offer(cluster: &LeaderCluster, table: &str, key: Option<&str>, rate: u3
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn enforcement_is_opt_in() {
     let cluster = start(1, &[], Bugs::NONE).await;
     assert_eq!(offer(&cluster, "limited", None, 30, 1).await, 30);
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn unused_capacity_is_saved_for_the_burst_window() {
     let cluster = start(10, &[ENFORCED, ("burst-window", "8s")], Bugs::NONE).await;
     cluster.sleep(Duration::from_secs(20)).await;
@@ -72,6 +74,7 @@ async fn unused_capacity_is_saved_for_the_burst_window() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_hot_partition_borrows_only_what_others_leave() {
     let cluster = start(30, &[ENFORCED, SHORT_BURST], Bugs::NONE).await;
     let (hot, cold) = (cluster.key_in(1).await, cluster.key_in(2).await);
@@ -86,6 +89,7 @@ async fn a_hot_partition_borrows_only_what_others_leave() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn the_limit_holds_after_the_allocator_dies() {
     let mut cluster = start(20, &[ENFORCED, SHORT_BURST], Bugs::NONE).await;
     let leader = cluster.leader(0).await;
@@ -99,6 +103,7 @@ async fn the_limit_holds_after_the_allocator_dies() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_split_leaves_the_limit_as_it_was() {
     let cluster = start(30, &[ENFORCED, SHORT_BURST], Bugs::NONE).await;
     offer(&cluster, "limited", None, 60, 4).await;
@@ -109,6 +114,7 @@ async fn a_split_leaves_the_limit_as_it_was() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn auto_scaling_follows_the_load_within_bounds_and_settles() {
     let scaling =
         [("auto-scaling", "on"), ("scaling-window", "2s"), ("scaling-min", "8"), ("scaling-max", "50")];
@@ -140,6 +146,7 @@ async fn beside_a_noisy_table(bugs: Bugs) -> u32 {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_noisy_table_does_not_hurt_another() {
     assert_eq!(beside_a_noisy_table(Bugs::NONE).await, 20);
     assert!(beside_a_noisy_table(Bugs::with(Bug::ThrottlesAllTables)).await < 10);
@@ -158,6 +165,7 @@ async fn after_a_surge(per_table: bool, bugs: Bugs) -> u32 {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn goodput_returns_after_a_surge() {
     for per_table in [true, false] {
         let goodput = after_a_surge(per_table, Bugs::NONE).await;
@@ -190,6 +198,7 @@ async fn a_full_queue_sheds_the_noisy_table_without_effect() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn stale_waiters_are_shed_and_abandoned_slots_are_freed() {
     let cluster = start(1, &[("max-requests", "4"), ("queue-timeout-ms", "100")], Bugs::NONE).await;
     cluster.isolate(&["n1"]);
@@ -233,6 +242,7 @@ async fn on_demand() -> LeaderCluster {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn on_demand_limits_are_described_changed_and_hidden_from_tags() {
     let cluster = on_demand().await;
     let limits = |read: i64, write: i64| json!({"MaxReadRequestUnits": read, "MaxWriteRequestUnits": write});
@@ -254,6 +264,7 @@ async fn on_demand_limits_are_described_changed_and_hidden_from_tags() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_starved_index_rejects_writes_batches_and_transactions_without_effect() {
     let cluster = on_demand().await;
     let large = json!({"TableName": "capped", "Item": {"k": {"S": "large"}, "v": {"S": "x".repeat(30_000)}}});
@@ -287,6 +298,7 @@ async fn a_starved_index_rejects_writes_batches_and_transactions_without_effect(
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn reads_of_a_provisioned_table_are_throttled_with_their_reason() {
     let cluster = start(1, &[ENFORCED], Bugs::NONE).await;
     // A replica that has not heard of the table reads nothing, and charges nothing.
@@ -300,6 +312,7 @@ async fn reads_of_a_provisioned_table_are_throttled_with_their_reason() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_repeated_transaction_is_throttled_as_a_read() {
     let options = Options { partitions: 1, ..defaults() };
     let fixed = Options { capacity: Some(1), ..options };

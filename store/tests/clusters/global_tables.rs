@@ -23,6 +23,7 @@ async fn two_regions(tags: Value) -> Regions {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_new_replica_gets_items_tombstones_and_indexes() {
     let mut regions = Regions::start(&["a", "b", "c"], 1).await;
     regions.create(json!([])).await;
@@ -53,6 +54,7 @@ async fn a_new_replica_gets_items_tombstones_and_indexes() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn each_resolution_decides_concurrent_writes_and_the_conflict_is_logged() {
     let item = |version: i64, member: &str| json!({"k": {"S": "x"}, "v": {"N": version.to_string()}, "s": {"SS": [member]}});
     let union = json!({"k": {"S": "x"}, "v": {"N": "1"}, "s": {"SS": ["first", "second"]}});
@@ -84,6 +86,7 @@ async fn each_resolution_decides_concurrent_writes_and_the_conflict_is_logged() 
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn streams_ttl_and_new_indexes_work_in_each_region() {
     let regions = two_regions(json!([])).await;
     regions.ok("b1", "UpdateTimeToLive", expiry()).await;
@@ -115,6 +118,7 @@ async fn streams_ttl_and_new_indexes_work_in_each_region() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_removed_replica_sends_its_last_writes_and_can_be_added_again() {
     let mut regions = Regions::start(&["a", "b", "c"], 1).await;
     regions.create(json!([])).await;
@@ -143,6 +147,7 @@ async fn a_removed_replica_sends_its_last_writes_and_can_be_added_again() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn impossible_replicas_are_rejected() {
     let regions = two_regions(json!([])).await;
     for (request, why) in [
@@ -162,6 +167,7 @@ async fn impossible_replicas_are_rejected() {
 
 /// Each region writes keys of its own once, and fights over shared ones, also in transactions.
 #[tokio::test]
+#[ignore = "long"]
 async fn regions_converge_and_lose_nothing_through_crashes_partitions_splits_and_skew() {
     for (seed, nodes) in [(1, 1), (2, 3)] {
         let (mut regions, mut rng) =

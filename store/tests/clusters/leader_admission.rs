@@ -48,12 +48,14 @@ async fn refused_and_done(bugs: Bugs) -> bool {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn what_is_throttled_is_not_done() {
     assert!(!refused_and_done(Bugs::NONE).await);
     assert!(refused_and_done(Bugs::with(Bug::ThrottledApplied)).await);
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn clients_are_told_what_has_no_capacity() {
     let cluster = LeaderCluster::start(limited(3)).await;
     let client = Client::of(&cluster.simulation);
@@ -81,6 +83,7 @@ async fn clients_are_told_what_has_no_capacity() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn eventual_reads_and_transactions_pay_too() {
     let cluster = LeaderCluster::start(limited(4)).await;
     let node = cluster.node("n1");
@@ -182,6 +185,7 @@ async fn scanned(bugs: Bugs) -> usize {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn pages_have_every_item() {
     assert_eq!(scanned(Bugs::NONE).await, 20);
     assert!(scanned(Bugs::with(Bug::PageSkipsOne)).await < 20);

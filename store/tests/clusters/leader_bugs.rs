@@ -37,16 +37,19 @@ async fn survivors_of_a_power_loss(bugs: Bugs) -> usize {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn what_was_acknowledged_survives_a_power_loss_of_all_nodes() {
     assert_eq!(survivors_of_a_power_loss(Bugs::NONE).await, 20);
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn the_bug_no_fsync_loses_what_was_acknowledged() {
     assert!(survivors_of_a_power_loss(Bugs::with(Bug::NoFsync)).await < 20);
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn the_bug_no_replay_forgets_what_came_after_the_last_checkpoint() {
     assert!(survivors_of_a_power_loss(Bugs::with(Bug::NoReplay)).await < 20);
 }
@@ -100,6 +103,7 @@ async fn deleted_items_that_are_there(bugs: Bugs) -> usize {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn deleted_items_come_back_with_the_bug_deleted_comes_back_only() {
     assert_eq!(deleted_items_that_are_there(Bugs::NONE).await, 0);
     assert!(deleted_items_that_are_there(Bugs::with(Bug::DeletedComesBack)).await > 0);

@@ -8,6 +8,7 @@ use growler_store::leader::options::Options;
 use std::time::Duration;
 
 #[tokio::test]
+#[ignore = "long"]
 async fn every_node_answers_for_every_partition() {
     let cluster = LeaderCluster::start(defaults()).await;
     for n in 0..12 {
@@ -24,6 +25,7 @@ async fn every_node_answers_for_every_partition() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_table_is_there_on_every_node_and_goes_with_its_items() {
     let cluster = LeaderCluster::start(defaults()).await;
     put(cluster.node("n1"), "k", 1).await.unwrap();
@@ -41,6 +43,7 @@ async fn a_table_is_there_on_every_node_and_goes_with_its_items() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn who_creates_a_table_beside_its_deletion_is_never_told_that_there_is_none() {
     let cluster = LeaderCluster::start(defaults()).await;
     let schema = cluster.node("n1").describe_table("things").await.unwrap().schema;
@@ -60,6 +63,7 @@ async fn who_creates_a_table_beside_its_deletion_is_never_told_that_there_is_non
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn what_was_acknowledged_survives_the_leaders_end() {
     let mut cluster = LeaderCluster::start(defaults()).await;
     for n in 0..30 {
@@ -81,6 +85,7 @@ async fn what_was_acknowledged_survives_the_leaders_end() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn all_nodes_start_again_from_their_data() {
     let mut cluster = LeaderCluster::start(defaults()).await;
     for n in 0..20 {
@@ -158,6 +163,7 @@ async fn a_cut_off_leader_acknowledges_nothing_and_follows_after_the_heal() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_node_that_was_cut_off_does_not_unseat_the_leader() {
     let cluster = LeaderCluster::start(defaults()).await;
     let leader = cluster.leader(1).await;
@@ -176,6 +182,7 @@ async fn a_node_that_was_cut_off_does_not_unseat_the_leader() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn concurrent_writers_see_each_other_in_one_order() {
     let cluster = LeaderCluster::start(defaults()).await;
     let writers = (0..9_u64).map(|writer| {

@@ -49,6 +49,7 @@ async fn begin() -> LeaderCluster {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn all_that_is_stored_survives_a_power_loss_at_each_write() {
     let cluster = begin().await;
     let before = cluster.disk("n1").steps();

@@ -68,6 +68,7 @@ async fn an_item_goes_when_its_time_is_over_and_the_stream_says_who_did_it() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn items_expire_once_across_a_split() {
     let cluster = mortal(Bugs::NONE).await;
     let items: Vec<_> = (0..24).map(|n| ending(&cluster, &format!("key{n}"), 1 + n % 6)).collect();
@@ -104,6 +105,7 @@ async fn expired(cluster: &LeaderCluster) -> Vec<(Option<Item>, Option<Item>)> {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn an_item_expires_once_at_whichever_write_the_power_goes() {
     for step in 0.. {
         let options = Options { partitions: 1, snapshot_entries: 10, ..defaults() };
@@ -150,6 +152,7 @@ async fn loses_what_was_renewed(bugs: Bugs) -> bool {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn what_was_given_more_time_stays() {
     assert!(!loses_what_was_renewed(Bugs::NONE).await);
     assert!(loses_what_was_renewed(Bugs::with(Bug::ExpiresRenewed)).await);

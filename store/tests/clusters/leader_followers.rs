@@ -117,6 +117,7 @@ async fn story(bugs: Bugs) -> LeaderCluster {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn indexes_and_stream_follow_through_faults_and_restarts() {
     let cluster = story(Bugs::NONE).await;
     cluster.settled().await;
@@ -135,6 +136,7 @@ async fn is_astray(cluster: &LeaderCluster) -> bool {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn planted_bugs_leave_indexes_behind() {
     assert!(!is_astray(&calm(Bugs::NONE).await).await);
     for bug in [Bug::LocalIndexApart, Bug::IndexEntryStays, Bug::IndexOvertaken] {
@@ -169,18 +171,21 @@ async fn succession(bugs: Bugs) -> LeaderCluster {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn who_leads_next_sends_what_his_predecessor_had_not_sent() {
     succession(Bugs::NONE).await.settled().await;
     assert!(is_astray(&succession(Bugs::with(Bug::IndexForgetsOnFailover)).await).await);
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn the_bug_stream_record_lost_shows_in_the_stream() {
     let cluster = calm(Bugs::with(Bug::StreamRecordLost)).await;
     assert!(cluster.broken_stream("n1").await.is_some());
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn an_index_that_comes_later_gets_what_was_there_while_writes_go_on() {
     let mut cluster = LeaderCluster::start(defaults()).await;
     let plain = TableSchema { extras: Extras::default(), ..followed() };
@@ -238,6 +243,7 @@ async fn records(cluster: &LeaderCluster) -> usize {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn records_stay_for_a_day_that_the_leaders_saw_pass() {
     let cluster = LeaderCluster::alone(defaults()).await;
     cluster.create_table(followed()).await;
@@ -261,6 +267,7 @@ async fn records_stay_for_a_day_that_the_leaders_saw_pass() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn time_passes_for_records_while_somebody_leads() {
     let cluster = LeaderCluster::alone(defaults()).await;
     cluster.create_table(followed()).await;

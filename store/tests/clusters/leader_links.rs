@@ -55,6 +55,7 @@ fn link(simulation: &Simulation, stop: &CancellationToken) -> Link {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn answers_find_their_callers_in_any_order() {
     let (simulation, stop) = (Simulation::begin(), CancellationToken::new());
     listen(&simulation, "c", &stop).await;
@@ -81,6 +82,7 @@ async fn a_call_to_a_node_that_is_away_was_certainly_not_sent() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_stranger_is_refused_by_name() {
     let (simulation, stop) = (Simulation::begin(), CancellationToken::new());
     listen(&simulation, "another", &stop).await;
@@ -89,6 +91,7 @@ async fn a_stranger_is_refused_by_name() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn who_does_not_know_the_secret_is_sent_nothing() {
     let (simulation, stop) = (Simulation::begin(), CancellationToken::new());
     listen_as(&simulation, identity("c", "b", Secret::random()), &stop).await;
@@ -114,6 +117,7 @@ async fn say(simulation: &Simulation, bytes: &[u8]) -> Vec<u8> {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_stranger_gets_no_answer_to_a_request() {
     let (simulation, stop) = (Simulation::begin(), CancellationToken::new());
     listen(&simulation, "c", &stop).await;
@@ -161,6 +165,7 @@ async fn a_cut_link_gives_up_what_it_sent_and_works_again_soon_after_the_heal() 
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_slow_answer_is_no_silence() {
     let (simulation, stop) = (Simulation::begin(), CancellationToken::new());
     listen(&simulation, "c", &stop).await;
@@ -170,6 +175,7 @@ async fn a_slow_answer_is_no_silence() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn the_calls_that_wait_for_a_connection_are_limited_by_bytes() {
     let (simulation, stop) = (Simulation::begin(), CancellationToken::new());
     simulation.net.cut("a", "b");

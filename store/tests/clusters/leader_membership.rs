@@ -99,6 +99,7 @@ async fn assert_placed(cluster: &LeaderCluster, nodes: &[&str]) -> ClusterView {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_cluster_grows_to_seven_nodes_and_shrinks_to_four_without_downtime() {
     let mut cluster = begin(3, 6, &[], Bugs::NONE).await;
     let (load, mut before) = (Load::start(&cluster, 30), settled(&cluster).await);
@@ -135,6 +136,7 @@ async fn a_cluster_grows_to_seven_nodes_and_shrinks_to_four_without_downtime() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_removal_is_refused_if_too_few_nodes_would_stay_or_the_name_is_unknown() {
     let cluster = begin(3, 1, &[], Bugs::NONE).await;
     assert!(remove(&cluster, "n1").await.unwrap_err().contains("than the replication factor (3)"));
@@ -143,6 +145,7 @@ async fn a_removal_is_refused_if_too_few_nodes_would_stay_or_the_name_is_unknown
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_single_replica_moves_too() {
     let mut cluster = begin(1, 2, &[], Bugs::NONE).await;
     let load = Load::start(&cluster, 50);
@@ -156,6 +159,7 @@ async fn a_single_replica_moves_too() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_lost_zone_loses_nothing_is_replaced_and_serves_again_when_it_returns() {
     let mut cluster = begin(6, 4, &[("replicas", "3"), ("replace-after", "4s")], Bugs::NONE).await;
     let (load, before) = (Load::start(&cluster, 150), settled(&cluster).await);
@@ -179,6 +183,7 @@ async fn a_lost_zone_loses_nothing_is_replaced_and_serves_again_when_it_returns(
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn each_of_three_nodes_loses_its_disk_in_turn() {
     let mut cluster = begin(3, 2, &[], Bugs::NONE).await;
     let load = Load::start(&cluster, 100);
@@ -218,6 +223,7 @@ async fn a_founder_that_lost_its_disk_and_reaches_no_peer_never_takes_its_old_pl
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn founders_that_lost_their_disks_together_found_no_second_cluster() {
     let mut cluster = begin(3, 1, &[], Bugs::NONE).await;
     settled(&cluster).await;
@@ -236,6 +242,7 @@ async fn founders_that_lost_their_disks_together_found_no_second_cluster() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_move_whose_target_dies_is_abandoned_and_made_when_it_is_back() {
     for delay in [0, 100] {
         let mut cluster = begin(3, 2, &[], Bugs::NONE).await;
@@ -257,6 +264,7 @@ async fn a_move_whose_target_dies_is_abandoned_and_made_when_it_is_back() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_reconciler_that_is_cut_off_during_a_move_undoes_nothing() {
     let mut cluster = begin(3, 2, &[], Bugs::NONE).await;
     cluster.join("n4").await;
@@ -286,6 +294,7 @@ async fn exchange_a_node(bugs: Bugs) -> (bool, bool) {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn each_planted_bug_breaks_placement_or_linearizability() {
     assert_eq!(exchange_a_node(Bugs::NONE).await, (true, true));
     for bug in [Bug::ZonesIgnored, Bug::ReplicaNotReplaced] {

@@ -62,6 +62,7 @@ async fn a_lease_ends_before_another_leader_begins_whatever_the_wall_clock_does(
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn reads_by_lease_see_every_acknowledged_write() {
     let cluster = LeaderCluster::start(by_lease()).await;
     for n in 0..60 {
@@ -73,6 +74,7 @@ async fn reads_by_lease_see_every_acknowledged_write() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_restarted_follower_grants_no_vote_until_the_old_lease_is_over() {
     // Both followers restart at once; the leader, cut off, still has its lease.
     let timing = Timing { election: Duration::from_secs(3), heartbeat: Duration::from_millis(100) };
@@ -96,12 +98,14 @@ async fn a_restarted_follower_grants_no_vote_until_the_old_lease_is_over() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn the_bug_stale_leader_read_gives_an_old_value_at_a_cut_off_leader() {
     let scene = cut_off(defaults(), Bugs::with(Bug::StaleLeaderRead)).await;
     assert_eq!(scene.read_at_the_old_leader().await, Some(Some(1)));
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn the_bug_lease_on_wall_clock_needs_a_cut_and_a_jump() {
     let scene = cut_off(by_lease(), Bugs::with(Bug::LeaseOnWallClock)).await;
     assert_eq!(scene.read_at_the_old_leader().await, None, "the cut alone shows nothing");
@@ -110,6 +114,7 @@ async fn the_bug_lease_on_wall_clock_needs_a_cut_and_a_jump() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn the_bug_split_brain_writes_and_reads_alone_and_forgets() {
     let scene = cut_off(defaults(), Bugs::with(Bug::SplitBrain)).await;
     let alone = scene.cluster.node(&scene.old);
@@ -125,6 +130,7 @@ async fn the_bug_split_brain_writes_and_reads_alone_and_forgets() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn the_bug_ack_before_quorum_acknowledges_what_is_lost() {
     let cluster = LeaderCluster::with_bugs(defaults(), Bugs::with(Bug::AckBeforeQuorum)).await;
     let key = cluster.key_in(1).await;

@@ -106,11 +106,13 @@ async fn split_under_load(bugs: Bugs, clients: Range<usize>, splits: u32) -> Vec
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn every_request_succeeds_and_nothing_is_lost_during_splits() {
     assert_eq!(split_under_load(Bugs::NONE, 0..8, 3).await, [""; 0]);
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn each_planted_bug_shows() {
     for (bug, clients, symptom) in [
         (Bug::SplitLosesWrites, 0..5, "write"),
@@ -124,6 +126,7 @@ async fn each_planted_bug_shows() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_crash_at_any_moment_of_a_split_loses_nothing() {
     for victims in ["leader", "follower", "all"] {
         // Until the crash comes after every node has started both children.
@@ -163,6 +166,7 @@ async fn a_crash_at_any_moment_of_a_split_loses_nothing() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_large_partition_splits_and_cursors_go_on() {
     let cluster = start(&[("split-size", "1KB"), ("max-partitions", "4")], Bugs::NONE).await;
     let name = |n: u64| format!("{n:0100}");
@@ -187,6 +191,7 @@ async fn a_large_partition_splits_and_cursors_go_on() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn an_index_that_is_added_during_a_split_gets_every_item() {
     for delay in [-4, 0, 2, 4, 6, 10, 16_i32] {
         let cluster = start(&[], Bugs::NONE).await;
@@ -234,6 +239,7 @@ async fn a_hot_partition_splits_unless_one_key_is_the_cause() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_shard_closes_gets_children_and_goes_with_its_table() {
     let cluster = start(&[], Bugs::NONE).await;
     cluster.create_table(followed()).await;

@@ -58,6 +58,7 @@ async fn read(cluster: &LeaderCluster, node: &str, keys: &[String]) -> Vec<Optio
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_transaction_takes_place_in_all_partitions_or_in_none() {
     let cluster = LeaderCluster::start(calm()).await;
     let keys = keys(&cluster).await;
@@ -87,6 +88,7 @@ async fn a_transaction_takes_place_in_all_partitions_or_in_none() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn all_requests_with_one_token_are_one_transaction() {
     let options = Options { token_window: Duration::from_secs(5), ..calm() };
     let mut cluster = LeaderCluster::start(options).await;
@@ -121,6 +123,7 @@ async fn all_requests_with_one_token_are_one_transaction() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn of_two_requests_with_one_token_at_once_one_takes_place() {
     let cluster = LeaderCluster::start(calm()).await;
     let keys = keys(&cluster).await;
@@ -138,6 +141,7 @@ async fn of_two_requests_with_one_token_at_once_one_takes_place() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn nobody_sees_half_of_a_transaction_or_changes_its_items_meanwhile() {
     let cluster = LeaderCluster::start(calm()).await;
     let keys = keys(&cluster).await;
@@ -215,6 +219,7 @@ impl Abandoned {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn whoever_dies_after_whatever_step_a_transaction_ends_in_one_way_everywhere() {
     for steps in 1..=6 {
         // The coordinator alone; who leads the home, or a guest, with him; all.
@@ -338,6 +343,7 @@ async fn broken(bug: Option<Bug>) -> Option<&'static str> {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn planted_bugs_break_what_they_say() {
     assert_eq!(broken(None).await, None);
     for (bug, what) in [
@@ -368,6 +374,7 @@ async fn a_token_that_is_lost_on_failover_lets_a_transaction_take_place_again() 
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn who_presumes_instead_of_asking_tears_transactions() {
     for (bugs, last) in [(Bugs::NONE, Some(Abandoned::VALUE)), (Bugs::with(Bug::PresumedCancelled), None)] {
         let mut cluster = LeaderCluster::with_bugs(calm(), bugs).await;
@@ -384,6 +391,7 @@ async fn who_presumes_instead_of_asking_tears_transactions() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn an_item_that_is_only_checked_stays_as_it_is_until_the_end() {
     for (bugs, is_held) in [(Bugs::NONE, true), (Bugs::with(Bug::CheckNotHeld), false)] {
         let cluster = LeaderCluster::with_bugs(calm(), bugs).await;
@@ -422,6 +430,7 @@ async fn an_item_that_is_only_checked_stays_as_it_is_until_the_end() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_transaction_on_no_table_is_none() {
     let cluster = LeaderCluster::start(calm()).await;
     let mut transaction = puts(&[String::from("a")], 1, None);

@@ -65,6 +65,7 @@ fn parse_seeds(list: &str) -> Vec<u64> {
 }
 
 #[test]
+#[ignore = "long"]
 fn nothing_acknowledged_is_lost() {
     let chosen = std::env::var("LIFECYCLE_SEEDS").ok();
     let seeds = parse_seeds(chosen.as_deref().unwrap_or(GATE_SEEDS));

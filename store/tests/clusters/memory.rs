@@ -68,6 +68,7 @@ async fn await_last_write(simulation: &Simulation, node: &dyn Backend) {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn the_logs_of_all_partitions_share_a_limit_also_with_a_follower_down() {
     let mut cluster = LeaderCluster::start(defaults()).await;
     cluster.kill("n3");
@@ -100,6 +101,7 @@ async fn throttle(net: Arc<dyn Net>, clock: ManualClock) {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_slow_follower_does_not_retain_the_log_of_its_leader() {
     let (simulation, secret) = (Simulation::begin(), Secret::random());
     tokio::spawn(throttle(simulation.net.join("relay"), simulation.time.clone()));
@@ -137,6 +139,7 @@ async fn a_slow_follower_does_not_retain_the_log_of_its_leader() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn the_log_of_the_quorum_mode_is_limited_by_bytes() {
     let mut cluster = QuorumCluster::start(3, bare()).await;
     overwrite(&cluster.simulation, cluster.node("n1")).await;
@@ -194,6 +197,7 @@ async fn put_all(cluster: &LeaderCluster, items: impl Iterator<Item = Item>) {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_backlog_of_old_stream_records_is_collected_at_once() {
     let (cluster, mut schema) = (single().await, followed());
     (schema.extras.local, schema.extras.global) = (Vec::new(), Vec::new());
@@ -207,6 +211,7 @@ async fn a_backlog_of_old_stream_records_is_collected_at_once() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn expired_items_are_deleted_concurrently() {
     let (cluster, mut schema) = (single().await, followed());
     schema.extras = Extras::default();

@@ -92,6 +92,7 @@ async fn restores_apply_their_overrides() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn restores_reject_overrides_that_cannot_apply() {
     let (store, requests) = restorable().await;
     let global = |index: Value| json!({"GlobalSecondaryIndexOverride": [index]});
@@ -135,6 +136,7 @@ async fn contradictory_parameters_of_backups_are_rejected() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn the_arns_of_another_region_are_rejected() {
     let store = Regions::start(&["a", "b"], 1).await;
     store.create(json!([])).await;

@@ -48,6 +48,7 @@ fn two_with_one_context(bugs: Bugs) -> Vec<u64> {
 }
 
 #[test]
+#[ignore = "long"]
 fn plain_version_vectors_lose_one_of_two_writes_with_one_context() {
     assert_eq!(two_with_one_context(Bugs::NONE), [1, 2]);
     assert_eq!(two_with_one_context(Bugs::with(Bug::PlainVersionVectors)), [2]);
@@ -66,6 +67,7 @@ fn the_first_of_three_returns(bugs: Bugs) -> Vec<u64> {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_vector_that_is_pruned_early_takes_the_past_for_news() {
     assert_eq!(the_first_of_three_returns(Bugs::NONE), [3]);
     assert_eq!(the_first_of_three_returns(Bugs::with(Bug::VectorPrunedEarly)), [1, 3]);
@@ -82,6 +84,7 @@ fn two_that_meet(resolve: Resolve, bugs: Bugs) -> Vec<u64> {
 }
 
 #[test]
+#[ignore = "long"]
 fn siblings_that_collapse_leave_the_latest() {
     assert_eq!(two_that_meet(Resolve::Siblings, Bugs::NONE), [1, 2]);
     assert_eq!(two_that_meet(Resolve::Siblings, Bugs::with(Bug::SiblingsCollapsed)), [2]);
@@ -104,6 +107,7 @@ fn written_over_with_a_slow_clock(bugs: Bugs) -> Vec<u64> {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_coordinator_that_trusts_its_clock_loses_to_what_it_replaced() {
     assert_eq!(written_over_with_a_slow_clock(Bugs::NONE), [2]);
     assert_eq!(written_over_with_a_slow_clock(Bugs::with(Bug::TrustsItsClock)), [1]);
@@ -143,23 +147,27 @@ async fn fate_of_a_hint(bugs: Bugs) -> Fate {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_hint_is_kept_and_arrives() {
     assert_eq!(fate_of_a_hint(Bugs::NONE).await, Fate { kept: true, gone: true, arrived: true });
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_hint_that_is_dropped_was_acknowledged() {
     let dropped = Fate { kept: false, gone: true, arrived: false };
     assert_eq!(fate_of_a_hint(Bugs::with(Bug::HintDropped)).await, dropped);
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_hint_for_the_wrong_node_is_forgotten() {
     let astray = Fate { kept: true, gone: true, arrived: false };
     assert_eq!(fate_of_a_hint(Bugs::with(Bug::HintToWrongNode)).await, astray);
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_stand_in_that_never_hands_back_keeps_its_hints() {
     let stuck = Fate { kept: true, gone: false, arrived: false };
     assert_eq!(fate_of_a_hint(Bugs::with(Bug::NeverHandsBack)).await, stuck);
@@ -179,6 +187,7 @@ async fn value_after_a_late_repair(bugs: Bugs) -> Option<u64> {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_late_read_repair_undoes_a_write_with_the_bug_only() {
     assert_eq!(value_after_a_late_repair(Bugs::NONE).await, Some(2));
     assert_eq!(value_after_a_late_repair(Bugs::with(Bug::ReadRepairOverwrites)).await, Some(1));
@@ -205,6 +214,7 @@ async fn a_tombstone_goes_before_all_have_it(bugs: Bugs) -> bool {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_tombstone_is_collected_early_with_the_bug_only() {
     assert!(!a_tombstone_goes_before_all_have_it(Bugs::NONE).await);
     assert!(a_tombstone_goes_before_all_have_it(Bugs::with(Bug::TombstoneCollectedEarly)).await);
@@ -235,6 +245,7 @@ async fn places_that_are_never_compared(bugs: Bugs) -> Vec<usize> {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_range_of_the_trees_is_skipped_with_the_bug_only() {
     assert_eq!(places_that_are_never_compared(Bugs::NONE).await, [0_usize; 0]);
     let skipped = places_that_are_never_compared(Bugs::with(Bug::MerkleRangeSkipped)).await;
@@ -259,12 +270,14 @@ async fn written_alone(bugs: Bugs) -> Result<(), BackendError> {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn w_different_nodes_acknowledge_a_write() {
     let alone = written_alone(Bugs::NONE).await;
     assert!(matches!(alone, Err(BackendError::Unknown(_))), "{alone:?}");
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_node_that_is_counted_twice_acknowledges_alone() {
     assert_eq!(written_alone(Bugs::with(Bug::DuplicatesCounted)).await, Ok(()));
 }
@@ -304,6 +317,7 @@ async fn survivors_of_a_power_loss(bugs: Bugs) -> usize {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn the_bug_no_fsync_loses_what_w_nodes_acknowledged() {
     assert_eq!(survivors_of_a_power_loss(Bugs::NONE).await, 20);
     assert!(survivors_of_a_power_loss(Bugs::with(Bug::NoFsync)).await < 20);

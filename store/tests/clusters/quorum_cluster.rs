@@ -15,6 +15,7 @@ use growler_store::mutation::Action;
 use growler_store::quorum::options::{Options, Quorum};
 
 #[tokio::test]
+#[ignore = "long"]
 async fn every_node_answers_for_every_key() {
     // A sloppy quorum may write to stand-ins of a node that is only slow, and then read past them; a strict one
     // says that it cannot answer in time.
@@ -35,6 +36,7 @@ async fn every_node_answers_for_every_key() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_table_is_there_on_every_node_and_goes_with_its_items() {
     let mut cluster = QuorumCluster::start(5, bare()).await;
     put(cluster.node("n1"), "k", 1).await.unwrap();
@@ -59,6 +61,7 @@ async fn a_table_is_there_on_every_node_and_goes_with_its_items() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn writes_go_on_while_two_nodes_are_cut_off_and_their_share_is_handed_over() {
     let cluster = QuorumCluster::start(5, Options { hints: true, ..bare() }).await;
     let away = ["n4", "n5"];
@@ -85,6 +88,7 @@ async fn writes_go_on_while_two_nodes_are_cut_off_and_their_share_is_handed_over
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_write_that_meets_a_cut_that_nobody_has_noticed_yet_is_kept_by_a_stand_in() {
     let cluster = QuorumCluster::start(
         5,
@@ -100,6 +104,7 @@ async fn a_write_that_meets_a_cut_that_nobody_has_noticed_yet_is_kept_by_a_stand
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn anti_entropy_settles_what_no_read_and_no_hint_does() {
     let cluster =
         QuorumCluster::start(5, Options { anti_entropy: true, quorum: Quorum::Strict, ..bare() }).await;
@@ -119,6 +124,7 @@ async fn anti_entropy_settles_what_no_read_and_no_hint_does() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn anti_entropy_repairs_more_than_fits_a_frame() {
     let options = Options { anti_entropy: true, n: 2, w: 1, partitions: 2, ..bare() };
     let mut cluster = QuorumCluster::start(2, options).await;
@@ -137,6 +143,7 @@ async fn anti_entropy_repairs_more_than_fits_a_frame() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn nodes_that_all_lost_each_other_find_together_again() {
     let cluster = QuorumCluster::start(5, bare()).await;
     for name in &cluster.names {
@@ -176,6 +183,7 @@ async fn a_row_that_strayed_goes_home() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn tombstones_go_only_when_every_owner_has_them() {
     let options =
         Options { anti_entropy: true, hints: true, request_timeout: Duration::from_millis(600), ..bare() };
@@ -232,6 +240,7 @@ async fn a_strict_minority_refuses_and_keeps_nothing_and_a_sloppy_one_goes_on() 
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn what_was_acknowledged_survives_the_power_loss_of_all_nodes() {
     let mut cluster =
         QuorumCluster::start(5, Options { hints: true, quorum: Quorum::Strict, ..bare() }).await;

@@ -24,6 +24,7 @@ fn in_context(token: &str) -> Ask {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn who_did_not_see_a_write_stands_beside_it_until_somebody_saw_both() {
     let cluster = QuorumCluster::start(5, bare()).await;
     let nothing = in_context(&Context::default().token());
@@ -54,6 +55,7 @@ async fn who_did_not_see_a_write_stands_beside_it_until_somebody_saw_both() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn the_last_writer_wins_and_a_clock_that_jumps_back_does_not_undo_what_was_seen() {
     let cluster = QuorumCluster::start(5, Options { resolve: Resolve::Lww, ..bare() }).await;
     let key = cluster.key_owned_by(&["n1", "n2", "n3"]);
@@ -71,6 +73,7 @@ async fn the_last_writer_wins_and_a_clock_that_jumps_back_does_not_undo_what_was
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn conditions_and_updates_see_what_a_strong_read_sees() {
     let cluster = QuorumCluster::start(5, bare()).await;
     let key = cluster.key_owned_by(&["n1", "n2", "n3"]);
@@ -87,6 +90,7 @@ async fn conditions_and_updates_see_what_a_strong_read_sees() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_read_brings_an_owner_up_to_date_that_missed_a_write() {
     let cluster =
         QuorumCluster::start(5, Options { read_repair: true, quorum: Quorum::Strict, ..bare() }).await;
@@ -123,6 +127,7 @@ async fn a_node_answers_for_its_own_copy_alone_if_it_is_asked_to() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn quorums_of_a_request_must_be_possible() {
     let cluster = QuorumCluster::start(5, bare()).await;
     for ask in [
@@ -166,6 +171,7 @@ async fn change(cluster: &QuorumCluster, node: &str, hash: &str, sort: usize, pu
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn pages_show_every_live_item_once_though_nodes_differ() {
     let cluster = QuorumCluster::start(5, Options { quorum: Quorum::Strict, ..bare() }).await;
     cluster.create_table(sorted_schema()).await;
@@ -253,6 +259,7 @@ async fn a_deletion_of_what_the_coordinator_does_not_have_reaches_who_has_it() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn batches_filters_and_statements_are_answered_and_transactions_refused_by_name() {
     let cluster = QuorumCluster::start(5, Options { quorum: Quorum::Strict, ..bare() }).await;
     let ok = async |node: &str, operation: &str, body: Value| {

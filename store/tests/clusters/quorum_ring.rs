@@ -139,6 +139,7 @@ impl Clients {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn growing_to_seven_and_shrinking_to_four_under_faults_loses_nothing() {
     for quorum in [Quorum::Strict, Quorum::Sloppy] {
         let mut cluster = QuorumCluster::start(3, options(quorum)).await;
@@ -181,6 +182,7 @@ async fn growing_to_seven_and_shrinking_to_four_under_faults_loses_nothing() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn requests_succeed_during_a_join_and_a_leave() {
     for quorum in [Quorum::Strict, Quorum::Sloppy] {
         let mut cluster = QuorumCluster::start(4, options(quorum)).await;
@@ -199,6 +201,7 @@ async fn requests_succeed_during_a_join_and_a_leave() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn founders_keep_the_dealt_ring_and_a_join_moves_only_its_share() {
     let mut cluster = QuorumCluster::start(3, Options { partitions: 64, ..options(Quorum::Sloppy) }).await;
     let mut nodes = vec!["n1", "n2", "n3"];
@@ -228,6 +231,7 @@ async fn founders_keep_the_dealt_ring_and_a_join_moves_only_its_share() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_transfer_of_many_pages_survives_crashes_of_both_ends() {
     let options = Options { partitions: 4, n: 1, w: 1, ..options(Quorum::Strict) };
     let mut cluster = QuorumCluster::start(1, options).await;
@@ -245,6 +249,7 @@ async fn a_transfer_of_many_pages_survives_crashes_of_both_ends() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_node_that_lost_its_disk_is_refilled_and_reuses_no_version() {
     for is_noticed in [true, false] {
         let options = Options { anti_entropy: !is_noticed, ..options(Quorum::Sloppy) };
@@ -269,6 +274,7 @@ async fn a_node_that_lost_its_disk_is_refilled_and_reuses_no_version() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_node_that_stays_down_is_replaced_and_resurrects_nothing_when_it_returns() {
     for is_given_up in [false, true] {
         let mut cluster =
@@ -299,6 +305,7 @@ async fn a_node_that_stays_down_is_replaced_and_resurrects_nothing_when_it_retur
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_crashed_node_that_was_removed_for_good_neither_serves_nor_spreads_deleted_items() {
     let mut cluster =
         QuorumCluster::start(4, Options { anti_entropy: true, ..options(Quorum::Sloppy) }).await;
@@ -324,6 +331,7 @@ async fn a_crashed_node_that_was_removed_for_good_neither_serves_nor_spreads_del
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_minority_that_nodes_join_does_not_remove_the_majority() {
     let mut cluster =
         QuorumCluster::deployed(3, options(Quorum::Sloppy), replacing_after("2s"), Bugs::NONE).await;
@@ -344,6 +352,7 @@ async fn a_minority_that_nodes_join_does_not_remove_the_majority() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn of_two_halves_that_nodes_join_only_one_removes_the_other() {
     let mut cluster =
         QuorumCluster::deployed(4, options(Quorum::Sloppy), replacing_after("2s"), Bugs::NONE).await;
@@ -356,6 +365,7 @@ async fn of_two_halves_that_nodes_join_only_one_removes_the_other() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn two_nodes_that_are_cut_off_and_joined_become_one_cluster_again() {
     let options = Options { n: 2, ..options(Quorum::Sloppy) };
     let mut cluster = QuorumCluster::deployed(2, options, replacing_after("2s"), Bugs::NONE).await;
@@ -377,6 +387,7 @@ async fn two_nodes_that_are_cut_off_and_joined_become_one_cluster_again() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn the_first_of_two_nodes_is_replaced_when_it_is_removed_by_name() {
     let options = Options { n: 2, ..options(Quorum::Sloppy) };
     let mut cluster = QuorumCluster::deployed(2, options, replacing_after("2s"), Bugs::NONE).await;
@@ -407,6 +418,7 @@ async fn a_joining_node_denies_no_table_before_it_has_the_catalogue() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn writes_to_a_minority_with_a_stale_ring_survive_its_removal() {
     let cluster =
         QuorumCluster::deployed(5, options(Quorum::Sloppy), replacing_after("2s"), Bugs::NONE).await;
@@ -423,6 +435,7 @@ async fn writes_to_a_minority_with_a_stale_ring_survive_its_removal() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn replicas_are_in_different_zones_and_outlive_the_loss_of_one() {
     let mut deployment = Deployment::default();
     let zones = ["a", "a", "b", "b", "c", "c"];
@@ -454,6 +467,7 @@ async fn lost_by_a_leave(bugs: Bugs) -> usize {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn the_planted_bugs_lose_keys_in_a_move() {
     assert_eq!(lost_by_a_leave(Bugs::NONE).await, 0);
     for bug in [Bug::RangeDroppedEarly, Bug::LeavesBeforeHandoff] {

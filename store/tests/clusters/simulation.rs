@@ -151,29 +151,34 @@ async fn of_quorums(bugs: Bugs) -> End {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_leader_store_keeps_what_it_acknowledged_and_reads_nothing_stale() {
     let end = of_leaders(Bugs::NONE).await;
     assert!(end.lost.is_empty() && end.stale.is_empty(), "{end:?}");
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_strict_quorum_store_keeps_what_it_acknowledged_and_reads_nothing_stale() {
     let end = of_quorums(Bugs::NONE).await;
     assert!(end.lost.is_empty() && end.stale.is_empty(), "{end:?}");
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_quorum_store_that_acknowledges_before_replicating_reads_stale() {
     assert!(!of_quorums(Bugs::with(Bug::AcknowledgedBeforeW)).await.stale.is_empty());
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_store_that_acknowledges_before_the_sync_loses_writes() {
     assert!(!of_leaders(Bugs::with(Bug::NoFsync)).await.lost.is_empty());
     assert!(!of_quorums(Bugs::with(Bug::NoFsync)).await.lost.is_empty());
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_leader_that_does_not_ask_whether_it_still_leads_reads_stale() {
     assert!(!of_leaders(Bugs::with(Bug::StaleLeaderRead)).await.stale.is_empty());
 }

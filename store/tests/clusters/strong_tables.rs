@@ -20,6 +20,7 @@ async fn strong() -> Regions {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn two_regions_continue_and_the_third_catches_up_without_skipping_a_version() {
     let mut regions = strong().await;
     regions.put("c1", "x", 0).await;
@@ -86,6 +87,7 @@ async fn the_restrictions_hold_until_the_table_is_dissolved() {
 
 /// Increments return the new value, which orders them; reads must fit between.
 #[tokio::test]
+#[ignore = "long"]
 async fn a_counter_is_linearizable_through_crashes_partitions_and_splits() {
     for seed in 1..=3 {
         let (mut regions, mut rng) = (strong().await, ChaCha8Rng::seed_from_u64(seed));

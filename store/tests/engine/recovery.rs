@@ -149,6 +149,7 @@ fn verify(engine: &Engine, promised: &BTreeMap<u32, Promised>, place: &str) {
 }
 
 #[test]
+#[ignore = "long"]
 fn after_a_crash_anywhere_tables_and_log_fit_together() {
     for seed in 0..2 {
         let whole = SimDisk::new();

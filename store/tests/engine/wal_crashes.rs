@@ -207,6 +207,7 @@ fn is_allowed(life: &Life, found: &Model) -> bool {
 }
 
 #[test]
+#[ignore = "long"]
 fn no_crash_loses_or_invents_anything() {
     let mut cuts = 0;
     for seed in 0..12 {
@@ -260,6 +261,7 @@ fn the_planted_bug_no_fsync_loses_what_was_acknowledged_and_nothing_else_breaks(
 
 /// Every byte of a log that was closed in peace, one after the other, is flipped.
 #[test]
+#[ignore = "long"]
 fn damage_is_told_from_a_torn_tail() {
     let segment_bytes = 1500;
     let options = WalOptions { segment_bytes, ..options() };

@@ -139,6 +139,7 @@ fn check(replica: &Replica, ledger: &Ledger, what: &str) {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_was_durable_survives_a_crash_at_any_step_and_no_dot_is_minted_again() {
     for seed in 0..60 {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);

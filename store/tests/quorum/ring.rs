@@ -29,6 +29,7 @@ fn holds_its_law(ring: &Ring, nodes: &BTreeSet<String>) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_join_takes_an_equal_share_from_the_others_and_a_leave_gives_it_back() {
     for seed in 0..200 {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);

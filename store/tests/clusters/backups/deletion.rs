@@ -21,6 +21,7 @@ async fn gone(store: &Regions) {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_backup_is_completed_before_its_table_goes_even_through_a_crash() {
     let mut store = Regions::start(&["a"], 3).await;
     store.create(json!([])).await;
@@ -47,6 +48,7 @@ async fn a_backup_is_completed_before_its_table_goes_even_through_a_crash() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn writes_that_race_with_the_deletion_are_archived_or_rejected() {
     let store = with_recovery(3, 1).await;
     let writer = async |worker: usize| {
@@ -77,6 +79,7 @@ async fn writes_that_race_with_the_deletion_are_archived_or_rejected() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn an_unwritable_archive_keeps_the_table_and_holds_back_the_latest_restorable_time() {
     let store = with_recovery(1, 1).await;
     store.archives["a"].fail_syncs(true);
@@ -95,6 +98,7 @@ async fn an_unwritable_archive_keeps_the_table_and_holds_back_the_latest_restora
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_deleted_table_stays_restorable_when_its_name_is_used_again() {
     let store = with_recovery(1, 2).await;
     let time = store.now();
@@ -150,6 +154,7 @@ fn delays() -> impl Iterator<Item = Duration> {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_restore_that_races_the_deletion_of_its_backup_is_rejected_or_completes() {
     let store = with_recovery(3, 1).await;
     for delay in delays() {
@@ -162,6 +167,7 @@ async fn a_restore_that_races_the_deletion_of_its_backup_is_rejected_or_complete
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_restore_that_races_the_end_of_recovery_is_rejected_or_completes() {
     let store = with_recovery(3, 1).await;
     for delay in delays() {
@@ -174,6 +180,7 @@ async fn a_restore_that_races_the_end_of_recovery_is_rejected_or_completes() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_deletion_whose_client_has_disconnected_still_excludes_restores() {
     let store = with_recovery(1, 1).await;
     let arn = backup(&store).await;

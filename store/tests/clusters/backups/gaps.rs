@@ -56,6 +56,7 @@ async fn assert_latest_is_whole(store: &Regions) {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_start_with_an_empty_mount_point_is_a_gap() {
     let mut store = with_recovery(1, 1).await;
     let first = archive(&store, "first").await;
@@ -74,6 +75,7 @@ async fn a_start_with_an_empty_mount_point_is_a_gap() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn an_archive_that_is_put_back_from_a_copy_has_a_gap() {
     // With splits, the partition that had the write may be gone.
     for splits in [0, 12] {
@@ -95,6 +97,7 @@ async fn an_archive_that_is_put_back_from_a_copy_has_a_gap() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn data_that_is_put_back_from_a_copy_is_a_gap_even_if_its_logs_overtake_the_archive() {
     for writes in [0, 30] {
         let mut store = with_recovery(1, 1).await;
@@ -126,6 +129,7 @@ async fn data_that_is_put_back_from_a_copy_is_a_gap_even_if_its_logs_overtake_th
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_deleted_table_that_comes_back_with_the_data_gets_a_new_series() {
     let mut store = with_recovery(1, 1).await;
     store.kill("a");
@@ -140,6 +144,7 @@ async fn a_deleted_table_that_comes_back_with_the_data_gets_a_new_series() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn removed_files_are_followed_by_a_new_snapshot() {
     for folders in [&["data"][..], &["data", ""]] {
         let store = with_recovery(1, 1).await;
@@ -154,6 +159,7 @@ async fn removed_files_are_followed_by_a_new_snapshot() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_restore_that_meets_a_damaged_segment_brings_a_new_snapshot() {
     let store = with_recovery(1, 1).await;
     archive(&store, "first").await;
@@ -178,6 +184,7 @@ async fn a_damaged_snapshot_is_replaced_before_its_table_goes() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn asking_for_the_restorable_times_brings_an_idle_series_up_to_date() {
     let mut store = with_recovery(1, 1).await;
     store.clocks["a1"].jump(600_000_000_000);

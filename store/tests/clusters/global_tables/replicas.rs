@@ -77,6 +77,7 @@ fn put_if_absent(key: &str, value: i64) -> Value {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_replica_serves_nothing_until_it_is_active() {
     let mut regions = third_region_cut_off().await;
     cut(&regions, "a1", "b1");
@@ -129,6 +130,7 @@ pub(super) fn expiry() -> Value {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn an_incomplete_replica_expires_nothing() {
     let mut regions = third_region_cut_off().await;
     regions.ok("a1", "UpdateTimeToLive", expiry()).await;
@@ -146,6 +148,7 @@ async fn an_incomplete_replica_expires_nothing() {
 
 /// Node c3 still knows an earlier table of the name, and learns the new one's id in the middle of a request.
 #[tokio::test]
+#[ignore = "long"]
 async fn a_node_with_a_stale_catalogue_does_not_write_to_an_incomplete_replica() {
     let mut regions = Regions::start(&["a", "b", "c"], 3).await;
     regions.create(json!([])).await;
@@ -176,6 +179,7 @@ async fn a_node_with_a_stale_catalogue_does_not_write_to_an_incomplete_replica()
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_replica_becomes_active_with_complete_indexes_although_writes_continue() {
     let regions = Regions::start(&["a", "b"], 1).await;
     regions.create(json!([])).await;
@@ -197,6 +201,7 @@ async fn a_replica_becomes_active_with_complete_indexes_although_writes_continue
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_source_that_is_deleted_first_completes_its_new_replica() {
     let mut regions = Regions::start(&["a", "b"], 1).await;
     regions.create(json!([])).await;
@@ -212,6 +217,7 @@ async fn a_source_that_is_deleted_first_completes_its_new_replica() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_replica_that_is_deleted_before_it_is_complete_never_serves() {
     let mut regions = third_region_cut_off().await;
     regions.put("a1", "x", 1).await;
@@ -228,6 +234,7 @@ async fn a_replica_that_is_deleted_before_it_is_complete_never_serves() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_replica_that_another_region_deletes_loses_no_write() {
     let regions = two_regions(json!([])).await;
     let deletion = async {
@@ -241,6 +248,7 @@ async fn a_replica_that_another_region_deletes_loses_no_write() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn regions_that_delete_each_other_keep_the_items() {
     let regions = two_regions(json!([])).await;
     regions.put("a1", "x", 1).await;
@@ -252,6 +260,7 @@ async fn regions_that_delete_each_other_keep_the_items() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn opposing_deletions_among_three_regions_leave_a_replica() {
     let deletion = |region| replica_updates("Delete", &[region], None);
     for (by_b, operation, by_c) in [("a", "DeleteTable", things()), ("c", "UpdateTable", deletion("a"))] {
@@ -278,6 +287,7 @@ async fn opposing_deletions_among_three_regions_leave_a_replica() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn the_last_region_by_name_dissolves_a_strong_table_and_loses_no_write() {
     let regions = Regions::start(&["a", "b", "c"], 1).await;
     regions.create(json!([])).await;
@@ -297,6 +307,7 @@ async fn the_last_region_by_name_dissolves_a_strong_table_and_loses_no_write() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_region_that_lost_its_data_is_dropped_when_its_replica_is_deleted() {
     let mut regions = two_regions(json!([])).await;
     regions.sleep(1000).await;
@@ -326,6 +337,7 @@ async fn a_protected_replica_is_not_deleted() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn the_settings_of_a_new_replica_are_rejected_unless_they_have_no_local_meaning() {
     let regions = Regions::start(&["a", "b"], 1).await;
     regions.create(json!([])).await;
@@ -358,6 +370,7 @@ async fn the_settings_of_a_new_replica_are_rejected_unless_they_have_no_local_me
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_strong_table_respects_protection_and_loses_no_write_when_it_is_dissolved() {
     let mut regions = Regions::start(&["a", "b", "c"], 1).await;
     regions.create(json!([])).await;

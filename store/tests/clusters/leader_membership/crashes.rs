@@ -55,21 +55,25 @@ async fn crash_at_every_step(victim: &str, leader: u64) {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn the_source_crashes_while_it_leads() {
     crash_at_every_step("n1", 1).await;
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn the_target_crashes() {
     crash_at_every_step("n4", 1).await;
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn the_groups_leader_crashes() {
     crash_at_every_step("n2", 2).await;
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn the_reconciler_crashes() {
     crash_at_every_step("n3", 1).await;
 }

@@ -64,6 +64,7 @@ fn in_use() -> Result<u128, BackendError> {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_node_that_missed_a_table_does_not_create_it_again() {
     for is_clock_slow in [false, true] {
         let cluster = start(5).await;
@@ -76,6 +77,7 @@ async fn a_node_that_missed_a_table_does_not_create_it_again() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_minority_neither_creates_nor_deletes_even_if_nodes_join_it() {
     let mut cluster = start(3).await;
     cluster.part(&["n1", "n2"], &["n3"]);
@@ -94,6 +96,7 @@ async fn a_minority_neither_creates_nor_deletes_even_if_nodes_join_it() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn one_of_several_concurrent_creations_succeeds() {
     for is_bridged in [false, true] {
         let cluster = start(5).await;
@@ -116,6 +119,7 @@ async fn one_of_several_concurrent_creations_succeeds() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_creation_that_is_cut_short_at_any_time_leaves_one_table() {
     for delay in (0..40).map(|step| Duration::from_micros(step * 400)) {
         let cluster = start(3).await;
@@ -138,6 +142,7 @@ async fn a_creation_that_is_cut_short_at_any_time_leaves_one_table() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_table_follows_its_deleted_predecessor_whatever_the_clocks_say() {
     let cluster = start(5).await;
     cluster.isolate(&["n5"]);
@@ -149,6 +154,7 @@ async fn a_table_follows_its_deleted_predecessor_whatever_the_clocks_say() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_stale_node_deletes_the_current_table() {
     let cluster = start(5).await;
     create(&cluster, "n1").await.unwrap();
@@ -164,6 +170,7 @@ async fn a_stale_node_deletes_the_current_table() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn replicas_do_not_acknowledge_writes_to_a_deleted_table() {
     for restarts in [false, true] {
         let options = Options { quorum: Quorum::Strict, suspect_for: SECOND * 600, ..bare() };
@@ -184,6 +191,7 @@ async fn replicas_do_not_acknowledge_writes_to_a_deleted_table() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_node_with_an_old_ring_gets_no_votes() {
     let mut cluster = start(5).await;
     cluster.isolate(&["n4", "n5"]);
@@ -209,6 +217,7 @@ async fn a_node_with_an_old_ring_gets_no_votes() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_founder_that_lost_its_disk_unnoticed_votes_only_once_it_has_caught_up() {
     let mut cluster = start(3).await;
     cluster.sleep(SECOND * 2).await;
@@ -249,6 +258,7 @@ async fn a_founder_that_lost_its_disk_also_needs_the_votes_of_nodes_that_joined(
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn two_founders_that_lost_their_disks_do_not_outvote_the_third() {
     let mut cluster = start(3).await;
     let id = create_and_write(&cluster, "n1").await;
@@ -278,6 +288,7 @@ async fn two_founders_that_lost_their_disks_do_not_outvote_the_third() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_write_that_a_deletion_overtakes_leaves_no_row() {
     let cluster = QuorumCluster::start(3, bare()).await;
     let replica = cluster.member("n1").replica();
@@ -296,6 +307,7 @@ async fn open_data(cluster: &mut QuorumCluster, node: &str) -> Engine {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn leftover_rows_of_a_deleted_table_do_not_block_a_move() {
     let mut cluster = QuorumCluster::start(3, bare()).await;
     let table = cluster.member("n1").replica().tables(|tables| tables.live("things").unwrap().id);
