@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Record the compatibility fixtures of a release, using that release's binary.
 
-    tools/releases/fixtures.py COMMIT BINARY [interface] [runs] [data] [archive] [app]
+    tools/releases/fixtures.py COMMIT BINARY [interface] [runs] [data] [archive] [app] [baselines] [plans] [journal]
 
 Writes harness/tests/releases/fixtures/COMMIT/, which `cargo test --test harness releases::` reads. Needs tar and zstd.
 """
@@ -17,10 +17,12 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
+from baselines import record_baselines
+from faults import record_journal, record_plans
+from recording import APP_OPTIONS, APPLICATION, ROOT, TESTS, expect, growler, keep_latest
 from store_archive import record_archive
 from store_data import record_data
 
-TESTS = Path(__file__).resolve().parents[2] / "harness/tests"
 FIXTURES = TESTS / "releases/fixtures"
 LISTS = ["workloads", "faults", "recipes", "models", "promises", "anomalies", "bugs", "settings", "formats", "deviations"]
 SMALL = {
@@ -69,7 +71,7 @@ RUNS: list[tuple[str, str | None, dict[str, str]]] = [
     ("global-table", "regions-break-ties-differently", {}),
     ("restore", "restore-skips-index", {"--time": "6s", "--rate": "30"}),
     ("api", None, {}),
-    ("api", "filter-before-limit", {"--rate": "400", "--time": "3s"}),
+    ("api", "update-reads-own-writes", {"--rate": "400", "--time": "3s"}),
     ("api-concurrent", None, {}),
     ("api-concurrent", "nested-update-not-atomic", CONTENDED),
 ]
@@ -81,12 +83,6 @@ EXTERNAL_RUNS = {
     "mutex": "repeats-token",
     "unique-ids": "repeats-id",
 }
-
-
-def growler(binary: Path, *arguments: str, cwd: Path | None = None) -> subprocess.CompletedProcess[str]:
-    """Run the binary under the name `growler`, so that its path is recorded nowhere."""
-    command = ["growler", *arguments]
-    return subprocess.run(command, executable=binary, cwd=cwd, capture_output=True, text=True, check=False)
 
 
 def commands(binary: Path, command: str = "") -> dict[str, list[str]]:
@@ -127,9 +123,7 @@ def record_run(binary: Path, options: dict[str, str], target: Path, *more: str) 
             output = growler(binary, "test", "--seed", str(seed), *arguments, *more, cwd=Path(work))
             print(f"{target.name}, seed {seed}: exit code {output.returncode}", flush=True)
             if output.returncode == wanted:
-                # The report is large and the tests rebuild it; node logs hold local paths.
-                skip = shutil.ignore_patterns("index.html", "nodes")
-                shutil.copytree(Path(work, "runs/latest"), target, ignore=skip)
+                keep_latest(Path(work), target)
                 (target / "check.json").write_text(growler(binary, "check", ".", "--json", cwd=target).stdout)
                 return
     sys.exit(f"{target.name}: expected exit code {wanted}\n{output.stdout}{output.stderr}")
@@ -167,14 +161,28 @@ def record_external_runs(binary: Path, out: Path) -> None:
 def record_app(binary: Path, out: Path) -> None:
     """Record `results/` with one finding of `growler app`, beside the program that it tested."""
     shutil.copy(TESTS / "runs/applications/programs.py", out)
-    # A traceback would hold local paths.
-    command = ["sh", "-c", "python3 programs.py create && python3 programs.py insert 2>/dev/null"]
-    options = ["--seed", "1", "--deviations", "ambiguous-write", "--timeout", "5m"]
-    output = growler(binary, "app", *options, "--", *command, cwd=out)
-    if output.returncode != 1:
-        sys.exit(f"app: expected exit code 1\n{output.stdout}{output.stderr}")
-    shutil.copytree(out / "runs/latest", out / "results", ignore=shutil.ignore_patterns("index.html", "nodes"))
-    shutil.rmtree(out / "runs")
+    expect(1, binary, out, f"app {APP_OPTIONS} --", *APPLICATION)
+    keep_latest(out, out / "results")
+
+
+def reject_local_paths(binary: Path, directory: Path) -> None:
+    """Give up if a recorded file names a directory of this machine."""
+    paths = [str(binary), f"{ROOT}/", f"{Path.home()}/", f"{tempfile.gettempdir()}/"]
+    for file in filter(Path.is_file, directory.rglob("*")):
+        content = subprocess.check_output(["zstd", "-dc", file]) if file.suffix == ".zst" else file.read_bytes()
+        if found := re.search("|".join(f"{re.escape(path)}.{{0,80}}" for path in paths).encode(), content):
+            sys.exit(f"{file.relative_to(directory)} holds a local path: {found[0]!r}")
+
+
+RECORDERS = {
+    "runs": record_runs,
+    "data": record_data,
+    "archive": record_archive,
+    "app": record_app,
+    "baselines": record_baselines,
+    "plans": record_plans,
+    "journal": record_journal,
+}
 
 
 def main() -> None:
@@ -182,11 +190,10 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("commit")
     parser.add_argument("binary", type=Path)
-    parser.add_argument("parts", nargs="*", default=["interface", "runs", "data", "archive", "app"])
+    parser.add_argument("parts", nargs="*", default=["interface", *RECORDERS])
     arguments = parser.parse_args()
     binary, out = arguments.binary.resolve(), FIXTURES / arguments.commit
-    recorders = {"runs": record_runs, "data": record_data, "archive": record_archive, "app": record_app}
-    if unknown := set(arguments.parts) - {"interface", *recorders}:
+    if unknown := set(arguments.parts) - {"interface", *RECORDERS}:
         parser.error(f"unknown part: {', '.join(unknown)}")
     out.mkdir(parents=True, exist_ok=True)
     for part in arguments.parts:
@@ -196,10 +203,13 @@ def main() -> None:
             continue
         if part == "archive" and "--archive=" not in commands(binary, "store")["store"]:
             continue
+        if part == "baselines" and "--baseline=" not in commands(binary, "test")["test"]:
+            continue
         if part == "app" and "app" not in commands(binary):
             continue
         with tempfile.TemporaryDirectory() as work:
-            recorders[part](binary, Path(work))
+            RECORDERS[part](binary, Path(work))
+            reject_local_paths(binary, Path(work))
             tar = ["tar", "--sort=name", "--owner=0", "--group=0", "--numeric-owner", "--mtime=@0", "-I", "zstd -19"]
             subprocess.run([*tar, "-cf", out / f"{part}.tar.zst", "-C", work, "."], check=True)
 

@@ -1,0 +1,55 @@
+"""Record the baselines of a release, with the commands that pass only because of them."""
+
+import json
+import shutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from recording import APP_OPTIONS, APPLICATION, FLOORS, TESTS, expect, keep_latest
+from store_data import running
+
+# These strike every time.
+BUGS = ["--bug=update-reads-own-writes", "--bug=parentheses-ignored"]
+LIMITS = f"--time 5m --timeout 30s {FLOORS}"
+UPDATE = "--baseline baseline.json --baseline-update"
+
+
+def record_crash(binary: Path, out: Path, port: int) -> None:
+    """Update crashes.json against a server that goes away, which adds suspects to a user's `skip`."""
+    skip = ["comparison/{ge,le}/empty-S/put/expression"]
+    (out / "crashes.json").write_text(json.dumps({"workloads": {"api": {"skip": skip}}}))
+
+    command = [sys.executable, str(TESTS / "support/crashing_relay.py"), str(port)]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as relay:
+        try:
+            assert relay.stdout
+            test = f"test --endpoint http://127.0.0.1:{int(relay.stdout.readline())} --workload api --time 10s --recovery 1s {FLOORS}"
+            expect(4, binary, out, f"{test} --baseline crashes.json --baseline-update")
+        finally:
+            relay.kill()
+
+
+def record_baselines(binary: Path, out: Path) -> None:
+    """Record baseline.json, crashes.json, a gated `run/`, an `audit/`, and commands.json, which says how to use them."""
+    with tempfile.TemporaryDirectory() as data, running(binary, Path(data), *BUGS) as store:
+        record_crash(binary, out, store.port)
+
+        target = f"--endpoint http://127.0.0.1:{store.port} {LIMITS} --max-requests 1200"
+        expect(0, binary, out, f"test {target} --workload api {UPDATE}")
+        expect(0, binary, out, f"test {target} --workload scan {UPDATE}")
+        expect(1, binary, out, f"audit {target} --only api")
+        keep_latest(out, out / "audit")
+
+    shutil.copy(TESTS / "runs/applications/programs.py", out)
+    expect(0, binary, out, f"app {APP_OPTIONS} {UPDATE} --", *APPLICATION)
+
+    # With one client, both runs find the same anomalies.
+    test = f"test --workload cas-register --bug condition-ignored --nodes 1 --faults none --concurrency 1 {LIMITS} --max-requests 200"
+    expect(0, binary, out, f"{test} {UPDATE}")
+    expect(0, binary, out, f"{test} --baseline baseline.json")
+    keep_latest(out, out / "run")
+
+    app = [*APP_OPTIONS.split(), "--baseline", "baseline.json", "--", *APPLICATION]
+    (out / "commands.json").write_text(json.dumps({"store": ["--nodes=1", *BUGS], "app": app}))
