@@ -4,10 +4,13 @@
 
 mod application;
 mod archive;
+mod baselines;
 mod data;
 mod deprecated;
+mod faults;
 mod interface;
 mod migration;
 mod node;
 mod runs;
 mod sentences;
+mod user_files;

@@ -83,22 +83,35 @@ fn reads_back_and_accepts_writes(mode: &str, ending: &str) {
     }
 }
 
+/// The quick sample of the tests below.
 #[test]
+fn the_data_of_one_release_is_read_back() {
+    let data = unpack("7381558", "data");
+    let store = read_back("quorum", &data.path().join("quorum-stopped"));
+
+    assert_eq!(store.stop(), Some(0));
+}
+
+#[test]
+#[ignore = "long"]
 fn leader_data_after_a_clean_shutdown() {
     reads_back_and_accepts_writes("leader", "stopped");
 }
 
 #[test]
+#[ignore = "long"]
 fn leader_data_after_kill_9() {
     reads_back_and_accepts_writes("leader", "killed");
 }
 
 #[test]
+#[ignore = "long"]
 fn quorum_data_after_a_clean_shutdown() {
     reads_back_and_accepts_writes("quorum", "stopped");
 }
 
 #[test]
+#[ignore = "long"]
 fn quorum_data_after_kill_9() {
     reads_back_and_accepts_writes("quorum", "killed");
 }

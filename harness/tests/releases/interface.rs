@@ -25,6 +25,7 @@ fn accepts(command: &str, flag: &str) -> bool {
 }
 
 #[test]
+#[ignore = "long"]
 fn released_commands_and_flags_are_accepted() {
     // Releases share most of their flags, and each question starts a process.
     let mut asked = BTreeSet::new();

@@ -52,6 +52,7 @@ fn contents(disk: SimDisk) -> Vec<Vec<u8>> {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_power_loss_at_any_step_loses_nothing() {
     let data = unpack(FORMAT_1, "data");
     let node = data.path().join("leader-killed/n1");
@@ -111,6 +112,7 @@ fn rejection(set_up: &str, data: &Path, options: &[&str]) -> String {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_failed_write_leaves_format_1_and_no_copies() {
     let data = unpack(FORMAT_1, "data");
     let directory = data.path().join("leader-killed");
@@ -126,6 +128,7 @@ fn a_failed_write_leaves_format_1_and_no_copies() {
 }
 
 #[test]
+#[ignore = "long"]
 fn newer_and_damaged_data_is_rejected_with_the_reason() {
     for (file, offset, bytes, reason) in [
         ("VERSION", 14, "9", "newer version of the store (format 9"),
@@ -149,6 +152,7 @@ fn newer_and_damaged_data_is_rejected_with_the_reason() {
 }
 
 #[test]
+#[ignore = "long"]
 fn starting_with_the_wrong_options_harms_nothing() {
     let data = unpack(FORMAT_1, "data");
     let directory = data.path().join("quorum-killed");

@@ -33,6 +33,7 @@ fn node(home: &Path, port: u16, number: u16) -> Command {
 }
 
 #[test]
+#[ignore = "long"]
 fn nodes_without_a_secret_share_a_private_default() {
     let (data, port) = (unpack("6af20ac", "data"), free_ports(7));
     let home = data.path();

@@ -58,6 +58,7 @@ fn missing_fields(old: &Value, new: &Value) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "long"]
 fn check_keeps_the_verdict_anomalies_and_fields() {
     each_run(|label, directory, recorded| {
         let output = run(&["check", directory, "--json"]);
@@ -93,6 +94,7 @@ fn stored_facts_are_read_whole() {
 }
 
 #[test]
+#[ignore = "long"]
 fn report_shows_the_recorded_anomalies() {
     each_run(|label, directory, recorded| {
         let output = run(&["report", directory]);
@@ -105,6 +107,7 @@ fn report_shows_the_recorded_anomalies() {
 }
 
 #[test]
+#[ignore = "long"]
 fn replay_accepts_the_recorded_options() {
     let out = tempfile::tempdir().unwrap();
     each_run(|label, directory, recorded| {

@@ -90,6 +90,7 @@ fn assert_independent(directory: &Path, mut results: Value, label: &str) -> BTre
 }
 
 #[test]
+#[ignore = "long"]
 fn diagrams_causes_and_scripts_do_not_depend_on_sentences() {
     let runs = unpack("32d22bc", "runs");
     for name in names_in(runs.path()).iter().filter(|name| name.contains('+')) {

@@ -22,11 +22,18 @@ pub fn releases() -> Vec<String> {
     names_in(Path::new(FIXTURES))
 }
 
+/// The releases that have this file among their fixtures. There must be one.
+pub fn releases_with(file: &str) -> Vec<String> {
+    let found = Vec::from_iter(releases().into_iter().filter(|release| path(release, file).exists()));
+    assert!(!found.is_empty(), "no release has {file}");
+    found
+}
+
 pub fn path(release: &str, file: &str) -> PathBuf {
     Path::new(FIXTURES).join(release).join(file)
 }
 
-/// A private copy of a release's `runs`, `data`, `archive` or `app`.
+/// A private copy of one part of a release's fixtures, such as `runs`.
 pub fn unpack(release: &str, part: &str) -> TempDir {
     let directory = tempfile::tempdir().unwrap();
     unpack_into(directory.path(), release, part, ".");

@@ -1,0 +1,117 @@
+//! Baselines of each release: what they recorded is still known, so the gates that use them stay green.
+
+use std::path::Path;
+
+use growler_results::internal::{BaselineFile, Record};
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use crate::support::fixture::{releases_with, unpack};
+use crate::support::store::Store;
+use crate::support::{TestRun, code, growler, json};
+
+fn projects() -> impl Iterator<Item = TempDir> {
+    releases_with("baselines.tar.zst").into_iter().map(|release| unpack(&release, "baselines"))
+}
+
+fn words(array: &Value) -> Vec<&str> {
+    array.as_array().unwrap().iter().map(|word| word.as_str().unwrap()).collect()
+}
+
+/// Runs a command that must pass, and returns what it prints with `--json`.
+fn passes(project: &Path, command: &str, arguments: &[&str]) -> Value {
+    let output = growler(&[command, "--json"]).args(arguments).current_dir(project).output().unwrap();
+    assert_eq!(code(output.status), 0, "{command} {arguments:?}: {output:?}");
+
+    serde_json::from_slice(&output.stdout).unwrap()
+}
+
+/// The store with the bugs that the baselines record.
+fn defective_store(project: &Path) -> Store {
+    Store::start(&words(&json(&project.join("commands.json"))["store"]))
+}
+
+/// A gate also passes if it ignores the recorded cases, so this counts them.
+fn assert_all_known(changes: &Value, stored: &Value) {
+    let record: Record = serde_json::from_value(stored.clone()).unwrap();
+
+    assert!(!record.failures.is_empty());
+    assert_eq!(changes["known_cases"], record.failures.len(), "{changes:#}");
+    assert_eq!(changes["retired"], 0, "{changes:#}");
+}
+
+/// Unknown fields are ignored, so only a comparison shows their loss.
+#[test]
+fn baselines_are_read_whole() {
+    let files =
+        [("baseline.json", "workloads"), ("crashes.json", "workloads"), ("audit/audit.json", "baseline")];
+
+    for project in projects() {
+        for (name, field) in files {
+            let file = project.path().join(name);
+            let stored = json(&file);
+            let read = json!(BaselineFile::read(&file).unwrap().unwrap());
+
+            assert_eq!(read["workloads"], stored[field], "{name}");
+            assert_eq!(read["app"], stored["app"], "{name}");
+        }
+    }
+}
+
+#[test]
+fn a_stored_run_passes_by_its_own_copy_of_the_baseline() {
+    for project in projects() {
+        std::fs::remove_file(project.path().join("baseline.json")).unwrap();
+
+        let results = passes(project.path(), "check", &["run"]);
+
+        assert_eq!(results["valid"], false);
+        assert!(!words(&results["baseline"]["known"]).is_empty());
+    }
+}
+
+#[test]
+#[ignore = "long"]
+fn a_test_knows_every_recorded_failure() {
+    for project in projects() {
+        let here = project.path();
+        let store = defective_store(here);
+        let test = TestRun::new("runs").endpoint(store.url()).unthrottled();
+        let test = test.options("--workload api --baseline baseline.json --time 1s --timeout 30s");
+
+        let results = passes(here, "test", &test.arguments());
+
+        assert_all_known(&results["baseline"], &json(&here.join("baseline.json"))["workloads"]["api"]);
+    }
+}
+
+#[test]
+#[ignore = "long"]
+fn a_stored_audit_keeps_its_verdict_and_gates_the_next() {
+    let options =
+        "--only api --expect-file audit/audit.json --max-requests 1200 --timeout 30s --min-sensitivity 0";
+
+    for project in projects() {
+        let here = project.path();
+        let checked = growler(&["check", "audit"]).current_dir(here).output().unwrap();
+        assert_eq!(code(checked.status), 1, "{checked:?}");
+
+        let store = defective_store(here);
+        passes(here, "audit", &Vec::from_iter(options.split(' ').chain(["--endpoint", store.url()])));
+
+        let results = json(&here.join("runs/latest/runs/latest/results.json"));
+        assert_all_known(&results["baseline"], &json(&here.join("audit/audit.json"))["baseline"]["api"]);
+    }
+}
+
+#[test]
+#[ignore = "long"]
+fn an_application_passes_with_its_known_finding() {
+    for project in projects() {
+        let commands = json(&project.path().join("commands.json"));
+
+        let results = passes(project.path(), "app", &words(&commands["app"]));
+
+        assert!(results["notes"].to_string().contains("1 known"), "{results:#}");
+    }
+}
