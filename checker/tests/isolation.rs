@@ -21,7 +21,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use crate::oracle_scale::{floor, sample};
+use crate::oracle_scale::{required, sample};
 
 /// How many histories of each model are in the full sample.
 const HISTORIES: u64 = 6_000;
@@ -243,7 +243,7 @@ fn transactions_on_lists_that_are_shown_in_part_are_never_misjudged() {
         let tally = Tally::changed("list-append", "append", &levels, seed, &shorten);
         // Elements that are in no answer may stand anywhere.
         assert!(tally.unknown < 4 * histories(), "{} unknown", tally.unknown);
-        assert!(tally.found.len() > floor(12), "{:?}", tally.found);
+        assert!(tally.found.len() > required(12), "{:?}", tally.found);
     }
 }
 
@@ -288,7 +288,10 @@ fn blind_writes_and_unread_appends_are_judged_as_by_trying_every_order() {
             levels().iter().for_each(|level| tally.compare(model, level, &events));
         }
         assert!(tally.wrong.is_empty(), "{}", tally.wrong.join("\n"));
-        assert!(tally.unknown == 0 && tally.valid > histories() && tally.found.len() > floor(8), "{tally:?}");
+        assert!(
+            tally.unknown == 0 && tally.valid > histories() && tally.found.len() > required(8),
+            "{tally:?}"
+        );
     }
 }
 

@@ -13,7 +13,7 @@ use rand::{Rng, RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use crate::models::oracle;
-use crate::oracle_scale::floor;
+use crate::oracle_scale::{required, sample};
 use crate::simulated::Simulated;
 use crate::unordered_queue::oracle as unordered;
 
@@ -77,7 +77,7 @@ fn any_certificate_is_judged_as_by_the_oracle() {
             counts.iter_mut().zip(more).for_each(|(count, more)| *count += more);
         }
         assert!(
-            counts.iter().all(|&count| count > floor(100)),
+            counts.iter().all(|&count| count > required(100)),
             "{model}: right, nothing, too much: {counts:?}"
         );
     }

@@ -27,6 +27,6 @@ pub(crate) fn is_full_sample() -> bool {
 }
 
 /// The count that a common kind of history must exceed: `full` in a full sample, and zero in a small one.
-pub(crate) fn floor<Count: Default>(full: Count) -> Count {
+pub(crate) fn required<Count: Default>(full: Count) -> Count {
     if is_full_sample() { full } else { Count::default() }
 }

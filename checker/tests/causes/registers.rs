@@ -8,7 +8,7 @@ use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use crate::causes::support::{assert_cause, assert_not_hidden, evaluated, evaluated_with};
-use crate::oracle_scale::floor;
+use crate::oracle_scale::{required, sample};
 
 const STALE: &str = "stale-read";
 const LOST: &str = "lost-write";
@@ -446,7 +446,7 @@ fn one_stale_read_amid_overlapping_writes_is_named_so() {
                 format!("{features:?}, {seed}: {} {}", other.name(), other.anomaly.explanation)
             }));
         }
-        assert!(found > floor(100), "{features:?}: {found}");
+        assert!(found > required(100), "{features:?}: {found}");
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
 }

@@ -6,7 +6,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
 use super::{any_sequence, check, names};
-use crate::oracle_scale::{floor, is_full_sample};
+use crate::oracle_scale::{is_full_sample, required, sample};
 
 const REGIONS: [&str; 3] = ["A", "B", "C"];
 
@@ -147,7 +147,7 @@ fn the_check_agrees_with_the_oracle() {
         counts[usize::from(expected)] += 1;
         found += &names(&result);
     }
-    assert!(counts.iter().all(|&count| count > floor(2000)), "{counts:?}");
+    assert!(counts.iter().all(|&count| count > required(2000)), "{counts:?}");
     if is_full_sample() {
         for name in ["diverged", "write-lost", "delete-undone", "stale", "aborted", "phantom", "future"] {
             assert!(found.contains(name), "{name}");

@@ -11,7 +11,7 @@ use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use super::{any_sequence, check, names};
-use crate::oracle_scale::floor;
+use crate::oracle_scale::{required, sample};
 
 const KEYS: [&str; 3] = ["a", "b", "c"];
 
@@ -165,5 +165,5 @@ fn the_check_agrees_with_the_oracle() {
         assert_eq!(names(&result) == "restore-torn-transaction", case == 1, "seed {seed}");
         counts[case] += 1;
     }
-    assert!(counts.iter().all(|&count| count > floor(500)), "{counts:?}");
+    assert!(counts.iter().all(|&count| count > required(500)), "{counts:?}");
 }

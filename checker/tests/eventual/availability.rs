@@ -10,7 +10,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use crate::oracle_scale::floor;
+use crate::oracle_scale::{required, sample};
 
 const NODES: [&str; 5] = ["n1", "n2", "n3", "n4", "n5"];
 
@@ -243,7 +243,7 @@ fn counts_what_the_definition_counts() {
         if short > 0 { invalid += 1 } else { valid += 1 }
     }
     assert!(
-        valid > floor(500) && invalid > floor(500) && judged > floor(2_000),
+        valid > required(500) && invalid > required(500) && judged > required(2_000),
         "{valid} {invalid} {judged}"
     );
 }

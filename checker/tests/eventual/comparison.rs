@@ -17,7 +17,7 @@ use crate::eventual::rules::{self, Ending, ending};
 use crate::eventual::rules_of_siblings::{Counts, siblings};
 use crate::eventual::simulated::{Flaws, Plan, history};
 use crate::eventual::undressed::undress;
-use crate::oracle_scale::{floor, sample};
+use crate::oracle_scale::{required, sample};
 
 const SETTLE: Duration = Duration::from_secs(1);
 
@@ -171,7 +171,7 @@ fn an_honest_store_raises_no_alarm() {
             undecided += u64::from(result.valid == Validity::Unknown);
         }
     }
-    assert!(undecided > floor(50) && undecided < sample(4_500), "{undecided}");
+    assert!(undecided > required(50) && undecided < sample(4_500), "{undecided}");
 }
 
 #[test]
@@ -207,5 +207,5 @@ fn the_checks_say_what_the_rules_say_of_a_store_that_misbehaves() {
         }
     }
     assert_eq!(seen.len(), 7, "every anomaly is seen: {seen:?}");
-    assert!(seen.values().all(|&count| count > floor(30)), "{seen:?}");
+    assert!(seen.values().all(|&count| count > required(30)), "{seen:?}");
 }

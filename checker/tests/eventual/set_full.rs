@@ -12,7 +12,7 @@ use rand::{Rng, RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use crate::eventual::reading::{Op, Out, keys};
-use crate::oracle_scale::floor;
+use crate::oracle_scale::{required, sample};
 
 /// What Jepsen's checker tracks of an element: (position, time) of each.
 #[derive(Default, Clone, Debug)]
@@ -189,7 +189,7 @@ fn says_what_jepsen_says() {
         seen[valid as usize] += 1;
         seen[3] += u64::from(found.stale > 0);
     }
-    assert!(seen.iter().all(|&times| times > floor(200)), "{seen:?}");
+    assert!(seen.iter().all(|&times| times > required(200)), "{seen:?}");
 }
 
 /// Adds 1 and 2, an ordinary read shows both, and then three nodes say what they hold themselves.

@@ -10,7 +10,7 @@ use growler_checker::verdict::Validity;
 use serde_json::{Value, json};
 
 use super::{HELD_TWICE, MS, STALE_TOKEN, evaluated, with_skew};
-use crate::oracle_scale::floor;
+use crate::oracle_scale::{required, sample};
 
 fn seeds() -> std::ops::Range<u64> {
     0..sample(4_000)
@@ -152,7 +152,7 @@ fn the_check_of_leases_agrees_with_the_oracle() {
         let expected = lock_violations(&events);
         *outcomes.entry(compare("leased-mutex", &events, &expected, seed)).or_default() += 1;
     }
-    assert!(outcomes.len() == 4 && outcomes.values().all(|&count| count > floor(50)), "{outcomes:?}");
+    assert!(outcomes.len() == 4 && outcomes.values().all(|&count| count > required(50)), "{outcomes:?}");
 }
 
 /// What a client of the simulated lock is doing.

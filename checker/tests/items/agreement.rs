@@ -8,7 +8,7 @@ use crate::oracle::history::{ABSENT, Answer, Call, Op, Value, events, operations
 use crate::oracle::larger;
 use crate::oracle::profiles::Sorts;
 use crate::oracle::random::{self, Series};
-use crate::oracle_scale::{floor, sample};
+use crate::oracle_scale::{required, sample};
 use growler_checker::verdict::Budget;
 use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
@@ -73,7 +73,7 @@ fn the_engines_agree_on_larger_histories() {
         larger::compare(number, &events, changed, Budget { steps: 20_000, bytes: 1 << 24 }, &mut tally);
     }
     agree(&tally);
-    assert!(tally.invalid > floor(sample(8)) && tally.invalid < sample(32), "both answers: {tally}");
+    assert!(tally.invalid > required(sample(8)) && tally.invalid < sample(32), "both answers: {tally}");
 }
 
 /// The oracle's reader and its writer are each other's inverse: what is judged is what the checker reads.

@@ -4,7 +4,7 @@ use crate::oracle::history::{Answer, Call, Op, Value, events};
 use crate::oracle::orders::{as_recorded, fault_of_certificate, linearizable, weakened};
 use crate::oracle::weakened::job;
 use crate::oracle::{profiles, random};
-use crate::oracle_scale::floor;
+use crate::oracle_scale::{required, sample};
 use growler_checker::evidence::certificate::{CertificateFault, Strength, verify, verify_with};
 use growler_checker::history::Moment;
 use growler_checker::linearizability::{END, Job};
@@ -86,7 +86,10 @@ impl Compared {
     fn assert_many_of_each(&self) {
         let Self { right, proves_nothing, not_needed } = self;
         let least = right.min(proves_nothing).min(not_needed);
-        assert!(*least > floor(600), "right {right}, prove nothing {proves_nothing}, too large {not_needed}");
+        assert!(
+            *least > required(600),
+            "right {right}, prove nothing {proves_nothing}, too large {not_needed}"
+        );
     }
 }
 

@@ -14,7 +14,7 @@ use crate::oracle::aside::after;
 use crate::oracle::history::{ABSENT, Answer, Call, Op, Value, events};
 use crate::oracle::orders::{LATER, Meaning, Needs, as_recorded, meanings, orderable, weakened};
 use crate::oracle::{profiles, random};
-use crate::oracle_scale::is_full_sample;
+use crate::oracle_scale::{is_full_sample, sample};
 use effects::{a_look, a_write, at, end, leaves, precedes, saw, wrote};
 use growler_checker::linearizability::Linearizable;
 use growler_checker::verdict::{Anomaly, Budget, Check};

@@ -3,7 +3,7 @@
 use crate::oracle::history::{ABSENT, Answer, Call, Op, events};
 use crate::oracle::simulation::Simulation;
 use crate::oracle::{profiles, random};
-use crate::oracle_scale::floor;
+use crate::oracle_scale::{required, sample};
 use growler_checker::history::{Event, EventType};
 use growler_checker::linearizability::Linearizable;
 use growler_checker::linearizability::online::Monitor;
@@ -89,7 +89,10 @@ fn agrees_with_the_check_of_every_prefix() {
             panic!("seed {seed}: certain at {expected:?}, alarm at {found:?}");
         }
     }
-    assert!(alarms > floor(300) && quiet > floor(150) && missed * 50 < alarms, "{alarms} {quiet} {missed}");
+    assert!(
+        alarms > required(300) && quiet > required(150) && missed * 50 < alarms,
+        "{alarms} {quiet} {missed}"
+    );
 }
 
 /// A long run of many clients on one key.
