@@ -59,9 +59,10 @@ impl Observation {
     pub(super) fn is_absent(&self) -> bool {
         match self {
             Self::Status(_) => false,
-            // Its host may not exist yet.
-            Self::StatusFailed(_, Contact::Unreachable) => true,
-            Self::StatusFailed(..) | Self::Endpoint(_) => self.shows(ProcessState::Dead),
+            // An unreachable host may not exist yet.
+            Self::StatusFailed(_, contact) | Self::Endpoint(contact) => {
+                matches!(contact, Contact::Refuses | Contact::Unreachable)
+            }
         }
     }
 
@@ -105,6 +106,22 @@ fn named_state(line: &str) -> Option<ProcessState> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_node_with_an_open_port_exists_although_its_status_fails() {
+        let cases = [
+            (Contact::Responds, false),
+            (Contact::Accepts, false),
+            (Contact::Silent, false),
+            (Contact::Refuses, true),
+            (Contact::Unreachable, true),
+        ];
+
+        for (contact, is_absent) in cases {
+            let failure = Failure::new(FailureKind::Negative, "unhealthy".to_owned());
+            assert_eq!(Observation::StatusFailed(failure, contact).is_absent(), is_absent, "{contact:?}");
+        }
+    }
 
     #[test]
     fn stderr_gives_the_state_if_stdout_names_none() {
