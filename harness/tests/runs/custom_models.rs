@@ -81,14 +81,22 @@ fn draw_history(key: u64, rng: &mut ChaCha8Rng, lines: &mut Vec<String>) {
     }
 }
 
-/// Each key is a history. `ORACLE_TIMES=50` makes 100,000.
+#[test]
+fn a_register_as_a_custom_model_agrees_on_a_small_sample() {
+    compare_with_the_built_in_register(1, 100);
+}
+
 #[test]
 #[ignore = "long"]
 fn a_register_as_a_custom_model_gives_the_verdicts_of_the_built_in_one() {
-    const KEYS: u64 = 1_000;
-    for seed in 0..sample(2) {
+    compare_with_the_built_in_register(sample(2), 1_000);
+}
+
+/// Each key of each seed is a history.
+fn compare_with_the_built_in_register(seeds: u64, keys: u64) {
+    for seed in 0..seeds {
         let (place, mut rng, mut lines) = (tempdir().unwrap(), ChaCha8Rng::seed_from_u64(seed), Vec::new());
-        (0..KEYS).for_each(|key| draw_history(key, &mut rng, &mut lines));
+        (0..keys).for_each(|key| draw_history(key, &mut rng, &mut lines));
         let history = store(&place, &lines);
         let invalid_keys = |option, model: &str| {
             let output = run(&["check", &history, "--json", option, model]);
@@ -104,7 +112,7 @@ fn a_register_as_a_custom_model_gives_the_verdicts_of_the_built_in_one() {
             anomalies(&results).iter().map(|found| found["key"].to_string()).collect::<BTreeSet<_>>()
         };
         let built_in = invalid_keys("--model", "cas-register");
-        assert!((KEYS / 5..KEYS * 4 / 5).contains(&(built_in.len() as u64)), "{}", built_in.len());
+        assert!((keys / 5..keys * 4 / 5).contains(&(built_in.len() as u64)), "{}", built_in.len());
         assert_eq!(invalid_keys("--model-command", &register("honest", &place)), built_in, "seed {seed}");
     }
 }

@@ -186,7 +186,6 @@ fn counters(habit: &str, mishaps: &[&str]) -> Ran {
 }
 
 #[test]
-#[ignore = "long"]
 fn request_faults_reach_an_external_client_and_keep_its_history_true() {
     let mishaps = ["answer-lost", "late", "twice", "error", "throttled"];
     let ran = counters("", &mishaps);

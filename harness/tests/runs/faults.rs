@@ -4,7 +4,6 @@
 use crate::support::{TestRun, code, json, latest, run, stderr, stdout};
 
 #[test]
-#[ignore = "long"]
 fn requests_go_wrong_and_what_is_told_meanwhile_stands_beside_it() {
     let out = tempfile::tempdir().unwrap();
     let options = "--seed 2 --faults request --workload bank --time 10s --rate 50 --min-ok 50";

@@ -113,7 +113,6 @@ async fn a_random_plan_grows_to_seven_and_shrinks_to_four_under_kills() {
 }
 
 #[tokio::test]
-#[ignore = "long"]
 async fn a_leave_without_its_join_or_below_the_minimum_is_skipped() {
     let leave = |node| json!({"fault": "membership", "targets": [node], "detail": {"change": "leave"}, "planned": [0, 1]});
     let plan = serde_json::from_value(json!({ "faults": [leave("n4"), leave("n1")] })).unwrap();

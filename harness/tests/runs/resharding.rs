@@ -88,7 +88,6 @@ fn a_quorum_store_changes_shape_and_restarts_in_it() {
 }
 
 #[test]
-#[ignore = "long"]
 fn each_cell_has_its_own_map() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().to_str().unwrap();

@@ -34,7 +34,6 @@ fn a_dry_run_lists_the_runs_and_their_cost_and_writes_nothing() {
 }
 
 #[test]
-#[ignore = "long"]
 fn the_command_line_sets_the_endpoint_of_every_row_or_says_why_it_cannot() {
     let (home, store) = (tempfile::tempdir().unwrap(), Store::start(&["--nodes", "1"]));
     let command = format!("suite s.toml --endpoint {}", store.url());

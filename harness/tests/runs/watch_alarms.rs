@@ -227,7 +227,6 @@ fn a_watch_that_cannot_begin_says_that_it_has_stopped() {
 }
 
 #[test]
-#[ignore = "long"]
 fn a_test_alarm_reaches_both_commands_and_tells_if_one_fails() {
     let mut watch = Watch::start(Habit::Honest, &[&COMMANDS[..], &["--test-alarm"]].concat());
     assert_eq!(code(watch.process.wait().unwrap()), 0, "{}", watch.read("log"));

@@ -285,7 +285,6 @@ fn a_slow_index_keeps_its_table_from_being_deleted() {
 }
 
 #[test]
-#[ignore = "long"]
 fn no_transactions() {
     let service = Service::start("--mode no-transactions");
     let client = Client::with_table(&service);
