@@ -1,5 +1,5 @@
 # A tag `v1.2.3` makes a release with an archive and a wheel for any Linux of each architecture, and for macOS.
-# A run by hand on a branch only compares the API and tries macOS, and publishes nothing.
+# A run by hand on a branch only checks compatibility and tries macOS, and publishes nothing.
 name: release
 on:
   push:
@@ -31,8 +31,20 @@ jobs:
       - run: tools/releases/api.py
       - run: cargo package --workspace --locked
 
+  released-files:
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v6
+      - run: .ci/toolchain
+      # Each case runs in namespaces, which Ubuntu's AppArmor restricts.
+      - run: sudo sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0
+      - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends etcd-server etcd-client
+      - run: cargo build --release --locked --package growler
+      - run: tools/releases/user_files.py target/release/growler
+
   package:
-    needs: verify
+    needs: [verify, released-files]
     if: github.ref_type == 'tag'
     strategy:
       matrix:
@@ -67,7 +79,7 @@ jobs:
 
   # No job waits for this one, so a failure here costs only the packages for macOS.
   macos:
-    needs: verify
+    needs: [verify, released-files]
     runs-on: macos-latest
     timeout-minutes: 120
     steps:
