@@ -61,13 +61,15 @@ fn a_stored_plan_is_carried_out() {
         let plans = unpack(&release, "plans");
         let directory = plans.path().join("default");
 
-        let output = run_of(&directory).output();
+        let output = run_of(&directory).options("--set partitions=1").output();
 
-        assert_eq!(code(output.status), 0, "{release}: {output:?}");
-        assert_eq!(
-            intentions(&directory.join("runs/latest/plan.json")),
-            intentions(&directory.join("plan.json"))
-        );
+        // On a busy machine no operation may fall into some fault's window, which is vacuous.
+        assert!([0, 3].contains(&code(output.status)), "{release}: {output:?}");
+
+        let carried_out = directory.join("runs/latest/plan.json");
+        let faults = json(&carried_out)["faults"].take();
+        assert!(faults.as_array().unwrap().iter().any(|fault| fault["outcome"] == "installed"), "{faults:#}");
+        assert_eq!(intentions(&carried_out), intentions(&directory.join("plan.json")));
     }
 }
 
