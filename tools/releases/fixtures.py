@@ -3,7 +3,7 @@
 
     tools/releases/fixtures.py COMMIT BINARY [interface] [runs] [data] [archive] [app] [baselines] [plans] [journal]
 
-Writes harness/tests/releases/fixtures/COMMIT/, which `cargo test --test harness releases::` reads. Needs tar and zstd.
+Writes harness/tests/releases/fixtures/COMMIT/, which the tests beside it read. Needs tar and zstd.
 """
 
 import argparse

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Run the cluster files, plans and suites of the releases with a growler. Exits with 1 if an exit code has changed.
+"""Run the cluster files, plans and suites of the releases with a growler.
 
     tools/releases/user_files.py BINARY [COMMIT/CASE ...]
 
@@ -10,7 +10,7 @@ Each section of harness/tests/releases/fixtures/COMMIT/files/cases.ini is a case
     only-validates  why the file does not meet its real system; such a case never counts as passed
 
 Each case has its own network and PID namespaces, so it may use fixed ports, reaches no other host and leaves no process.
-Needs unshare and ip.
+Needs unshare and ip. Exits with 1 if an exit code has changed, or a case is skipped.
 """
 
 import argparse
@@ -121,7 +121,7 @@ def main() -> None:
         counts[outcome] += 1
 
     print(", ".join(f"{count} {outcome}" for outcome, count in counts.items()))
-    sys.exit(counts["failed"] > 0)
+    sys.exit(counts["failed"] + counts["skipped"] > 0)
 
 
 if __name__ == "__main__":
