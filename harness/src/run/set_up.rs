@@ -59,6 +59,7 @@ impl Run {
         }
         self.test.outside_cpu = cpu.and_then(CpuSampler::stop);
         self.notes.warnings.extend(leaders.stop().await);
+        self.notes.warnings.extend(system.own_cluster().into_iter().flat_map(OwnCluster::take_proof_notes));
         self.note_exits(system).await;
         if let Some(logs) = system.own_cluster().map(OwnCluster::take_log_health) {
             self.notes.environment.extend(logs.error);

@@ -19,7 +19,7 @@ pub(crate) struct OwnFault {
     /// Succeeds once the fault has had an effect.
     pub(crate) proof: Condition,
     /// Succeeds until the fault is healed.
-    still_active: Option<Condition>,
+    pub(crate) still_active: Option<Condition>,
 }
 
 /// What verifies that a custom fault is healed.

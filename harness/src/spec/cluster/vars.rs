@@ -80,7 +80,7 @@ impl Vars {
         self.0.iter().map(|(name, var)| (name.clone(), var.text())).collect()
     }
 
-    fn secret_set(&self) -> SecretSet {
+    pub(crate) fn secret_set(&self) -> SecretSet {
         let mut set = SecretSet::default();
         for (name, var) in &self.0 {
             let value = var.text();

@@ -10,7 +10,7 @@ mod injection;
 mod ownership;
 mod tear_down;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{Read, Seek, SeekFrom};
 use std::sync::Arc;
@@ -143,6 +143,8 @@ pub(super) struct CommandRunner {
     durations: Mutex<BTreeMap<String, (u64, Instant)>>,
     /// By journal entry: the length of the node's log when a custom fault last began.
     proof_offsets: Mutex<BTreeMap<String, u64>>,
+    /// The custom faults whose `proof` has succeeded before a `begin`.
+    early_proofs: Mutex<BTreeSet<String>>,
     pub(super) interventions: Interventions,
     pub(super) heals: Arc<HealTracker>,
     existence: Mutex<Existence>,
@@ -153,9 +155,10 @@ impl CommandRunner {
     pub(super) fn new(
         file: &Arc<ClusterFile>,
         places: &BTreeMap<NodeName, Variables>,
-        journal: Journal,
+        mut journal: Journal,
         transport: Arc<dyn Transport>,
     ) -> Self {
+        journal.secrets = file.vars.secret_set();
         Self {
             file: Arc::clone(file),
             places: places.clone(),
@@ -165,6 +168,7 @@ impl CommandRunner {
             turns: Mutex::default(),
             durations: Mutex::default(),
             proof_offsets: Mutex::default(),
+            early_proofs: Mutex::default(),
             interventions: Interventions::default(),
             heals: Arc::default(),
             existence: Mutex::default(),

@@ -10,6 +10,7 @@ use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
+use growler_results::internal::SecretSet;
 use nix::fcntl::{Flock, FlockArg};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -23,16 +24,25 @@ type Open = BTreeMap<String, Entry>;
 enum Entry {
     Command(String),
     /// Written only where a command does not say enough, since earlier releases cannot read it.
-    Custom {
-        end: String,
+    Detailed {
+        command: String,
         proof_held_before: bool,
+        /// The secrets in the command. The run that heals it may have been given others.
+        secrets: Vec<String>,
     },
 }
 
 impl Entry {
     fn command(&self) -> String {
-        let (Self::Command(command) | Self::Custom { end: command, .. }) = self;
+        let (Self::Command(command) | Self::Detailed { command, .. }) = self;
         command.clone()
+    }
+
+    fn register_secrets(&self) {
+        let Self::Detailed { secrets, .. } = self else { return };
+        let mut set = SecretSet::default();
+        secrets.iter().for_each(|secret| set.add(secret));
+        set.register();
     }
 }
 
@@ -44,6 +54,8 @@ pub(super) const START: &str = "start ";
 pub(super) struct Journal {
     pub(super) path: PathBuf,
     file: Mutex<(Option<Flock<File>>, Open)>,
+    /// Those that this run's commands may hold.
+    pub(super) secrets: SecretSet,
 }
 
 impl Journal {
@@ -59,7 +71,9 @@ impl Journal {
         let open = open.with_context(|| {
             format!("{} is damaged: heal the faults that it lists, then delete it", path.display())
         })?;
-        Ok(Self { path, file: Mutex::new((Some(file), open)) })
+
+        open.values().for_each(Entry::register_secrets);
+        Ok(Self { path, file: Mutex::new((Some(file), open)), secrets: SecretSet::default() })
     }
 
     fn commands(&self) -> BTreeMap<String, String> {
@@ -103,23 +117,23 @@ impl Journal {
             .lock()
             .1
             .get(what)
-            .map(|entry| matches!(entry, Entry::Custom { proof_held_before: true, .. }))
+            .map(|entry| matches!(entry, Entry::Detailed { proof_held_before: true, .. }))
     }
 
     /// Records a fault and the command that heals it. Call it before the fault is injected.
     pub(super) fn breaks(&self, what: &str, mend: &str) -> std::io::Result<()> {
-        self.change(|open| open.insert(what.to_owned(), Entry::Command(mend.to_owned())))
+        self.record(what, mend.to_owned(), false)
     }
 
-    /// The same for a custom fault.
-    pub(super) fn record_custom(
-        &self,
-        what: &str,
-        end: String,
-        proof_held_before: bool,
-    ) -> std::io::Result<()> {
-        let entry =
-            if proof_held_before { Entry::Custom { end, proof_held_before } } else { Entry::Command(end) };
+    /// The same, with what a custom fault's `proof` showed before it.
+    pub(super) fn record(&self, what: &str, command: String, proof_held_before: bool) -> std::io::Result<()> {
+        let secrets = self.secrets.values().filter(|secret| command.contains(secret));
+        let secrets = Vec::from_iter(secrets.map(str::to_owned));
+
+        let entry = match proof_held_before || !secrets.is_empty() {
+            true => Entry::Detailed { command, proof_held_before, secrets },
+            false => Entry::Command(command),
+        };
         self.change(|open| open.insert(what.to_owned(), entry))
     }
 
@@ -208,6 +222,22 @@ impl Drop for Journal {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_next_run_redacts_a_secret_that_it_was_not_given() {
+        let folder = tempfile::tempdir().unwrap();
+        let cluster = folder.path().join("c.toml");
+        let mut journal = Journal::open(&cluster).unwrap();
+        journal.secrets.add("Rotated7x");
+        journal.secrets.add("Unused7x");
+        journal.breaks("kill n1", "start Rotated7x").unwrap();
+        assert!(!std::fs::read_to_string(&journal.path).unwrap().contains("Unused7x"));
+        drop(journal);
+
+        let command = Journal::open(&cluster).unwrap().command("kill n1").unwrap();
+        assert_eq!(command, "start Rotated7x");
+        assert_eq!(SecretSet::default().redact_filled(&command), "start REDACTED");
+    }
 
     #[test]
     fn what_was_broken_outlives_who_broke_it_and_nobody_else_looks_meanwhile() {

@@ -41,6 +41,11 @@ impl OwnCluster {
         self.nodes.finish_heals(errors).await
     }
 
+    /// Notes on the custom faults whose `proof` has shown nothing since the last call.
+    pub(crate) fn take_proof_notes(&self) -> Vec<String> {
+        self.nodes.runner.take_proof_notes()
+    }
+
     /// Notes on the commands that the shut-down skips.
     pub(crate) fn spared(&self) -> Vec<String> {
         self.nodes.runner.spared()

@@ -124,7 +124,8 @@ impl SecretSet {
         masked_command(&replaced(command, places)).into_owned()
     }
 
-    fn values(&self) -> impl Iterator<Item = &str> {
+    /// The secrets themselves.
+    pub fn values(&self) -> impl Iterator<Item = &str> {
         self.long.iter().map(|pattern| &pattern.secret).chain(&self.short).map(String::as_str)
     }
 

@@ -13,8 +13,10 @@ use crate::target::cluster::transport::FailureKind;
 /// The time that `proof` gets before even the shortest fault.
 const PRIOR_PROBE_MIN: Duration = Duration::from_secs(1);
 
-const PROOF_REMAINS: &str = "`end` succeeded, but `proof` still does (if it stays true after a heal, set \
-                             `still-active` to a probe that fails then)";
+const PROOF_REMAINS: &str = "`end` succeeded, but `proof` still does (check `end`; if `proof` stays true after a \
+                             heal, set `still-active` to a probe that fails then)";
+const END_CHANGED: &str = "the file now has another `end`, but growler runs the journal's: if that is wrong, \
+                           undo the fault yourself and remove it from the journal";
 const FAULT_REMAINS: &str = "`end` succeeded, but `still-active` does too";
 
 impl CommandRunner {
@@ -35,11 +37,10 @@ impl CommandRunner {
         place.with_duration(seconds)
     }
 
-    /// Whether `proof` holds without the fault. It runs only if it would verify the heal, since it delays `begin`.
+    /// Whether `proof` holds without the fault. Asking delays `begin`, which a file avoids with `still-active`.
     pub(in crate::target::cluster) async fn proof_holds_before(&self, name: &str, place: &Variables) -> bool {
         let Some(fault) = self.file.faults.get(name) else { return false };
-        let end = self.custom_place(name, place).fill(&fault.end);
-        if !end.is_ok_and(|end| fault.heal_check(&end, false) == HealCheck::Proof) {
+        if fault.still_active.is_some() || matches!(fault.proof, Condition::Log(_)) {
             return false;
         }
 
@@ -52,11 +53,20 @@ impl CommandRunner {
 
         let holds = timeout(self.prior_probe_limit(name), self.is_proven(name, place)).await.unwrap_or(false);
         if holds {
-            tracing::warn!(
-                "the heal of `{entry}` will not be verified, because `proof` succeeds before `begin`: set `still-active`"
-            );
+            self.early_proofs.lock().insert(name.to_owned());
         }
         holds
+    }
+
+    /// A note for each fault whose `proof` has shown nothing since the last call.
+    pub(in crate::target::cluster) fn take_proof_notes(&self) -> Vec<String> {
+        let names = std::mem::take(&mut *self.early_proofs.lock());
+        Vec::from_iter(names.iter().map(|name| {
+            format!(
+                "the `proof` of the custom fault {name} already succeeded before a `begin`, so it verified \
+                 neither that injection nor its heal"
+            )
+        }))
     }
 
     /// A `proof` that waits for the fault's effect must not use up the fault's time.
@@ -82,7 +92,7 @@ impl CommandRunner {
         let mut in_flight = self.turn(&entry).await;
         let proof_may_be_old = fault.heal_check(&end, proof_held_before) != HealCheck::Proof;
         in_flight.is_masked = proof_may_be_old || self.journal.command(&entry).is_some();
-        self.journal.record_custom(&entry, end, proof_held_before).map_err(|e| not_journaled(&e))?;
+        self.journal.record(&entry, end, proof_held_before).map_err(|e| not_journaled(&e))?;
         self.proof_offsets.lock().insert(entry, log_length(&place));
 
         let target = self.custom_target(name, &place.own.node);
@@ -108,18 +118,28 @@ impl CommandRunner {
         let fault = &self.file.faults[name];
 
         in_flight.await_injection(|| self.is_proven(name, place)).await;
-        self.execute("end", &end).await.map_err(|failure| failure.reason)?;
-
-        match fault.heal_check(&end, self.journal.proof_held_before(entry) == Some(true)) {
-            HealCheck::StillActive(probe) => self.refute("still-active", place, probe, FAULT_REMAINS).await?,
-            HealCheck::Proof => self.refute("proof", place, &fault.proof, PROOF_REMAINS).await?,
-            HealCheck::EndOnly => (),
-            HealCheck::Nothing => self.await_event(name, place).await,
+        if let Err(reason) = self.run_end(entry, name, place, &end).await {
+            let has_changed = place.fill(&fault.end).is_ok_and(|current| current != end);
+            return Err(if has_changed { format!("{reason} ({END_CHANGED})") } else { reason });
         }
 
         let target = self.custom_target(name, &place.own.node);
         self.interventions.end(target, &Action::CustomFault(name.to_owned()));
         self.close(entry)
+    }
+
+    /// Runs the journal's `end`, and verifies it as far as possible.
+    async fn run_end(&self, entry: &str, name: &str, place: &Variables, end: &str) -> Result<(), String> {
+        let fault = &self.file.faults[name];
+        self.execute("end", end).await.map_err(|failure| failure.reason)?;
+
+        match fault.heal_check(end, self.journal.proof_held_before(entry) == Some(true)) {
+            HealCheck::StillActive(probe) => self.refute("still-active", place, probe, FAULT_REMAINS).await?,
+            HealCheck::Proof => self.refute("proof", place, &fault.proof, PROOF_REMAINS).await?,
+            HealCheck::EndOnly => (),
+            HealCheck::Nothing => self.await_event(name, place).await,
+        }
+        Ok(())
     }
 
     /// Succeeds if the probe ran, and its result is "no".

@@ -75,7 +75,7 @@ async fn an_event_gets_time_to_pass_only_if_it_may_be_under_way() {
         nodes.begin_on("f", "n1").await.unwrap();
         nodes.end_on("f", "n1").await.unwrap();
 
-        assert_eq!(hosts.log().contains("is-cut"), waits, "{begin}");
+        assert_eq!(hosts.log().matches("is-cut").count() > 1, waits, "{begin}");
         assert!(!waits || began.elapsed() >= DEADLINE);
     }
 }
@@ -94,5 +94,30 @@ async fn a_log_line_proves_only_the_fault_that_it_follows() {
         std::fs::write(&log, lines).unwrap();
         assert!(nodes.shows_on("f", "n1").await);
         nodes.end_on("f", "n1").await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn a_proof_that_precedes_its_fault_is_noted_once() {
+    for (before, end, notes) in [(Host::RUNNING, "true", 0), (CUT, "true", 1), (CUT, "uncut n1", 1)] {
+        let file = with_fault(&format!("begin = 'cut n1', end = '{end}', proof = 'is-cut n1'"));
+        let nodes = nodes(&file, &Hosts::new([before; 3], 0, 0.0), Journal::default());
+
+        nodes.begin_on("f", "n1").await.unwrap();
+
+        assert_eq!(nodes.runner.take_proof_notes().len(), notes, "{before:?} {end}");
+        assert!(nodes.runner.take_proof_notes().is_empty());
+    }
+}
+
+#[tokio::test]
+async fn a_failed_heal_says_if_the_file_has_another_end_than_the_journal() {
+    for (end, has_changed) in [("uncut n1", true), ("misspelt n1", false)] {
+        let journal = Journal::default();
+        journal.breaks("fault f", "misspelt n1").unwrap();
+        let file = with_fault(&format!("begin = 'cut n1', end = '{end}', proof = 'is-cut n1'"));
+
+        let report = nodes(&file, &Hosts::new([CUT; 3], 0, 0.0), journal).runner.heal_inherited().await;
+        assert_eq!(report.unhealed[0].contains("another `end`"), has_changed, "{report:?}");
     }
 }
