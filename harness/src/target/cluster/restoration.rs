@@ -41,7 +41,7 @@ impl OwnCluster {
         self.nodes.finish_heals(errors).await
     }
 
-    /// Notes on the custom faults whose `proof` has shown nothing since the last call.
+    /// Notes on the custom faults whose `proof` has succeeded before a `begin` since the last call.
     pub(crate) fn take_proof_notes(&self) -> Vec<String> {
         self.nodes.runner.take_proof_notes()
     }

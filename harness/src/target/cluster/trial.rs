@@ -167,6 +167,9 @@ impl OwnCluster {
         if let Some(remedy) = self.file().lacks_peer_links(kind) {
             reason = format!("only on client links ({remedy}); {reason}");
         }
+        for note in self.take_proof_notes() {
+            reason = format!("{note}; {reason}");
+        }
         Trial { fault: name, works, reason, was_tried: true, is_host_unfit }
     }
 

@@ -15,7 +15,7 @@ const PRIOR_PROBE_MIN: Duration = Duration::from_secs(1);
 
 const PROOF_REMAINS: &str = "`end` succeeded, but `proof` still does (check `end`; if `proof` stays true after a \
                              heal, set `still-active` to a probe that fails then)";
-const END_CHANGED: &str = "the file now has another `end`, but growler runs the journal's: if that is wrong, \
+const END_CHANGED: &str = "this run has another `end`, but growler runs the journal's: if that is wrong, \
                            undo the fault yourself and remove it from the journal";
 const FAULT_REMAINS: &str = "`end` succeeded, but `still-active` does too";
 
@@ -51,20 +51,25 @@ impl CommandRunner {
             return held;
         }
 
-        let holds = timeout(self.prior_probe_limit(name), self.is_proven(name, place)).await.unwrap_or(false);
+        // An answer that only gives a note is not worth a long wait.
+        let end = self.custom_place(name, place).fill(&fault.end);
+        let decides_heal = end.is_ok_and(|end| fault.heal_check(&end, false) == HealCheck::Proof);
+        let limit = if decides_heal { self.prior_probe_limit(name) } else { PRIOR_PROBE_MIN };
+
+        let holds = timeout(limit, self.is_proven(name, place)).await.unwrap_or(false);
         if holds {
             self.early_proofs.lock().insert(name.to_owned());
         }
         holds
     }
 
-    /// A note for each fault whose `proof` has shown nothing since the last call.
+    /// A note for each fault whose `proof` has succeeded before a `begin` since the last call.
     pub(in crate::target::cluster) fn take_proof_notes(&self) -> Vec<String> {
         let names = std::mem::take(&mut *self.early_proofs.lock());
         Vec::from_iter(names.iter().map(|name| {
             format!(
                 "the `proof` of the custom fault {name} already succeeded before a `begin`, so it verified \
-                 neither that injection nor its heal"
+                 neither that injection nor its heal (`still-active` can verify the heal)"
             )
         }))
     }
