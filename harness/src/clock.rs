@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use growler_results::internal::nodes::Time;
+
 /// Time since the run began. Copies share the same beginning.
 #[derive(Debug, Clone, Copy)]
 pub struct RunClock {
@@ -13,12 +15,6 @@ impl RunClock {
     /// Starts a clock at zero.
     pub fn start() -> Self {
         Self { began: Instant::now() }
-    }
-
-    /// A clock that started this long ago.
-    pub(crate) fn started(ago: Duration) -> Self {
-        let now = Instant::now();
-        Self { began: now.checked_sub(ago).unwrap_or(now) }
     }
 
     #[cfg(test)]
@@ -43,6 +39,16 @@ impl RunClock {
     /// A moment of the host's monotonic clock, as nanoseconds since the run began.
     pub fn at_ns(&self, moment: Instant) -> u64 {
         nanoseconds(moment.saturating_duration_since(self.began))
+    }
+
+    pub(crate) fn now(&self) -> Time {
+        Time::from_ns(self.now_ns())
+    }
+
+    /// As [`Self::at_ns`], also for a moment before the run.
+    pub(crate) fn time_of(&self, moment: Instant) -> Time {
+        let before = Time::from_ns(nanoseconds(self.began.saturating_duration_since(moment)));
+        Time(Time::from_ns(self.at_ns(moment)).0 - before.0)
     }
 
     /// The clock as the recorder and the nemesis take it.

@@ -4,8 +4,8 @@
 //! says how much a run that passed would have shown; [`time_budget`] bounds the time for all of it. [`model_command`] is
 //! the check against a model in another program.
 //!
-//! Nothing here decides the verdict: [`growler_results::verdict::judge`] does. Nothing here may touch the system under
-//! test, or know whether there still is one.
+//! [`verdict`] joins the result with the run's record. Nothing here may touch the system under test, or know whether there
+//! still is one.
 
 pub(crate) mod baseline;
 mod checks;
@@ -14,8 +14,10 @@ pub(crate) mod model_command;
 pub(crate) mod sensitivity;
 mod terms;
 mod time_budget;
+mod verdict;
 
 pub(crate) use checks::{Checks, LINEARIZABLE};
 pub(crate) use loaded::{Loaded, reading_progress};
 pub(crate) use terms::{recorded_terms, terms};
 pub(crate) use time_budget::Pace;
+pub(crate) use verdict::Checked;

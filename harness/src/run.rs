@@ -10,8 +10,8 @@
 //!
 //! [`phases`] are the sequence, and `set_up` what comes around it; [`control`] knows everything that can end a phase early.
 //! Whatever happens in one of them, the run goes on to the tear-down: what was broken is healed, what was started is
-//! stopped, and what was recorded stays. What happened is noted ([`Notes`]) and judged at the end ([`mod@end`]). The
-//! checks read the history back from the file: what is judged is exactly what was kept.
+//! stopped, and what was recorded stays. What happens to the nodes goes into the [`NodeLog`], and the rest into [`Notes`].
+//! Both end in one [`record`]. Then [`mod@end`] reads the history back from its file: what is judged is exactly what was kept.
 
 mod control;
 mod custom;
@@ -19,16 +19,16 @@ mod descriptors;
 mod driver;
 mod dry_run;
 mod end;
-mod exits;
 mod fail_fast;
 mod faults;
 mod health;
 mod load;
-mod overload;
 mod phases;
 mod placement;
 mod power_losses;
 mod progress;
+mod reach;
+mod record;
 pub(crate) mod recording;
 mod recovery;
 mod set_up;
@@ -43,8 +43,6 @@ use growler_results::history::Recorder;
 use growler_results::internal::PhaseKind;
 use growler_results::run::RunFolder;
 use growler_results::test_file::{Phase, TestFile};
-use growler_results::verdict::{Crash, Verdict};
-use serde::{Deserialize, Serialize};
 
 pub(crate) use driver::try_client;
 pub(crate) use dry_run::{Allowance, CAP_FLAGS, Need, sampled_share, shortfall};
@@ -62,6 +60,7 @@ use self::driver::{CapReached, Criteria, Tenancy};
 use self::fail_fast::Alarm;
 use self::progress::Progress;
 use self::recording::exchanges::ExchangeRecorder;
+use self::recording::node_log::NodeLog;
 use crate::clock::RunClock;
 use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
@@ -85,6 +84,7 @@ struct Run {
     progress: Progress,
     test: TestFile,
     notes: Notes,
+    node_log: NodeLog,
     /// What the workload is judged by; none before it has been set up.
     driver: Option<Arc<dyn Criteria>>,
     /// The programs of the custom workload, once they have started.
@@ -93,16 +93,16 @@ struct Run {
     window: Option<(u64, Arc<Tenancy>)>,
 }
 
-/// What happened in a run besides the history.
-#[derive(Debug, Default, Serialize, Deserialize)]
+/// What happened in a run besides the history and the node log.
+#[derive(Debug, Default)]
 struct Notes {
     /// What the workload needs and the system does not offer: exit code 254.
     usage: Vec<String>,
-    /// The limitation behind that, if nothing is wrong with the server or the options.
-    limitation: Option<growler_results::verdict::Limitation>,
     /// What went wrong around the system under test: exit code 4.
     environment: Vec<String>,
-    /// The faults among that which are still active, each with the command that heals it.
+    /// What the run had to leave out: exit code 3.
+    untested: Vec<String>,
+    /// The faults that are still active, each with the command that heals it.
     unhealed: Vec<String>,
     /// Things a person should know that are no failure.
     warnings: Vec<String>,
@@ -115,31 +115,11 @@ struct Notes {
     /// The violation that became certain while the run was watched (`--fail-fast`).
     alarm: Option<Alarm>,
     /// The cap that ended the load.
-    #[serde(skip)]
     cap: Option<CapReached>,
     /// The requests, write units and read units that the caps counted.
     spent: [u64; 3],
     /// What the nemesis did.
-    #[serde(skip)]
     plan: Option<Plan>,
-    /// Nodes that died unasked, or did not start again from their own data.
-    crashes: Vec<Crash>,
-    /// A failure of the environment, unless the crashes explain it.
-    #[serde(skip)]
-    late_outage: Option<recovery::LateOutage>,
-    /// Whether agents had started all nodes before the load.
-    has_started_remote_nodes: bool,
-    /// What the machine ran out of: then nobody is blamed for a death or a silence.
-    shortage: Option<String>,
-    /// The steps after the load that did not finish, and that `growler check` or `growler report` can repeat.
-    #[serde(skip)]
-    unfinished: Vec<(Verdict, String)>,
-}
-
-fn push_once<T: PartialEq>(notes: &mut Vec<T>, note: T) {
-    if !notes.contains(&note) {
-        notes.push(note);
-    }
 }
 
 /// Checks what a spec alone does not tell: that its violations can be seen early if they are to, and its faults planned. Gives
@@ -231,6 +211,7 @@ impl Run {
         Ok(Self {
             spec,
             connector,
+            node_log: NodeLog::new(folder.path()),
             folder,
             clock,
             recorder,
@@ -249,7 +230,24 @@ impl Run {
     async fn finish(mut self) -> Finished {
         self.write_test();
         self.with_system().await;
-        end::finish(self).await
+        self.close_files();
+        let record = self.take_record();
+
+        let context = end::Context {
+            exchanges: self.exchanges(),
+            checks: self.driver.map(|driver| Box::new(move |promise: &str| driver.checks(promise)) as _),
+            spec: self.spec,
+            interrupt: self.interrupt,
+            progress: self.progress,
+            custom: self.custom,
+        };
+        end::finish(context, self.folder, record).await
+    }
+
+    /// None with an external client.
+    fn exchanges(&self) -> Option<end::Exchanges> {
+        let secrets = self.connector.as_ref()?.credentials.secrets();
+        Some(end::Exchanges { log: Arc::clone(&self.exchanges.log), secrets })
     }
 
     /// Writes `test.json` as it is now.

@@ -7,8 +7,9 @@
 mod bundled;
 mod cluster;
 mod connector;
+mod disk_faults;
 mod endpoints;
-mod excuses;
+mod interventions;
 mod leader_probe;
 mod ports;
 mod probe_client;
@@ -17,24 +18,28 @@ mod shortage;
 mod status;
 
 pub(crate) use bundled::{AdminClient, Bundled, BundledOptions, FatalError, SECRET};
-pub(crate) use cluster::{FailedHeals, JudgedExit, Judgement, OwnCluster, Trial, enter_namespaces};
+pub(crate) use cluster::{FailedHeals, OwnCluster, Trial, enter_namespaces};
 pub(crate) use connector::Connector;
-pub(crate) use endpoints::{Endpoints, with_advice_to_wait};
-pub(crate) use excuses::Excuses;
+pub(crate) use disk_faults::DiskFaults;
+pub(crate) use endpoints::{Endpoints, refusing, with_advice_to_wait};
 pub(crate) use leader_probe::{Claims, LeaderProbe};
 pub(crate) use scratch::{Scratch, remove_abandoned_scratch, scratch_directories};
+pub(crate) use shortage::shortage_event;
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Instant;
 
 use anyhow::Context;
+use growler_checker::internal::CollectTree;
 use growler_nemesis::cluster::Cluster;
-use growler_results::internal::masked_output;
+use growler_results::internal::nodes::{Controller, Exit, ExitKind, NodeEvent, Setting, Time};
 use growler_results::test_file::SystemUnderTest;
-use growler_results::verdict::Crash;
 use growler_workloads::dynamodb::Endpoint;
 
 use crate::clock::RunClock;
+use crate::interrupt::Interrupt;
 use crate::spec::{Target, TestSpec};
 use crate::terminal::counted;
 
@@ -112,39 +117,34 @@ impl System {
         }
     }
 
-    /// The nodes that have crashed so far.
-    pub(crate) fn crashes(&self, clock: &RunClock) -> Vec<Crash> {
-        let (exits, alarms) = match self {
+    /// Who controls each node.
+    pub(crate) fn setting(&self) -> Setting {
+        let controller = match self {
+            Self::Bundled(_) => Controller::Local,
+            Self::Cluster(cluster) => return cluster.setting(),
+            Self::Endpoints(_) => Controller::External,
+        };
+        let nodes = self.nodes().into_iter().map(|node| (node, controller)).collect_tree();
+        Setting { nodes, are_watched: controller == Controller::Local, ..Setting::default() }
+    }
+
+    /// Ends the node log of a run or a window of a watch: with the exits, interventions and alarms.
+    pub(crate) async fn take_events(&self, clock: RunClock, interrupt: &Interrupt) -> Vec<NodeEvent> {
+        let end = Instant::now();
+        let (exits, others) = match self {
             Self::Bundled(bundled) => (bundled.cluster.processes.unexpected_exits(), Vec::new()),
-            Self::Cluster(cluster) => (cluster.exits(), cluster.alarms()),
-            Self::Endpoints(_) => return Vec::new(),
+            Self::Cluster(cluster) => {
+                (cluster.take_local_exits(), cluster.take_events(clock, end, interrupt).await)
+            }
+            Self::Endpoints(_) => (Vec::new(), Vec::new()),
         };
-        let alarm = |(node, line, at_ns): (String, String, Option<u64>)| Crash {
-            at_ns: at_ns.unwrap_or_else(|| clock.now_ns()),
-            reason: format!("its log contains `{}`: see nodes/{node}/node.log", masked_output(&line)),
-            node,
-        };
-        let crash = |exit: growler_nemesis::Exit| Crash {
-            at_ns: clock.at_ns(exit.time),
-            reason: format!("it exited with {}; its log is nodes/{}/node.log", exit.status, exit.node),
-            node: exit.node,
-        };
-        exits.into_iter().map(crash).chain(alarms.into_iter().map(alarm)).collect()
+
+        let exits = exits.into_iter().map(|exit| local_exit(exit, clock));
+        exits.chain(others).chain([NodeEvent::End { at: clock.time_of(end) }]).collect()
     }
 
-    pub(crate) fn excuses(&self) -> Arc<Excuses> {
-        match self {
-            Self::Cluster(cluster) => cluster.excuses(),
-            Self::Bundled(_) | Self::Endpoints(_) => Arc::default(),
-        }
-    }
-
-    /// The failures that [`System::crashes`] leaves out because a disk fault excuses them, as notes.
-    pub(crate) fn excused(&self) -> Vec<String> {
-        match self {
-            Self::Cluster(cluster) => cluster.excused(),
-            Self::Bundled(_) | Self::Endpoints(_) => Vec::new(),
-        }
+    pub(crate) fn disk_faults(&self) -> Arc<DiskFaults> {
+        self.own_cluster().map(OwnCluster::disk_faults).unwrap_or_default()
     }
 
     /// A future that ends, with the reason, when `halt-when` succeeds. None without that probe.
@@ -164,14 +164,29 @@ impl System {
         })
     }
 
-    /// As [`System::shortage`], including shortages that failed starts and the nodes' logs show.
-    pub(crate) fn shortage_told(&self) -> Option<String> {
-        let told = |b: &Bundled| b.logs().into_iter().find_map(|(node, log)| shortage::told_in(&log, &node));
-        self.shortage().or_else(|| match self {
-            Self::Bundled(b) => b.cluster.processes.shortage.sentence().or_else(|| told(b)),
-            Self::Cluster(c) => c.start_shortage(),
-            Self::Endpoints(_) => None,
-        })
+    /// The shortages that failed starts and the nodes' logs show, and one that has begun since growler `last_looked`.
+    pub(crate) fn shortages(&self, clock: RunClock, last_looked: Time) -> Vec<NodeEvent> {
+        let mut events =
+            Vec::from_iter(self.shortage().map(|reason| shortage_event(None, last_looked, reason)));
+        match self {
+            Self::Bundled(bundled) => {
+                events.extend(bundled.cluster.processes.shortage.event(clock));
+                events.extend(
+                    bundled.logs().into_iter().filter_map(|(node, log)| shortage::told_in(&log, &node)),
+                );
+            }
+            Self::Cluster(cluster) => events.extend(cluster.start_shortage(clock)),
+            Self::Endpoints(_) => (),
+        }
+        events
+    }
+
+    /// The reason of the first of them, for a system that did not start.
+    fn first_shortage(&self) -> Option<String> {
+        match self.shortages(RunClock::start(), Time::default()).into_iter().next()? {
+            NodeEvent::Shortage { reason, .. } => Some(reason),
+            _ => None,
+        }
     }
 
     /// True if growler did not start the nodes, so somebody else may stop them.
@@ -183,12 +198,25 @@ impl System {
         }
     }
 
-    /// Endpoints that refuse a direct connection, past every proxy. The bundled nodes are watched otherwise.
-    pub(crate) async fn gone(&self) -> Vec<String> {
+    /// Where each endpoint can be reached past growler's proxies. Empty if growler runs all nodes, and so sees their exits.
+    pub(crate) fn direct_urls(&self) -> BTreeMap<String, String> {
+        let names = self.endpoints().into_iter().map(|endpoint| endpoint.name);
         match self {
-            Self::Bundled(_) | Self::Cluster(_) => Vec::new(),
-            Self::Endpoints(e) => e.gone().await,
+            Self::Endpoints(given) => names.zip(given.hops.clone()).collect_tree(),
+            Self::Cluster(cluster) if self.is_foreign() => {
+                let hops = cluster
+                    .endpoints
+                    .iter()
+                    .map(|endpoint| cluster.file().access.proxy.next_hop(&endpoint.url));
+                names.zip(hops).filter_map(|(name, hop)| Some((name, hop.ok()?))).collect_tree()
+            }
+            Self::Bundled(_) | Self::Cluster(_) => BTreeMap::new(),
         }
+    }
+
+    /// Those of them that refuse a connection.
+    pub(crate) async fn gone(&self) -> Vec<String> {
+        refusing(&self.direct_urls()).await
     }
 
     pub(crate) fn describe(&self) -> SystemUnderTest {
@@ -212,4 +240,16 @@ impl System {
         }
         Vec::new()
     }
+}
+
+fn local_exit(exit: growler_nemesis::Exit, clock: RunClock) -> NodeEvent {
+    let time = clock.time_of(exit.time);
+    NodeEvent::Exit(Exit {
+        node: exit.node,
+        kind: ExitKind::OfStartedNode,
+        status: Some(exit.status.to_string()),
+        last_seen: time,
+        noticed: time,
+        returned: None,
+    })
 }

@@ -3,7 +3,6 @@
 pub(crate) mod activity;
 pub mod availability;
 pub(crate) mod bare_history;
-mod failed_heal;
 pub(crate) mod finding_context;
 mod limit;
 pub(crate) mod meaning;

@@ -24,6 +24,7 @@ use crate::suite::runs::SuiteRuns;
 use crate::summary::data::Summary;
 use crate::summary::text::Layout;
 use crate::text::visible::visible;
+use crate::verdict::service::ServiceVerdict;
 use crate::verdict::{Expectations, FailureReason, OpCounts, Results, RunEnd, Verdict, VerdictInput};
 
 /// The events of a history file.
@@ -200,7 +201,17 @@ impl Assessment {
     /// Decides the verdict as [`Results::new`] does, with two more checks: the objectives, and goodput after surges.
     #[must_use]
     pub fn results(&self, judgement: &Judgement, admits: &dyn Fn(&str, &str) -> bool) -> Results {
-        self.decide(judgement.into(), admits)
+        let service =
+            self.test.as_ref().zip(judgement.run.as_ref()).map(|(test, end)| ServiceVerdict::of(test, end));
+        self.decide(VerdictInput { service, ..judgement.into() }, admits)
+    }
+}
+
+impl Expectations {
+    /// Stops requiring the expected anomalies, because they may be in the part that could not be decided.
+    #[doc(hidden)]
+    pub fn relax(&mut self) {
+        self.allow.append(&mut self.expect);
     }
 }
 

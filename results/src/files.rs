@@ -7,6 +7,7 @@ pub(crate) mod directory;
 pub mod exchanges;
 pub(crate) mod leaders;
 pub(crate) mod node_log;
+pub(crate) mod node_records;
 pub(crate) mod outside_cpu;
 pub(crate) mod phase_kind;
 pub(crate) mod recording;

@@ -104,6 +104,18 @@ pub mod internal {
     pub use crate::verdict::load_coverage::LoadCoverage;
     pub use crate::verdict::outcomes::Outcomes;
 
+    /// The events of a run's nodes, and their judge.
+    pub mod nodes {
+        pub use crate::files::node_records::recoveries;
+        pub use crate::verdict::errors::{ErrorCounts, RequestError};
+        pub use crate::verdict::node_events::{
+            Action, Controller, Exit, ExitKind, Intervention, NodeEvent, Occasion, Period, Probe,
+            ProbeRequest, Reach, Round, Setting, Time,
+        };
+        pub use crate::verdict::nodes::{NodeVerdict, Readability, judge_nodes};
+        pub use crate::verdict::service::ServiceVerdict;
+    }
+
     /// The faults whose effect outlasts their heal.
     pub const LASTING_FAULTS: &[&str] = &crate::plan::LASTING;
 }

@@ -4,9 +4,11 @@
 //! The verdict is a pure function of its input, whether a run has just ended or is checked again from its files
 //! ([`RunEnd`]).
 
+pub(crate) mod busy_time;
 mod contention;
 mod coverage;
 mod end;
+pub(crate) mod errors;
 mod expectations;
 mod failed_requests;
 pub(crate) mod figures;
@@ -14,11 +16,14 @@ mod final_reads;
 mod findings;
 pub(crate) mod input;
 pub(crate) mod load_coverage;
+pub(crate) mod node_events;
+pub(crate) mod nodes;
 pub(crate) mod outcomes;
 mod placement;
 mod reasons;
 mod results;
 mod sensitivity;
+pub(crate) mod service;
 mod standing;
 mod violation_notes;
 

@@ -27,7 +27,6 @@ use growler_results::formats::Format;
 use growler_results::history::Order;
 use growler_results::internal::{
     AppFolder, Imported, Interpretation, Limits, Reading, Recording, RecordingError, ResultDirectory,
-    VerdictInput,
 };
 use growler_results::objective::{Assessment, Objective};
 use growler_results::schema::Versioned;
@@ -39,7 +38,7 @@ use tracing::info;
 
 use crate::error::{Blame, CommandError};
 use crate::judge::model_command::{self, ModelCommand};
-use crate::judge::{Checks, Loaded, baseline, reading_progress, recorded_terms};
+use crate::judge::{Checked, Checks, Loaded, reading_progress, recorded_terms};
 use crate::linked::{self, model::CustomModel};
 use crate::memory::{MemoryLimit, suit_pages_to};
 use crate::spec::{Bounds, What, check_anomalies};
@@ -127,7 +126,7 @@ struct Prepared {
     well_typed: &'static History<'static>,
     /// The requested consistency model, if the history has no invocations.
     untimed_promise: Option<String>,
-    input: VerdictInput,
+    remarks: Vec<Note>,
     assessment: Assessment,
 }
 
@@ -184,56 +183,41 @@ impl CheckCommand {
         run: Option<&'static RecordedRun>,
         memory: &'static MemoryLimit,
     ) -> Result<(Results, Option<Loaded>), CommandError> {
-        let mut assessment = Assessment::default();
-        let (history, mut input) = match memory.run(move || self.prepare(run, memory)) {
+        let (history, checked) = match memory.run(move || self.prepare(run, memory)) {
             Ok(prepared) => {
-                let mut prepared = prepared?;
-                assessment = std::mem::take(&mut prepared.assessment);
-                (Some(prepared.loaded), self.check(prepared, run.is_some(), memory)?)
+                let checked = self.check(prepared?, run, memory)?;
+                (Some(checked.loaded), checked)
             }
-            Err(why) => (None, unread(run, &why)),
+            Err(why) => (None, self.unread(run, &why)),
         };
         if let Some(why) = self.model_command.as_ref().and_then(ModelCommand::failure) {
             return Err(anyhow::anyhow!(why)).environment();
         }
 
-        if let Some(run) = run {
-            self.add_recorded(run, &mut input);
-        }
-        input.expectations = self.expectations(run.map(|run| &run.test));
-        // A check that ran out of memory may have missed what was expected.
-        if history.is_none_or(|loaded| loaded.may_hide_findings(&input.evaluation, memory.reason().is_some()))
-        {
-            input.expectations.relax();
-        }
-
-        let mut results = assessment.decide(input, &growler_checker::anomaly::admits);
+        let mut results = checked.decide(run);
         if history.is_none() {
             results.valid = results.valid.max(Validity::Unknown);
-        }
-        if let Some(run) = run {
-            results.rerun = baseline::rerun_command(&run.test, &results);
-            results = results.of_run(run.folder.path().display().to_string(), run.test.seed);
         }
 
         self.write_page(history, &mut results, memory)?;
         Ok((results, history))
     }
 
-    /// Adds what a run's files say beyond its history.
-    fn add_recorded(&self, run: &RecordedRun, input: &mut VerdictInput) {
-        if let Some(placement) = &run.test.placement {
-            let (name, check) = placement.report();
-            input.add_check(name, check);
-        }
-        input.run_notes = run.notes();
-        input.features.clone_from(&run.test.features);
+    /// What is known of a history that could not be read to its end.
+    fn unread(&self, run: Option<&RecordedRun>, why: &str) -> Checked {
+        let mut evaluation = Evaluation::default();
+        evaluation.reports.insert("reading".to_owned(), CheckResult::undecided(why).into());
+        // The verdict of a run without operations shows no checks.
+        let unfinished =
+            run.map(|_| (Verdict::Unknown, format!("the history was not read to its end: {why}")));
 
-        // A baseline records what was found under the run's own models.
-        if self.model.is_none() && self.promise.is_none() {
-            input.baseline.clone_from(&run.test.baseline);
+        Checked {
+            loaded: Loaded::empty(),
+            evaluation,
+            assessment: Assessment::default(),
+            expectations: self.expectations(run),
+            unfinished: Vec::from_iter(unfinished),
         }
-        input.inconclusive.extend(baseline::unfinished_case(&run.test, &input.evaluation));
     }
 
     fn read(&self, test: Option<&TestFile>, memory: &MemoryLimit) -> Result<Imported, CommandError> {
@@ -265,12 +249,6 @@ impl CheckCommand {
     fn prepare(&self, run: Option<&RecordedRun>, memory: &MemoryLimit) -> Result<Prepared, CommandError> {
         let test = run.map(|run| &run.test);
         let Imported { format, recording, is_untimed, implied_promise: implied } = self.read(test, memory)?;
-        let mut input = VerdictInput {
-            stats: recording.outcomes.counts(),
-            failures: recording.outcomes.failures(),
-            run: run.map(|run| run.end.clone()),
-            ..VerdictInput::default()
-        };
         // Without a successful read, a set cannot be told from a counter.
         let model =
             if implied.is_some() { "set".to_owned() } else { self.model(&recording.events, format, test)? };
@@ -304,12 +282,13 @@ impl CheckCommand {
             }
             None => Plan::new(history, &options).usage()?,
         };
+        let mut remarks = Vec::new();
         if test.is_some_and(|test| !test.has_external_client())
-            && input.stats.ok > 0
+            && loaded.recording.outcomes.counts().ok > 0
             && !dynamodb::has_calls(history)
             && !ModelKind::of(&model).is_api()
         {
-            input.evaluation.remarks.push(Note::remark(dynamodb::NOT_APPLICABLE));
+            remarks.push(Note::remark(dynamodb::NOT_APPLICABLE));
         }
         // What the system returned is a finding, not a mistake in the file.
         let well_typed = match without_impossible_values(&model, history) {
@@ -332,7 +311,7 @@ impl CheckCommand {
         loaded.recording.verify().map_err(anyhow::Error::msg).environment()?;
         let untimed_promise = is_untimed.then(|| promise.to_owned());
         let checks = Checks { plan, history, long: loaded.long(), file: self.history.clone(), memory: None };
-        Ok(Prepared { loaded, checks, well_typed, untimed_promise, input, assessment })
+        Ok(Prepared { loaded, checks, well_typed, untimed_promise, remarks, assessment })
     }
 
     /// Whether the options leave it open that the history is of a set.
@@ -362,8 +341,8 @@ impl CheckCommand {
     }
 
     /// `--allow` and `--expect`, each from the command line or else from the run.
-    fn expectations(&self, test: Option<&TestFile>) -> Expectations {
-        let recorded = test.map(TestFile::expectations).unwrap_or_default();
+    fn expectations(&self, run: Option<&RecordedRun>) -> Expectations {
+        let recorded = run.map(|run| run.test.expectations()).unwrap_or_default();
         let first = |mine: &[String], recorded| if mine.is_empty() { recorded } else { mine.to_vec() };
         Expectations {
             allow: first(&self.allow, recorded.allow),
@@ -416,16 +395,16 @@ impl CheckCommand {
         Err(error).context(context).usage()
     }
 
-    /// Runs the checks, and adds what they found to the verdict's input.
+    /// Runs the checks, and adds advice to what they found.
     fn check(
         &self,
-        Prepared { loaded, checks, well_typed, untimed_promise, input, .. }: Prepared,
-        is_run: bool,
+        Prepared { loaded, checks, well_typed, untimed_promise, remarks, assessment }: Prepared,
+        run: Option<&RecordedRun>,
         memory: &'static MemoryLimit,
-    ) -> Result<VerdictInput, CommandError> {
+    ) -> Result<Checked, CommandError> {
         let model: &'static str = checks.plan.model.clone().leak();
         let mut evaluation = self.run_checks(checks, memory)?;
-        evaluation.remarks.splice(..0, input.evaluation.remarks);
+        evaluation.remarks.splice(..0, remarks);
         // A malformed history makes a check unknown. In a file, that is a usage error.
         if evaluation.reports.values().any(|report| report.valid == Validity::Unknown)
             && !ModelKind::of(model).is_custom()
@@ -434,7 +413,7 @@ impl CheckCommand {
         {
             self.at_line(loaded, model, valid)?;
         }
-        if self.initial.is_none() && !is_run && evaluation.validity() == Validity::Invalid {
+        if self.initial.is_none() && run.is_none() && evaluation.validity() == Validity::Invalid {
             evaluation.remarks.extend(memory.run(move || initial::advice(model, loaded)).ok().flatten());
         }
         if let Some((promise, isolation)) = untimed_promise.zip(evaluation.reports.get_mut("isolation")) {
@@ -442,7 +421,13 @@ impl CheckCommand {
             evaluation.promise = promise;
             evaluation.remarks.push(Note::remark(completions::NOTE));
         }
-        Ok(VerdictInput { evaluation, ..input })
+        Ok(Checked {
+            loaded,
+            evaluation,
+            assessment,
+            expectations: self.expectations(run),
+            unfinished: Vec::new(),
+        })
     }
 
     /// Runs the checks, and reports each that takes long. Those that do not finish within the shared limits are unknown.
@@ -477,16 +462,4 @@ impl CheckCommand {
         };
         written.unwrap_or_else(without_operations).environment()
     }
-}
-
-/// What is known of a history that could not be read to its end.
-fn unread(run: Option<&RecordedRun>, why: &str) -> VerdictInput {
-    let mut run = run.map(|run| run.end.clone());
-    // The verdict of a run without operations shows no checks.
-    if let Some(end) = &mut run {
-        end.told.push((Verdict::Unknown, format!("the history was not read to its end: {why}")));
-    }
-    let mut input = VerdictInput { run, ..VerdictInput::default() };
-    input.add_check("reading", CheckResult::undecided(why).into());
-    input
 }

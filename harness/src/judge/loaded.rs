@@ -3,7 +3,6 @@
 use std::cell::Cell;
 use std::time::{Duration, Instant};
 
-use growler_checker::Evaluation;
 use growler_checker::history::{History, PairError};
 use growler_results::internal::{LongHistory, Operations, Recording};
 
@@ -39,12 +38,6 @@ impl Loaded {
     /// Frees its temporary files, which also ends the work that was left running on them.
     pub(crate) fn discard(self) {
         self.long().into_iter().for_each(LongHistory::discard);
-    }
-
-    /// Whether its size may have kept the checks from finding an expected anomaly.
-    pub(crate) fn may_hide_findings(self, evaluation: &Evaluation, is_out_of_memory: bool) -> bool {
-        (self.long().is_some() || is_out_of_memory)
-            && evaluation.reports.values().any(|report| !report.unknown.is_empty())
     }
 }
 

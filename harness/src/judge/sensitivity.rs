@@ -18,24 +18,25 @@ use growler_checker::internal::batches::{Divisibility, Storage};
 use growler_checker::sensitivity::{AMID_WRITES, Sensitivity, SensitivityPlan};
 use growler_checker::transactions::{self, Isolation, Level, Phenomenon, Within};
 use growler_checker::verdict::{Anomaly, Check};
-use growler_results::internal::VerdictInput;
-use growler_results::verdict::{Results, Verdict};
+use growler_results::RecordedRun;
+use growler_results::verdict::Verdict;
 
 use super::loaded::Loaded;
 use super::time_budget::stopped_after;
+use super::verdict::Checked;
 
 /// Whether the answer matters: the run passes so far without the help of a baseline, and no anomaly had to show.
-pub(crate) fn matters(input: &VerdictInput) -> bool {
-    let results = Results::decide(input, &growler_checker::anomaly::admits);
+pub(crate) fn matters(checked: &Checked, run: &RecordedRun) -> bool {
+    let results = checked.decide(Some(run));
     let passed = results.verdict == Verdict::Pass && !results.findings.iter().any(Finding::passes_baseline);
-    passed && input.expectations.expect.is_empty() && !is_skipped_for_tests(input)
+    passed && checked.expectations.expect.is_empty() && !is_skipped_for_tests(checked, run)
 }
 
 /// Growler's own tests skip the measurement, but only where it cannot change the verdict.
-fn is_skipped_for_tests(input: &VerdictInput) -> bool {
-    let has_minimum = input.run.as_ref().is_some_and(|run| run.coverage.min_sensitivity > 0.0);
+fn is_skipped_for_tests(checked: &Checked, run: &RecordedRun) -> bool {
+    let has_minimum = run.end.coverage.min_sensitivity > 0.0;
     // A run is also vacuous if it allows every anomaly that it could detect.
-    let can_decide = has_minimum || !input.expectations.allow.is_empty();
+    let can_decide = has_minimum || !checked.expectations.allow.is_empty();
     !can_decide && std::env::var_os("GROWLER_TEST_SKIP_SENSITIVITY").is_some()
 }
 

@@ -17,7 +17,7 @@ use growler_checker::history::Event;
 use growler_checker::internal::features::FeatureSupport;
 use growler_checker::verdict::Check;
 use growler_nemesis::cluster::Cluster;
-use growler_results::test_file::Recovery;
+use growler_results::internal::nodes::{RequestError, Round};
 use growler_results::verdict::Limitation;
 pub(crate) use growler_workloads::dynamodb::CapReached;
 use growler_workloads::workload::{Executor, Generator, Service};
@@ -81,8 +81,8 @@ pub(crate) trait Driver: Criteria {
         false
     }
 
-    /// Asks `node` for one service, once, outside the history. The error is the name of the failure.
-    async fn probe(&self, node: usize, key: &str, service: Service) -> Result<(), String>;
+    /// Asks `node` for one service, once, outside the history.
+    async fn probe(&self, node: usize, key: &str, service: Service) -> Result<(), RequestError>;
 
     /// Undoes the set-up, also a partial one, and returns notes for the report.
     async fn tear_down(&self) -> Vec<Note>;
@@ -90,8 +90,8 @@ pub(crate) trait Driver: Criteria {
     /// The source of operations. Called once, after the set-up.
     fn generator(&self) -> Box<dyn Generator>;
 
-    /// Why the clients, and not the system, may have caused this missed recovery.
-    fn hindrance(&self, missed: &Recovery) -> Option<String>;
+    /// Why the clients, and not the system, may have made this node, or any, miss a round of probes.
+    fn hindrance(&self, node: Option<&str>, round: &Round) -> Option<String>;
 
     /// The cluster, with the faults that the clients add to it.
     fn with_faults(&self, cluster: Arc<dyn Cluster>) -> Arc<dyn Cluster> {

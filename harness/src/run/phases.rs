@@ -13,6 +13,7 @@ use growler_nemesis::cluster::NemesisEvent;
 use growler_nemesis::internal::Property;
 use growler_nemesis::{Nemesis, Plan};
 use growler_results::internal::PhaseKind;
+use growler_results::internal::nodes::{NodeEvent, Time};
 use growler_results::test_file::{Pacing, StoppedEarly};
 use growler_workloads::internal::{TableKind, table_kind};
 use growler_workloads::workload::{Description, Executor};
@@ -32,7 +33,7 @@ use super::recovery::Probes;
 use super::{NOTABLE_WAIT, Run, faults};
 use crate::clock::nanoseconds;
 use crate::spec::TestSpec;
-use crate::target::{OwnCluster, System};
+use crate::target::{OwnCluster, System, shortage_event};
 
 /// How often the run checks whether it must end early.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
@@ -118,7 +119,7 @@ impl Run {
             roster.abandon_changes();
         });
         self.await_heals(scene.system, nemesis, monitor).await;
-        going &= !self.test.heal_failed || self.can_read_unhealed();
+        going &= !self.test.heal_failed || self.has_strong_final_reads();
         if going && !self.test.heal_failed {
             self.await_placement(scene).await;
         }
@@ -126,7 +127,11 @@ impl Run {
 
         going &= !self.interrupt.requested();
         let alarmed = self.heed(&control);
-        if going && (alarmed || self.test.heal_failed || self.still_there(scene).await) {
+        if going
+            && (alarmed
+                || self.test.heal_failed
+                || self.probe_after_load(scene.probes, Time::from_ns(began)).await)
+        {
             self.read_finally(scene, &load, &control, &mut workers, alarmed).await;
         }
         control.tell_workers(Mode::Stop);
@@ -173,6 +178,7 @@ impl Run {
         }
 
         self.note_catch_up(lagging, began);
+        self.node_log.append(NodeEvent::FinalReads { from: Time::from_ns(began), until: self.clock.now() });
         self.end_phase(PhaseKind::FinalReads, began);
     }
 
@@ -206,9 +212,13 @@ impl Run {
                 self.notes.environment.push(failure.to_string());
                 return false;
             }
-            if let Some(shortage) = scene.system.shortage().or_else(|| scene.driver.lapse()) {
+            if let Some(shortage) = scene.system.shortage() {
                 self.notes.environment.push(shortage.clone());
-                self.notes.shortage = Some(shortage);
+                self.node_log.append(shortage_event(None, self.clock.now(), shortage));
+                return false;
+            }
+            if let Some(lapse) = scene.driver.lapse() {
+                self.notes.environment.push(lapse);
                 return false;
             }
             if scene.system.own_cluster().is_some_and(OwnCluster::has_given_up) {

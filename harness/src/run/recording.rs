@@ -6,4 +6,5 @@ pub(crate) mod leaders;
 pub(crate) mod line_file;
 pub(crate) mod log_times;
 pub(crate) mod marks;
+pub(crate) mod node_log;
 pub(crate) mod outside_cpu;

@@ -2,19 +2,17 @@
 //!
 //! Whenever the last active fault is healed, probes request a canary item until they are served: one for each node,
 //! partition and kind of request that the workload makes. The next fault cuts the measurement short. The last measurement is
-//! cut short only with the run (Ctrl-C, `--fail-fast`). If a probe is still unserved at the deadline, the system has *not
-//! recovered*.
+//! cut short only with the run (Ctrl-C, `--fail-fast`). Each measurement is a round of the node log.
 //!
 //! Corrupted nodes, non-members and the endpoints that a watch avoids are left out.
 //! The canary items have their own table, and are not in the history.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use growler_nemesis::{ActiveFault, Roster};
-use growler_results::test_file::{PartRecovery, Recovery};
-use growler_results::verdict::Crash;
+use growler_results::internal::nodes::{ErrorCounts, NodeEvent, Occasion, Probe, ProbeRequest, Round, Time};
 use growler_workloads::probe::Service;
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, watch};
@@ -22,9 +20,9 @@ use tokio::task::JoinSet;
 
 use super::control::EarlyEnd;
 use super::driver::Driver;
-use super::overload::Refusals;
+use super::recording::node_log::NodeLog;
 use crate::clock::{RunClock, nanoseconds};
-use crate::target::Excuses;
+use crate::target::{DiskFaults, refusing};
 
 const RETRY: Duration = Duration::from_millis(50);
 
@@ -44,30 +42,26 @@ pub(crate) struct Probes {
     pub(crate) services: &'static [Service],
     pub(crate) nodes: Vec<String>,
     pub(crate) roster: Roster,
-    pub(crate) excuses: Arc<Excuses>,
+    pub(crate) disk_faults: Arc<DiskFaults>,
+    /// See [`crate::target::System::direct_urls`].
+    pub(crate) direct_urls: BTreeMap<String, String>,
     pub(crate) clock: RunClock,
     pub(crate) deadline: Duration,
-    /// The errors of the latest measurement.
-    pub(crate) refusals: Arc<Mutex<Refusals>>,
+    pub(crate) log: NodeLog,
 }
 
 impl Probes {
     /// Measures a recovery after every heal that leaves no fault active, until the nemesis has ended and the last
     /// measurement is over.
-    pub(crate) async fn monitor(
-        self,
-        mut faults: watch::Receiver<Vec<ActiveFault>>,
-        early_end: EarlyEnd,
-    ) -> Vec<Recovery> {
-        let mut recoveries = Vec::new();
+    pub(crate) async fn monitor(self, mut faults: watch::Receiver<Vec<ActiveFault>>, early_end: EarlyEnd) {
         loop {
             if faults.wait_for(|f| !f.is_empty()).await.is_err() {
-                return recoveries;
+                return;
             }
             if faults.wait_for(Vec::is_empty).await.is_err() && !faults.borrow().is_empty() {
-                return recoveries;
+                return;
             }
-            let healed_ns = self.clock.now_ns();
+            let healed = self.clock.now();
             let mut next = faults.clone();
             let cut_short = async {
                 let another = async {
@@ -82,27 +76,36 @@ impl Probes {
                     () = another => (),
                 }
             };
-            recoveries.push(self.measure(healed_ns, cut_short).await);
+            self.log.append(NodeEvent::Probes(self.measure(Occasion::Heal, healed, cut_short).await));
         }
     }
 
     /// Measures one recovery, until every probe is served, the deadline passes, or `cut_short` ends.
-    pub(crate) async fn measure(&self, healed_ns: u64, cut_short: impl Future<Output = ()>) -> Recovery {
+    pub(crate) async fn measure(
+        &self,
+        occasion: Occasion,
+        began: Time,
+        cut_short: impl Future<Output = ()>,
+    ) -> Round {
         let is_member = |node: &str| self.roster.standing(node) == Some(growler_nemesis::Standing::Member);
         let avoided = self.driver.avoided();
         let is_avoided = |node: &str| avoided.iter().any(|index| self.nodes[*index] == node);
-        let is_probed = |node: &str| is_member(node) && !self.excuses.is_corrupted(node) && !is_avoided(node);
-        self.measure_through(is_probed, healed_ns, cut_short).await
+        let is_probed =
+            |node: &str| is_member(node) && !self.disk_faults.is_corrupted(node) && !is_avoided(node);
+        self.measure_through(is_probed, occasion, began, cut_short).await
     }
 
     /// The indexes of the corrupted nodes that do not serve.
     pub(crate) async fn lost_nodes(&self) -> Vec<usize> {
         let mut lost = Vec::new();
-        for (index, name) in self.nodes.iter().enumerate().filter(|(_, name)| self.excuses.is_corrupted(name))
+        for (index, name) in
+            self.nodes.iter().enumerate().filter(|(_, name)| self.disk_faults.is_corrupted(name))
         {
             let patience = tokio::time::sleep(CORRUPTED_WAIT);
-            let recovery = self.measure_through(|node| node == name, self.clock.now_ns(), patience).await;
-            lost.extend(recovery.recovered_ns.is_none().then_some(index));
+            let round = self
+                .measure_through(|node| node == name, Occasion::EndOfLoad, self.clock.now(), patience)
+                .await;
+            lost.extend(round.probes.iter().any(|probe| probe.served.is_none()).then_some(index));
         }
         lost
     }
@@ -110,71 +113,75 @@ impl Probes {
     async fn measure_through(
         &self,
         is_probed: impl Fn(&str) -> bool,
-        healed_ns: u64,
+        occasion: Occasion,
+        began: Time,
         cut_short: impl Future<Output = ()>,
-    ) -> Recovery {
-        let deadline_ns = healed_ns.saturating_add(nanoseconds(self.deadline));
-        *self.refusals.lock() = Refusals::default();
-        let (mut parts, mut pending) = self.start_probes(is_probed);
+    ) -> Round {
+        let deadline_ns = began.ns().saturating_add(nanoseconds(self.deadline));
+        let (probes, mut pending) = self.start_probes(is_probed);
 
         let left = Duration::from_nanos(deadline_ns.saturating_sub(self.clock.now_ns()));
-        let all_served = async {
-            while let Some(served) = pending.join_next().await {
-                if let Ok((slot, acked_ns)) = served {
-                    parts[slot].acked_ns = Some(acked_ns);
-                }
-            }
-        };
-        let is_cut_short = tokio::select! {
+        let all_served = async { while pending.join_next().await.is_some() {} };
+        let cut_short = tokio::select! {
             biased;
-            () = all_served => false,
-            () = cut_short => true,
-            () = tokio::time::sleep(left) => false,
+            () = all_served => None,
+            () = cut_short => Some(self.clock.now()),
+            () = tokio::time::sleep(left) => None,
         };
+        drop(pending);
 
-        // The system has recovered when its last part has.
-        let times: Option<Vec<u64>> = parts.iter().map(|part| part.acked_ns).collect();
-        let recovered_ns = times.and_then(|times| times.into_iter().max());
-        let cut_short_ns = (is_cut_short && recovered_ns.is_none()).then(|| self.clock.now_ns());
-        Recovery { healed_ns, deadline_ns, recovered_ns, cut_short_ns, per: parts }
+        let probes = probes.iter().map(|probe| probe.lock().clone()).collect();
+        let mut round = Round { occasion, began, deadline: Time::from_ns(deadline_ns), cut_short, probes };
+        if round.has_missed() {
+            let gone = refusing(&self.direct_urls).await;
+            for probe in &mut round.probes {
+                probe.is_unreachable = probe.node.as_ref().is_some_and(|node| gone.contains(node));
+            }
+        }
+        round
     }
 
-    /// Starts a probe for each node, partition and kind of request. Each returns the index of its part, and when it was served.
-    fn start_probes(&self, is_probed: impl Fn(&str) -> bool) -> (Vec<PartRecovery>, JoinSet<(usize, u64)>) {
-        let mut parts = Vec::new();
+    /// Starts a task for each node, partition and kind of request, which fills in its probe.
+    fn start_probes(&self, is_probed: impl Fn(&str) -> bool) -> (Vec<Arc<Mutex<Probe>>>, JoinSet<()>) {
+        let mut probes = Vec::new();
         let mut pending = JoinSet::new();
 
         for (node, name) in self.nodes.iter().enumerate().filter(|(_, name)| is_probed(name)) {
             let limit = ProbeLimit::new();
             for (key, partition) in &self.keys {
                 for &service in self.services {
-                    let slot = parts.len();
-                    parts.push(PartRecovery {
-                        node: name.clone(),
-                        partition: partition.clone(),
-                        asked: service.name().to_owned(),
-                        acked_ns: None,
-                    });
+                    let probe = Arc::new(Mutex::new(Probe {
+                        node: Some(name.clone()),
+                        request: ProbeRequest::Item {
+                            kind: service.name().to_owned(),
+                            partition: partition.clone(),
+                        },
+                        served: None,
+                        errors: ErrorCounts::default(),
+                        is_unreachable: false,
+                    }));
+                    probes.push(Arc::clone(&probe));
 
-                    let probes = self.clone();
+                    let this = self.clone();
                     let key = key.clone();
                     let limit = limit.clone();
                     pending.spawn(async move {
-                        limit.until_served(|| probes.is_served(node, &key, service)).await;
-                        (slot, probes.clock.now_ns())
+                        limit.until_served(|| this.attempt(node, &key, service, &probe)).await;
                     });
                 }
             }
         }
-        (parts, pending)
+        (probes, pending)
     }
 
-    async fn is_served(&self, node: usize, key: &str, service: Service) -> bool {
-        self.driver
-            .probe(node, key, service)
-            .await
-            .inspect_err(|error| self.refusals.lock().note(error))
-            .is_ok()
+    /// Returns whether it was served.
+    async fn attempt(&self, node: usize, key: &str, service: Service, probe: &Mutex<Probe>) -> bool {
+        let outcome = self.driver.probe(node, key, service).await;
+        match &outcome {
+            Ok(()) => probe.lock().served = Some(self.clock.now()),
+            Err(error) => probe.lock().errors.add(error, self.clock.now_ns()),
+        }
+        outcome.is_ok()
     }
 }
 
@@ -200,45 +207,6 @@ impl ProbeLimit {
     }
 }
 
-/// Nodes that had recovered from the last fault, and were dead after the load.
-#[derive(Debug, Clone)]
-pub(crate) struct LateOutage {
-    pub(crate) nodes: BTreeSet<String>,
-    pub(crate) reason: String,
-}
-
-impl LateOutage {
-    pub(crate) fn is_explained_by(&self, crashes: &[Crash]) -> bool {
-        self.nodes.iter().all(|node| crashes.iter().any(|crash| crash.node == *node))
-    }
-}
-
-/// The probes that were not served in time.
-pub(crate) fn late_parts(recovery: &Recovery) -> impl Iterator<Item = &PartRecovery> {
-    recovery.per.iter().filter(|part| part.acked_ns.is_none_or(|acked| acked > recovery.deadline_ns))
-}
-
-/// Describes what an endpoint stopped serving while no fault was active, with its errors.
-pub(crate) fn unserved(missed: &[Recovery], refusals: &Refusals) -> String {
-    let mut silent_nodes: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
-    for part in missed.iter().flat_map(|recovery| &recovery.per) {
-        if part.acked_ns.is_none() {
-            silent_nodes.entry(&part.asked).or_default().insert(&part.node);
-        }
-    }
-
-    let mut clauses = Vec::new();
-    for (request, nodes) in silent_nodes {
-        clauses.push(format!("no {request} was served by {}", Vec::from_iter(nodes).join(", ")));
-    }
-
-    let counts = match refusals.counts() {
-        none if none.is_empty() => "none of their requests completed".to_owned(),
-        counts => format!("their requests ended with {counts}"),
-    };
-    format!("{}, with no injected fault active: {}; {counts}", refusals.headline(), clauses.join("; "))
-}
-
 #[cfg(test)]
 mod tests {
     use std::cell::Cell;
@@ -246,15 +214,6 @@ mod tests {
     use futures_util::future::{join_all, select};
 
     use super::*;
-
-    #[test]
-    fn only_its_own_crash_explains_a_late_outage() {
-        let outage = LateOutage { nodes: ["n2".to_owned()].into(), reason: String::new() };
-        for (node, explains) in [("n2", true), ("n1", false)] {
-            let crash = Crash { node: node.to_owned(), at_ns: 0, reason: String::new() };
-            assert_eq!(outage.is_explained_by(&[crash]), explains, "{node}");
-        }
-    }
 
     #[tokio::test]
     async fn probes_neither_flood_a_node_nor_wait_for_those_that_keep_failing() {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use anyhow::Context;
 use growler_nemesis::Roster;
 use growler_results::internal::PhaseKind;
+use growler_results::internal::nodes::{NodeEvent, Period, Time};
 
 use super::Run;
 use super::custom::Custom;
@@ -43,29 +44,39 @@ impl Run {
         };
         self.use_system(&system, began).await;
         self.notes.warnings.extend(system.own_cluster().into_iter().flat_map(OwnCluster::spared));
-        self.note_troubles(system.shut_down().await);
+        self.notes.environment.extend(system.shut_down().await);
     }
 
     /// Runs the workload against a system that is up, and notes what became of its nodes.
     pub(crate) async fn use_system(&mut self, system: &System, began: u64) {
         self.test.system = system.describe();
         self.test.nodes = system.nodes();
-        self.notes.has_started_remote_nodes =
-            system.own_cluster().is_some_and(OwnCluster::has_started_remote_nodes);
-        let leaders = LeaderSampler::start(system.leader_probes(), self.folder.path(), self.clock);
+        self.node_log.append(NodeEvent::Begin(system.setting()));
+        let leaders = LeaderSampler::start(
+            system.leader_probes(),
+            self.folder.path(),
+            self.node_log.clone(),
+            self.clock,
+        );
         let cpu = CpuSampler::start(system, self.clock);
         if let Err(e) = self.with_driver(system, began).await {
             self.notes.environment.push(format!("{e:#}"));
         }
         self.test.outside_cpu = cpu.and_then(CpuSampler::stop);
+        self.node_log
+            .extend(self.test.outside_cpu.iter().flat_map(|cpu| &cpu.busy).copied().map(NodeEvent::Busy));
         self.notes.warnings.extend(leaders.stop().await);
         self.notes.warnings.extend(system.own_cluster().into_iter().flat_map(OwnCluster::take_proof_notes));
-        self.note_exits(system).await;
+
+        // Until then, the load has looked for shortages.
+        let load_end = PhaseKind::Main.find(&self.test.timings).map_or(0, |phase| phase.end_ns);
+        self.node_log.extend(system.shortages(self.clock, Time::from_ns(load_end)));
+        self.node_log.extend(system.take_events(self.clock, &self.interrupt).await);
+        self.notes.warnings.extend(system.own_cluster().into_iter().flat_map(OwnCluster::take_early_ends));
         if let Some(logs) = system.own_cluster().map(OwnCluster::take_log_health) {
             self.notes.environment.extend(logs.error);
             self.notes.typed.extend(logs.notes);
         }
-        self.notes.shortage = self.notes.shortage.take().or_else(|| system.shortage_told());
     }
 
     async fn with_driver(&mut self, system: &System, began: u64) -> anyhow::Result<()> {
@@ -85,7 +96,7 @@ impl Run {
         match prepared {
             Some(Err(SetUpFailure::Usage(why))) => self.notes.usage.push(why),
             Some(Err(SetUpFailure::Limited(limitation, why))) => {
-                self.notes.limitation = Some(limitation);
+                self.test.limitation = Some(limitation);
                 self.notes.usage.push(why);
             }
             Some(Err(SetUpFailure::Environment(why))) => {
@@ -102,10 +113,11 @@ impl Run {
                     services,
                     nodes: system.nodes(),
                     roster: roster.clone(),
-                    excuses: system.excuses(),
+                    disk_faults: system.disk_faults(),
+                    direct_urls: system.direct_urls(),
                     clock: self.clock,
                     deadline: self.spec.recovery,
-                    refusals: Arc::default(),
+                    log: self.node_log.clone(),
                 };
                 let scene = Scene { system, driver: &driver, probes: &probes, before };
                 if let Err(e) = self.under_load(&scene).await {
@@ -168,10 +180,16 @@ impl Run {
 
     /// Notes what the load suffered from its own clients, so that the system is not blamed for it.
     fn note_client_trouble(&mut self, driver: &dyn Driver) {
-        let lapse = driver.lapse().filter(|lapse| !self.notes.environment.contains(lapse));
-        self.notes.environment.extend(lapse);
-        let missed = self.test.timings.recoveries.iter().filter(|recovery| recovery.missed());
-        let hindrances: Option<Vec<_>> = missed.map(|recovery| driver.hindrance(recovery)).collect();
-        self.notes.shortage = self.notes.shortage.take().or_else(|| hindrances?.pop());
+        self.notes.environment.extend(driver.lapse());
+
+        for round in self.node_log.missed_rounds() {
+            let mut nodes: Vec<_> = round.missed().map(|probe| probe.node.clone()).collect();
+            nodes.dedup();
+            for node in nodes {
+                let Some(reason) = driver.hindrance(node.as_deref(), &round) else { continue };
+                let period = Period { from: round.began, until: Some(round.deadline) };
+                self.node_log.append(NodeEvent::ClientFailure { node, period, reason });
+            }
+        }
     }
 }

@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 
 use growler_nemesis::internal::Property;
 use growler_results::internal::PhaseKind;
+use growler_results::internal::nodes::Time;
 use growler_results::run::RunFolder;
 use growler_results::visible::without_secrets;
 
@@ -95,7 +96,7 @@ impl Session {
         run.window = Some((number, Arc::clone(&self.tenancy)));
         run.test.window = Some(number);
         if !unhealed.is_empty() {
-            run.note_unhealed(unhealed);
+            run.log_failed_heal(None, Time::default(), unhealed);
         }
         run.write_test();
         self.tenancy.health.listener.window_begins(number, run.folder.path());
@@ -111,7 +112,6 @@ impl Session {
                 let error = cut_log(&self.logs.join(node), &run.folder, node).err();
                 run.notes.warnings.extend(error.map(|e| format!("cannot keep the log of {node}: {e}")));
             }
-            self.system.excuses().logs_were_cut();
         }
         let (health, ended) = (&self.tenancy.health, Instant::now());
         // Under faults, or after a violation, the verdict does not depend on it.

@@ -24,7 +24,7 @@ pub(crate) use endpoints::Endpoints;
 pub(crate) use topology::{NodeState, StoreNode, Topology};
 
 use self::endpoints::node_names;
-use super::{ClusterFile, Lifecycle, TestOptions, What};
+use super::{ClusterFile, TestOptions, What};
 use crate::terminal::counted;
 
 /// The least default of `--max-lag` for a cluster. Alternator holds stream records back for 10 s.
@@ -66,17 +66,6 @@ impl Target {
             Self::Bundled(_) => Some(recovery),
             Self::Cluster(file) => file.is_ours().then_some(recovery.max(CLUSTER_LAG)),
             Self::Endpoints(_) => None,
-        }
-    }
-
-    /// Whether any node is a child process of growler.
-    pub(crate) fn runs_nodes(&self) -> bool {
-        match self {
-            Self::Endpoints(_) => false,
-            Self::Cluster(file) => {
-                file.nodes.values().any(|node| matches!(node.lifecycle, Lifecycle::Process(_)))
-            }
-            Self::Bundled(_) => true,
         }
     }
 

@@ -82,7 +82,7 @@ impl Bundled {
             let fatal = bundled.cluster.processes.fatal_error();
             let printed = fatal.map(|(node, message)| anyhow!("node {node}: {message}"));
             let why = super::System::Bundled(bundled)
-                .shortage_told()
+                .first_shortage()
                 .unwrap_or_else(|| format!("the bundled store did not start (logs in {})", logs.display()));
             return Err(printed.unwrap_or(e).context(why));
         }

@@ -10,15 +10,14 @@ mod agent_set_up;
 mod agents;
 mod command_runner;
 mod custom_faults;
+mod events;
 mod heal;
-mod interventions;
 mod journal;
 mod layout;
 mod membership;
 mod node_state;
 mod paths;
 mod processes;
-mod remote_exits;
 mod restoration;
 mod sandbox;
 mod starts;
@@ -41,10 +40,11 @@ use growler_nemesis::cluster::{
     ProcessState, Processes, Roles, Splits,
 };
 use growler_nemesis::internal::NodeLeases;
-use growler_nemesis::{Exit, LocalProcesses, ProxyNetwork};
+use growler_nemesis::{LocalProcesses, ProxyNetwork};
+use growler_results::internal::nodes::Action;
 use growler_workloads::dynamodb::Endpoint;
 
-use super::Excuses;
+use super::DiskFaults;
 use super::leader_probe::LeaderProbe;
 use super::ports::Ports;
 use super::scratch::{Scratch, remove_abandoned_links};
@@ -53,11 +53,9 @@ use crate::spec::{ClusterFile, Condition, Lifecycle, Variables};
 use agents::{Agents, Attempt};
 use command_runner::CommandRunner;
 use heal::{Heal, HealReport};
-use interventions::Action;
 use journal::Journal;
 use layout::{choose_ports, commands, links, own_endpoints, places};
 use paths::PlainPaths;
-pub(crate) use remote_exits::{JudgedExit, Judgement};
 pub(crate) use restoration::FailedHeals;
 use sandbox::Sandbox;
 pub(crate) use sandbox::enter_namespaces;
@@ -81,6 +79,8 @@ pub(crate) struct OwnCluster {
     nodes: Arc<Nodes>,
     pub(crate) endpoints: Vec<Endpoint>,
     pub(super) data: PathBuf,
+    /// How many exits of growler's children are in the log of an earlier window.
+    exits_taken: parking_lot::Mutex<usize>,
     /// Removed once the processes are gone.
     _scratch: Scratch,
     _ports: Ports,
@@ -102,17 +102,12 @@ struct Nodes {
     /// Set once the agents are connected, if the nodes have any.
     agents: OnceLock<Agents>,
     network: Option<Arc<ProxyNetwork>>,
-    excuses: Arc<Excuses>,
+    disk_faults: Arc<DiskFaults>,
     /// Last, so that the processes end before their disks and links do.
     sandbox: Sandbox,
 }
 
 impl OwnCluster {
-    /// The shortage that kept a node from starting, if any.
-    pub(super) fn start_shortage(&self) -> Option<String> {
-        self.nodes.runner.shortage.sentence()
-    }
-
     /// Starts all nodes, and waits until each is ready. It can then take these kinds of fault, for which this process must
     /// have [entered the namespaces](enter_namespaces). The seed decides which packets a fault hits.
     pub(crate) async fn start(
@@ -149,7 +144,7 @@ impl OwnCluster {
         anyhow::ensure!(unhealed.is_empty(), "an earlier run left faults: {}", unhealed.join("; "));
         runner.disown_inherited();
         remove_abandoned_links();
-        let excuses = Arc::new(Excuses::new(logs));
+        let disk_faults = Arc::new(DiskFaults::new(logs));
         let (file, changes) = (Arc::clone(file), parking_lot::Mutex::default());
         let nodes = Arc::new(Nodes {
             file,
@@ -160,7 +155,7 @@ impl OwnCluster {
             runner,
             agents: OnceLock::new(),
             network,
-            excuses,
+            disk_faults,
             sandbox,
         });
         nodes.expect_first_starts();
@@ -170,7 +165,15 @@ impl OwnCluster {
             .into_iter()
             .map(|(name, url)| Endpoint { connect_to: connect_to(&name), name, url })
             .collect();
-        let cluster = Self { nodes, endpoints, data, _scratch: scratch, _ports: ports, _paths: paths };
+        let cluster = Self {
+            nodes,
+            endpoints,
+            data,
+            exits_taken: 0.into(),
+            _scratch: scratch,
+            _ports: ports,
+            _paths: paths,
+        };
         if let Err(e) = cluster.nodes.begin().await {
             return Err(cluster.abandon(e).await);
         }
@@ -236,31 +239,8 @@ impl OwnCluster {
         self.nodes.file.nodes.iter().filter_map(probe).collect()
     }
 
-    /// The exits so far that neither a disk fault nor a membership change excuses.
-    pub(crate) fn exits(&self) -> Vec<Exit> {
-        let exits = self.nodes.processes.unexpected_exits();
-        exits
-            .into_iter()
-            .filter(|exit| !self.nodes.excuses.covers(exit) && !self.nodes.is_during_change(exit))
-            .collect()
-    }
-
-    /// Each node's first alarm line that no disk fault excuses, and when it was captured.
-    pub(crate) fn alarms(&self) -> Vec<(NodeName, String, Option<u64>)> {
-        let Nodes { file, excuses, .. } = &*self.nodes;
-        let all = file.nodes.iter().map(|(name, node)| (name, excuses.alarms(name, &node.alarms)));
-        all.filter_map(|(name, alarms)| Some((name.clone(), alarms.unexcused?, alarms.at_ns))).collect()
-    }
-
-    pub(crate) fn excuses(&self) -> Arc<Excuses> {
-        Arc::clone(&self.nodes.excuses)
-    }
-
-    /// The failures that disk faults have excused, a note for each node.
-    pub(crate) fn excused(&self) -> Vec<String> {
-        let Nodes { file, excuses, processes, .. } = &*self.nodes;
-        let exits = processes.unexpected_exits();
-        file.nodes.iter().filter_map(|(name, node)| excuses.summary(name, &exits, &node.alarms)).collect()
+    pub(crate) fn disk_faults(&self) -> Arc<DiskFaults> {
+        Arc::clone(&self.nodes.disk_faults)
     }
 
     pub(crate) fn take_early_ends(&self) -> Vec<String> {

@@ -1,9 +1,11 @@
 //! The user's endpoints as a cluster. Only the links from the clients can fail, and only through growler's proxies.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow};
+use futures_util::future::join_all;
 use growler_nemesis::cluster::{CLIENTS, Cluster, Network, NodeName};
 use growler_nemesis::{Link, ProxyNetwork};
 use growler_workloads::dynamodb::Endpoint;
@@ -19,7 +21,7 @@ pub(crate) struct Endpoints {
     pub(super) endpoints: Vec<Endpoint>,
     network: Option<ProxyNetwork>,
     /// For each endpoint, the URL that is connected to: its own, or that of the user's proxy.
-    hops: Vec<String>,
+    pub(super) hops: Vec<String>,
 }
 
 impl Endpoints {
@@ -46,17 +48,13 @@ impl Endpoints {
         }
         Ok(Self { endpoints, network: Some(network), hops })
     }
+}
 
-    /// The nodes that refuse a direct connection. One that only times out is overloaded, not gone.
-    pub(crate) async fn gone(&self) -> Vec<NodeName> {
-        let mut gone = Vec::new();
-        for (endpoint, hop) in self.endpoints.iter().zip(&self.hops) {
-            if find(hop).await.is_err_and(|e| is_refusal(&e)) {
-                gone.push(endpoint.name.clone());
-            }
-        }
-        gone
-    }
+/// The nodes whose URL refuses a connection. One that only times out is overloaded, not gone.
+pub(crate) async fn refusing(urls: &BTreeMap<NodeName, String>) -> Vec<NodeName> {
+    let outcomes = join_all(urls.values().map(|url| find(url))).await;
+    let refused = urls.keys().zip(outcomes).filter(|(_, outcome)| outcome.as_ref().is_err_and(is_refusal));
+    refused.map(|(node, _)| node.clone()).collect()
 }
 
 impl Cluster for Endpoints {

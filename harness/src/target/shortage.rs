@@ -7,16 +7,29 @@ use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::sync::OnceLock;
+use std::time::Instant;
 
 use growler_nemesis::cluster::ClusterError;
 use growler_nemesis::process::StartError;
+use growler_results::internal::capture_time;
+use growler_results::internal::nodes::{NodeEvent, Time};
 use nix::errno::Errno;
 use nix::sys::statvfs::statvfs;
+
+use crate::clock::RunClock;
 
 /// A disk with less room than this is full: a store writes more than that at once.
 const ROOM: u128 = 64 * 1024;
 /// The errors of system calls that mean a shortage.
 const SHORT: [Errno; 4] = [Errno::EMFILE, Errno::ENFILE, Errno::ENOSPC, Errno::EDQUOT];
+
+/// A shortage may strike this long before growler notices it: a large write fails before the disk is full.
+const UNNOTICED_NS: i64 = 10_000_000_000;
+
+/// A shortage of this node, or of the machine, that was noticed at this time.
+pub(crate) fn shortage_event(node: Option<&str>, noticed: Time, reason: String) -> NodeEvent {
+    NodeEvent::Shortage { node: node.map(str::to_owned), at: Time(noticed.0 - UNNOTICED_NS), reason }
+}
 
 /// A sentence with advice, if this process cannot open a file.
 pub(crate) fn of_descriptors() -> Option<String> {
@@ -45,12 +58,14 @@ pub(crate) fn of_room(folder: &Path) -> Option<String> {
     })
 }
 
-/// A sentence with advice, if a node's log has one of these errors.
-pub(crate) fn told_in(log: &Path, node: &str) -> Option<String> {
+/// The first of these errors in a node's log.
+pub(crate) fn told_in(log: &Path, node: &str) -> Option<NodeEvent> {
     let texts = SHORT.map(|errno| (errno, format!("(os error {})", errno as i32)));
     // The whole log: routine events may follow the shortage for a long time.
     let mut lines = BufReader::new(File::open(log).ok()?).split(b'\n').map_while(Result::ok);
+    let mut length = 0;
     let errno = lines.find_map(|line| {
+        length += line.len() as u64 + 1;
         let line = String::from_utf8_lossy(&line);
         texts.iter().find(|(_, text)| line.contains(text)).map(|(errno, _)| *errno)
     })?;
@@ -58,7 +73,8 @@ pub(crate) fn told_in(log: &Path, node: &str) -> Option<String> {
         Errno::EMFILE | Errno::ENFILE => "raise the limit of open files (`ulimit -n`)",
         _ => "free some space on the nodes' data disk, or point TMPDIR to another disk",
     };
-    Some(format!("node {node} ran out of system resources ({}): {advice}", errno.desc()))
+    let reason = format!("node {node} ran out of system resources ({}): {advice}", errno.desc());
+    Some(shortage_event(Some(node), Time::from_ns(capture_time(log, length - 1).unwrap_or(0)), reason))
 }
 
 /// The errors that mean a shortage when a process starts.
@@ -80,12 +96,14 @@ pub(super) fn in_output(output: &str) -> Option<Errno> {
 
 /// The first shortage that kept growler from starting a node.
 #[derive(Debug, Default)]
-pub(super) struct StartShortage(OnceLock<String>);
+pub(super) struct StartShortage(OnceLock<(Instant, String)>);
 
 impl StartShortage {
     pub(super) fn note(&self, shortage: Option<Errno>, reason: &str) {
         if let Some(errno) = shortage {
-            self.0.get_or_init(|| format!("growler could not start a node ({}): {reason}", errno.desc()));
+            self.0.get_or_init(|| {
+                (Instant::now(), format!("growler could not start a node ({}): {reason}", errno.desc()))
+            });
         }
     }
 
@@ -95,8 +113,9 @@ impl StartShortage {
         failure.error
     }
 
-    pub(super) fn sentence(&self) -> Option<String> {
-        self.0.get().cloned()
+    pub(super) fn event(&self, clock: RunClock) -> Option<NodeEvent> {
+        let (noticed, reason) = self.0.get()?;
+        Some(shortage_event(None, clock.time_of(*noticed), reason.clone()))
     }
 }
 
@@ -104,13 +123,18 @@ impl StartShortage {
 mod tests {
     use super::*;
 
+    fn reason_of(event: NodeEvent) -> String {
+        let NodeEvent::Shortage { reason, .. } = event else { panic!() };
+        reason
+    }
+
     #[test]
     fn only_what_the_kernel_said_of_a_shortage_counts() {
         let folder = tempfile::tempdir().unwrap();
         let log = folder.path().join("node.log");
         let told = |text: &str| {
             std::fs::write(&log, text).unwrap();
-            told_in(&log, "n1")
+            told_in(&log, "n1").map(reason_of)
         };
         for (number, advice) in [(28, "TMPDIR"), (24, "ulimit -n"), (23, "ulimit -n"), (122, "TMPDIR")] {
             let said = told(&format!("ERROR cannot write wal/1: no luck (os error {number})\nbye\n"));
@@ -134,7 +158,7 @@ mod tests {
             let (error, shortage) =
                 (ClusterError { action: "start", node: "n1".into(), reason }, StartShortage::default());
             shortage.note_local(StartError { os_error, ..error.into() });
-            shortage.sentence()
+            shortage.event(RunClock::start()).map(reason_of)
         };
         for errno in [Errno::EAGAIN, Errno::ENOSPC] {
             let expected =

@@ -96,6 +96,12 @@ fn recorded_cases_outlast_the_time_and_every_report_names_the_new_one() {
 
     fs::remove_file(&file).unwrap();
     assert!(exits_with(1, here, "check runs/latest").contains("b.json: 1 new"));
+    let own = json(&here.join("runs/latest/test.json"))["promise"].as_str().unwrap().to_owned();
+    assert!(exits_with(1, here, &format!("check runs/latest --promise {own}")).contains("b.json: 1 new"));
+    assert!(
+        exits_with(1, here, "check runs/latest --promise dynamodb-exact")
+            .contains("baseline was not applied")
+    );
 
     let results: Value = serde_json::from_str(&report(here, "results.json")).unwrap();
     exits_with(1, here, results["rerun"].as_str().unwrap().strip_prefix("growler ").unwrap());

@@ -47,6 +47,16 @@ fn a_run_does_not_pass_if_a_bundled_node_hangs_after_the_last_recovery() {
 
     let (status, said) = running.wait();
     let results = json(&latest(out.path()).join("results.json"));
-    assert_eq!(code(status), 4, "{said:#?}");
-    assert!(results["reasons"].to_string().contains("no injected fault active"), "{results}");
+    // Beside other tests, the machine may be busy.
+    let is_busy = results["reasons"].to_string().contains("the machine was busy");
+    assert!(code(status) == 1 || (is_busy && code(status) == 3), "{said:#?}");
+    assert!(results["reasons"].to_string().contains("after the end of the load"), "{results}");
+
+    let run = latest(out.path());
+    let events = fs::read_to_string(run.join("node-events.jsonl")).unwrap();
+    for event in ["begin", "leads", "fault", "probes", "final-reads", "end"] {
+        assert!(events.contains(&format!(r#"{{"event":"{event}","#)), "{event}: {events}");
+    }
+    let checked = crate::support::run(&["check", "--json", run.to_str().unwrap()]);
+    assert_eq!(serde_json::from_slice::<serde_json::Value>(&checked.stdout).unwrap(), results);
 }

@@ -28,6 +28,7 @@ use crate::verdict::figures::{
     Figure, GOODPUT, Measurement, Metric, NEIGHBOUR_GROUPS, Performance, QUIET, SAMPLES_MIN, SURVIVOR, Scope,
     Unit,
 };
+use crate::verdict::service::Doubt;
 use crate::verdict::{FailedRequests, Results, RunEnd, Verdict, VerdictInput, run_finding, run_report};
 pub use growler_checker::anomaly::SLO_MISSED;
 
@@ -38,11 +39,11 @@ pub struct Assessment {
     evaluations: Vec<Evaluation>,
     surge_outcomes: Vec<SurgeOutcome>,
     notes: Vec<String>,
-    interference: Interference,
     failed_requests: Option<FailedRequests>,
     /// Whether it is a window of a watch, which need not decide its objectives.
     is_window: bool,
-    heal_failed: bool,
+    /// For [`Assessment::results`], whose input lacks it.
+    pub(crate) test: Option<TestFile>,
     /// The assessment that ignores a busy machine, if it was busy.
     unexcused: Option<Box<Self>>,
 }
@@ -88,7 +89,7 @@ impl Assessment {
             let seen = Observations { test: Some(&quiet), ..seen };
             Box::new(Self::judge(objectives, &seen, failed_requests.clone()))
         });
-        Self { unexcused, ..Self::judge(objectives, &seen, failed_requests) }
+        Self { unexcused, test: test.cloned(), ..Self::judge(objectives, &seen, failed_requests) }
     }
 
     /// Judges the objectives and surges of a measured run.
@@ -128,10 +129,9 @@ impl Assessment {
             evaluations,
             surge_outcomes,
             notes,
-            interference,
             failed_requests,
             is_window,
-            heal_failed: test.is_some_and(|test| test.heal_failed),
+            test: None,
             unexcused: None,
         }
     }
@@ -147,20 +147,29 @@ impl Assessment {
     #[must_use]
     pub fn decide(&self, input: VerdictInput, admits: &dyn Fn(&str, &str) -> bool) -> Results {
         let Some(unexcused) = &self.unexcused else { return self.verdict(input, admits) };
-        let results = self.verdict(input.clone(), admits);
+        let mut results = self.verdict(input.clone(), admits);
         if results.verdict != Verdict::Vacuous {
             return results;
         }
-        // On a busy machine a pass stays a pass, also one whose miss is allowed or expected.
-        Some(unexcused.verdict(input, admits))
-            .filter(|other| other.verdict == Verdict::Pass)
-            .unwrap_or(results)
+
+        let error = self.failed_requests.as_ref().and_then(|failed| input.errors.named(&failed.error));
+        let lasting = error.filter(|error| input.service().doubt(Some(error)) == Doubt::LastingErrors);
+        let if_quiet = unexcused.verdict(input, admits);
+        match (if_quiet.verdict, lasting) {
+            // On a busy machine a pass stays a pass, also one whose miss is allowed or expected.
+            (Verdict::Pass, _) => return if_quiet,
+            (Verdict::Violation, Some(error)) => {
+                results.add(
+                    Verdict::Unknown,
+                    format!("the busy machine may not be the cause: {}", error.quotation()),
+                );
+            }
+            _ => (),
+        }
+        results
     }
 
     fn verdict(&self, mut input: VerdictInput, admits: &dyn Fn(&str, &str) -> bool) -> Results {
-        if self.heal_failed {
-            super::failed_heal::excuse(&mut input);
-        }
         if !self.evaluations.is_empty() {
             self.add_to(&mut input);
         }
@@ -173,9 +182,8 @@ impl Assessment {
         let too_many =
             self.failed_requests.as_ref().filter(|failed| failed.prevent_a_pass() && !are_explained);
         let many = self.failed_requests.as_ref().filter(|_| too_many.is_none());
-        input.evaluation.remarks.extend(many.map(|failed| Note::remark(failed.to_string())));
-        let excused = self.interference.excuse_recoveries(&mut input);
-        input.inconclusive.extend(too_many.map(ToString::to_string));
+        input.evaluation.remarks.extend(many.map(|failed| Note::remark(failed.quoting(&input.errors))));
+        input.inconclusive.extend(too_many.map(|failed| failed.quoting(&input.errors)));
         if let Some(why) = undecided {
             input.inconclusive.push(format!("the check goodput is undecided: {why}"));
         }
@@ -186,7 +194,6 @@ impl Assessment {
         }
 
         let mut results = Results::decide(&input, admits);
-        excused.add_to(&mut results);
         results.failed_requests.clone_from(&self.failed_requests);
         results.performance.clone_from(&self.performance);
         results.objectives.clone_from(&self.evaluations);
@@ -209,10 +216,6 @@ impl Assessment {
         }));
         if check.findings.is_empty() && self.with_status(Status::Undecided).next().is_some() {
             check.unchecked = Some("an objective is undecided".to_owned());
-            // The expected miss may be the undecided one.
-            if input.expectations.expect.iter().any(|name| name == SLO_MISSED) {
-                input.expectations.relax();
-            }
         }
         input.add_check(CHECK, check);
         input.evaluation.remarks.extend(self.notes.iter().map(Note::remark));
@@ -229,13 +232,6 @@ impl Operations<'_> {
         plan: Option<&PlanFile>,
     ) -> Assessment {
         Assessment::of(objectives, self, run, plan)
-    }
-
-    /// The assessment of a run whose figures could not be measured.
-    #[must_use]
-    pub fn unmeasured(test: &TestFile) -> Assessment {
-        let interference = Interference::of(Operations::Short(&[]), Some(test), None);
-        Assessment { interference, heal_failed: test.heal_failed, ..Assessment::default() }
     }
 }
 
@@ -484,9 +480,6 @@ fn add_goodput(input: &mut VerdictInput, surge_outcomes: &[SurgeOutcome]) -> Opt
     let undecided = doubts.first().copied().or(last).filter(|_| check.findings.is_empty()).cloned();
     if undecided.is_some() {
         check.unchecked = Some("it is undecided".to_owned());
-        if input.expectations.expect.iter().any(|name| name == METASTABLE_FAILURE) {
-            input.expectations.relax();
-        }
     } else if let Some(why) = unobserved.first().filter(|_| check.findings.is_empty()) {
         let note = format!("{} of {} surges were not judged: {why}", unobserved.len(), surge_outcomes.len());
         input.evaluation.remarks.push(Note::remark(note));

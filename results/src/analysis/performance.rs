@@ -17,7 +17,7 @@ use std::ops::Range;
 use growler_checker::history::Operation;
 
 pub(crate) use self::failures::failed_requests;
-pub(crate) use self::interference::{BusyTime, Interference};
+pub(crate) use self::interference::Interference;
 pub(crate) use self::latencies::for_each_sample;
 use self::requests::Load;
 pub(crate) use self::surge::SurgeOutcome;

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use super::file::{Kind, Side};
-use crate::analysis::performance::{self, BusyTime, Performance};
+use crate::analysis::performance::{self, Performance};
 use crate::audit::{Asked, Audit};
 use crate::files::contents::{ReportError, results_of};
 use crate::files::directory::ResultDirectory;
 use crate::files::run::{RunError, RunFolder, read_json, real};
 use crate::files::test_file::TestFile;
 use crate::suite::{self, SuiteFile};
+use crate::verdict::busy_time::BusyTime;
 use crate::verdict::figures::Status;
 use crate::verdict::{Results, Verdict};
 

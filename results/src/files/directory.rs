@@ -73,6 +73,7 @@ impl Kind {
                 "exchanges.json",
                 "diagnostics.json",
                 "leaders.jsonl",
+                "node-events.jsonl",
             ],
             Self::Suite | Self::Audit => &["audit.json", "audit.html"],
             Self::App => &[],

@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+pub use crate::verdict::busy_time::BusyPeriod;
+
 /// The CPU that processes outside the run took from the cores that growler may use.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
@@ -12,17 +14,4 @@ pub struct OutsideCpu {
     pub measured_ns: u64,
     /// When they took a quarter of the CPU or more, and little was idle. In order.
     pub busy: Vec<BusyPeriod>,
-}
-
-/// A period in which the run competed with other processes for the CPU.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[non_exhaustive]
-pub struct BusyPeriod {
-    /// Its start, ns since the run began.
-    pub start_ns: u64,
-    /// Its end, ns since the run began.
-    pub end_ns: u64,
-    /// The CPU time that the other processes took in it, ns per core.
-    pub taken_ns: u64,
 }

@@ -21,7 +21,8 @@ use crate::series::percentile;
 use crate::text::redaction::known::masked;
 use crate::text::secrets::redacted;
 use crate::verdict::figures::Metric;
-use crate::verdict::{Expectations, FinalPlacement, RunEnd};
+use crate::verdict::service::ServiceVerdict;
+use crate::verdict::{Expectations, FinalPlacement, Limitation, RunEnd};
 
 /// `test.json`.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -67,6 +68,13 @@ pub struct TestFile {
     /// How the run ended. Absent while it is running, or if growler was killed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub end: Option<RunEnd>,
+    /// What growler decided about the nodes' outages, for `growler check`. Its fields are internal.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schemars(with = "Option<Map<String, Value>>"))]
+    pub service: Option<ServiceVerdict>,
+    /// Why the workload could not run, if nothing is wrong with the server or the options.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub limitation: Option<Limitation>,
     /// The notes of `end`, each with its kind.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub typed_notes: Vec<Note>,

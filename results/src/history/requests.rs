@@ -263,6 +263,14 @@ pub(crate) fn is_available(op: &Operation<'_>) -> bool {
     op.is_served() || ended_normally || op.completion.is_some_and(is_abort)
 }
 
+/// Whether this completes a request that the system did not handle.
+pub(crate) fn is_unserved(completion: &Event) -> bool {
+    // A completion repeats all that these tests read of its invocation.
+    let op =
+        Operation { index: 0, call: 0, ret: Some(0), invocation: completion, completion: Some(completion) };
+    is_request(&op) && !is_available(&op)
+}
+
 /// Whether it was rejected for lack of capacity, also as the reason of a cancelled transaction.
 pub(crate) fn is_throttled(op: &Operation<'_>) -> bool {
     let is_throttling = |word: &Value| word.as_str().map(ErrorClass::of) == Some(ErrorClass::Throttled);

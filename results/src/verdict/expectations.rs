@@ -35,12 +35,6 @@ impl Expectations {
     pub(super) fn forbid(&self, finding: &Finding, admits: Admits<'_>) -> bool {
         finding.verification != Verification::Refuted && !self.permit_finding(finding, admits)
     }
-
-    /// Stops requiring the expected anomalies, because they may be in the part that could not be decided.
-    #[doc(hidden)]
-    pub fn relax(&mut self) {
-        self.allow.append(&mut self.expect);
-    }
 }
 
 fn matches(names: &[String], anomaly: &str, admits: Admits<'_>) -> bool {

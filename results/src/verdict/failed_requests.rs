@@ -5,6 +5,7 @@ use std::fmt;
 use growler_checker::internal::ErrorClass;
 use serde::{Deserialize, Serialize};
 
+use super::errors::ErrorCounts;
 use crate::text::visible::visible;
 use crate::text::words::{count, share};
 
@@ -46,6 +47,24 @@ impl FailedRequests {
         self.failed > self.requests / 2 || self.has_broken_client()
     }
 
+    /// The sentence, with the whole message that the history's `errors` have for its error.
+    pub(crate) fn quoting(&self, errors: &ErrorCounts) -> String {
+        let error = errors.named(&self.error).filter(|error| !error.message.is_empty());
+        self.sentence(&error.map(|error| format!(": “{}”", error.message)).unwrap_or_default())
+    }
+
+    fn sentence(&self, quotation: &str) -> String {
+        let advice = self.advice().map(|advice| format!("; {advice}")).unwrap_or_default();
+        format!(
+            "{} of {} requests ({}) failed while no fault was active; the commonest error is {} ({}){quotation}{advice}",
+            count(self.failed),
+            count(self.requests),
+            share(self.failed, self.requests),
+            visible(&self.error),
+            count(self.with_error)
+        )
+    }
+
     fn advice(&self) -> Option<String> {
         let advice = match self.error.as_str() {
             _ if self.has_broken_client() => {
@@ -66,15 +85,6 @@ impl FailedRequests {
 
 impl fmt::Display for FailedRequests {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "{} of {} requests ({}) failed while no fault was active; the commonest error is {} ({})",
-            count(self.failed),
-            count(self.requests),
-            share(self.failed, self.requests),
-            visible(&self.error),
-            count(self.with_error)
-        )?;
-        self.advice().map_or(Ok(()), |advice| write!(f, "; {advice}"))
+        f.write_str(&self.sentence(""))
     }
 }

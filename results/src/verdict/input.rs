@@ -1,18 +1,20 @@
 //! The input of a verdict, and the checks and notes that follow from how a run ended.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use growler_checker::Evaluation;
-use growler_checker::anomaly::{NODE_CRASHED, NOT_RECOVERED};
+use growler_checker::anomaly::{NODE_CRASHED, NOT_RECOVERED, admits};
 use growler_checker::finding::{Finding, Note, NoteKind};
 use growler_checker::internal::facts::run::RunFacts;
 use growler_checker::internal::features::{FeatureSupport, features_of};
 use growler_checker::internal::{FinalCoverage, Report, with_run};
 use growler_checker::verdict::{Anomaly, Validity};
 
-use super::{
-    Crash, Ending, Expectations, FailureReason, OpCounts, RecoveryMiss, RunEnd, WHOLE, violation_notes,
-};
+use super::busy_time::BusyTime;
+use super::errors::ErrorCounts;
+use super::service::{RecoveryCheck, ServiceVerdict};
+use super::{Crash, Ending, Expectations, FailureReason, OpCounts, RunEnd, Verdict, violation_notes};
 use crate::baseline::Gate;
 use crate::text::words::seconds;
 use crate::verdict::figures;
@@ -26,21 +28,44 @@ pub struct VerdictInput {
     pub stats: OpCounts,
     /// Why operations failed.
     pub failures: Vec<FailureReason>,
+    /// The errors of the requests that were not served.
+    pub errors: ErrorCounts,
     /// `--allow` and `--expect`.
     pub expectations: Expectations,
     /// `--baseline`.
     pub baseline: Option<Gate>,
     /// How the run ended. `None` for a bare history.
     pub run: Option<RunEnd>,
+    /// What the judge of the nodes decided. Without it, `run` has the missed recoveries.
+    pub service: Option<ServiceVerdict>,
     /// The run's notes. `RunEnd::notes` holds only their text, and is not read.
     pub run_notes: Vec<Note>,
     /// Whether the server has each optional feature that the run probed before its load.
     pub features: FeatureSupport,
     /// Why measurements of the run prove too little, whatever the checks found.
     pub inconclusive: Vec<String>,
+    /// The steps after the load that did not finish, and that a later check can repeat.
+    pub unfinished: Vec<(Verdict, String)>,
 }
 
 impl VerdictInput {
+    pub(crate) fn service(&self) -> Cow<'_, ServiceVerdict> {
+        match (&self.service, &self.run) {
+            (Some(service), _) => Cow::Borrowed(service),
+            (None, Some(end)) => Cow::Owned(ServiceVerdict::of_released(end, &BusyTime::default())),
+            (None, None) => Cow::default(),
+        }
+    }
+
+    pub(super) fn recovery(&self) -> RecoveryCheck {
+        let is_known = self.baseline.as_ref().is_some_and(|gate| gate.accepts(NOT_RECOVERED));
+        let is_permitted = is_known || self.expectations.permit(NOT_RECOVERED, &admits);
+        self.run
+            .as_ref()
+            .map(|end| self.service().recovery(end, &self.errors, is_permitted))
+            .unwrap_or_default()
+    }
+
     /// What the probes and the load showed about optional features.
     pub(super) fn feature_support(&self) -> FeatureSupport {
         let mut support = self.features.clone();
@@ -62,6 +87,7 @@ impl VerdictInput {
 
         let mut evaluation = with_run(self.evaluation.clone(), self.stats.ok, final_reads);
         evaluation.reports = self.reports();
+        self.service().excuse_history(&mut evaluation);
         evaluation
     }
 
@@ -77,16 +103,15 @@ impl VerdictInput {
                 reports.insert(name.to_owned(), report);
             }
         };
-        let late = run.not_recovered.iter().map(late_recovery);
-        let silent =
-            run.final_reads().filter(|ending| ending.is_not_recovered()).and_then(failed_final_reads);
+        let recovery = self.recovery();
+        let undecided = recovery.undecided.map(|_| "it is undecided");
         let unwatched = self.run_notes.iter().find(|note| note.kind == NoteKind::NodesNotWatched);
-        // On the bundled store, failed final reads count as a failed recovery too.
+        // On growler's own nodes, failed final reads count as a failed recovery too.
         let is_foreign = run.coverage.ending.as_ref().map_or(unwatched.is_some(), |ending| !ending.ours);
         let no_faults = (is_foreign && run.coverage.faults.is_empty()).then_some("no fault was injected");
         let unrecorded = (*run == RunEnd::unrecorded()).then_some("the run has no recorded end");
         let cut_short = run.is_cut_short().then_some("the run was cut short, or its environment failed");
-        add("recovery", late.chain(silent).collect(), unrecorded.or(no_faults).or(cut_short));
+        add("recovery", recovery.findings, undecided.or(unrecorded).or(no_faults).or(cut_short));
 
         let crashes = run.crashed.iter().map(crash);
         add("crashes", crashes.collect(), unwatched.map(|note| note.text.as_str()).or(unrecorded));
@@ -124,31 +149,6 @@ impl VerdictInput {
 fn named(name: &str, mut report: Report) -> Report {
     report.findings.iter_mut().for_each(|finding| name.clone_into(&mut finding.check));
     report
-}
-
-fn late_recovery(miss: &RecoveryMiss) -> Finding {
-    let RecoveryMiss { healed_ns, allowed_ns, node, partition, asked, recovered_ns } = miss;
-    let served = if asked == "write" { "acknowledged" } else { "served" };
-    let outcome = match recovered_ns {
-        Some(at) => format!("{served} its first {asked} only {}", seconds(at.saturating_sub(*healed_ns))),
-        None => format!("{served} no {asked} within {}", seconds(*allowed_ns)),
-    };
-    let who = if partition == WHOLE { node.clone() } else { format!("partition {partition}, via {node},") };
-    let facts = RunFacts::LateRecovery {
-        node: node.clone(),
-        partition: (partition != WHOLE).then(|| partition.clone()),
-        request: asked.clone(),
-        healed_ns: *healed_ns,
-        allowed_ns: *allowed_ns,
-        recovered_ns: *recovered_ns,
-    };
-    run_finding(NOT_RECOVERED, facts, format!("{who} {outcome} after the heal at {}", seconds(*healed_ns)))
-}
-
-fn failed_final_reads(ending: &Ending) -> Option<Finding> {
-    let Ending { keys, unanswered: failed, unasked: not_attempted, first: example, .. } = ending.clone();
-    let facts = RunFacts::FinalReadsFailed { keys, failed, not_attempted, example };
-    Some(run_finding(NOT_RECOVERED, facts, ending.sentence()?))
 }
 
 fn crash(crash: &Crash) -> Finding {

@@ -15,6 +15,8 @@ use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::errors::{ErrorCounts, RequestError};
+use crate::history::requests::is_unserved;
 use crate::series::{ERRORS_MAX, OTHER_ERRORS};
 use crate::text::words::{count, share, unquoted};
 
@@ -92,10 +94,15 @@ fn is_code(event: &Event) -> bool {
     parts.is_some_and(|parts| parts.iter().all(|part| part.as_str().is_some_and(is_word)))
 }
 
-/// An error's codes or message, with keys and values replaced.
+/// An error's codes or message.
+fn details(event: &Event) -> Vec<String> {
+    let parts = event.error.as_deref().and_then(Value::as_array);
+    parts.into_iter().flatten().skip(1).map(unquoted).collect()
+}
+
+/// The same with keys and values replaced.
 fn message(event: &Event) -> String {
-    let Some(Value::Array(parts)) = event.error.as_deref() else { return String::new() };
-    let mut parts: Vec<String> = parts.iter().skip(1).map(unquoted).collect();
+    let mut parts = details(event);
     if is_code(event) {
         // There is one code for each item of a transaction. Their positions do not matter.
         parts.retain(|code| code != "None");
@@ -182,6 +189,7 @@ pub struct Outcomes {
     counts: OpCounts,
     /// By function, outcome, error and whether that is a rejection: the count of each message.
     errors: BTreeMap<(Name, EventType, String, bool), BTreeMap<String, u64>>,
+    unserved: ErrorCounts,
 }
 
 impl Outcomes {
@@ -198,6 +206,11 @@ impl Outcomes {
                 (EventType::Fail | EventType::Info, Some(name)) => {
                     let message = message(event);
                     let refused = is_refusal(name, &message);
+                    if is_unserved(event) {
+                        self.unserved
+                            .add(&RequestError::new(name, &details(event).join(", "), refused), event.time);
+                    }
+
                     let mut error = (event.f.clone(), event.kind, name.to_owned(), refused);
                     if self.errors.len() >= ERRORS_MAX && !self.errors.contains_key(&error) {
                         OTHER_ERRORS.clone_into(&mut error.2);
@@ -215,6 +228,12 @@ impl Outcomes {
     #[must_use]
     pub fn counts(&self) -> OpCounts {
         self.counts
+    }
+
+    /// The errors that are no normal outcomes.
+    #[must_use]
+    pub fn unserved(&self) -> &ErrorCounts {
+        &self.unserved
     }
 
     /// See [`FailureReason::table`].

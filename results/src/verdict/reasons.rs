@@ -6,8 +6,8 @@
 //! - With a baseline, a case that got worse or a lost feature is a violation. The anomalies that pass the baseline count as
 //!   allowed, and a recorded case or feature that was not decided counts as an undecided check.
 //! - An anomaly that is neither allowed nor expected is a violation, including `not-recovered` and `node-crashed`. So is the
-//!   absence of every expected anomaly. An anomaly whose counterexample a verifier rejected is a defect of growler, not a
-//!   violation.
+//!   absence of every expected anomaly, if the checks that could find them have finished. An anomaly whose counterexample a
+//!   verifier rejected is a defect of growler, not a violation.
 //! - A defect of growler, an interruption, a missing feature (a usage error, because a retry ends the same way), or a
 //!   failure of the environment.
 //! - A check that could not decide, even if it also found anomalies. A user who allows those must know whether the rest is
@@ -23,15 +23,17 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use growler_checker::Evaluation;
+use growler_checker::anomaly::{METASTABLE_FAILURE, NODE_CRASHED, NOT_RECOVERED, SLO_MISSED, UNAVAILABLE};
 use growler_checker::finding::Finding;
 use growler_checker::internal::api::cases_of;
 use growler_checker::internal::{Obstacle, Report, obstacles_with_baseline};
 use growler_checker::verdict::Validity;
 use serde::{Deserialize, Serialize};
 
+use super::errors::RequestError;
 use super::expectations::Admits;
 use super::sensitivity::shortfalls;
-use super::{RunEnd, Verdict, VerdictInput, findings, violation_notes};
+use super::{RunEnd, Verdict, VerdictInput, figures, findings, violation_notes};
 use crate::baseline::{Changes, left_undecided};
 use crate::text::words::{count, counted, join_and};
 
@@ -77,19 +79,23 @@ pub(super) fn reasons(
     let listed = reports.values().flat_map(|report| &report.findings);
     let names = listed.chain(of_cases.iter().copied()).flat_map(Finding::names);
     let has_expected = names.chain(nameless(reports)).any(|name| expectations.expects(name, admits));
-    // The expected anomaly might have appeared later.
-    let is_interrupted = input.run.as_ref().is_some_and(|run| run.interrupted.is_some());
-    let is_open = obstacles.iter().any(|obstacle| matches!(obstacle, Obstacle::UndiagnosedFinding(_)));
-    if !expectations.expect.is_empty() && !is_interrupted && !is_open && !has_expected {
-        let expected = join_and(&expectations.expect, "or");
-        reasons.push(Reason::new(Verdict::Violation, format!("expected {expected}, but it was not found")));
+    let lacks_expected = !expectations.expect.is_empty() && !has_expected;
+    let not_found = format!("expected {}, but it was not found", join_and(&expectations.expect, "or"));
+    if lacks_expected
+        && expectations.expect.iter().all(|name| has_searched_for(name, input, reports, &obstacles))
+    {
+        reasons.push(Reason::new(Verdict::Violation, &not_found));
     }
     reasons.extend(input.run.iter().flat_map(run_reasons));
     reasons.extend(others);
+    if let Some((verdict, why)) = input.recovery().undecided {
+        reasons.push(Reason::new(verdict, format!("the check recovery is undecided: {why}")));
+    }
 
     let refuted = has_expected || reasons.iter().any(|reason| reason.verdict == Verdict::Violation);
     // Coverage is not checked if the run did not take place for another reason.
     let is_refused = input.run.as_ref().is_some_and(|run| !run.usage.is_empty());
+    let is_interrupted = input.run.as_ref().is_some_and(|run| run.interrupted.is_some());
     let in_vain = is_refused || is_interrupted || (input.stats.ops == 0 && !reasons.is_empty());
     if !refuted && !in_vain {
         let has_known = found.iter().any(|finding| finding.passes_baseline());
@@ -102,7 +108,56 @@ pub(super) fn reasons(
         reasons.extend(gaps);
     }
     reasons.extend(input.inconclusive.iter().map(|why| Reason::new(Verdict::Vacuous, why)));
+    reasons.extend(input.unfinished.iter().map(|(verdict, why)| Reason::new(*verdict, why)));
+    if lacks_expected && reasons.is_empty() {
+        reasons.push(Reason::new(Verdict::Unknown, format!("{not_found}, and its check did not finish")));
+    }
     reasons
+}
+
+/// Whether the check that could find this anomaly has finished, on a whole run.
+fn has_searched_for(
+    anomaly: &str,
+    input: &VerdictInput,
+    reports: &BTreeMap<String, Report>,
+    obstacles: &[Obstacle<'_>],
+) -> bool {
+    let is_cut_short = input.run.iter().flat_map(run_reasons).next().is_some();
+    if is_cut_short || !input.unfinished.is_empty() || input.stats.ok == 0 {
+        return false;
+    }
+
+    let own_check = match anomaly {
+        NODE_CRASHED | NOT_RECOVERED => return true,
+        SLO_MISSED => reports.get(figures::CHECK),
+        METASTABLE_FAILURE => reports.get(figures::GOODPUT),
+        _ => None,
+    };
+    match own_check {
+        Some(report) => report.unchecked.is_none(),
+        // Several checks of a history may find one anomaly.
+        None => !obstacles
+            .iter()
+            .filter_map(reason)
+            .any(|one| matches!(one.verdict, Verdict::Unknown | Verdict::Internal)),
+    }
+}
+
+/// The history's most frequent error, if the verdict is about its availability. Probes quote their own errors.
+pub(super) fn error_behind(input: &VerdictInput, found: &[&Finding]) -> Option<RequestError> {
+    let coverage = input.run.as_ref().map(|run| &run.coverage);
+    let ending = coverage.and_then(|coverage| coverage.ending.as_ref());
+    if ending.is_some_and(|ending| ending.coverage().has_many_failures()) {
+        return input.service().final_read_error(&input.errors);
+    }
+
+    let has_finding =
+        found.iter().any(|one| [UNAVAILABLE, SLO_MISSED, METASTABLE_FAILURE].contains(&one.name()));
+    let is_undecided = [figures::CHECK, figures::GOODPUT]
+        .iter()
+        .any(|check| input.evaluation.reports.get(*check).is_some_and(|report| report.unchecked.is_some()));
+    let served_little = coverage.is_some_and(|run| input.stats.ok < run.min_ok || !run.never_ok.is_empty());
+    input.errors.most_frequent().filter(|_| has_finding || is_undecided || served_little)
 }
 
 /// The cases that got worse, and the features that were lost. They fail the gate however their findings are grouped.
@@ -282,4 +337,57 @@ fn gaps_of_run(input: &VerdictInput, has_known: bool, admits: Admits<'_>) -> Vec
     gaps.extend(shortfalls(&coverage.sensitivity, coverage.min_sensitivity, permits));
     gaps.extend(input.evaluation.reports.values().flat_map(violation_notes::too_little_left));
     gaps
+}
+
+#[cfg(test)]
+mod tests {
+    use growler_checker::anomaly::{STALE_READ, admits};
+
+    use super::*;
+    use crate::verdict::{OpCounts, Results};
+
+    #[test]
+    fn an_expected_anomaly_is_missing_only_if_its_check_finished() {
+        use Verdict::{Environment, Interrupted, Unknown, Vacuous, Violation};
+        type Change = fn(&mut VerdictInput);
+
+        // The verdicts if the run expects a stale read, a missed objective or a crash.
+        let rows: [(Change, [Verdict; 3]); 7] = [
+            (|_| (), [Violation; 3]),
+            (
+                |input| input.add_check("linearizable", Report::undecided("late")),
+                [Unknown, Violation, Violation],
+            ),
+            (
+                |input| {
+                    input.add_check(
+                        figures::CHECK,
+                        Report { unchecked: Some(String::new()), ..Report::valid() },
+                    )
+                },
+                [Violation, Unknown, Violation],
+            ),
+            (|input| input.run = Some(RunEnd::unrecorded()), [Interrupted; 3]),
+            (
+                |input| input.run.as_mut().unwrap().environment.push("unreachable".to_owned()),
+                [Environment; 3],
+            ),
+            (|input| input.unfinished.push((Unknown, "no memory".to_owned())), [Unknown; 3]),
+            (|input| input.stats.ok = 0, [Vacuous; 3]),
+        ];
+
+        for (row, (change, verdicts)) in rows.into_iter().enumerate() {
+            for (name, verdict) in [STALE_READ, SLO_MISSED, NODE_CRASHED].into_iter().zip(verdicts) {
+                let stats = OpCounts { ops: 1, ok: 1, ..OpCounts::default() };
+                let mut input =
+                    VerdictInput { stats, run: Some(RunEnd::default()), ..VerdictInput::default() };
+                input.add_check("linearizable", Report::valid());
+                input.add_check(figures::CHECK, Report::valid());
+                input.expectations.expect.push(name.to_owned());
+
+                change(&mut input);
+                assert_eq!(Results::decide(&input, &admits).verdict, verdict, "row {row}, {name}");
+            }
+        }
+    }
 }

@@ -11,7 +11,7 @@ use growler_checker::verdict::{Anomaly, CheckResult, Validity};
 use serde::{Deserialize, Serialize};
 
 use super::expectations::Admits;
-use super::reasons::reasons;
+use super::reasons::{error_behind, reasons};
 use super::{
     Exposure, FailedRequests, FailureReason, OpCounts, Reason, Standing, Verdict, VerdictInput, by_kind,
     findings, violation_notes,
@@ -174,7 +174,9 @@ impl Results {
             found.iter().copied().partition(is_permitted);
         let names =
             |found: &[&Finding]| found.iter().map(|one| one.name().to_owned()).collect_tree::<BTreeSet<_>>();
-        let mut notes = input.notes();
+        let error = error_behind(input, &found).filter(|_| verdict != Verdict::Pass);
+        let mut notes = Vec::from_iter(error.map(|error| Note::remark(error.quotation())));
+        notes.extend(input.notes());
         notes.extend(violation_notes::hidden_by_known(reports).map(Note::remark));
         notes.extend(violation_notes::permitted(reports, &permitted).map(Note::remark));
         let details = input.run.as_ref().map(|run| run.coverage.sensitivity.clone()).unwrap_or_default();

@@ -26,7 +26,7 @@ pub(super) fn assess(
                 "no figure or objective is measured, because only a part of the history fits in memory",
             );
         }
-        return Ok(run.map(|run| Operations::unmeasured(&run.test)).unwrap_or_default());
+        return Ok(Assessment::default());
     }
 
     let operations = loaded.operations();

@@ -12,11 +12,14 @@ use async_trait::async_trait;
 use growler_checker::finding::Note;
 use growler_checker::verdict::Check;
 use growler_nemesis::cluster::Cluster;
-use growler_results::test_file::Recovery;
+use growler_results::internal::nodes::{RequestError, Round};
 use growler_results::verdict::Limitation;
 use growler_workloads::Observer;
 use growler_workloads::audit;
-use growler_workloads::dynamodb::{CapReached, Caps, Client, ClientFactory, CredentialCache, exchange};
+use growler_workloads::dynamodb::outcome::is_refusal;
+use growler_workloads::dynamodb::{
+    CapReached, Caps, Client, ClientFactory, CredentialCache, Failure, exchange,
+};
 use growler_workloads::generator::final_reads;
 use growler_workloads::internal::{DynamoDbWorkload, PrepareError};
 use growler_workloads::probe::Canary;
@@ -190,10 +193,13 @@ impl Driver for DynamoDb {
         Ok(Box::new(Sender { workload: self.workload.clone(), client: self.clients.client(node)? }))
     }
 
-    async fn probe(&self, node: usize, key: &str, service: Service) -> Result<(), String> {
+    async fn probe(&self, node: usize, key: &str, service: Service) -> Result<(), RequestError> {
         // A fresh client each time: what an earlier connection met must not stand in the way.
         let Ok(client) = self.clients.client(node) else { return std::future::pending().await };
-        self.canary.ask(&client, node, key, service).await.map_err(|failure| failure.error)
+        let Err(Failure { error, message, .. }) = self.canary.ask(&client, node, key, service).await else {
+            return Ok(());
+        };
+        Err(RequestError::new(&error, &message, is_refusal(&error, &message)))
     }
 
     async fn tear_down(&self) -> Vec<Note> {
@@ -209,7 +215,7 @@ impl Driver for DynamoDb {
         self.workload.generator_until(self.spec.deadlines.catch_up)
     }
 
-    fn hindrance(&self, _missed: &Recovery) -> Option<String> {
+    fn hindrance(&self, _node: Option<&str>, _round: &Round) -> Option<String> {
         self.lapse().or_else(|| self.delay())
     }
 

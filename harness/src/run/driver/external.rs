@@ -25,7 +25,7 @@ use futures_util::future::{join_all, try_join_all};
 use growler_checker::finding::{Note, NoteKind};
 use growler_checker::verdict::Check;
 use growler_nemesis::cluster::Cluster;
-use growler_results::test_file::Recovery;
+use growler_results::internal::nodes::{RequestError, Round};
 use growler_workloads::dynamodb::Endpoint;
 use growler_workloads::external::protocol::{Call, Reply};
 use growler_workloads::external::{ExternalWorkload, error_name};
@@ -75,8 +75,8 @@ pub(crate) struct External {
     /// Whether the client may have something to tear down.
     is_set_up: bool,
     probes: AtomicU64,
-    /// The seconds of the run in which a probe failed by its client's fault.
-    hindered: Mutex<BTreeSet<u64>>,
+    /// The seconds of the run in which a probe failed by its client's fault, each with its node.
+    hindered: Mutex<BTreeSet<(u64, usize)>>,
     clock: RunClock,
 }
 
@@ -268,22 +268,24 @@ impl Driver for External {
         self.orders_sessions || self.pool.launcher.sessions.are_reported()
     }
 
-    async fn probe(&self, node: usize, key: &str, service: Service) -> Result<(), String> {
+    async fn probe(&self, node: usize, key: &str, service: Service) -> Result<(), RequestError> {
         let mut client = Arc::clone(&self.pool.probers[node]).lock_owned().await;
         let (call, deadline) = (self.probe_call(key, service), self.pool.launcher.deadline());
-        let hindered = || self.hindered.lock().insert(self.clock.now_ns() / SECOND_NS);
+        let hindered = || self.hindered.lock().insert((self.clock.now_ns() / SECOND_NS, node));
         if !client.is_running() {
             hindered();
         }
         // The next fault cancels a probe, which must not cost the client its process.
         match tokio::spawn(async move { client.call(&call, deadline).await }).await {
             Ok(Ok(Reply::Ok(_))) => Ok(()),
-            Ok(Ok(Reply::Fail(error) | Reply::Info(error))) => Err(error_name(&error)),
+            Ok(Ok(Reply::Fail(error) | Reply::Info(error))) => {
+                Err(RequestError::new(&error_name(&error), &error, false))
+            }
             Ok(Err(e)) => {
                 hindered();
-                Err(e.trouble.name().to_owned())
+                Err(RequestError::new(e.trouble.name(), "", false))
             }
-            Err(e) => Err(e.to_string()),
+            Err(e) => Err(RequestError::new(Trouble::Bug.name(), &e.to_string(), false)),
         }
     }
 
@@ -314,9 +316,11 @@ impl Driver for External {
         self.pool.workload.generator()
     }
 
-    fn hindrance(&self, missed: &Recovery) -> Option<String> {
-        let seconds = missed.healed_ns / SECOND_NS..=missed.deadline_ns / SECOND_NS;
-        let is_hindered = self.hindered.lock().range(seconds).next().is_some();
+    fn hindrance(&self, node: Option<&str>, round: &Round) -> Option<String> {
+        let seconds = round.began.ns() / SECOND_NS..=round.deadline.ns() / SECOND_NS;
+        let is_hindered = self.hindered.lock().iter().any(|(second, index)| {
+            seconds.contains(second) && node.is_none_or(|node| self.endpoints[*index].name == node)
+        });
         is_hindered
             .then(|| "the client failed during recovery probes, so recovery was not measured".to_owned())
     }

@@ -2,12 +2,13 @@
 
 use growler_results::internal::{Limits, Reading, Recording};
 use growler_results::verdict::Verdict;
+use growler_results::{RecordedRun, RunFolder};
 use growler_workloads::dynamodb::outcome::is_refusal;
 
 use crate::interrupt::Interrupt;
 use crate::judge::{Loaded, reading_progress};
 use crate::memory::MemoryLimit;
-use crate::run::Run;
+use crate::run::progress::Progress;
 
 /// Reading a smaller history takes no time worth interrupting.
 const INTERRUPTIBLE_BYTES: u64 = 16 << 20;
@@ -21,11 +22,11 @@ pub(super) struct Guard {
 }
 
 impl Guard {
-    pub(super) fn of(run: &Run) -> Self {
-        let is_slow = run.folder.history().metadata().is_ok_and(|file| file.len() >= INTERRUPTIBLE_BYTES);
+    pub(super) fn new(folder: &RunFolder, interrupt: &Interrupt) -> Self {
+        let is_slow = folder.history().metadata().is_ok_and(|file| file.len() >= INTERRUPTIBLE_BYTES);
         Self {
             memory: MemoryLimit::of_run(),
-            interrupt: if is_slow { run.interrupt.clone() } else { Interrupt::default() },
+            interrupt: if is_slow { interrupt.clone() } else { Interrupt::default() },
         }
     }
 
@@ -49,11 +50,11 @@ impl Guard {
     }
 
     /// The history as it was recorded.
-    pub(super) async fn read_back(&mut self, run: &Run) -> Result<Loaded, Gap> {
+    pub(super) async fn read_back(&mut self, run: &RecordedRun, progress: &Progress) -> Result<Loaded, Gap> {
         const LOSS: &str = "the recorded history cannot be read back";
         let file = run.folder.history();
         let test = run.test.clone();
-        let display = run.progress.clone();
+        let display = progress.clone();
         let limits = Limits::within(self.memory.room());
 
         let read = move || {

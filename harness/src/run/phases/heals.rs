@@ -1,73 +1,63 @@
-//! The end of a run's faults. One that growler could not heal excuses recovery, availability and convergence, and nothing else.
+//! The end of a run's faults, and what it adds to the node log.
 
 use std::collections::BTreeSet;
-use std::time::Instant;
 
 use growler_nemesis::cluster::ClusterError;
 use growler_nemesis::{NOT_REACHED, NemesisReport, Outcome, Plan};
-use growler_results::test_file::Recovery;
-use growler_results::verdict::Crash;
-use growler_workloads::workload::Mode;
+use growler_results::internal::nodes::{NodeEvent, Period, Time};
 use tokio::task::JoinHandle;
 
-use crate::run::{Run, push_once};
-use crate::spec::ClusterFile;
+use crate::run::{Run, reach};
 use crate::target::{FailedHeals, System};
 
-const HEALED_LATER: &str = "a heal failed at first, but no fault is left";
-
 impl Run {
-    /// Waits for the last heal and the recovery after it, and notes both.
+    /// Waits for the last heal and the recovery after it.
     pub(super) async fn await_heals(
         &mut self,
         system: &System,
         nemesis: JoinHandle<NemesisReport>,
-        monitor: JoinHandle<Vec<Recovery>>,
+        monitor: JoinHandle<()>,
     ) {
-        let report =
-            nemesis.await.inspect_err(|e| self.notes.internal.push(format!("the nemesis failed: {e}")));
-        let errors = report.as_ref().map(|report| report.heal_errors.clone()).unwrap_or_default();
-        if let Ok(report) = report {
-            self.note_faults(system, report);
+        let mut errors = Vec::new();
+        match nemesis.await {
+            Ok(NemesisReport { plan, heal_errors, crashed }) => {
+                self.log_faults(&plan);
+                self.log_found_down(system, crashed);
+                self.say_skipped(&plan);
+                self.notes.plan = Some(plan);
+                errors = heal_errors;
+            }
+            Err(e) => self.notes.internal.push(format!("the nemesis failed: {e}")),
         }
-
-        let failed = match system.own_cluster() {
-            Some(cluster) => cluster.finish_heals(&errors).await,
-            None => None,
-        };
-        self.test.timings.recoveries = monitor.await.unwrap_or_default();
+        self.node_log.extend(errors.iter().map(|error| NodeEvent::HealError { reason: error.to_string() }));
 
         self.notes.unhealed.clear();
-        let is_healed_later = failed.as_ref().is_some_and(|failed| failed.unhealed.is_empty());
-        if let Some(failed) = failed {
-            self.note_failed_heals(failed);
+        if let Some(cluster) = system.own_cluster()
+            && let Some(failed) = cluster.finish_heals(&errors).await
+        {
+            self.log_failed_heals(failed);
         }
+        // The panic hook reports a panic.
+        let _ = monitor.await;
+    }
 
-        let what = if is_healed_later { HEALED_LATER } else { "a fault could not be healed" };
-        self.notes.environment.extend(errors.iter().map(|e| format!("{what}: {e}")));
-        if is_healed_later && errors.is_empty() {
-            self.notes.environment.push(HEALED_LATER.to_owned());
+    fn log_faults(&self, plan: &Plan) {
+        for fault in &plan.faults {
+            let Some([from, until]) = fault.actual.map(|times| times.map(Time::from_ns)) else { continue };
+            let reach = reach::of(fault, &self.spec);
+            let period = Period { from, until: Some(until) };
+            self.node_log.append(NodeEvent::Fault { kind: fault.fault.clone(), reach, period });
         }
     }
 
-    fn note_faults(&mut self, system: &System, report: NemesisReport) {
-        // Agents know more about their nodes' exits than the nemesis does.
-        if !self.spec.target.cluster().is_some_and(ClusterFile::has_agents) {
-            self.note_crashes(system, report.crashed);
-        }
-        self.say_skipped(&report.plan);
-        self.notes.plan = Some(report.plan);
-    }
-
-    fn note_crashes(&mut self, system: &System, mut crashed: Vec<ClusterError>) {
-        // This nemesis does not know what an earlier window has killed.
-        if let Some(cluster) = system.own_cluster().filter(|_| self.test.heal_failed) {
-            crashed.retain(|crash| !cluster.holds_down(&crash.node));
-        }
-
-        let at_ns = self.clock.now_ns();
-        for crash in crashed {
-            self.notes.crashes.push(Crash { node: crash.node, at_ns, reason: crash.reason });
+    fn log_found_down(&self, system: &System, found: Vec<ClusterError>) {
+        for ClusterError { node, reason, .. } in found {
+            // This nemesis does not know that a fault of an earlier window still holds the node.
+            let is_held =
+                self.test.heal_failed && system.own_cluster().is_some_and(|all| all.holds_down(&node));
+            if !is_held {
+                self.node_log.append(NodeEvent::FoundDown { node, at: self.clock.now(), reason });
+            }
         }
     }
 
@@ -82,34 +72,26 @@ impl Run {
         }
     }
 
-    fn note_failed_heals(&mut self, failed: FailedHeals) {
-        let since_ns = failed.since.map_or(0, |since| self.clock.at_ns(since));
-        self.test.timings.recoveries.retain(|recovery| recovery.healed_ns < since_ns);
-
+    fn log_failed_heals(&mut self, failed: FailedHeals) {
         for (node, time) in failed.crashed {
-            let at_ns = self.clock.at_ns(time.unwrap_or_else(Instant::now));
+            let at = time.map_or_else(|| self.clock.now(), |time| self.clock.time_of(time));
             let reason = "it was started again, and then went down, at that time or earlier".to_owned();
-            self.notes.crashes.push(Crash { node, at_ns, reason });
+            self.node_log.append(NodeEvent::FoundDown { node, at, reason });
         }
-        self.note_unhealed(failed.unhealed);
+
+        let at = failed.since.map(|since| self.clock.time_of(since)).unwrap_or_default();
+        match failed.nodes {
+            Some(nodes) => nodes
+                .into_iter()
+                .for_each(|node| self.log_failed_heal(Some(node), at, failed.unhealed.clone())),
+            None => self.log_failed_heal(None, at, failed.unhealed),
+        }
     }
 
-    /// Notes that a heal failed, and which faults are still active.
-    pub(in crate::run) fn note_unhealed(&mut self, unhealed: Vec<String>) {
+    /// `unhealed` are the faults that are still active.
+    pub(in crate::run) fn log_failed_heal(&mut self, node: Option<String>, at: Time, unhealed: Vec<String>) {
         self.test.heal_failed = true;
-        self.note_troubles(unhealed.clone());
-        self.notes.unhealed = unhealed;
-    }
-
-    /// Adds the failures of the environment that are not noted yet.
-    pub(in crate::run) fn note_troubles(&mut self, troubles: Vec<String>) {
-        for trouble in troubles {
-            push_once(&mut self.notes.environment, trouble);
-        }
-    }
-
-    /// Whether the final reads are right even if replicas, streams and indexes have not caught up.
-    pub(super) fn can_read_unhealed(&self) -> bool {
-        Mode::of(&self.spec.promise) == Mode::Strong && super::lagging(self.spec.workload).is_none()
+        self.notes.unhealed.clone_from(&unhealed);
+        self.node_log.append(NodeEvent::FailedHeal { node, at, unhealed });
     }
 }

@@ -1,4 +1,4 @@
-//! Samples the leaders into `leaders.jsonl`: a line with all claims whenever they change.
+//! Samples the leaders into the node log, and into `leaders.jsonl`: a line with all claims whenever they change.
 //!
 //! Each node has its own task, so a slow node delays no other. Each reports only on itself, so two leaders of one partition
 //! show. A dead or paused node claims nothing.
@@ -8,11 +8,13 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use growler_results::internal::nodes::NodeEvent;
 use parking_lot::Mutex;
 use serde_json::json;
 use tokio::task::JoinSet;
 
 use super::line_file::LineFile;
+use super::node_log::NodeLog;
 use crate::clock::RunClock;
 use crate::target::{Claims, LeaderProbe};
 
@@ -28,9 +30,9 @@ pub(crate) struct LeaderSampler {
 
 impl LeaderSampler {
     /// Without probes it does nothing, and writes no file.
-    pub(crate) fn start(probes: Vec<LeaderProbe>, directory: &Path, clock: RunClock) -> Self {
+    pub(crate) fn start(probes: Vec<LeaderProbe>, directory: &Path, log: NodeLog, clock: RunClock) -> Self {
         let file = LineFile::new(directory.join("leaders.jsonl"));
-        let record = Arc::new(Mutex::new(Record { file, clock, claims: BTreeSet::new() }));
+        let record = Arc::new(Mutex::new(Record { file, log, clock, claims: BTreeSet::new() }));
         let tasks = probes.into_iter().map(|probe| sample(probe, Arc::clone(&record))).collect();
         Self { tasks, record }
     }
@@ -44,6 +46,7 @@ impl LeaderSampler {
 
 struct Record {
     file: LineFile,
+    log: NodeLog,
     clock: RunClock,
     /// Partitions, and the nodes that claim them.
     claims: BTreeSet<(String, String)>,
@@ -53,9 +56,11 @@ impl Record {
     fn set(&mut self, node: &str, partitions: Vec<String>) {
         let others = self.claims.iter().filter(|(_, other)| other != node).cloned();
         let claims =
-            others.chain(partitions.into_iter().map(|partition| (partition, node.to_owned()))).collect();
+            others.chain(partitions.iter().map(|partition| (partition.clone(), node.to_owned()))).collect();
         if claims != self.claims {
             self.claims = claims;
+            self.log.append(NodeEvent::Leads { node: node.to_owned(), at: self.clock.now(), partitions });
+
             let leaders =
                 self.claims.iter().map(|(partition, node)| json!({ "partition": partition, "node": node }));
             let leaders: serde_json::Value = leaders.collect();
@@ -135,7 +140,8 @@ mod tests {
     async fn recorded(nodes: &[(&str, &[Option<&str>])]) -> Vec<serde_json::Value> {
         let (directory, (done, mut finished)) = (tempfile::tempdir().unwrap(), unbounded_channel());
         let probes = nodes.iter().map(|(node, responses)| scripted(node, responses, &done)).collect();
-        let sampler = LeaderSampler::start(probes, directory.path(), RunClock::start());
+        let sampler =
+            LeaderSampler::start(probes, directory.path(), NodeLog::new(directory.path()), RunClock::start());
         for _ in nodes {
             finished.recv().await;
         }

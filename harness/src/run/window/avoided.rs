@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use growler_results::test_file::Recovery;
+use growler_results::internal::nodes::{Occasion, Round};
 use growler_workloads::workload::Mode;
 use tokio::task::JoinSet;
 
@@ -58,13 +58,15 @@ impl Run {
     }
 
     /// Probes every node in use until it serves. Starts again without an endpoint that a watch begins to avoid meanwhile.
-    pub(crate) async fn probe_all(&self, probes: &Probes) -> Recovery {
-        let (began, interrupt) = (self.clock.now_ns(), &self.interrupt);
-        let Some((_, tenancy)) = &self.window else { return probes.measure(began, interrupt.wait()).await };
+    pub(crate) async fn probe_all(&self, probes: &Probes) -> Round {
+        let (began, interrupt) = (self.clock.now(), &self.interrupt);
+        let Some((_, tenancy)) = &self.window else {
+            return probes.measure(Occasion::EndOfLoad, began, interrupt.wait()).await;
+        };
         let mut avoided = tenancy.health.follow_avoided();
         loop {
             tokio::select! {
-                check = probes.measure(began, interrupt.wait()) => return check,
+                check = probes.measure(Occasion::EndOfLoad, began, interrupt.wait()) => return check,
                 Ok(()) = avoided.changed() => (),
             }
         }

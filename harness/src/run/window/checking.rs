@@ -1,53 +1,31 @@
 //! Checks a window in a child process, which ends it like any run.
 //!
-//! The child is this program with the watch's own arguments, so it resolves the same spec. What else happened in the
-//! window comes on its standard input, and the results go to its standard output, so that a full disk loses neither. The exchange log and the credentials stay in the parent.
+//! The child is this program with the watch's own arguments, so it resolves the same spec. The window's record comes on its
+//! standard input, and the results go to its standard output, so that a full disk loses neither. The exchange log and the
+//! credentials stay in the parent.
 
 use std::path::Path;
 use std::process::{Output, Stdio};
-use std::sync::Arc;
-use std::time::Duration;
 
 use anyhow::Context;
 use growler_checker::history::History;
-use growler_checker::promise::{Terms, checks_on_terms};
-use growler_checker::verdict::Check;
-use growler_results::exchanges::{self, ExchangeLog};
-use growler_results::history::{Recorder, read_history};
+use growler_checker::promise::checks_on_terms;
+use growler_results::exchanges;
+use growler_results::history::read_history;
 use growler_results::internal::PhaseKind;
 use growler_results::run::RunFolder;
-use growler_results::test_file::TestFile;
 use growler_results::verdict::{Results, Verdict};
-use serde::{Deserialize, Serialize};
 use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 
-use crate::clock::RunClock;
 use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
 use crate::judge::terms;
-use crate::run::driver::{CapReached, Criteria};
 use crate::run::progress::Progress;
-use crate::run::recording::exchanges::ExchangeRecorder;
-use crate::run::{Notes, Run, end};
+use crate::run::record::Record;
+use crate::run::{Run, end};
 use crate::spec::{Seeds, TestSpec};
 use crate::terminal::warn;
-
-/// What the child needs besides the window's files.
-#[derive(Serialize, Deserialize)]
-struct Handover {
-    test: TestFile,
-    notes: Notes,
-    cap: Option<(String, u64)>,
-    /// Why the window was interrupted, unless the user did it.
-    halted: Option<String>,
-    elapsed: Duration,
-    /// The rate and the length of the load, which hourly caps can change.
-    pace: (Option<f64>, Duration),
-    faults: Vec<String>,
-    functions: Vec<String>,
-    races: bool,
-}
 
 pub(crate) struct Unchecked {
     pub(crate) folder: RunFolder,
@@ -66,52 +44,31 @@ pub(crate) struct Unchecked {
     pub(crate) unhealed: Vec<String>,
     /// Why no further window can be trusted.
     pub(crate) fatal: Option<String>,
-    handover: Handover,
-    exchanges: Arc<ExchangeLog>,
-    nodes: Vec<String>,
-    secrets: Vec<String>,
+    record: Record,
+    exchanges: Option<end::Exchanges>,
 }
 
 impl Unchecked {
     /// Closes the window's files.
     pub(super) fn of(mut run: Run, had_outage: bool) -> Self {
-        let earlier = run.notes.environment.len();
-        run.notes.environment.extend(run.recorder.finish().err().map(|e| e.to_string()));
-        if let Some(plan) = run.notes.plan.take() {
-            let written = run.folder.write_json(&run.folder.plan_json(), &plan);
-            run.notes.environment.extend(written.err().map(|e| e.to_string()));
-        }
-        run.write_test();
-        let lacks_files = run.notes.environment.len() > earlier;
-        run.notes.internal.extend(crate::panics::seen());
-        let Run { spec, folder, mut notes, driver, test, .. } = run;
-        notes.environment.dedup();
-        let crash = notes.crashes.first().map(|crash| format!("node {} has crashed", crash.node));
-        let functions = driver.iter().flat_map(|driver| driver.functions()).map(str::to_owned).collect();
+        let has_closed = run.close_files();
+        let mut record = run.take_record();
+        let unwritten = run.folder.write_json(&run.folder.test_json(), &record.test).err();
+        record.end.environment.extend(unwritten.as_ref().map(ToString::to_string));
+
+        let crash = record.end.crashed.first().map(|crash| format!("node {} has crashed", crash.node));
         Self {
-            folder,
-            spent: notes.spent,
-            had_load: PhaseKind::Main.find(&test.timings).is_some(),
+            exchanges: run.exchanges(),
+            folder: run.folder,
+            spent: run.notes.spent,
+            had_load: PhaseKind::Main.find(&record.test.timings).is_some(),
             had_outage,
-            was_capped: notes.cap.is_some(),
-            lacks_files,
-            had_alarm: notes.alarm.is_some(),
-            unhealed: notes.unhealed.clone(),
-            fatal: crash.or_else(|| notes.internal.first().cloned()),
-            exchanges: run.exchanges.log,
-            nodes: test.nodes.clone(),
-            secrets: run.connector.map(|connector| connector.credentials.secrets()).unwrap_or_default(),
-            handover: Handover {
-                cap: notes.cap.map(|cap| (cap.what.to_owned(), cap.limit)),
-                halted: run.interrupt.why().map(str::to_owned),
-                elapsed: run.clock.elapsed(),
-                pace: (spec.load.rate, spec.load.time),
-                faults: spec.faults.kinds,
-                functions,
-                races: driver.is_some_and(|driver| driver.races()),
-                notes,
-                test,
-            },
+            was_capped: run.notes.cap.is_some(),
+            lacks_files: !has_closed || unwritten.is_some(),
+            had_alarm: record.load.alarm.is_some(),
+            unhealed: run.notes.unhealed,
+            fatal: crash.or_else(|| record.end.internal.first().cloned()),
+            record,
         }
     }
 
@@ -130,7 +87,7 @@ impl Unchecked {
             command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().context("cannot start the check")?;
         if let Some(mut input) = child.stdin.take() {
             // A child that ends early says why.
-            let _ = input.write_all(&serde_json::to_vec(&self.handover)?).await;
+            let _ = input.write_all(&serde_json::to_vec(&self.record)?).await;
         }
         let Output { status, stdout, .. } = child.wait_with_output().await?;
         let results = serde_json::from_slice::<Results>(&stdout).ok();
@@ -149,10 +106,10 @@ impl Unchecked {
 
     /// Adds the requests and responses of the findings to the directory, and to its report.
     fn keep_exchanges(&self, results: &Results) -> anyhow::Result<()> {
+        let Some(end::Exchanges { log, secrets }) = &self.exchanges else { return Ok(()) };
         let events = read_history(&self.folder.history())?.events;
         let history = History::new(&events)?;
-        let file =
-            exchanges::collect(&self.exchanges, results, history.operations(), &self.nodes, &self.secrets);
+        let file = exchanges::collect(log, results, history.operations(), &self.record.test.nodes, secrets);
         let Some(file) = file else { return Ok(()) };
         self.folder.write_json(&self.folder.exchanges_json(), &file)?;
         growler_results::show(&self.folder, &history, None)
@@ -162,71 +119,35 @@ impl Unchecked {
     }
 }
 
-/// The criteria of a workload that ran in another process.
-struct Recorded {
-    model: &'static str,
-    terms: Terms,
-    functions: Vec<String>,
-    races: bool,
-}
-
-impl Criteria for Recorded {
-    fn checks(&self, promise: &str) -> Vec<Box<dyn Check>> {
-        checks_on_terms(self.model, promise, &self.terms).expect("the spec has a promise of its workload")
-    }
-
-    fn functions(&self) -> Vec<&str> {
-        self.functions.iter().map(String::as_str).collect()
-    }
-
-    fn races(&self) -> bool {
-        self.races
-    }
-}
-
 /// The child's part: checks the window in `folder`, and writes its verdict and report.
 pub(crate) fn check_window(mut spec: TestSpec, folder: &Path) -> Result<Verdict, CommandError> {
     let input = std::io::read_to_string(std::io::stdin()).context("cannot read standard input").usage()?;
-    let handover = serde_json::from_slice(input.as_bytes()).context("--check-window is for a watch itself");
-    let Handover { test, mut notes, cap, halted, elapsed, pace, faults, functions, races } =
-        handover.usage()?;
-    notes.cap = cap.map(|(what, limit)| CapReached { what: what.leak(), limit });
-    if let (Some(phase), Some(why)) = (&mut notes.interrupted, halted) {
-        *phase += &format!(": {why}");
-    }
+    let record: Record =
+        serde_json::from_slice(input.as_bytes()).context("--check-window is for a watch itself").usage()?;
     let folder = RunFolder::open(folder).environment()?;
-    (spec.seeds, spec.faults.kinds) = (Seeds::new(test.seed), faults);
-    (spec.load.rate, spec.load.time) = pace;
-    let terms = terms(&spec.target, spec.options.bounds);
-    let criteria = Recorded { model: spec.workload.model, terms, functions, races };
+    spec.seeds = Seeds::new(record.test.seed);
 
-    // Nothing is recorded here, but the end of a run closes a recorder.
-    let unused = folder.path().join(".unused");
-    let recorder = Recorder::create(&unused, || 0).environment()?;
-    std::fs::remove_file(unused).environment()?;
-    let clock = RunClock::started(elapsed);
+    let model = spec.workload.model;
+    let terms = terms(&spec.target, spec.options.bounds);
+    let checks: end::CheckFactory = Box::new(move |promise| {
+        checks_on_terms(model, promise, &terms).expect("the spec has a promise of its workload")
+    });
+
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .on_thread_start(crate::memory::never_stop_this_thread)
         .build()
         .environment()?;
     let verdict = runtime.block_on(async {
-        let run = Run {
+        let context = end::Context {
             spec,
-            connector: None,
-            exchanges: ExchangeRecorder::create(folder.path(), clock),
-            folder,
-            clock,
-            recorder,
             interrupt: Interrupt::install().environment()?,
             progress: Progress::silent(),
-            test,
-            notes,
-            driver: Some(Arc::new(criteria)),
+            checks: Some(checks),
             custom: None,
-            window: None,
+            exchanges: None,
         };
-        let results = end::finish(run).await.results;
+        let results = end::finish(context, folder, record).await.results;
         // A watch that has ended needs none.
         let _ = serde_json::to_writer(std::io::stdout().lock(), &results);
         Ok(results.verdict)

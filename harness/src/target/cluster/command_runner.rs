@@ -21,11 +21,11 @@ use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use tokio::sync::OwnedMutexGuard;
 
 use super::heal::HealTracker;
-use super::interventions::Interventions;
 use super::journal::Journal;
 use super::node_state::Observation;
 use super::transport::{Contact, Failure, FailureKind, Output, Transport};
 use crate::spec::{ClusterFile, Commands, Condition, HttpProbe, Lifecycle, Variables};
+use crate::target::interventions::Interventions;
 use crate::target::shortage::StartShortage;
 
 const LOOK_EVERY: Duration = Duration::from_millis(200);

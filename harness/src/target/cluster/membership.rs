@@ -5,12 +5,11 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
-use growler_nemesis::Exit;
 use growler_nemesis::cluster::{
     ClusterError, Membership, NodeName, Placement, Placements, ProcessState, Processes, Splits,
 };
+use growler_results::internal::nodes::Action;
 
-use super::interventions::Action;
 use super::transport::Output;
 use super::{Nodes, error, layout};
 use crate::spec::Variables;
@@ -26,12 +25,6 @@ pub(super) struct Changes {
 }
 
 impl Nodes {
-    /// A node may exit by itself while it joins, and once it is asked to leave.
-    pub(super) fn is_during_change(&self, exit: &Exit) -> bool {
-        let during = self.runner.interventions.during(&exit.node, exit.time, exit.time);
-        during.iter().any(|intervention| intervention.action.changes_members())
-    }
-
     /// A running member that takes no part in the latest change; another one each time.
     fn bystander(&self, action: &'static str) -> Result<&Variables, ClusterError> {
         let mut changes = self.changes.lock();

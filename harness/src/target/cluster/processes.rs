@@ -4,10 +4,10 @@ use std::path::PathBuf;
 
 use async_trait::async_trait;
 use growler_nemesis::cluster::{ClusterError, DiskEvent, ProcessState, Processes, Shutdown};
+use growler_results::internal::nodes::Action;
 
 use super::agents::Agents;
 use super::command_runner::Outage;
-use super::interventions::Action;
 use super::{Nodes, error};
 use crate::spec::{Lifecycle, Variables};
 
@@ -123,7 +123,7 @@ impl Processes for Nodes {
     }
 
     fn note_disk(&self, node: &str, event: DiskEvent) {
-        self.excuses.note(node, event);
+        self.disk_faults.note(node, event);
     }
 
     fn can_shut_down(&self) -> bool {

@@ -14,6 +14,8 @@ use super::{AWAIT_READY, Nodes, OwnCluster};
 pub(crate) struct FailedHeals {
     /// When the first was given up, if that is known.
     pub(crate) since: Option<Instant>,
+    /// Their nodes, if they only stopped processes. Any other fault may affect all nodes.
+    pub(crate) nodes: Option<Vec<NodeName>>,
     /// Those that another attempt did not heal either, each with the command that heals it.
     pub(crate) unhealed: Vec<String>,
     /// The nodes whose death they do not excuse, each with its time if that is known.
@@ -123,7 +125,10 @@ impl Nodes {
         }
 
         let crashed = self.runner.crashed_after_restart().await;
-        Some(FailedHeals { since, unhealed, crashed })
+        let are_of_processes =
+            !errors.is_empty() && errors.iter().all(|error| ["start", "resume"].contains(&error.action));
+        let nodes = are_of_processes.then(|| errors.iter().map(|error| error.node.clone()).collect());
+        Some(FailedHeals { since, nodes, unhealed, crashed })
     }
 
     pub(super) async fn leave_as_found(&self) -> Vec<String> {

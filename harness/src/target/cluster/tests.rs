@@ -58,7 +58,7 @@ fn nodes(file: &Arc<ClusterFile>, hosts: &Arc<Hosts>, journal: Journal) -> Arc<N
         processes: sandbox.processes(Vec::new(), None).unwrap(),
         agents: OnceLock::new(),
         network: None,
-        excuses: Arc::default(),
+        disk_faults: Arc::default(),
         sandbox,
     })
 }

@@ -1,10 +1,10 @@
 //! The latencies behind a percentile, for objectives that count the requests beyond their limit.
 
-use super::interference::BusyTime;
 use super::requests::{Load, Origin, Request};
 use crate::files::test_file::TestFile;
 use crate::history::long::Operations;
 use crate::plan::PlanFile;
+use crate::verdict::busy_time::BusyTime;
 use crate::verdict::figures::{BASELINE, Figure, NOISY, QUIET, Scope};
 
 /// One request of a figure.

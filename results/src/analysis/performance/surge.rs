@@ -9,13 +9,13 @@ use std::ops::Range;
 use growler_checker::internal::IndexSort;
 use growler_checker::internal::facts::run::{Period, RunFacts};
 
-use super::interference::BusyTime;
 use super::measure::starvation;
 use super::requests::{Load, Origin, Request};
 use crate::files::phase_kind::PhaseKind;
 use crate::files::test_file::TestFile;
 use crate::plan::{FaultEntry, FaultOutcome, PlanFile};
 use crate::text::words::{duration, seconds, share};
+use crate::verdict::busy_time::BusyTime;
 use crate::verdict::figures::Unit;
 
 pub(super) const SURGE: &str = "surge";

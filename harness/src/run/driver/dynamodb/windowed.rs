@@ -9,7 +9,7 @@ use growler_checker::finding::Note;
 use growler_checker::internal::ErrorClass;
 use growler_checker::verdict::Check;
 use growler_nemesis::cluster::Cluster;
-use growler_results::test_file::Recovery;
+use growler_results::internal::nodes::{RequestError, Round};
 use growler_workloads::dynamodb::outcome::CAP_REACHED;
 use growler_workloads::dynamodb::{Answer, CapReached, Outcome, exchange};
 use growler_workloads::internal::PrepareError;
@@ -118,7 +118,7 @@ impl Driver for Windowed {
         }))
     }
 
-    async fn probe(&self, node: usize, key: &str, service: Service) -> Result<(), String> {
+    async fn probe(&self, node: usize, key: &str, service: Service) -> Result<(), RequestError> {
         let access = if service == Service::Write { Access::Write } else { Access::Read };
         let spec = &self.inner.spec;
         // After a fault, the time to recover is measured. Otherwise nothing is gained by hammering a failing endpoint.
@@ -132,7 +132,7 @@ impl Driver for Windowed {
             self.tenancy.health.doubt(node, access, sent);
             self.tenancy
                 .has_tables
-                .fetch_and(ErrorClass::of(error) != ErrorClass::MissingTable, Ordering::Relaxed);
+                .fetch_and(ErrorClass::of(&error.name) != ErrorClass::MissingTable, Ordering::Relaxed);
         }
         result
     }
@@ -162,8 +162,8 @@ impl Driver for Windowed {
         Box::new(Carrying::new(self.inner.generator(), carried, self.inner.spec.load.time))
     }
 
-    fn hindrance(&self, missed: &Recovery) -> Option<String> {
-        self.inner.hindrance(missed)
+    fn hindrance(&self, node: Option<&str>, round: &Round) -> Option<String> {
+        self.inner.hindrance(node, round)
     }
 
     fn with_faults(&self, cluster: Arc<dyn Cluster>) -> Arc<dyn Cluster> {

@@ -5,9 +5,10 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};
 
+use growler_results::internal::nodes::Action;
+
 use super::{CommandRunner, LOOK_EVERY, log_length, not_journaled, probe_log, render};
 use crate::spec::{Condition, HealCheck, Variables};
-use crate::target::cluster::interventions::Action;
 use crate::target::cluster::transport::FailureKind;
 
 /// The time that `proof` gets before even the shortest fault.

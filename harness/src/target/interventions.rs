@@ -1,43 +1,31 @@
-//! The periods in which the commands of a cluster file act on its nodes, and so may end their processes.
+//! The periods in which growler acts on nodes in ways that may end their processes, until they go into a node log.
 
 use std::time::Instant;
 
 use growler_nemesis::cluster::NodeName;
+use growler_results::internal::nodes::{self, Action, NodeEvent, Period};
 use parking_lot::Mutex;
 
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Action {
-    /// Lasts until the node is ready for the first time. With agents, founders join too.
-    Join,
-    /// Lasts until it is ready again.
-    Replace,
-    /// Never ends.
-    Leave,
-    /// A command that may exchange the node's process, as the launcher of a daemon does.
-    Command,
-    CustomFault(String),
-}
-
-impl Action {
-    pub(super) fn changes_members(&self) -> bool {
-        matches!(self, Self::Join | Self::Replace | Self::Leave)
-    }
-}
+use crate::clock::RunClock;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Intervention {
     /// None if it may act on any node.
-    pub(super) node: Option<NodeName>,
+    node: Option<NodeName>,
     pub(super) action: Action,
-    pub(super) began: Instant,
-    pub(super) ended: Option<Instant>,
+    began: Instant,
+    ended: Option<Instant>,
 }
 
 impl Intervention {
-    /// The name and the end of a custom fault that is over.
-    pub(super) fn ended_fault(&self) -> Option<(&str, Instant)> {
-        let Action::CustomFault(name) = &self.action else { return None };
-        Some((name, self.ended?))
+    fn event(&self, clock: RunClock) -> NodeEvent {
+        let period =
+            Period { from: clock.time_of(self.began), until: self.ended.map(|ended| clock.time_of(ended)) };
+        NodeEvent::Intervention(nodes::Intervention {
+            node: self.node.clone(),
+            action: self.action.clone(),
+            period,
+        })
     }
 
     fn acts_on(&self, node: &str) -> bool {
@@ -66,8 +54,12 @@ impl Interventions {
     }
 
     pub(super) fn end(&self, node: Option<&str>, action: &Action) {
+        self.end_at(node, action, Instant::now());
+    }
+
+    pub(super) fn end_at(&self, node: Option<&str>, action: &Action, ended: Instant) {
         if let Some(open) = self.0.lock().iter_mut().find(|known| known.is_open(node, action)) {
-            open.ended = Some(Instant::now());
+            open.ended = Some(ended);
         }
     }
 
@@ -83,12 +75,12 @@ impl Interventions {
         own.filter(|known| known.began <= until && known.lasts_until(from)).cloned().collect()
     }
 
-    /// Forgets the commands and faults that ended before `time`, since a watch has any number of them.
-    pub(super) fn forget_before(&self, time: Instant, except: &[Intervention]) {
+    /// All of them as events. Those that ended before `end` are then forgotten, since a watch has any number of them.
+    pub(super) fn take_events(&self, clock: RunClock, end: Instant, kept: &[Intervention]) -> Vec<NodeEvent> {
         let mut all = self.0.lock();
-        all.retain(|known| {
-            known.action.changes_members() || known.lasts_until(time) || except.contains(known)
-        });
+        let events = all.iter().map(|known| known.event(clock)).collect();
+        all.retain(|known| known.lasts_until(end) || kept.contains(known));
+        events
     }
 }
 

@@ -1,0 +1,172 @@
+//! The record in which a run's load ends. With the history and the options, it is all that the verdict depends on.
+
+use std::time::Duration;
+
+use growler_checker::finding::Note;
+use growler_nemesis::Plan;
+use growler_results::internal::PhaseKind;
+use growler_results::internal::nodes::{NodeVerdict, judge_nodes, recoveries};
+use growler_results::test_file::TestFile;
+use growler_results::verdict::{Cut, RunEnd, Verdict};
+use growler_results::visible::without_secrets;
+use serde::{Deserialize, Serialize};
+
+use super::fail_fast::Alarm;
+use super::load::readers;
+use super::{Notes, Run, power_losses, reach};
+use crate::clock::nanoseconds;
+use crate::spec::{ClusterFile, TestSpec};
+
+/// A watch sends it to the child that checks the window, so no field may be skipped.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Record {
+    /// With the notes, and without `end`.
+    pub(super) test: TestFile,
+    /// Without the coverage, which is measured on the history.
+    pub(super) end: RunEnd,
+    pub(super) load: LoadRecord,
+}
+
+/// What the history is measured against. In a watch, it may differ from the options.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct LoadRecord {
+    /// The functions that must succeed.
+    pub(super) functions: Vec<String>,
+    /// The requested kinds of fault, and what the nemesis did.
+    pub(super) faults: Vec<String>,
+    pub(super) plan: Option<Plan>,
+    pub(super) min_ok: u64,
+    /// Whether clients contended for keys on purpose.
+    pub(super) races: bool,
+    pub(super) has_rate: bool,
+    pub(super) has_readers: bool,
+    /// Whether only the system can be to blame for final reads that fail.
+    pub(super) must_serve_final_reads: bool,
+    pub(super) cut: Option<Cut>,
+    /// The violation that `--fail-fast` saw.
+    pub(super) alarm: Option<Alarm>,
+    pub(super) elapsed: Duration,
+}
+
+impl Run {
+    /// Writes the rest of the history, and the plan. False if that failed.
+    pub(super) fn close_files(&mut self) -> bool {
+        let mut errors = Vec::from_iter(self.recorder.finish().err().map(|e| e.to_string()));
+        if let Some(plan) = &self.notes.plan {
+            errors
+                .extend(self.folder.write_json(&self.folder.plan_json(), plan).err().map(|e| e.to_string()));
+        }
+
+        let is_whole = errors.is_empty();
+        self.notes.environment.extend(errors);
+        is_whole
+    }
+
+    /// Judges the node log, and takes all that was noted.
+    pub(super) fn take_record(&mut self) -> Record {
+        self.notes.internal.extend(crate::panics::seen());
+        self.notes.environment.extend(self.custom.as_ref().and_then(|custom| custom.finish()));
+        self.notes.warnings.extend(self.node_log.note());
+
+        let nodes = self.node_log.read(judge_nodes);
+        let load = self.load_record(&nodes);
+        let end = self.end(&nodes);
+
+        let mut test = std::mem::take(&mut self.test);
+        test.timings.recoveries = self.node_log.read(recoveries);
+        test.service = Some(nodes.service);
+        test.typed_notes = all_notes(&self.notes, nodes.notes, &self.spec);
+        Record { test, end, load }
+    }
+
+    fn end(&self, nodes: &NodeVerdict) -> RunEnd {
+        let mut environment = Vec::new();
+        for why in self.notes.environment.iter().chain(&nodes.environment) {
+            // Only an external client's endpoint may hold a password, and messages about the target quote it.
+            let why = if self.spec.client.is_some() { without_secrets(why) } else { why.clone() };
+            if !environment.contains(&why) {
+                environment.push(why);
+            }
+        }
+
+        RunEnd {
+            not_recovered: nodes.service.not_recovered(),
+            crashed: nodes.crashes.clone(),
+            usage: self.notes.usage.clone(),
+            environment,
+            interrupted: self
+                .notes
+                .interrupted
+                .as_ref()
+                .map(|phase| interrupted_during(phase, self.interrupt.why())),
+            internal: self.notes.internal.clone(),
+            told: self.notes.untested.iter().map(|why| (Verdict::Vacuous, why.clone())).collect(),
+            ..RunEnd::default()
+        }
+    }
+
+    fn load_record(&self, nodes: &NodeVerdict) -> LoadRecord {
+        let spec = &self.spec;
+        let had_time = self.test.timings.stopped_early.is_none();
+        LoadRecord {
+            functions: self.driver.iter().flat_map(|driver| driver.functions()).map(str::to_owned).collect(),
+            faults: spec.faults.kinds.clone(),
+            plan: self.notes.plan.clone(),
+            min_ok: spec.min_ok(),
+            races: spec.load.concurrency > 1 && self.driver.as_ref().is_some_and(|driver| driver.races()),
+            has_rate: spec.load.rate.is_some(),
+            has_readers: readers::clients(spec) > 0,
+            must_serve_final_reads: nodes.must_serve_final_reads && spec.client.is_none() && had_time,
+            cut: self.cut(),
+            alarm: self.notes.alarm.clone(),
+            elapsed: self.clock.elapsed(),
+        }
+    }
+
+    /// How early a cap ended the load.
+    fn cut(&self) -> Option<Cut> {
+        let cap = self.notes.cap?;
+        let timings = &self.test.timings;
+        let began = PhaseKind::WarmUp.find(timings)?.start_ns;
+        Some(Cut {
+            by: format!("the cap of {} {}", cap.limit, cap.what),
+            after_ns: timings.stopped_early.as_ref()?.at_ns.saturating_sub(began),
+            planned_ns: nanoseconds(self.spec.load.time),
+        })
+    }
+}
+
+fn all_notes(notes: &Notes, of_nodes: Vec<Note>, spec: &TestSpec) -> Vec<Note> {
+    let mut all = notes.typed.clone();
+    all.extend(notes.warnings.iter().map(Note::remark));
+    all.extend(of_nodes);
+    all.extend(untested(spec).into_iter().map(Note::remark));
+    all.extend(notes.plan.as_ref().and_then(power_losses::note));
+    all
+}
+
+pub(super) fn interrupted_during(phase: &str, why: Option<&str>) -> String {
+    format!("interrupted during {phase}{}", why.map(|why| format!(": {why}")).unwrap_or_default())
+}
+
+/// What the user may believe that the run tested, although it did not.
+fn untested(spec: &TestSpec) -> Vec<String> {
+    let mut notes = Vec::new();
+    if let Some(remedy) = spec.faults.kinds.iter().find_map(|kind| reach::lacks_peer_links(spec, kind)) {
+        notes.push(format!("network faults affected only client links: {remedy}"));
+    }
+    if !spec.faults.kinds.is_empty() && spec.target.cluster().is_some_and(ClusterFile::has_gateways) {
+        notes.push(
+            "growler assumed that each gateway leads to the process on its node's `listen-port`".to_owned(),
+        );
+    }
+    if let Some(model) =
+        spec.linked().and_then(|linked| linked.model.as_ref()).filter(|_| spec.custom_model().is_none())
+    {
+        let (own, chosen) = (model.description.name, spec.workload.name);
+        notes.push(format!(
+            "the program's model {own} was not used: the workload {chosen} has a built-in one"
+        ));
+    }
+    notes
+}

@@ -1,0 +1,108 @@
+//! What was seen of a cluster file's nodes, as events for the node log.
+
+use std::time::Instant;
+
+use growler_nemesis::cluster::NodeName;
+use growler_nemesis::internal::{self as nemesis, RemoteExit};
+use growler_results::internal::nodes::{Controller, Exit, ExitKind, NodeEvent, Setting};
+
+use super::OwnCluster;
+use super::agents::{Agents, CONFIRMATION_TIME};
+use crate::clock::RunClock;
+use crate::interrupt::Interrupt;
+use crate::spec::Lifecycle;
+
+impl OwnCluster {
+    pub(in crate::target) fn setting(&self) -> Setting {
+        let mut setting = Setting { deadline: self.nodes.file.deadline, ..Setting::default() };
+        for (name, node) in &self.nodes.file.nodes {
+            let controller = match node.lifecycle {
+                Lifecycle::Process(_) => Controller::Local,
+                Lifecycle::Agent(_) => Controller::Agent,
+                Lifecycle::Commands(_) => Controller::Commands,
+                Lifecycle::Attached => Controller::External,
+            };
+            setting.nodes.insert(name.clone(), controller);
+        }
+
+        setting.are_watched = match self.nodes.agents.get() {
+            Some(agents) => !agents.has_foreign_node(),
+            None => setting.nodes.values().any(|controller| *controller == Controller::Local),
+        };
+        setting
+    }
+
+    /// The shortage that kept a node from starting, if any.
+    pub(in crate::target) fn start_shortage(&self, clock: RunClock) -> Option<NodeEvent> {
+        self.nodes.runner.shortage.event(clock)
+    }
+
+    /// The exits of growler's children since the last call.
+    pub(in crate::target) fn take_local_exits(&self) -> Vec<growler_nemesis::Exit> {
+        let mut exits = self.nodes.processes.unexpected_exits();
+        let taken = std::mem::replace(&mut *self.exits_taken.lock(), exits.len());
+        exits.split_off(taken)
+    }
+
+    /// The other events of a run or a window of a watch that ends at `end`.
+    pub(in crate::target) async fn take_events(
+        &self,
+        clock: RunClock,
+        end: Instant,
+        interrupt: &Interrupt,
+    ) -> Vec<NodeEvent> {
+        let exits = match self.nodes.agents.get() {
+            Some(agents) => confirmed_exits(agents, end, interrupt).await,
+            None => Vec::new(),
+        };
+
+        // The next window gets an exit again if its node is still down, and then needs its circumstances too.
+        let interventions = &self.nodes.runner.interventions;
+        let mut kept = Vec::new();
+        for (node, exit) in &exits {
+            kept.extend(interventions.during(node, exit.last_seen, exit.returned.unwrap_or(exit.time())));
+        }
+
+        let mut events = interventions.take_events(clock, end, &kept);
+        events.extend(exits.into_iter().map(|(node, exit)| remote_exit(node, &exit, clock)));
+        events.extend(self.nodes.disk_faults.take_events(clock));
+        for (name, node) in &self.nodes.file.nodes {
+            events.extend(self.nodes.disk_faults.take_alarms(name, &node.alarms, clock));
+        }
+        events
+    }
+}
+
+async fn confirmed_exits(
+    agents: &Agents,
+    end: Instant,
+    interrupt: &Interrupt,
+) -> Vec<(NodeName, RemoteExit)> {
+    let interrupted = async {
+        interrupt.wait().await;
+        tokio::time::sleep(CONFIRMATION_TIME.saturating_sub(end.elapsed())).await;
+    };
+    tokio::select! {
+        () = agents.confirm_exits(end) => (),
+        () = interrupted => (),
+    }
+    agents.take_exits(end)
+}
+
+fn remote_exit(node: NodeName, exit: &RemoteExit, clock: RunClock) -> NodeEvent {
+    let kind = match exit.kind {
+        nemesis::ExitKind::OfStartedNode => ExitKind::OfStartedNode,
+        nemesis::ExitKind::OfForeignNode => ExitKind::OfForeignNode,
+        nemesis::ExitKind::AfterFailedStop => ExitKind::AfterFailedStop,
+        nemesis::ExitKind::WithAgent => ExitKind::WithAgent,
+        nemesis::ExitKind::Unconfirmed => ExitKind::Unconfirmed,
+    };
+    NodeEvent::Exit(Exit {
+        node,
+        kind,
+        status: None,
+        last_seen: clock.time_of(exit.last_seen),
+        noticed: clock.time_of(exit.noticed),
+        returned: exit.returned.map(|returned| clock.time_of(returned)),
+    })
+}

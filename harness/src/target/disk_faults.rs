@@ -1,0 +1,156 @@
+//! Records when the nodes' disks had faults, and times the alarms in their logs against that.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{BufRead, BufReader};
+use std::path::PathBuf;
+use std::time::Instant;
+
+use growler_nemesis::cluster::{DiskEvent, NodeName};
+use growler_results::internal::nodes::{Action, NodeEvent, Time};
+use growler_results::internal::{capture_time, masked_output};
+use parking_lot::Mutex;
+
+use super::interventions::Interventions;
+use crate::clock::RunClock;
+
+const ALARM_CHARS_MAX: usize = 300;
+
+/// The length of a log when a disk fault began or ended. The capture times of lines are too coarse to tell which came first.
+#[derive(Debug)]
+struct Boundary {
+    length: u64,
+    time: Instant,
+}
+
+#[derive(Debug)]
+struct FailedStart {
+    node: NodeName,
+    time: Instant,
+    reason: String,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct DiskFaults {
+    logs: BTreeMap<NodeName, PathBuf>,
+    faults: Interventions,
+    boundaries: Mutex<BTreeMap<NodeName, Vec<Boundary>>>,
+    failed_starts: Mutex<Vec<FailedStart>>,
+}
+
+impl DiskFaults {
+    pub(super) fn new(logs: BTreeMap<NodeName, PathBuf>) -> Self {
+        Self { logs, ..Self::default() }
+    }
+
+    pub(super) fn note(&self, node: &str, event: DiskEvent) {
+        let length = self.logs.get(node).and_then(|log| log.metadata().ok()).map_or(0, |log| log.len());
+        let time = Instant::now();
+        match event {
+            DiskEvent::Failing => self.faults.begin(Some(node), Action::DiskErrors, time),
+            DiskEvent::Repaired => self.faults.end_at(Some(node), &Action::DiskErrors, time),
+            DiskEvent::Corrupted => self.faults.begin(Some(node), Action::Corruption, time),
+            DiskEvent::StartFailed(reason) => {
+                return self.failed_starts.lock().push(FailedStart { node: node.to_owned(), time, reason });
+            }
+            _ => return,
+        }
+        self.boundaries.lock().entry(node.to_owned()).or_default().push(Boundary { length, time });
+    }
+
+    pub(crate) fn is_corrupted(&self, node: &str) -> bool {
+        let now = Instant::now();
+        self.faults.during(node, now, now).iter().any(|fault| fault.action == Action::Corruption)
+    }
+
+    /// The faults and failed starts of a run, or of a window of a watch.
+    pub(super) fn take_events(&self, clock: RunClock) -> Vec<NodeEvent> {
+        let mut events = self.faults.take_events(clock, Instant::now(), &[]);
+        for FailedStart { node, time, reason } in self.failed_starts.lock().drain(..) {
+            events.push(NodeEvent::FailedStart { node, at: clock.time_of(time), reason });
+        }
+        events
+    }
+
+    /// The lines of a node's log with one of these texts: the first between any two boundaries. The next call must find the
+    /// log emptied.
+    pub(super) fn take_alarms(&self, node: &str, texts: &[String], clock: RunClock) -> Vec<NodeEvent> {
+        let boundaries = self.boundaries.lock().remove(node).unwrap_or_default();
+        let Some(path) = self.logs.get(node).filter(|_| !texts.is_empty()) else { return Vec::new() };
+        let Ok(file) = File::open(path) else { return Vec::new() };
+
+        let mut alarms = BTreeMap::new();
+        let mut offset = 0;
+        for bytes in BufReader::new(file).split(b'\n').map_while(Result::ok) {
+            let line = String::from_utf8_lossy(&bytes) + "\n";
+            let passed = boundaries.partition_point(|boundary| boundary.length <= offset);
+            if !alarms.contains_key(&passed) && texts.iter().any(|text| line.contains(text)) {
+                let captured = capture_time(path, offset).map_or_else(|| clock.now(), Time::from_ns);
+                let at = between(captured, boundaries[..passed].last(), boundaries.get(passed), clock);
+                let line = masked_output(line.trim()).chars().take(ALARM_CHARS_MAX).collect();
+                alarms.insert(passed, NodeEvent::Alarm { node: node.to_owned(), at, line });
+            }
+            offset += bytes.len() as u64 + 1;
+        }
+        alarms.into_values().collect()
+    }
+}
+
+/// The nearest time strictly between two boundaries.
+fn between(time: Time, before: Option<&Boundary>, after: Option<&Boundary>, clock: RunClock) -> Time {
+    let earliest = before.map_or(i64::MIN, |boundary| clock.time_of(boundary.time).0 + 1);
+    let latest = after.map_or(i64::MAX, |boundary| clock.time_of(boundary.time).0 - 1);
+    Time(time.0.max(earliest).min(latest))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write;
+
+    use super::*;
+
+    fn alarms(faults: &DiskFaults, clock: RunClock) -> Vec<(String, Time)> {
+        let events = faults.take_alarms("n1", &["panic".to_owned()], clock).into_iter();
+        let alarm = |event| if let NodeEvent::Alarm { line, at, .. } = event { (line, at) } else { panic!() };
+        events.map(alarm).collect()
+    }
+
+    #[test]
+    fn an_alarm_has_the_time_at_which_its_line_was_captured() {
+        let folder = tempfile::tempdir().unwrap();
+        let log = folder.path().join("node.log");
+        std::fs::write(&log, "started\npanic: one\npanic: two\n").unwrap();
+        std::fs::write(folder.path().join("node.times"), "100 8\n200 19\n300 30\n").unwrap();
+
+        let faults = DiskFaults::new([("n1".to_owned(), log)].into());
+        assert_eq!(alarms(&faults, RunClock::start()), [("panic: one".to_owned(), Time(200))]);
+    }
+
+    #[test]
+    fn an_alarm_is_timed_within_a_disk_fault_only_if_it_was_logged_then() {
+        let clock = RunClock::start();
+        let mut log = tempfile::NamedTempFile::new().unwrap();
+        let faults = DiskFaults::new([("n1".to_owned(), log.path().to_owned())].into());
+
+        log.write_all(b"panic: \xff\xff\xff\n").unwrap();
+        faults.note("n1", DiskEvent::Failing);
+        writeln!(log, "panic: EIO").unwrap();
+        faults.note("n1", DiskEvent::Repaired);
+        writeln!(log, "panic: bad index").unwrap();
+
+        let [NodeEvent::Intervention(fault)] = &faults.take_events(clock)[..] else { panic!() };
+        let period = fault.period.from..=fault.period.until.unwrap();
+        let are_within: Vec<_> = alarms(&faults, clock).iter().map(|(_, at)| period.contains(at)).collect();
+        assert_eq!(are_within, [false, true, false]);
+    }
+
+    #[test]
+    fn corruption_outlasts_a_repair_and_a_window() {
+        let faults = DiskFaults::default();
+        for event in [DiskEvent::Corrupted, DiskEvent::Failing, DiskEvent::Repaired] {
+            faults.note("n1", event);
+        }
+        assert_eq!([(); 2].map(|()| faults.take_events(RunClock::start()).len()), [2, 1]);
+        assert!(faults.is_corrupted("n1") && !faults.is_corrupted("n2"));
+    }
+}

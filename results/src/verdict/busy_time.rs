@@ -1,0 +1,78 @@
+//! The time in which processes outside a run took much of the CPU (`docs/checks/performance.md#busy-machines`).
+
+use std::ops::Range;
+
+use serde::{Deserialize, Serialize};
+
+use crate::text::words::duration;
+
+/// A period in which the run competed with other processes for the CPU.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct BusyPeriod {
+    /// Its start, ns since the run began.
+    pub start_ns: u64,
+    /// Its end, ns since the run began.
+    pub end_ns: u64,
+    /// The CPU time that the other processes took in it, ns per core.
+    pub taken_ns: u64,
+}
+
+/// The time that other processes affected: each busy period, and as long again for the queues that it left to drain.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct BusyTime {
+    periods: Vec<BusyPeriod>,
+    /// Disjoint and in order.
+    pub(crate) windows: Vec<(u64, u64)>,
+}
+
+impl BusyTime {
+    pub(crate) fn new(mut periods: Vec<BusyPeriod>) -> Self {
+        periods.retain(|period| period.start_ns < period.end_ns);
+        periods.sort_unstable_by_key(|period| period.start_ns);
+        let mut windows: Vec<(u64, u64)> = Vec::new();
+        for &BusyPeriod { start_ns, end_ns, .. } in &periods {
+            let drained_ns = end_ns.saturating_add(end_ns - start_ns);
+            match windows.last_mut() {
+                Some((_, to)) if start_ns <= *to => *to = drained_ns.max(*to),
+                _ => windows.push((start_ns, drained_ns)),
+            }
+        }
+        Self { periods, windows }
+    }
+
+    /// How much of `period` was affected, ns.
+    pub(crate) fn within(&self, period: &Range<u64>) -> u64 {
+        self.windows.iter().map(|&(from, to)| to.min(period.end).saturating_sub(from.max(period.start))).sum()
+    }
+
+    /// Whether at least half of `period` was affected.
+    pub(crate) fn dominates(&self, period: &Range<u64>) -> bool {
+        !period.is_empty() && self.within(period) >= (period.end - period.start).div_ceil(2)
+    }
+
+    /// What the other processes took, as a clause. `None` if the machine was never busy.
+    pub(crate) fn describe(&self) -> Option<String> {
+        let sum = |part: fn(&BusyPeriod) -> u64| self.periods.iter().map(part).reduce(u64::saturating_add);
+        let (taken_ns, length_ns) = (sum(|p| p.taken_ns)?, sum(|p| p.end_ns - p.start_ns)?);
+        Some(format!(
+            "the machine was busy: processes outside the run took {:.0} % of the CPU for {}",
+            100.0 * taken_ns.min(length_ns) as f64 / length_ns as f64,
+            duration(length_ns)
+        ))
+    }
+
+    /// The earliest time at which a probe might have been served on a quiet machine. Probes stop at the deadline, so
+    /// one that was never served has a time only if most of its wait was affected.
+    pub(crate) fn served_at_best(&self, allowed: &Range<u64>, served_ns: Option<u64>) -> Option<u64> {
+        let at = served_ns.or(self.dominates(allowed).then_some(allowed.end))?;
+        Some(at - self.within(&(allowed.start..at)))
+    }
+
+    /// Whether a late probe might have been served within `allowed` on a quiet machine.
+    pub(super) fn explains(&self, allowed: &Range<u64>, served_ns: Option<u64>) -> bool {
+        self.within(allowed) > 0
+            && self.served_at_best(allowed, served_ns).is_some_and(|at| at <= allowed.end)
+    }
+}

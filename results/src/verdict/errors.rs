@@ -1,0 +1,196 @@
+//! Counts the errors of requests that were not served, so that a verdict can quote the most frequent one.
+//!
+//! Errors are classified by their names. A message is only ever quoted.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use growler_checker::internal::{ErrorClass, IndexSort};
+use serde::{Deserialize, Serialize};
+
+use crate::text::redaction::known::masked_output;
+use crate::text::words::count;
+
+/// Further names are counted together.
+const NAMES_MAX: usize = 32;
+const OTHER_NAMES: &str = "other errors";
+
+/// Further messages of one name are not kept.
+const MESSAGES_MAX: usize = 8;
+const MESSAGE_CHARS_MAX: usize = 2000;
+
+/// The error of one request.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RequestError {
+    /// Its name in a history.
+    pub name: String,
+    /// May be empty.
+    pub message: String,
+    /// Whether it is a timeout, or known to pass.
+    pub is_retryable: bool,
+}
+
+impl RequestError {
+    /// `is_refusal` says whether the protocol takes the name for a rejection of the request as such.
+    #[must_use]
+    pub fn new(name: &str, message: &str, is_refusal: bool) -> Self {
+        let is_retryable = match name.strip_prefix("client:") {
+            // The client protocol gives no meaning to other words.
+            Some(word) => matches!(word, "timeout" | "conflict"),
+            None => {
+                !is_refusal && !matches!(name, "garbled-answer" | "wrong-checksum" | "untrusted-certificate")
+            }
+        };
+        Self { name: name.to_owned(), message: message.to_owned(), is_retryable }
+    }
+
+    /// A clause that can follow any sentence about availability.
+    pub(crate) fn quotation(&self) -> String {
+        if self.name.ends_with(&self.message) {
+            return format!("the most frequent error was {}", self.name);
+        }
+        format!("the most frequent error was {} “{}”", self.name, self.message)
+    }
+}
+
+/// How often each error occurred, in bounded memory.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub struct ErrorCounts(BTreeMap<String, Occurrences>);
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+struct Occurrences {
+    count: u64,
+    last_ns: u64,
+    is_retryable: bool,
+    messages: Vec<Message>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+struct Message {
+    text: String,
+    count: u64,
+}
+
+impl ErrorCounts {
+    /// Counts an error at this time of the run.
+    pub fn add(&mut self, error: &RequestError, at_ns: u64) {
+        let has_room = self.0.len() < NAMES_MAX || self.0.contains_key(&error.name);
+        let name = if has_room { &error.name } else { OTHER_NAMES };
+        // Redacted first, since half of a secret would not be recognised.
+        let text = masked_output(&error.message).chars().take(MESSAGE_CHARS_MAX).collect();
+
+        let messages = vec![Message { text, count: 1 }];
+        let one = Occurrences { count: 1, last_ns: at_ns, is_retryable: error.is_retryable, messages };
+        self.0.entry(name.to_owned()).or_default().merge(&one);
+    }
+
+    pub(super) fn sum<'a>(parts: impl Iterator<Item = &'a Self>) -> Self {
+        let mut sum = Self::default();
+        for (name, occurrences) in parts.flat_map(|part| &part.0) {
+            sum.0.entry(name.clone()).or_default().merge(occurrences);
+        }
+        sum
+    }
+
+    /// The most frequent of the errors that still occurred from this time on.
+    pub(super) fn most_frequent_since(&self, from_ns: u64) -> Option<RequestError> {
+        let recent = self.0.iter().filter(|(_, occurrences)| occurrences.last_ns >= from_ns);
+        let (name, _) = recent.min_by_key(|(_, occurrences)| Reverse(occurrences.count))?;
+        self.named(name)
+    }
+
+    pub(crate) fn most_frequent(&self) -> Option<RequestError> {
+        self.most_frequent_since(0)
+    }
+
+    /// The error of this name, with its most frequent message.
+    pub(crate) fn named(&self, name: &str) -> Option<RequestError> {
+        let occurrences = self.0.get(name)?;
+        let message = occurrences.messages.iter().min_by_key(|message| Reverse(message.count))?.text.clone();
+        Some(RequestError { name: name.to_owned(), message, is_retryable: occurrences.is_retryable })
+    }
+
+    pub(super) fn are_retryable(&self) -> bool {
+        self.0.values().all(|occurrences| occurrences.is_retryable)
+    }
+
+    /// Whether more than half are of these classes.
+    pub(super) fn are_mostly(&self, classes: &[ErrorClass]) -> bool {
+        let all: u64 = self.0.values().map(|occurrences| occurrences.count).sum();
+        let matching = self.0.iter().filter(|(name, _)| classes.contains(&ErrorClass::of(name)));
+        2 * matching.map(|(_, occurrences)| occurrences.count).sum::<u64>() > all
+    }
+
+    /// `7 timeout, 2 http-500`.
+    pub(super) fn list(&self) -> String {
+        let mut all: Vec<_> = self.0.iter().collect();
+        all.index_sort_by_key(|(_, occurrences)| Reverse(occurrences.count));
+        let counts: Vec<_> = all.iter().map(|(name, one)| format!("{} {name}", count(one.count))).collect();
+        counts.join(", ")
+    }
+}
+
+impl Occurrences {
+    fn merge(&mut self, other: &Self) {
+        self.count += other.count;
+        self.last_ns = self.last_ns.max(other.last_ns);
+        self.is_retryable = other.is_retryable;
+
+        for message in &other.messages {
+            if let Some(known) = self.messages.iter_mut().find(|known| are_alike(&known.text, &message.text))
+            {
+                known.count += message.count;
+            } else if self.messages.len() < MESSAGES_MAX {
+                self.messages.push(message.clone());
+            }
+        }
+    }
+}
+
+/// Messages that differ only in words with digits, such as keys and request ids, count as one.
+fn are_alike(one: &str, other: &str) -> bool {
+    fn fixed_words(text: &str) -> impl Iterator<Item = &str> {
+        text.split_whitespace().filter(|word| !word.contains(|c: char| c.is_ascii_digit()))
+    }
+    one == other || fixed_words(one).eq(fixed_words(other))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_most_frequent_message_is_quoted_although_its_keys_vary() {
+        let mut errors = ErrorCounts::default();
+        for _ in 0..5 {
+            errors.add(&RequestError::new("client:Error", "no leader", false), 1);
+            errors.add(&RequestError::new("timeout", "", false), 9);
+        }
+        for key in 0..100 {
+            errors.add(&RequestError::new("client:Error", &format!("stream s{key} not found"), false), 2);
+        }
+
+        let quotation = errors.most_frequent().unwrap().quotation();
+        assert_eq!(quotation, "the most frequent error was client:Error “stream s0 not found”");
+        assert_eq!(errors.most_frequent_since(3).unwrap().quotation(), "the most frequent error was timeout");
+        assert_eq!(errors.list(), "105 client:Error, 5 timeout");
+    }
+
+    #[test]
+    fn a_message_never_makes_an_error_retryable() {
+        for (name, is_refusal, is_retryable) in [
+            ("timeout", false, true),
+            ("http-503", false, true),
+            ("connection-refused", false, true),
+            ("client:timeout", false, true),
+            ("client:ServerError", false, false),
+            ("ResourceNotFoundException", true, false),
+        ] {
+            assert_eq!(
+                RequestError::new(name, "timeout, try again", is_refusal).is_retryable,
+                is_retryable,
+                "{name}"
+            );
+        }
+    }
+}

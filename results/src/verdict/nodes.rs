@@ -1,0 +1,240 @@
+//! The one judge of what happened to a run's nodes (`docs/checks/core-checks.md#crashes-and-outages`).
+//!
+//! [`crashes`] has the rules for exits and alarms, and [`outages`] those for probes that were not served. Both ask who controls
+//! a node, never how the target was named. What is not the system's fault becomes an [`Excuse`] for some nodes and a period.
+
+mod crashes;
+mod outages;
+#[cfg(test)]
+mod tests;
+
+use growler_checker::finding::{Note, NoteKind};
+
+use super::busy_time::BusyTime;
+use super::node_events::{Action, Controller, Intervention, NodeEvent, Period, Round, Setting, Time};
+use super::service::ServiceVerdict;
+use super::{Crash, RunEnd};
+
+const HEALED_LATER: &str = "a heal failed at first, but no fault is left";
+
+/// What the events of a run's nodes mean for its verdict.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct NodeVerdict {
+    /// At most one for each node.
+    pub crashes: Vec<Crash>,
+    /// The outages that count against the system, and what is excused in its history.
+    pub service: ServiceVerdict,
+    /// What keeps the run from passing, and is not known to be the system's fault.
+    pub environment: Vec<String>,
+    /// What does not affect the verdict.
+    pub notes: Vec<Note>,
+    /// Whether final reads are worth making after the latest probes.
+    pub readability: Readability,
+    /// Whether only the system can be to blame if those fail.
+    pub must_serve_final_reads: bool,
+}
+
+/// What final reads can show.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Readability {
+    /// What the system has kept through its faults.
+    #[default]
+    Full,
+    /// The same only under strong consistency: a node that failed by itself may hold the only copy of a write.
+    IfStrong,
+    /// Nothing.
+    None,
+}
+
+/// Judges a run's events. Only the rounds of probes must be in order.
+#[must_use]
+pub fn judge_nodes(events: &[NodeEvent]) -> NodeVerdict {
+    let setting = events.iter().find_map(|event| match event {
+        NodeEvent::Begin(setting) => Some(setting),
+        _ => None,
+    });
+    let Some(setting) = setting else { return NodeVerdict::default() };
+    let log = Log { events, setting, busy: busy_time(events) };
+
+    let mut verdict = NodeVerdict::default();
+    let mut excuses: Vec<Excuse> = events.iter().filter_map(Excuse::of).collect();
+    judge_heals(&log, &mut verdict);
+    let downtimes = crashes::judge(&log, &mut excuses, &mut verdict);
+    outages::judge(&log, &excuses, &downtimes, &mut verdict);
+
+    let is_corrupted = log.interventions().any(|one| one.action == Action::Corruption);
+    verdict.must_serve_final_reads = log.is_local(None) && excuses.is_empty() && !is_corrupted;
+    verdict.service.busy = log.busy.describe();
+    for event in events {
+        match event {
+            NodeEvent::Shortage { reason, .. } => verdict.service.shortage = Some(reason.clone()),
+            NodeEvent::FinalReads { from, until } => {
+                verdict.service.set_final_reads(from.ns()..until.ns(), &log.busy);
+            }
+            _ => (),
+        }
+    }
+
+    verdict.notes.extend(unwatched(setting));
+    verdict.notes.extend(unchecked_health(events));
+    verdict
+}
+
+struct Log<'a> {
+    events: &'a [NodeEvent],
+    setting: &'a Setting,
+    busy: BusyTime,
+}
+
+impl<'a> Log<'a> {
+    fn controller(&self, node: &str) -> Controller {
+        self.setting.nodes.get(node).copied().unwrap_or(Controller::External)
+    }
+
+    /// Whether nobody but growler can stop this node, or without one any node.
+    fn is_local(&self, node: Option<&str>) -> bool {
+        match node {
+            Some(node) => self.controller(node) == Controller::Local,
+            None => self.setting.nodes.values().all(|controller| *controller == Controller::Local),
+        }
+    }
+
+    fn interventions(&self) -> impl Iterator<Item = &'a Intervention> {
+        self.events.iter().filter_map(|event| match event {
+            NodeEvent::Intervention(intervention) => Some(intervention),
+            _ => None,
+        })
+    }
+
+    fn rounds(&self) -> impl Iterator<Item = &'a Round> {
+        self.events.iter().filter_map(|event| match event {
+            NodeEvent::Probes(round) => Some(round),
+            _ => None,
+        })
+    }
+
+    /// None while the run goes on.
+    fn end(&self) -> Option<Time> {
+        self.events.iter().find_map(|event| match event {
+            NodeEvent::End { at } => Some(*at),
+            _ => None,
+        })
+    }
+}
+
+/// A period in which a node, or without one any node, may fail to serve through no fault of the system.
+struct Excuse {
+    node: Option<String>,
+    period: Period,
+    /// What the verdict says if the excuse is used. None if it says so in any case.
+    reason: Option<String>,
+    covers_crashes: bool,
+}
+
+impl Excuse {
+    fn of(event: &NodeEvent) -> Option<Self> {
+        let (node, period, reason) = match event {
+            NodeEvent::FailedHeal { node, at, .. } => (node, Period { from: *at, until: None }, None),
+            NodeEvent::Shortage { node, at, reason } => {
+                (node, Period { from: *at, until: None }, Some(reason))
+            }
+            NodeEvent::ClientFailure { node, period, reason } => (node, *period, Some(reason)),
+            _ => return None,
+        };
+        let covers_crashes = matches!(event, NodeEvent::Shortage { .. });
+        Some(Self { node: node.clone(), period, reason: reason.cloned(), covers_crashes })
+    }
+
+    fn is_for(&self, node: Option<&str>) -> bool {
+        self.node.is_none() || self.node.as_deref() == node
+    }
+}
+
+/// The time for which a crash kept a node down.
+struct Downtime<'a> {
+    node: &'a str,
+    period: Period,
+}
+
+impl NodeVerdict {
+    fn add_environment(&mut self, reason: String) {
+        if !self.environment.contains(&reason) {
+            self.environment.push(reason);
+        }
+    }
+
+    fn add_note(&mut self, note: Note) {
+        if !self.notes.contains(&note) {
+            self.notes.push(note);
+        }
+    }
+
+    /// An excused failure is still reported, and lets no run pass.
+    fn add_excused(&mut self, excuse: &Excuse, failure: &str) {
+        if let Some(reason) = &excuse.reason {
+            self.add_environment(reason.clone());
+        }
+        self.add_note(Note::remark(format!("not counted against the store: {failure}")));
+    }
+}
+
+fn busy_time(events: &[NodeEvent]) -> BusyTime {
+    let periods = events.iter().filter_map(|event| match event {
+        NodeEvent::Busy(period) => Some(*period),
+        _ => None,
+    });
+    BusyTime::new(periods.collect())
+}
+
+fn judge_heals(log: &Log<'_>, verdict: &mut NodeVerdict) {
+    let mut errors = Vec::new();
+    let mut failures = Vec::new();
+    let mut left = Vec::new();
+    for event in log.events {
+        match event {
+            NodeEvent::HealError { reason } => errors.push(reason),
+            NodeEvent::FailedHeal { at, unhealed, .. } => {
+                failures.push(*at);
+                left.extend(unhealed);
+            }
+            _ => (),
+        }
+    }
+
+    let is_healed_later = !failures.is_empty() && left.is_empty();
+    let what = if is_healed_later { HEALED_LATER } else { "a fault could not be healed" };
+    for fault in left {
+        verdict.add_environment(fault.clone());
+    }
+    for error in &errors {
+        verdict.add_environment(format!("{what}: {error}"));
+    }
+    if is_healed_later && errors.is_empty() {
+        verdict.add_environment(HEALED_LATER.to_owned());
+    }
+
+    if let Some(failed) = failures.into_iter().min() {
+        let all_healed = log.rounds().map(|round| round.began).filter(|began| *began < failed).max();
+        verdict.service.unhealed_ns = Some(all_healed.unwrap_or_default().ns());
+    }
+}
+
+/// Says so if a node could have crashed without failing the run.
+fn unwatched(setting: &Setting) -> Option<Note> {
+    let text = if setting.nodes.values().any(|controller| *controller == Controller::Agent) {
+        "`alarms` count, but the death of a node only after growler has started or restarted it"
+    } else {
+        RunEnd::UNWATCHED
+    };
+    (!setting.are_watched).then(|| Note::new(NoteKind::NodesNotWatched, text))
+}
+
+fn unchecked_health(events: &[NodeEvent]) -> Option<Note> {
+    let nodes = events.iter().filter_map(|event| match event {
+        NodeEvent::HealthUnchecked { node } => Some(node.as_str()),
+        _ => None,
+    });
+    let nodes = Vec::from_iter(nodes).join(", ");
+    let text = format!("the health of {nodes} was not checked: that needs a `ready` probe or an agent");
+    (!nodes.is_empty()).then(|| Note::remark(text))
+}

@@ -1,0 +1,278 @@
+//! Decides which exits, failed starts and alarms are crashes. An undecided exit blames no node, and lets no run pass.
+
+use std::time::Duration;
+
+use growler_checker::finding::{Note, NoteKind};
+
+use super::{Downtime, Excuse, Log, NodeVerdict};
+use crate::verdict::Crash;
+use crate::verdict::node_events::{
+    Action, Controller, Exit, ExitKind, Intervention, NodeEvent, Period, Time,
+};
+
+/// How long after a command its new process may be found.
+const RETURN_LAG: Duration = Duration::from_secs(5);
+
+/// A child's exit is timed by the thread that reaps it, which may be this late. If a restarted process dies so soon, the
+/// nemesis finds it down.
+const REAPED_WITHIN: Duration = Duration::from_millis(250);
+
+/// What one event means for its run.
+#[derive(Debug)]
+enum Judgement {
+    /// With a clause that begins with "it".
+    Crash(String),
+    /// The same, but a disk fault allows it.
+    Allowed(String),
+    /// The node may be down through no fault of its own, which excuses its outage. This text and the next follow its name.
+    Undecided(String),
+    /// The node is still down, perhaps without a crash. Its outage is not excused.
+    StillDown(String),
+    Note(String),
+    Expected,
+}
+
+struct Failure {
+    at: Time,
+    /// None for an alarm, which a node may survive.
+    down: Option<Period>,
+    judgement: Judgement,
+}
+
+/// Adds the crashes to the verdict, and an excuse for each undecided exit.
+pub(super) fn judge<'a>(
+    log: &Log<'a>,
+    excuses: &mut Vec<Excuse>,
+    verdict: &mut NodeVerdict,
+) -> Vec<Downtime<'a>> {
+    let mut downtimes = Vec::new();
+    for node in log.setting.nodes.keys() {
+        let on_node = log.interventions().filter(|one| one.node.as_ref().is_none_or(|target| target == node));
+        let interventions: Vec<_> = on_node.collect();
+        let failures = log.events.iter().filter_map(|event| failure(event, node, &interventions, log));
+
+        let mut allowed = Vec::new();
+        for Failure { at, down, judgement } in failures {
+            match judgement {
+                Judgement::Crash(reason) => {
+                    if let Some(excuse) = excuses.iter().find(|excuse| covers_crash(excuse, node, at)) {
+                        verdict.add_excused(excuse, &format!("node {node} crashed: {reason}"));
+                        continue;
+                    }
+                    add_crash(verdict, Crash { node: node.clone(), at_ns: at.ns(), reason });
+                    downtimes.extend(down.map(|period| Downtime { node, period }));
+                }
+                Judgement::Allowed(what) => allowed.push(what),
+                Judgement::Undecided(what) => {
+                    add_possible_crash(verdict, node, &what);
+                    let node = Some(node.clone());
+                    excuses.extend(down.map(|period| Excuse {
+                        node,
+                        period,
+                        reason: None,
+                        covers_crashes: false,
+                    }));
+                }
+                Judgement::StillDown(what) => add_possible_crash(verdict, node, &what),
+                Judgement::Note(what) => verdict.add_note(Note::remark(format!("{node} {what}"))),
+                Judgement::Expected => (),
+            }
+        }
+        verdict.notes.extend(note_on_disk(node, &interventions, &allowed).map(Note::remark));
+    }
+
+    verdict.crashes.sort_unstable_by_key(|crash| crash.at_ns);
+    downtimes
+}
+
+/// None unless the event is a failure of the node `name`.
+fn failure(event: &NodeEvent, name: &str, interventions: &[&Intervention], log: &Log<'_>) -> Option<Failure> {
+    match event {
+        NodeEvent::Exit(exit) if exit.node == name => {
+            let down = Some(Period { from: exit.time(), until: exit.returned });
+            Some(Failure { at: exit.time(), down, judgement: judge_exit(exit, interventions, log) })
+        }
+        // An agent reports the exit itself, with its circumstances.
+        NodeEvent::FoundDown { node, at, reason }
+            if node == name && log.controller(node) != Controller::Agent =>
+        {
+            let down = Some(Period { from: *at, until: None });
+            Some(Failure { at: *at, down, judgement: Judgement::Crash(reason.clone()) })
+        }
+        NodeEvent::FailedStart { node, at, reason } if node == name => {
+            let judgement = Judgement::Allowed(format!("it failed to start ({reason})"));
+            Some(Failure { at: *at, down: None, judgement })
+        }
+        NodeEvent::Alarm { node, at, line } if node == name => {
+            let judgement = if has_disk_fault(interventions, *at, Duration::ZERO) {
+                Judgement::Allowed(format!("its log contains `{line}`"))
+            } else {
+                Judgement::Crash(format!("its log contains `{line}`: see nodes/{node}/node.log"))
+            };
+            Some(Failure { at: *at, down: None, judgement })
+        }
+        _ => None,
+    }
+}
+
+fn covers_crash(excuse: &Excuse, node: &str, at: Time) -> bool {
+    excuse.covers_crashes && excuse.is_for(Some(node)) && excuse.period.overlaps(at, at)
+}
+
+/// Whether the disk had a fault at that time, or up to `lag` earlier.
+fn has_disk_fault(interventions: &[&Intervention], at: Time, lag: Duration) -> bool {
+    let mut faults =
+        interventions.iter().filter(|one| matches!(one.action, Action::DiskErrors | Action::Corruption));
+    faults
+        .any(|fault| fault.period.from <= at && fault.period.until.is_none_or(|until| at.since(until) <= lag))
+}
+
+fn judge_exit(exit: &Exit, interventions: &[&Intervention], log: &Log<'_>) -> Judgement {
+    let back = exit.returned.unwrap_or(exit.time());
+    let around = interventions.iter().copied().filter(|one| one.period.overlaps(exit.last_seen, back));
+    let (during, later): (Vec<_>, Vec<_>) = around.partition(|one| one.period.from <= exit.time());
+
+    if during.iter().any(|intervention| expects(intervention, exit)) {
+        return Judgement::Expected;
+    }
+    if !log.is_local(Some(&exit.node)) {
+        return judge_remote_exit(exit, &during, &later, log);
+    }
+
+    // Only growler starts its own children, so there is no return to wait for.
+    let status = exit.status.as_deref().unwrap_or("an unknown status");
+    if has_disk_fault(interventions, exit.time(), REAPED_WITHIN) {
+        Judgement::Allowed(format!("it exited ({status})"))
+    } else if during.iter().any(|intervention| intervention.action == Action::Replace) {
+        Judgement::Expected
+    } else {
+        Judgement::Crash(format!("it exited with {status}; its log is nodes/{}/node.log", exit.node))
+    }
+}
+
+/// `later` are the interventions between the exit and the node's return.
+fn judge_remote_exit(
+    exit: &Exit,
+    during: &[&Intervention],
+    later: &[&Intervention],
+    log: &Log<'_>,
+) -> Judgement {
+    if let Some(judgement) = during.iter().find_map(|one| explain(exit, one, log.setting.deadline)) {
+        let has_later_fault = later.iter().any(|one| matches!(one.action, Action::CustomFault(_)));
+        if has_later_fault && exit.kind == ExitKind::OfStartedNode {
+            return Judgement::Undecided("went down, and a later fault may have started it".to_owned());
+        }
+        return judgement;
+    }
+
+    let fault = during.iter().filter_map(|one| ended_fault(one)).max_by_key(|(_, ended)| *ended);
+    match exit.kind {
+        ExitKind::OfStartedNode => judge_started_node(exit, fault, log),
+        ExitKind::OfForeignNode => judge_foreign_node(exit, fault.map(|(name, _)| name)),
+        ExitKind::AfterFailedStop => Judgement::Undecided("exited after a stop that had failed".to_owned()),
+        ExitKind::WithAgent => Judgement::Undecided("went down with its agent, as in a reboot".to_owned()),
+        ExitKind::Unconfirmed => Judgement::Undecided("has no agent that sees its process".to_owned()),
+    }
+}
+
+/// The name and the end of a custom fault that is over.
+fn ended_fault(intervention: &Intervention) -> Option<(&str, Time)> {
+    let Action::CustomFault(name) = &intervention.action else { return None };
+    Some((name, intervention.period.until?))
+}
+
+/// `fault` is the custom fault during which it exited, with its end.
+fn judge_started_node(exit: &Exit, fault: Option<(&str, Time)>, log: &Log<'_>) -> Judgement {
+    let Some((name, ended)) = fault else {
+        return Judgement::Crash("it exited although growler had not stopped it".to_owned());
+    };
+
+    if exit.returned.is_none() && log.end().is_none_or(|end| end.since(ended) < log.setting.deadline) {
+        return Judgement::StillDown(format!("went down during the fault {name}, and was not back yet"));
+    }
+    Judgement::Crash(format!("it went down during the fault {name}, and was not back within `deadline`"))
+}
+
+fn judge_foreign_node(exit: &Exit, fault: Option<&str>) -> Judgement {
+    let when = fault.map_or("without a fault".to_owned(), |name| format!("during the fault {name}"));
+    match exit.returned {
+        Some(_) => Judgement::Note(format!("exited {when}: it crashed, or somebody else stopped it")),
+        None => Judgement::StillDown(format!("exited {when} and stayed down; somebody else had started it")),
+    }
+}
+
+/// Whether the node did not have to run then.
+fn expects(intervention: &Intervention, exit: &Exit) -> bool {
+    match (&intervention.action, intervention.period.until) {
+        (Action::Join | Action::Leave, None) => true,
+        (Action::Join | Action::Replace, Some(ready)) => exit.noticed <= ready,
+        _ => false,
+    }
+}
+
+/// None unless the intervention may have caused the exit.
+fn explain(exit: &Exit, intervention: &Intervention, deadline: Duration) -> Option<Judgement> {
+    match (&intervention.action, intervention.period.until) {
+        (Action::Replace, None) => {
+            Some(Judgement::Undecided("went down after a `replace` that did not finish".to_owned()))
+        }
+        (Action::CustomFault(name), None) => {
+            Some(Judgement::Undecided(format!("went down during the fault {name}, which did not end")))
+        }
+        (Action::CustomFault(name), Some(ended)) if has_returned(exit, ended, deadline) => {
+            Some(Judgement::Note(format!("went down during the fault {name}, and came back")))
+        }
+        (Action::Command, Some(ended))
+            if exit.kind != ExitKind::WithAgent && has_returned(exit, ended, RETURN_LAG) =>
+        {
+            Some(Judgement::Note(
+                "changed its process during a command: the command did that, or it crashed".to_owned(),
+            ))
+        }
+        _ => None,
+    }
+}
+
+fn has_returned(exit: &Exit, ended: Time, limit: Duration) -> bool {
+    exit.returned.is_some_and(|returned| returned.since(ended) <= limit)
+}
+
+/// Several events may show one crash, each with a part of its cause.
+fn add_crash(verdict: &mut NodeVerdict, crash: Crash) {
+    let Some(known) = verdict.crashes.iter_mut().find(|known| known.node == crash.node) else {
+        return verdict.crashes.push(crash);
+    };
+
+    known.at_ns = known.at_ns.min(crash.at_ns);
+    if !known.reason.contains(&crash.reason) {
+        known.reason = format!("{}; {}", without_log(&known.reason), crash.reason);
+    }
+}
+
+/// The reason for a crash without its closing reference to the log, which the next reason repeats.
+fn without_log(reason: &str) -> &str {
+    let references = ["; see /", "; its log is nodes/"].iter().filter_map(|start| reason.rfind(start));
+    &reason[..references.max().unwrap_or(reason.len())]
+}
+
+fn add_possible_crash(verdict: &mut NodeVerdict, node: &str, what: &str) {
+    verdict.add_note(Note::new(NoteKind::NodesNotWatched, "a node may have crashed unseen"));
+    verdict.add_environment(format!("{node} {what}, so growler cannot tell whether it crashed"));
+}
+
+/// What disk faults have allowed the node.
+fn note_on_disk(node: &str, interventions: &[&Intervention], allowed: &[String]) -> Option<String> {
+    const SHOWN: usize = 4;
+    let mut failures = allowed[..allowed.len().min(SHOWN)].join("; ");
+    if allowed.len() > SHOWN {
+        failures += &format!("; and {} more in node-events.jsonl", allowed.len() - SHOWN);
+    }
+
+    let is_corrupted = interventions.iter().any(|one| one.action == Action::Corruption);
+    match (is_corrupted, allowed.is_empty()) {
+        (false, true) => None,
+        (false, false) => Some(format!("{node} failed during a disk fault, which is allowed: {failures}")),
+        (true, true) => Some(format!("{node} was corrupted, and from then on not required to recover")),
+        (true, false) => Some(format!("{node} was corrupted, and from then on allowed to fail: {failures}")),
+    }
+}

@@ -1,0 +1,258 @@
+//! Decides who is to blame for probes that were not served in time. [`cause`] has the rules.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use growler_checker::finding::Note;
+use growler_checker::internal::CollectTree;
+use growler_checker::internal::ErrorClass::{MissingTable, ServerError, Throttled, TimedOut};
+
+use super::{Downtime, Excuse, Log, NodeVerdict, Readability};
+use crate::verdict::errors::ErrorCounts;
+use crate::verdict::node_events::{NodeEvent, Occasion, Probe, Reach, Round, Time, destination};
+use crate::verdict::service::{Doubt, Miss};
+
+const LOST_TABLE: &str =
+    "the endpoint has lost growler's table and its acknowledged writes, or the table was deleted";
+
+/// The probes of one round that one node missed, or without a node the cluster as a whole.
+struct Outage<'a> {
+    node: Option<&'a str>,
+    round: &'a Round,
+    probes: Vec<&'a Probe>,
+    errors: ErrorCounts,
+    past: Past,
+}
+
+/// What the earlier rounds showed of a node.
+#[derive(Clone, Copy, Default)]
+struct Past {
+    /// The start of the last round in which it served everything.
+    last_served: Time,
+    /// The start of the first round since then that it missed.
+    first_missed: Option<Time>,
+    /// Whether it has had a certain finding since then.
+    is_reported: bool,
+}
+
+#[derive(Clone, Copy)]
+enum Cause<'a> {
+    Excused(&'a Excuse),
+    /// It has not recovered from a fault.
+    Fault,
+    /// Its crash is the finding.
+    Crash,
+    /// Nobody else can have disturbed it.
+    Itself,
+    /// Somebody else may have stopped or overloaded it.
+    Outside,
+}
+
+pub(super) fn judge(
+    log: &Log<'_>,
+    excuses: &[Excuse],
+    downtimes: &[Downtime<'_>],
+    verdict: &mut NodeVerdict,
+) {
+    let mut pasts: BTreeMap<Option<&str>, Past> = BTreeMap::new();
+    let mut outside = Vec::new();
+    let mut crashed = Vec::new();
+
+    for round in log.rounds() {
+        let outages = outages_in(round, &mut pasts);
+        let active: Vec<_> =
+            excuses.iter().filter(|one| one.period.overlaps(round.began, round.deadline)).collect();
+        let causes: Vec<_> = outages.iter().map(|outage| cause(outage, &active, downtimes, log)).collect();
+        let excused_peer = active.first().map(|excuse| Cause::Excused(excuse));
+        let lost_peer = excused_peer.or(causes.iter().copied().find(|cause| matches!(cause, Cause::Outside)));
+
+        verdict.readability = Readability::Full;
+        for (outage, own_cause) in outages.into_iter().zip(causes) {
+            // The node may need a peer whose absence is not the system's fault, unless another does without it.
+            let may_depend =
+                matches!(own_cause, Cause::Fault | Cause::Itself) && !outage.is_served_elsewhere();
+            let cause = lost_peer.filter(|_| may_depend).unwrap_or(own_cause);
+
+            verdict.readability = verdict.readability.max(readability(&outage, cause));
+            match cause {
+                Cause::Excused(excuse) => verdict.add_excused(excuse, &outage.describe()),
+                Cause::Fault | Cause::Itself => {
+                    pasts.entry(outage.node).or_default().is_reported |= add_misses(&outage, log, verdict);
+                }
+                Cause::Crash => crashed.push(outage.describe()),
+                Cause::Outside => outside.extend(outage.probes),
+            }
+        }
+    }
+
+    for outage in crashed {
+        verdict.add_note(Note::remark(format!("after its crash, {outage}")));
+    }
+    if !outside.is_empty() {
+        verdict.add_environment(describe_outside(&outside));
+    }
+}
+
+/// The first rule that applies.
+fn cause<'e>(
+    outage: &Outage<'_>,
+    active: &[&'e Excuse],
+    downtimes: &[Downtime<'_>],
+    log: &Log<'_>,
+) -> Cause<'e> {
+    let is_local = log.is_local(outage.node);
+    let is_limited_by_others = !is_local && outage.is_throttled();
+
+    if let Some(excuse) = active.iter().find(|excuse| excuse.is_for(outage.node)) {
+        Cause::Excused(excuse)
+    } else if !is_limited_by_others && log.events.iter().any(|event| may_have_caused(event, outage)) {
+        Cause::Fault
+    } else if downtimes.iter().any(|downtime| outage.is_during(downtime)) {
+        Cause::Crash
+    } else if is_local {
+        Cause::Itself
+    } else {
+        Cause::Outside
+    }
+}
+
+/// Whether the event is a fault that reached the node after it last served, and before it was first seen to fail.
+fn may_have_caused(event: &NodeEvent, outage: &Outage<'_>) -> bool {
+    let NodeEvent::Fault { reach, period, .. } = event else { return false };
+    let first_missed = outage.past.first_missed.unwrap_or(outage.round.began);
+    let is_timely =
+        period.from <= first_missed && period.until.is_none_or(|until| outage.past.last_served < until);
+
+    match reach {
+        Reach::Cluster => is_timely,
+        // Such a fault closes no port.
+        Reach::ClientLinks(_) if outage.probes.iter().any(|probe| probe.is_unreachable) => false,
+        Reach::ClientLinks(nodes) => is_timely && outage.node.is_none_or(|node| nodes.contains(node)),
+    }
+}
+
+fn outages_in<'a>(round: &'a Round, pasts: &mut BTreeMap<Option<&'a str>, Past>) -> Vec<Outage<'a>> {
+    let nodes: BTreeSet<_> = round.probes.iter().map(|probe| probe.node.as_deref()).collect_tree();
+    let mut outages = Vec::new();
+
+    for node in nodes {
+        let past = pasts.entry(node).or_default();
+        if round.probes.iter().all(|probe| probe.node.as_deref() != node || round.has_served(probe)) {
+            *past = Past { last_served: round.began, ..Past::default() };
+        }
+
+        let probes: Vec<_> = round.missed().filter(|probe| probe.node.as_deref() == node).collect();
+        if !probes.is_empty() {
+            let errors = ErrorCounts::sum(probes.iter().map(|probe| &probe.errors));
+            outages.push(Outage { node, round, probes, errors, past: *past });
+            past.first_missed.get_or_insert(round.began);
+        }
+    }
+    outages
+}
+
+impl Outage<'_> {
+    fn is_throttled(&self) -> bool {
+        self.errors.are_mostly(&[Throttled])
+    }
+
+    fn is_during(&self, downtime: &Downtime<'_>) -> bool {
+        self.node == Some(downtime.node) && downtime.period.overlaps(self.round.deadline, self.round.deadline)
+    }
+
+    /// Whether another node served a request that this one did not.
+    fn is_served_elsewhere(&self) -> bool {
+        let mut served = self.round.probes.iter().filter(|probe| self.round.has_served(probe));
+        served.any(|other| self.probes.iter().any(|missed| missed.request == other.request))
+    }
+
+    fn describe(&self) -> String {
+        let quotation = self.errors.most_frequent().map(|error| format!("; {}", error.quotation()));
+        format!(
+            "{} missed the deadline of its probes{}",
+            destination(self.node),
+            quotation.unwrap_or_default()
+        )
+    }
+}
+
+fn readability(outage: &Outage<'_>, cause: Cause<'_>) -> Readability {
+    let is_all_down = outage.round.probes.iter().all(|probe| probe.served.is_none());
+    match cause {
+        Cause::Fault => Readability::Full,
+        Cause::Outside if is_all_down || outage.is_throttled() => Readability::None,
+        _ => Readability::IfStrong,
+    }
+}
+
+/// Returns whether one of them is certain.
+fn add_misses(outage: &Outage<'_>, log: &Log<'_>, verdict: &mut NodeVerdict) -> bool {
+    let round = outage.round;
+    if round.occasion == Occasion::EndOfLoad && outage.past.is_reported {
+        return true;
+    }
+    if outage.errors.are_mostly(&[MissingTable]) {
+        verdict.add_note(Note::remark(LOST_TABLE));
+    }
+
+    let allowed = round.began.ns()..round.deadline.ns();
+    let mut is_certain = false;
+    for probe in &outage.probes {
+        let served_ns = probe.served.map(Time::ns);
+        let doubt = log.busy.explains(&allowed, served_ns).then(|| Doubt::of(probe.errors.are_retryable()));
+        is_certain |= doubt.is_none();
+
+        verdict.service.add_miss(Miss {
+            node: probe.node.clone(),
+            request: probe.request.clone(),
+            occasion: round.occasion,
+            began_ns: allowed.start,
+            allowed_ns: allowed.end - allowed.start,
+            served_ns,
+            error: probe.errors.most_frequent().or_else(|| outage.errors.most_frequent()),
+            doubt,
+        });
+    }
+    is_certain
+}
+
+fn describe_outside(probes: &[&Probe]) -> String {
+    let errors = ErrorCounts::sum(probes.iter().map(|probe| &probe.errors));
+    let ends = match errors.most_frequent() {
+        Some(error) => format!("requests ended with {}; {}", errors.list(), error.quotation()),
+        None => "no request completed".to_owned(),
+    };
+
+    let gone = destinations(probes.iter().copied().filter(|probe| probe.is_unreachable));
+    if !gone.is_empty() {
+        return format!(
+            "the endpoint became unreachable: cannot connect to {gone}; unless it was stopped, it crashed under this load: see \
+             its log; {ends}"
+        );
+    }
+
+    let requests: BTreeSet<_> = probes.iter().map(|probe| probe.request.name()).collect_tree();
+    let mut clauses = Vec::new();
+    for request in requests {
+        let nodes = destinations(probes.iter().copied().filter(|probe| probe.request.name() == request));
+        clauses.push(format!("no {request} was served by {nodes}"));
+    }
+    format!("{}, with no injected fault active: {}; {ends}", headline(&errors), clauses.join("; "))
+}
+
+fn destinations<'a>(probes: impl Iterator<Item = &'a Probe>) -> String {
+    let names: BTreeSet<_> = probes.map(|probe| destination(probe.node.as_deref())).collect_tree();
+    Vec::from_iter(names).join(", ")
+}
+
+/// What more than half of the requests met, if anything, as the start of a sentence.
+fn headline(errors: &ErrorCounts) -> &'static str {
+    if errors.are_mostly(&[Throttled]) {
+        "the endpoint throttles growler"
+    } else if errors.are_mostly(&[Throttled, TimedOut, ServerError]) {
+        "the endpoint is overloaded or stuck"
+    } else if errors.are_mostly(&[MissingTable]) {
+        LOST_TABLE
+    } else {
+        "the endpoint stopped serving"
+    }
+}

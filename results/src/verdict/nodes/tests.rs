@@ -1,0 +1,451 @@
+//! The verdict for each controller, failure and moment, from records alone. Times are in seconds.
+
+use std::time::Duration;
+
+use Controller::{Agent, Commands, External, Local};
+use growler_checker::anomaly::{DIVERGED, STALE_READ, UNAVAILABLE, admits};
+use growler_checker::finding::Finding;
+use growler_checker::internal::facts::eventual::EventualFacts;
+use growler_checker::internal::facts::run::RunFacts;
+use growler_checker::verdict::Anomaly;
+
+use super::*;
+use crate::verdict::busy_time::BusyPeriod;
+use crate::verdict::errors::{ErrorCounts, RequestError};
+use crate::verdict::node_events::{Exit, ExitKind, Occasion, Probe, ProbeRequest, Reach};
+use crate::verdict::{OpCounts, Results, Verdict, VerdictInput, run_finding, run_report};
+
+const CONTROLLERS: [Controller; 4] = [Local, Agent, Commands, External];
+const NODES: [&str; 3] = ["n1", "n2", "n3"];
+
+fn at(second: i64) -> Time {
+    Time(second * 1_000_000_000)
+}
+
+fn period(from: i64, until: Option<i64>) -> Period {
+    Period { from: at(from), until: until.map(at) }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Failure {
+    Hangs,
+    Rejects,
+    Throttles,
+    Exits,
+}
+use Failure::{Exits, Hangs, Rejects, Throttles};
+
+impl Failure {
+    fn error(self) -> RequestError {
+        match self {
+            Hangs => RequestError::new("timeout", "", false),
+            Rejects => RequestError::new("client:Error", "stream not found", false),
+            Throttles => RequestError::new("ThrottlingException", "slow down", false),
+            Exits => RequestError::new("connection-refused", "", false),
+        }
+    }
+}
+
+/// A run whose load ends at 100. Each fault lasts for 10, and probes get 10. Nodes fail for good at 45.
+#[derive(Clone)]
+struct Story {
+    controller: Controller,
+    failures: Vec<(&'static str, Failure)>,
+    faults: Vec<(i64, Reach)>,
+    others: Vec<NodeEvent>,
+}
+
+fn client_link(node: &str) -> Reach {
+    Reach::ClientLinks([node.to_owned()].into())
+}
+
+impl Story {
+    fn new(controller: Controller) -> Self {
+        Self { controller, failures: Vec::new(), faults: Vec::new(), others: Vec::new() }
+    }
+
+    fn fails(mut self, node: &'static str, failure: Failure) -> Self {
+        self.failures.push((node, failure));
+        let is_seen = failure == Exits && matches!(self.controller, Local | Agent);
+        self.others.extend(is_seen.then(|| exit(node, ExitKind::OfStartedNode, 45, None)));
+        self
+    }
+
+    fn fault(mut self, from: i64, reach: Reach) -> Self {
+        self.faults.push((from, reach));
+        self.faults.sort_unstable_by_key(|(from, _)| *from);
+        self
+    }
+
+    fn with(mut self, event: NodeEvent) -> Self {
+        self.others.push(event);
+        self
+    }
+
+    fn round(&self, occasion: Occasion, began: i64) -> NodeEvent {
+        let probes = NODES.map(|node| {
+            let failure =
+                self.failures.iter().find(|(name, _)| *name == node && began >= 45).map(|(_, how)| *how);
+            let mut errors = ErrorCounts::default();
+            failure.inspect(|failure| errors.add(&failure.error(), 0));
+            Probe {
+                node: Some(node.to_owned()),
+                request: ProbeRequest::Item { kind: "write".to_owned(), partition: "all".to_owned() },
+                served: failure.is_none().then(|| at(began)),
+                errors,
+                is_unreachable: failure == Some(Exits),
+            }
+        });
+        NodeEvent::Probes(Round {
+            occasion,
+            began: at(began),
+            deadline: at(began + 10),
+            cut_short: None,
+            probes: probes.into(),
+        })
+    }
+
+    fn judged(&self) -> NodeVerdict {
+        let nodes = NODES.map(|node| (node.to_owned(), self.controller)).into();
+        let mut events =
+            vec![NodeEvent::Begin(Setting { nodes, are_watched: true, deadline: Duration::from_secs(30) })];
+        for (from, reach) in self.faults.clone() {
+            events.push(NodeEvent::Fault {
+                kind: String::new(),
+                reach,
+                period: period(from, Some(from + 10)),
+            });
+            events.push(self.round(Occasion::Heal, from + 10));
+        }
+
+        events.push(self.round(Occasion::EndOfLoad, 100));
+        events.extend(self.others.clone());
+        events.push(NodeEvent::End { at: at(110) });
+        judge_nodes(&events)
+    }
+
+    /// Through JSON, as `growler check` gets it.
+    fn input(&self) -> VerdictInput {
+        let NodeVerdict { crashes: crashed, service, environment, notes, .. } = self.judged();
+        VerdictInput {
+            stats: OpCounts { ops: 1, ok: 1, ..OpCounts::default() },
+            run: Some(RunEnd { crashed, environment, ..RunEnd::default() }),
+            service: serde_json::from_value(serde_json::json!(service)).unwrap(),
+            run_notes: notes,
+            ..VerdictInput::default()
+        }
+    }
+
+    fn results(&self) -> Results {
+        Results::decide(&self.input(), &admits)
+    }
+
+    /// The anomalies, or else the verdict.
+    fn outcome(&self) -> String {
+        let results = self.results();
+        let names: Vec<_> = results.totals().into_iter().map(|(name, _)| name).collect();
+        if names.is_empty() { results.verdict.to_string() } else { names.join(" ") }
+    }
+}
+
+fn exit(node: &str, kind: ExitKind, second: i64, returned: Option<i64>) -> NodeEvent {
+    let noticed = at(second + i64::from(kind == ExitKind::Unconfirmed));
+    NodeEvent::Exit(Exit {
+        node: node.to_owned(),
+        kind,
+        status: None,
+        last_seen: at(second),
+        noticed,
+        returned: returned.map(at),
+    })
+}
+
+fn intervention(node: &str, action: Action, from: i64, until: Option<i64>) -> NodeEvent {
+    NodeEvent::Intervention(Intervention { node: Some(node.to_owned()), action, period: period(from, until) })
+}
+
+fn shortage(node: &str, second: i64) -> NodeEvent {
+    NodeEvent::Shortage { node: Some(node.to_owned()), at: at(second), reason: "no space".to_owned() }
+}
+
+fn failed_heal(node: &str, second: i64) -> NodeEvent {
+    NodeEvent::FailedHeal { node: Some(node.to_owned()), at: at(second), unhealed: vec!["kill".to_owned()] }
+}
+
+fn busy(from: i64, until: i64) -> NodeEvent {
+    NodeEvent::Busy(BusyPeriod { start_ns: at(from).ns(), end_ns: at(until).ns(), taken_ns: 1 })
+}
+
+const LATE: &str = "not-recovered";
+const CRASH: &str = "node-crashed";
+const BOTH: &str = "node-crashed not-recovered";
+const OUTSIDE: &str = "environment";
+
+/// Each failure of n1, at each moment, with its outcome under each controller.
+fn table() -> Vec<(Story, &'static str)> {
+    let no_fault = None;
+    let own_link = Some(client_link("n1"));
+    let cluster = Some(Reach::Cluster);
+    #[rustfmt::skip]
+    let rows = [
+        //                        local  agent    commands external
+        (Hangs,     &no_fault,   [LATE,  OUTSIDE, OUTSIDE, OUTSIDE]),
+        (Hangs,     &own_link,   [LATE,  LATE,    LATE,    LATE]),
+        (Hangs,     &cluster,    [LATE,  LATE,    LATE,    LATE]),
+        (Rejects,   &no_fault,   [LATE,  OUTSIDE, OUTSIDE, OUTSIDE]),
+        (Rejects,   &own_link,   [LATE,  LATE,    LATE,    LATE]),
+        (Rejects,   &cluster,    [LATE,  LATE,    LATE,    LATE]),
+        (Throttles, &no_fault,   [LATE,  OUTSIDE, OUTSIDE, OUTSIDE]),
+        (Throttles, &own_link,   [LATE,  OUTSIDE, OUTSIDE, OUTSIDE]),
+        (Throttles, &cluster,    [LATE,  OUTSIDE, OUTSIDE, OUTSIDE]),
+        (Exits,     &no_fault,   [CRASH, CRASH,   OUTSIDE, OUTSIDE]),
+        (Exits,     &own_link,   [CRASH, CRASH,   OUTSIDE, OUTSIDE]),
+        (Exits,     &cluster,    [BOTH,  BOTH,    LATE,    LATE]),
+    ];
+
+    let mut stories = Vec::new();
+    for (failure, during, outcomes) in rows {
+        for (controller, outcome) in CONTROLLERS.into_iter().zip(outcomes) {
+            let mut story = Story::new(controller).fails("n1", failure);
+            story.faults.extend(during.clone().map(|reach| (40, reach)));
+            stories.push((story, outcome));
+        }
+    }
+    stories
+}
+
+#[test]
+fn the_verdict_follows_from_the_controller_the_failure_and_the_moment() {
+    for controller in CONTROLLERS {
+        assert_eq!(Story::new(controller).fault(40, Reach::Cluster).outcome(), "pass");
+    }
+    for (story, outcome) in table() {
+        assert_eq!(
+            story.outcome(),
+            outcome,
+            "{:?} {:?} {:?}",
+            story.controller,
+            story.failures,
+            story.faults
+        );
+    }
+}
+
+#[test]
+fn an_unrelated_healed_fault_changes_no_verdict() {
+    for (story, outcome) in table() {
+        let earlier = story.clone().fault(10, Reach::Cluster);
+        let elsewhere = story.fault(60, client_link("n2"));
+        let after_it_was_seen = elsewhere.clone().fault(80, Reach::Cluster);
+
+        for story in [earlier, elsewhere, after_it_was_seen] {
+            assert_eq!(
+                story.outcome(),
+                outcome,
+                "{:?} {:?} {:?}",
+                story.controller,
+                story.failures,
+                story.faults
+            );
+        }
+    }
+}
+
+#[test]
+fn every_outage_quotes_its_most_frequent_error() {
+    for (story, _) in table() {
+        for story in [story.clone(), story.clone().with(busy(0, 110)), story.with(failed_heal("n1", 0))] {
+            let results = story.results();
+            let said = [results.reasons, results.notes].concat().join("\n");
+            assert!(said.contains(&story.failures[0].1.error().quotation()), "{said}");
+        }
+    }
+}
+
+#[test]
+fn an_excuse_covers_only_its_own_nodes_and_period() {
+    let lost_host = |node: &str, second| exit(node, ExitKind::WithAgent, second, None);
+    let client = |node: &str, second| NodeEvent::ClientFailure {
+        node: Some(node.to_owned()),
+        period: period(second, Some(110)),
+        reason: "the client failed".to_owned(),
+    };
+    let excuses: [fn(&str, i64) -> NodeEvent; 4] = [shortage, failed_heal, lost_host, client];
+
+    let story = Story::new(Agent).fault(40, Reach::Cluster).fails("n1", Hangs);
+    for excuse in excuses {
+        for (node, second, outcome) in [("n1", 45, OUTSIDE), ("n2", 45, LATE), ("n1", 70, LATE)] {
+            let excuse = excuse(node, second);
+            assert_eq!(story.clone().with(excuse.clone()).outcome(), outcome, "{excuse:?}");
+        }
+    }
+    assert_eq!(story.with(exit("n1", ExitKind::WithAgent, 10, Some(20))).outcome(), LATE);
+}
+
+#[test]
+fn nodes_are_not_blamed_if_all_may_need_an_excused_one() {
+    let two = Story::new(Commands)
+        .fault(40, Reach::Cluster)
+        .fails("n1", Exits)
+        .fails("n2", Hangs)
+        .with(failed_heal("n1", 50));
+    let blamed: Vec<_> = two.judged().service.not_recovered().into_iter().map(|miss| miss.node).collect();
+    assert_eq!(blamed, ["n2"]);
+    assert_eq!(two.fails("n3", Hangs).outcome(), OUTSIDE);
+}
+
+#[test]
+fn only_its_own_shortage_or_disk_fault_excuses_a_crash() {
+    let alarm = NodeEvent::Alarm { node: "n1".to_owned(), at: at(45), line: "panic".to_owned() };
+    for failure in [exit("n1", ExitKind::OfStartedNode, 45, None), alarm] {
+        for (event, outcome) in [
+            (shortage("n1", 40), OUTSIDE),
+            (shortage("n1", 50), CRASH),
+            (shortage("n2", 40), CRASH),
+            (failed_heal("n1", 40), CRASH),
+            (busy(0, 110), CRASH),
+            (intervention("n1", Action::DiskErrors, 40, Some(50)), "pass"),
+            (intervention("n2", Action::DiskErrors, 40, Some(50)), CRASH),
+            (intervention("n1", Action::DiskErrors, 40, Some(44)), CRASH),
+            (intervention("n1", Action::Corruption, -10, None), "pass"),
+            (intervention("n1", Action::Corruption, 46, None), CRASH),
+            (intervention("n1", Action::CustomFault("f".to_owned()), 40, None), CRASH),
+        ] {
+            let story = Story::new(Local).with(failure.clone()).with(event.clone());
+            assert_eq!(story.outcome(), outcome, "{failure:?} {event:?}");
+            assert!(
+                outcome == CRASH || story.results().notes.concat().contains("n1 "),
+                "{event:?} left no note"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_busy_machine_excuses_only_retryable_errors_in_its_own_period() {
+    for (failure, until, outcome) in
+        [(Hangs, 110, "vacuous"), (Throttles, 110, "vacuous"), (Rejects, 110, "unknown"), (Hangs, 60, LATE)]
+    {
+        let story = Story::new(Local).fault(40, Reach::Cluster).fails("n1", failure).with(busy(50, until));
+        assert_eq!(story.outcome(), outcome, "{failure:?} {until}");
+
+        let mut allowed = story.input();
+        allowed.expectations.expect.push(LATE.to_owned());
+        assert_eq!(Results::decide(&allowed, &admits).verdict, Verdict::Pass);
+    }
+}
+
+#[test]
+fn only_a_remote_exit_that_nothing_else_explains_is_a_crash() {
+    use ExitKind::{AfterFailedStop, OfForeignNode, OfStartedNode, Unconfirmed, WithAgent};
+    let fault = || Action::CustomFault("reboot".to_owned());
+    let ended = |action| vec![intervention("n1", action, 0, Some(0))];
+    let open = |action| vec![intervention("n1", action, 0, None)];
+    let later = || vec![intervention("n1", fault(), 1, Some(1))];
+
+    for (kind, others, returned, outcome) in [
+        (OfStartedNode, vec![], None, CRASH),
+        (OfStartedNode, vec![], Some(0), CRASH),
+        (OfForeignNode, vec![], None, OUTSIDE),
+        (OfForeignNode, vec![], Some(9), "pass"),
+        (AfterFailedStop, vec![], None, OUTSIDE),
+        (WithAgent, vec![], Some(0), OUTSIDE),
+        (Unconfirmed, vec![], None, OUTSIDE),
+        (OfStartedNode, ended(Action::Command), None, CRASH),
+        (OfStartedNode, ended(Action::Command), Some(5), "pass"),
+        (OfStartedNode, ended(Action::Command), Some(6), CRASH),
+        (WithAgent, ended(Action::Command), Some(0), OUTSIDE),
+        (OfStartedNode, ended(fault()), None, CRASH),
+        (OfStartedNode, ended(fault()), Some(30), "pass"),
+        (OfStartedNode, open(fault()), None, OUTSIDE),
+        (OfStartedNode, vec![intervention("n1", fault(), 0, Some(81))], None, OUTSIDE),
+        (OfStartedNode, later(), Some(1), CRASH),
+        (OfStartedNode, [ended(fault()), later()].concat(), Some(1), OUTSIDE),
+        (WithAgent, later(), Some(1), OUTSIDE),
+        (WithAgent, ended(fault()), Some(30), "pass"),
+        (WithAgent, ended(fault()), Some(31), OUTSIDE),
+        (OfStartedNode, open(Action::Join), None, "pass"),
+        (OfStartedNode, open(Action::Leave), None, "pass"),
+        (OfStartedNode, open(Action::Replace), None, OUTSIDE),
+        (OfStartedNode, ended(Action::Replace), None, "pass"),
+        (Unconfirmed, ended(Action::Join), None, OUTSIDE),
+    ] {
+        let story = Story { others, ..Story::new(Agent) }.with(exit("n1", kind, 0, returned));
+        assert_eq!(story.outcome(), outcome, "{:?}", story.others);
+
+        let unchecked = story.results().checks["crashes"].unchecked().map(str::to_owned);
+        assert_eq!(unchecked.as_deref(), (outcome == OUTSIDE).then_some("a node may have crashed unseen"));
+    }
+}
+
+#[test]
+fn the_events_of_one_crash_are_one_finding_at_its_earliest_time() {
+    let found = NodeEvent::FoundDown {
+        node: "n1".to_owned(),
+        at: at(100),
+        reason: "no start; see /a/node.log".to_owned(),
+    };
+    let reason = "no start; it exited with an unknown status; its log is nodes/n1/node.log".to_owned();
+    let crashes = Story::new(Local).with(found).fails("n1", Exits).judged().crashes;
+    assert_eq!(crashes, [Crash { node: "n1".to_owned(), at_ns: at(45).ns(), reason }]);
+}
+
+#[test]
+fn an_outside_outage_is_named_after_what_most_requests_met() {
+    for (failure, words) in [
+        (
+            Hangs,
+            "the endpoint is overloaded or stuck, with no injected fault active: no write was served by n1",
+        ),
+        (Rejects, "the endpoint stopped serving"),
+        (Throttles, "the endpoint throttles growler"),
+        (Exits, "the endpoint became unreachable: cannot connect to n1"),
+    ] {
+        let reasons = Story::new(External).fails("n1", failure).results().reasons;
+        assert!(reasons[0].starts_with(words), "{reasons:?}");
+    }
+}
+
+#[test]
+fn final_reads_are_made_where_they_can_show_a_loss() {
+    let hung = |controller| Story::new(controller).fails("n1", Hangs);
+    for (story, readability) in [
+        (Story::new(External), Readability::Full),
+        (hung(External).fault(40, Reach::Cluster), Readability::Full),
+        (hung(External), Readability::IfStrong),
+        (hung(Local), Readability::IfStrong),
+        (hung(External).fails("n2", Hangs).fails("n3", Exits), Readability::None),
+        (Story::new(External).fails("n1", Throttles), Readability::None),
+    ] {
+        assert_eq!(story.judged().readability, readability, "{:?}", story.failures);
+    }
+}
+
+#[test]
+fn a_failed_heal_excuses_neither_wrong_data_nor_an_earlier_partition() {
+    let other = |name| run_finding(name, RunFacts::PlacementUnsettled { cell: None }, String::new());
+    let unavailable = |second| {
+        let partition_ns = at(second).ns();
+        let facts = EventualFacts::Unavailable {
+            side: String::new(),
+            partition_ns,
+            requests: 1,
+            served: 0,
+            required: 1.0,
+            writes_only: true,
+        };
+        Finding::of(Anomaly::claim(UNAVAILABLE, &[]), facts)
+    };
+
+    for (finding, stands) in [
+        (other(STALE_READ), true),
+        (other(DIVERGED), false),
+        (unavailable(10), true),
+        (unavailable(40), false),
+    ] {
+        let mut input = Story::new(Agent).fault(10, Reach::Cluster).with(failed_heal("n1", 50)).input();
+        input.add_check("check", run_report([finding.clone()]));
+        let expected = if stands { Verdict::Violation } else { Verdict::Environment };
+        assert_eq!(Results::decide(&input, &admits).verdict, expected, "{finding:?}");
+    }
+}

@@ -1,0 +1,232 @@
+//! What the judge of the nodes decided about their service, as `test.json` stores it, and the check `recovery` that follows.
+
+use std::ops::Range;
+
+use growler_checker::Evaluation;
+use growler_checker::anomaly::{DIVERGED, NOT_RECOVERED, UNAVAILABLE};
+use growler_checker::finding::{Facts, Finding, Note};
+use growler_checker::internal::facts::eventual::EventualFacts;
+use growler_checker::internal::facts::run::RunFacts;
+use growler_checker::verdict::{Anomaly, Validity};
+use serde::{Deserialize, Serialize};
+
+use super::busy_time::BusyTime;
+use super::errors::{ErrorCounts, RequestError};
+use super::node_events::{Occasion, ProbeRequest, destination};
+use super::{Ending, RecoveryMiss, RunEnd, Verdict, WHOLE};
+use crate::text::words::seconds;
+
+/// The probes that the system is to blame for, and the excuses that apply to its history.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ServiceVerdict {
+    /// The certain ones come first.
+    pub(super) misses: Vec<Miss>,
+    /// What other processes took, as a clause, if the machine was ever busy.
+    pub(super) busy: Option<String>,
+    final_reads_ns: u64,
+    has_busy_final_reads: bool,
+    /// From when a fault may have been active that growler failed to heal.
+    pub(crate) unhealed_ns: Option<u64>,
+    /// What the machine ran out of.
+    pub(super) shortage: Option<String>,
+    /// Earlier releases let a busy machine excuse any error, and their runs keep their verdicts.
+    #[serde(skip)]
+    excuses_any_error: bool,
+}
+
+/// A probe that was not served in time.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Miss {
+    /// None for the cluster as a whole.
+    pub(super) node: Option<String>,
+    pub(super) request: ProbeRequest,
+    pub(super) occasion: Occasion,
+    pub(super) began_ns: u64,
+    pub(super) allowed_ns: u64,
+    pub(super) served_ns: Option<u64>,
+    pub(super) error: Option<RequestError>,
+    pub(super) doubt: Option<Doubt>,
+}
+
+/// Why a failure on a busy machine is no finding.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Doubt {
+    /// Its errors are not known to come from slowness, nor known not to.
+    LastingErrors,
+    /// It had only timeouts and retryable errors.
+    Slowness,
+}
+
+impl Doubt {
+    pub(super) fn of(are_retryable: bool) -> Self {
+        if are_retryable { Self::Slowness } else { Self::LastingErrors }
+    }
+
+    fn verdict(self) -> Verdict {
+        match self {
+            Self::LastingErrors => Verdict::Unknown,
+            Self::Slowness => Verdict::Vacuous,
+        }
+    }
+}
+
+/// The result of the check `recovery`.
+#[derive(Default)]
+pub(super) struct RecoveryCheck {
+    pub(super) findings: Vec<Finding>,
+    /// What a busy machine leaves open, with the verdict that follows.
+    pub(super) undecided: Option<(Verdict, String)>,
+}
+
+impl ServiceVerdict {
+    /// That of a run of an earlier release, which stored its missed recoveries without their errors.
+    pub(crate) fn of_released(end: &RunEnd, busy: &BusyTime) -> Self {
+        let mut service = Self { busy: busy.describe(), excuses_any_error: true, ..Self::default() };
+        for miss in &end.not_recovered {
+            let allowed = miss.healed_ns..miss.healed_ns.saturating_add(miss.allowed_ns);
+            service.misses.push(Miss {
+                node: Some(miss.node.clone()),
+                request: ProbeRequest::Item { kind: miss.asked.clone(), partition: miss.partition.clone() },
+                occasion: Occasion::Heal,
+                began_ns: miss.healed_ns,
+                allowed_ns: miss.allowed_ns,
+                served_ns: miss.recovered_ns,
+                error: None,
+                doubt: busy.explains(&allowed, miss.recovered_ns).then_some(Doubt::Slowness),
+            });
+        }
+        service
+    }
+
+    /// The misses as [`RunEnd`] lists them.
+    #[must_use]
+    pub fn not_recovered(&self) -> Vec<RecoveryMiss> {
+        self.misses.iter().map(Miss::released).collect()
+    }
+
+    /// What the machine ran out of, if anything.
+    #[must_use]
+    pub fn shortage(&self) -> Option<&str> {
+        self.shortage.as_deref()
+    }
+
+    /// Reports find a finding's miss by its position, so those that may give none go last.
+    pub(super) fn add_miss(&mut self, miss: Miss) {
+        let place = self.misses.partition_point(|known| known.doubt <= miss.doubt);
+        self.misses.insert(place, miss);
+    }
+
+    pub(crate) fn set_final_reads(&mut self, period: Range<u64>, busy: &BusyTime) {
+        self.final_reads_ns = period.start;
+        self.has_busy_final_reads = busy.dominates(&period);
+    }
+
+    /// What a busy machine makes of a failure with this most frequent error.
+    pub(crate) fn doubt(&self, error: Option<&RequestError>) -> Doubt {
+        Doubt::of(self.excuses_any_error || error.is_none_or(|error| error.is_retryable))
+    }
+
+    pub(super) fn final_read_error(&self, errors: &ErrorCounts) -> Option<RequestError> {
+        errors.most_frequent_since(self.final_reads_ns)
+    }
+
+    /// `errors` are those of the history. If `not-recovered` is permitted, doubts do not matter, so that a pass stays a pass.
+    pub(super) fn recovery(&self, end: &RunEnd, errors: &ErrorCounts, is_permitted: bool) -> RecoveryCheck {
+        let mut failures: Vec<_> = self.misses.iter().map(|miss| (miss.finding(), miss.doubt)).collect();
+        if let Some(ending) = end.final_reads().filter(|ending| ending.is_not_recovered()) {
+            let error = self.final_read_error(errors);
+            let doubt = self.has_busy_final_reads.then(|| self.doubt(error.as_ref()));
+            failures.extend(failed_final_reads(ending, error.as_ref()).map(|finding| (finding, doubt)));
+        }
+
+        let (certain, doubted): (Vec<_>, Vec<_>) =
+            failures.into_iter().partition(|(_, doubt)| is_permitted || doubt.is_none());
+        let gravest = doubted.into_iter().min_by_key(|(_, doubt)| *doubt);
+        let undecided = gravest.and_then(|(finding, doubt)| {
+            let busy = self.busy.as_deref().unwrap_or("the machine was busy");
+            Some((doubt?.verdict(), format!("{}; but {busy}", finding.anomaly.explanation)))
+        });
+        RecoveryCheck { findings: certain.into_iter().map(|(finding, _)| finding).collect(), undecided }
+    }
+
+    /// Makes the findings undecided that an unhealed fault can explain.
+    pub(super) fn excuse_history(&self, evaluation: &mut Evaluation) {
+        let Some(since_ns) = self.unhealed_ns else { return };
+        for report in evaluation.reports.values_mut() {
+            let Some(first) = report.findings.iter().find(|finding| needs_heal(finding, since_ns)) else {
+                continue;
+            };
+            let why = format!("a fault that was not healed may explain {}", first.name());
+
+            report.findings.retain(|finding| !needs_heal(finding, since_ns));
+            report.unlisted.retain(|finding| !needs_heal(finding, since_ns));
+            report.stats.retain(|name, _| name != UNAVAILABLE && name != DIVERGED);
+
+            if report.findings.is_empty() {
+                report.valid = Validity::Unknown;
+                report.unknown.push(why);
+            } else {
+                report.notes.push(Note::remark(why));
+            }
+        }
+    }
+}
+
+/// Whether a finding assumes that the faults since this time were healed.
+fn needs_heal(finding: &Finding, since_ns: u64) -> bool {
+    match &finding.facts {
+        Facts::Eventual(EventualFacts::Unavailable { partition_ns, .. }) => *partition_ns >= since_ns,
+        _ => [UNAVAILABLE, DIVERGED].contains(&finding.name()),
+    }
+}
+
+impl Miss {
+    fn released(&self) -> RecoveryMiss {
+        RecoveryMiss {
+            healed_ns: self.began_ns,
+            allowed_ns: self.allowed_ns,
+            node: destination(self.node.as_deref()).to_owned(),
+            partition: self.request.partition().to_owned(),
+            asked: self.request.name().to_owned(),
+            recovered_ns: self.served_ns,
+        }
+    }
+
+    fn finding(&self) -> Finding {
+        let RecoveryMiss { healed_ns, allowed_ns, node, partition, asked, recovered_ns } = self.released();
+        let partition = Some(partition).filter(|partition| partition != WHOLE);
+
+        let who = partition.as_ref().map_or(node.clone(), |name| format!("partition {name}, via {node},"));
+        let served = match self.request {
+            ProbeRequest::Health => "passed",
+            ProbeRequest::Item { .. } if asked == "write" => "acknowledged",
+            ProbeRequest::Item { .. } => "served",
+        };
+        let outcome = match recovered_ns {
+            Some(at) => format!("{served} its first {asked} only {}", seconds(at.saturating_sub(healed_ns))),
+            None => format!("{served} no {asked} within {}", seconds(allowed_ns)),
+        };
+        let occasion = match self.occasion {
+            Occasion::Heal => "the heal",
+            Occasion::EndOfLoad => "the end of the load",
+        };
+
+        let sentence = format!("{who} {outcome} after {occasion} at {}", seconds(healed_ns));
+        let facts =
+            RunFacts::LateRecovery { node, partition, request: asked, healed_ns, allowed_ns, recovered_ns };
+        not_recovered(facts, sentence, self.error.as_ref())
+    }
+}
+
+fn failed_final_reads(ending: &Ending, error: Option<&RequestError>) -> Option<Finding> {
+    let Ending { keys, unanswered: failed, unasked: not_attempted, first: example, .. } = ending.clone();
+    let facts = RunFacts::FinalReadsFailed { keys, failed, not_attempted, example };
+    Some(not_recovered(facts, ending.sentence()?, error))
+}
+
+fn not_recovered(facts: RunFacts, mut explanation: String, error: Option<&RequestError>) -> Finding {
+    explanation.extend(error.map(|error| format!("; {}", error.quotation())));
+    Finding::of(Anomaly { explanation, ..Anomaly::claim(NOT_RECOVERED, &[]) }, facts)
+}
