@@ -8,6 +8,7 @@
 //! A session has one lease. When that ends, the agent heals everything and exits, so a late request finds nobody to apply it.
 //! The next session needs the node's lock, which the agent and its watchdog hold while they heal.
 
+pub(crate) mod companion_log;
 pub(crate) mod exit_log;
 #[cfg(target_os = "linux")]
 mod host;

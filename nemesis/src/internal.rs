@@ -1,9 +1,10 @@
 //! What growler's other crates need beyond the public API. It may change in any release.
 
+pub use crate::agent::companion_log::ProcessEnd;
 pub use crate::agent::exit_log::{ExitKind, RemoteExit};
 pub use crate::agent::plans::{fit_to_agents, split_links};
 pub use crate::agent::protocol::{
-    ConnectError, Effect, Facility, Filter, LogStatus, Loss, NodeSpec, PeerRule, Sockets, Status,
+    Cgroup, ConnectError, Effect, Facility, Filter, LogStatus, Loss, NodeSpec, PeerRule, Sockets, Status,
 };
 pub use crate::agent::remote_node::{EarlyEnd, RemoteNode};
 pub use crate::agent::session::AgentConfig;
@@ -16,6 +17,7 @@ pub use crate::fault::kind::TrialSite;
 pub use crate::fault::properties::{Property, with_implied};
 pub use crate::fault::registry::detail_fields;
 pub use crate::platform::descendants;
+pub use crate::platform::mark::Mark;
 pub use crate::platform::proc_stat::ProcStat;
 #[cfg(target_os = "macos")]
 pub use crate::platform::stand_ins::{serve_agent, watch_agent};

@@ -8,6 +8,7 @@
 mod linux;
 #[cfg(target_os = "macos")]
 mod macos;
+pub(crate) mod mark;
 pub(crate) mod proc_stat;
 #[cfg(target_os = "macos")]
 pub(crate) mod stand_ins;

@@ -3,6 +3,7 @@
 mod exits;
 mod identity;
 mod logs;
+mod several;
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
@@ -42,6 +43,7 @@ impl Host {
         let spec = NodeSpec {
             name: "n1".to_owned(),
             pid: "cat pid 2>/dev/null".to_owned(),
+            cgroup: None,
             start: START.to_owned(),
             kill: None,
             shutdown: None,

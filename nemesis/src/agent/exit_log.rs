@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use super::companion_log::CompanionLog;
 use super::protocol::{Process, Status};
 
 /// An agent that is lost this soon after its node has probably been shut down with it.
@@ -71,6 +72,7 @@ enum Life {
 #[derive(Debug)]
 pub(super) struct ExitLog {
     exits: Vec<RemoteExit>,
+    pub(super) companions: CompanionLog,
     life: Life,
     /// When a status last showed whether the node runs.
     last_status: Instant,
@@ -85,6 +87,7 @@ impl ExitLog {
     pub(super) fn new(shutdown_timeout: Duration) -> Self {
         Self {
             exits: Vec::new(),
+            companions: CompanionLog::default(),
             life: Life::NeverSeen,
             last_status: Instant::now(),
             boot_id: None,
@@ -101,7 +104,7 @@ impl ExitLog {
         }
 
         if let Life::Running { process, .. } = self.life
-            && (status.process != Some(process) || status.boot_id != self.boot_id)
+            && (!status.runs(process) || status.boot_id != self.boot_id)
         {
             self.note_end(process, status, now);
         }
@@ -111,6 +114,7 @@ impl ExitLog {
             None => (),
         }
 
+        self.companions.note_status(status, now);
         self.last_status = now;
         self.boot_id.clone_from(&status.boot_id);
         self.is_watched = true;

@@ -3,7 +3,9 @@
 mod clock;
 mod firewall;
 pub(super) mod journal;
+mod listing;
 mod logs;
+mod members;
 mod namespace;
 mod process;
 mod ruleset;
@@ -51,6 +53,7 @@ impl Host {
         let entries = self.journal.entries();
         Status {
             process: self.service.main(),
+            companions: self.service.companions(),
             boot_id: self.boot_id.clone(),
             is_down: self.service.is_down(),
             is_held_down: entries.restart.is_some(),
@@ -69,8 +72,8 @@ impl Host {
             Request::Start { command, is_upgrade } => return self.service.start(&command, is_upgrade).await,
             Request::ReadClock => return Ok(Response::Clock { offset_ns: self.clock.offset_ns().await? }),
             Request::ListSockets => {
-                let main = self.service.find().await?.ok_or("it is down")?;
-                return sockets::list(main).map(Response::Sockets);
+                let main = self.service.find_all().await?.ok_or("it is down")?;
+                return sockets::list(main, &self.service.processes()?).map(Response::Sockets);
             }
             Request::Look => _ = self.service.find_unpaused().await?,
             Request::Check(Facility::Signals) => self.service.check_signals()?,

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -10,15 +11,17 @@ use serde::{Deserialize, Serialize};
 use crate::cluster::{ClockSetting, NodeName};
 
 /// Both sides must have the same. Raise the protocol's number when a message changes.
-pub(super) const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (protocol 5)");
+pub(super) const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (protocol 6)");
 
 /// A node, as its agent knows it. The commands are rendered, and run on the host.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct NodeSpec {
     /// Its name.
     pub name: NodeName,
-    /// Prints the id of its main process.
+    /// Prints the ids of its processes, the main one first.
     pub pid: String,
+    /// Holds its processes.
+    pub cgroup: Option<Cgroup>,
     /// Starts it, and returns.
     pub start: String,
     /// Replaces SIGKILL.
@@ -35,6 +38,15 @@ pub struct NodeSpec {
     pub lease: Duration,
     /// How long a command may take.
     pub deadline: Duration,
+}
+
+/// A cgroup whose processes, with those of the cgroups below it, all belong to one node.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Cgroup {
+    /// Its directory on the host.
+    pub path: PathBuf,
+    /// Whether its oldest process is the main one. The agent then does not run `pid`.
+    pub is_oldest_main: bool,
 }
 
 /// What faults can leave on a host, in the order in which it is healed: the quick ones first.
@@ -139,11 +151,22 @@ pub(crate) struct Process {
     pub(super) started: u64,
 }
 
+/// A process beside the main one whose end is recorded.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Companion {
+    pub(super) process: Process,
+    pub(super) program: String,
+    /// Otherwise it may be a job, such as a backup, whose end counts only if the same program follows it.
+    pub(super) is_required: bool,
+}
+
 /// What the agent last saw of its node.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Status {
     /// The main process, if it is alive.
     pub(super) process: Option<Process>,
+    /// Those that are alive.
+    pub(super) companions: Vec<Companion>,
     /// After a reboot, a process may have both the id and the start time of an earlier one.
     pub(super) boot_id: Option<String>,
     /// Whether the node is known to be down. With neither this nor a process, its state is unknown.
@@ -169,6 +192,15 @@ impl Status {
     #[must_use]
     pub fn pid(&self) -> Option<u32> {
         self.process.map(|process| process.pid)
+    }
+
+    pub(super) fn has_companion(&self, process: Process) -> bool {
+        self.companions.iter().any(|companion| companion.process == process)
+    }
+
+    /// Whether an earlier main process still runs. One that started before its manager has become a companion.
+    pub(super) fn runs(&self, process: Process) -> bool {
+        self.process == Some(process) || (self.process.is_some() && self.has_companion(process))
     }
 }
 

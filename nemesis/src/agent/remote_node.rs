@@ -9,6 +9,7 @@ use tokio::sync::Notify;
 use tokio::task::AbortHandle;
 use tokio::time::{sleep, timeout};
 
+use super::companion_log::ProcessEnd;
 use super::exit_log::{ExitLog, RemoteExit};
 use super::protocol::{
     ConnectError, Counters, Effect, Facility, Filter, LogStatus, Request, Response, Sockets, Status,
@@ -142,6 +143,12 @@ impl RemoteNode {
     #[must_use]
     pub fn take_exits(&self, end: Instant) -> Vec<RemoteExit> {
         self.shared.exits.lock().take(end)
+    }
+
+    /// Takes the ends of its other processes before `end`. One is repeated while its process is missing.
+    #[must_use]
+    pub fn take_process_ends(&self, end: Instant) -> Vec<ProcessEnd> {
+        self.shared.exits.lock().companions.take(end, self.shared.config.spec.deadline)
     }
 
     /// The effects whose heal has not been verified.

@@ -34,6 +34,8 @@ use crate::process::LocalProcesses;
 const POLL_STARTING: Duration = Duration::from_millis(1);
 const POLL_SKEWED: Duration = Duration::from_millis(10);
 const POLL_IDLE: Duration = Duration::from_millis(100);
+/// Time between searches for the detached processes of a skewed node.
+const SEARCH_INTERVAL: Duration = Duration::from_millis(500);
 /// How long a node counts as starting.
 const STARTING: Duration = Duration::from_secs(1);
 /// How long a failure must last to be reported. A process cannot be patched in the middle of an exec or exit.
@@ -48,10 +50,10 @@ pub struct ProcessClocks {
     follower: Thread,
 }
 
-/// Gives the id of a node's main process, while it is alive.
-type FindRoot = dyn Fn(&str) -> Option<u32> + Send;
+/// Gives the ids of the processes from which all of a node's descend. The flag asks for a search, even if that is costly.
+type FindRoots = dyn Fn(&str, bool) -> Vec<u32> + Send;
 
-struct Roots(Box<FindRoot>);
+struct Roots(Box<FindRoots>);
 
 impl fmt::Debug for Roots {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -73,6 +75,7 @@ struct Node {
     skew: Skew,
     /// What drift had gained at the skew's anchor.
     gain_ns: i64,
+    searched: Option<Instant>,
 }
 
 impl ProcessClocks {
@@ -83,7 +86,7 @@ impl ProcessClocks {
     pub fn create(nodes: &[NodeName]) -> Result<Self, Unavailable> {
         let state = Arc::new(Mutex::new(State {
             patch: Patch::for_this_kernel().map_err(Unavailable::new)?,
-            roots: Roots(Box::new(|_| None)),
+            roots: Roots(Box::new(|_, _| Vec::new())),
             table: ProcessTable::default(),
             nodes: nodes.iter().map(|node| (node.clone(), Node::default())).collect(),
         }));
@@ -101,12 +104,16 @@ impl ProcessClocks {
     /// Sets the processes whose clocks are controlled.
     pub fn follow(&self, processes: &Arc<LocalProcesses>) {
         let processes = Arc::downgrade(processes);
-        self.follow_pids(move |node| processes.upgrade()?.pid(node));
+        self.follow_pids(move |node, searches| match processes.upgrade() {
+            Some(processes) if searches => processes.pids(node),
+            Some(processes) => Vec::from_iter(processes.pid(node)),
+            None => Vec::new(),
+        });
     }
 
     /// The same for processes that growler did not start.
-    pub(crate) fn follow_pids(&self, pid: impl Fn(&str) -> Option<u32> + Send + 'static) {
-        self.state.lock().roots = Roots(Box::new(pid));
+    pub(crate) fn follow_pids(&self, pids: impl Fn(&str, bool) -> Vec<u32> + Send + 'static) {
+        self.state.lock().roots = Roots(Box::new(pids));
     }
 
     /// Runs `work` off the runtime's threads: access to a process's memory can block.
@@ -172,8 +179,14 @@ impl State {
     fn find_processes(&mut self) -> Result<(), PatchError> {
         self.table.refresh().map_err(|e| PatchError::Failed(format!("cannot list /proc: {e}")))?;
         for (name, node) in &mut self.nodes {
-            let root = (self.roots.0)(name);
-            node.tree.refresh(root, &self.table).map_err(|e| PatchError::Failed(e.to_string()))?;
+            let is_due = node.searched.is_none_or(|searched| searched.elapsed() >= SEARCH_INTERVAL);
+            let searches = is_due && node.skew != Skew::default();
+            if searches {
+                node.searched = Some(Instant::now());
+            }
+
+            let roots = (self.roots.0)(name, searches);
+            node.tree.refresh(roots, &self.table).map_err(|e| PatchError::Failed(e.to_string()))?;
         }
         Ok(())
     }

@@ -66,6 +66,11 @@ pub(crate) fn all_processes() -> Vec<Stat> {
     entries.filter_map(|entry| Stat::read(Pid::from_raw(entry.file_name().to_str()?.parse().ok()?))).collect()
 }
 
+/// Empty if the process has ended, or is another user's.
+pub(super) fn environment(pid: Pid) -> Vec<u8> {
+    fs::read(format!("/proc/{pid}/environ")).unwrap_or_default()
+}
+
 impl Stat {
     pub(crate) fn read(pid: Pid) -> Option<Self> {
         let line = fs::read(format!("/proc/{pid}/stat")).ok()?;

@@ -45,6 +45,12 @@ pub(crate) fn all_processes() -> Vec<Stat> {
     pids.into_iter().filter(|&pid| pid > 0).filter_map(|pid| Stat::read(Pid::from_raw(pid))).collect()
 }
 
+/// With the command line. Empty if the process has ended.
+pub(super) fn environment(pid: Pid) -> Vec<u8> {
+    let output = Command::new("/bin/ps").args(["-Eww", "-o", "command=", "-p", &pid.to_string()]).output();
+    output.map(|output| output.stdout).unwrap_or_default()
+}
+
 impl Stat {
     pub(crate) fn read(pid: Pid) -> Option<Self> {
         const SIZE: c_int = size_of::<libc::proc_bsdinfo>() as c_int;

@@ -1,5 +1,8 @@
 //! The parser of Linux's `/proc/PID/stat`.
 
+/// The kernel's `PF_FORKNOEXEC`.
+const FORKED_WITHOUT_EXEC: u64 = 0x40;
+
 /// The fields that growler uses. Times are in clock ticks.
 #[derive(Debug)]
 pub struct ProcStat {
@@ -13,6 +16,8 @@ pub struct ProcStat {
     pub is_zombie: bool,
     /// It has neither memory nor other threads. That comes just before it is a zombie.
     pub is_exiting: bool,
+    /// It has executed no program since it was forked.
+    pub is_fork: bool,
     /// The CPU time that it has used.
     pub own_ticks: u64,
     /// The CPU time of the children that it has waited for.
@@ -41,6 +46,7 @@ impl ProcStat {
             group: field(5)?.try_into().ok()?,
             is_zombie: fields[0] == "Z" && threads == 1,
             is_exiting: memory_bytes == 0 && threads <= 1,
+            is_fork: field(9)? & FORKED_WITHOUT_EXEC != 0,
             own_ticks: field(14)? + field(15)?,
             reaped_ticks: field(16)? + field(17)?,
             started_ticks: field(22)?,

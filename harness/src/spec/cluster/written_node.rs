@@ -25,6 +25,7 @@ enum WrittenPorts {
 pub(super) struct WrittenNode {
     agent: Option<Spanned<String>>,
     pid: Option<Spanned<String>>,
+    cgroup: Option<Spanned<String>>,
     ip: Option<Spanned<String>>,
     logs: Option<Spanned<String>>,
     listen_port: Option<NonZeroU16>,
@@ -74,6 +75,7 @@ impl WrittenNode {
         Self {
             agent: self.agent.or(all.agent),
             pid: self.pid.or(all.pid),
+            cgroup: self.cgroup.or(all.cgroup),
             ip: self.ip.or(all.ip),
             logs: self.logs.or(all.logs),
             listen_port: self.listen_port.or(all.listen_port),
@@ -102,8 +104,12 @@ impl WrittenNode {
     /// The lifecycle of a node without `agent`.
     fn lifecycle(&self, text: &Text<'_>, at: &str, place: &Variables) -> anyhow::Result<Lifecycle> {
         let node = &place.own.node;
-        if self.pid.is_some() || self.ip.is_some() || self.logs.is_some() || self.listen_port.is_some() {
-            bail!("{at}: the node {node} has `pid`, `ip`, `logs` or `listen-port`, which need `agent`");
+        if [&self.pid, &self.cgroup, &self.ip, &self.logs].iter().any(|key| key.is_some())
+            || self.listen_port.is_some()
+        {
+            bail!(
+                "{at}: the node {node} has `pid`, `cgroup`, `ip`, `logs` or `listen-port`, which need `agent`"
+            );
         }
 
         let of = |what: &str, command: &Option<Spanned<String>>| text.template(what, command.clone(), place);
@@ -153,8 +159,10 @@ impl WrittenNode {
         }
 
         let of = |what: &str, command: &Option<Spanned<String>>| text.template(what, command.clone(), place);
-        let Some((pid, start)) = of("pid", &self.pid)?.zip(of("start", &self.start)?) else {
-            bail!("{at}: the node {node} has `agent`, and needs `pid` and `start`");
+        let pid = of("pid", &self.pid)?;
+        let cgroup = of("cgroup", &self.cgroup)?;
+        let Some(start) = of("start", &self.start)?.filter(|_| pid.is_some() || cgroup.is_some()) else {
+            bail!("{at}: the node {node} has `agent`, and needs `pid` and `start`, or `cgroup` and `start`");
         };
 
         let ip = place.fill(&of("ip", &self.ip)?.unwrap_or_default())?;
@@ -163,6 +171,7 @@ impl WrittenNode {
         Ok(AgentKeys {
             command,
             pid,
+            cgroup,
             start,
             kill: of("kill", &self.kill)?,
             shutdown: of("shutdown", &self.shutdown)?,

@@ -7,7 +7,7 @@ mod network;
 mod processes;
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -17,19 +17,20 @@ use futures_util::future::join_all;
 use growler_nemesis::ProxyNetwork;
 use growler_nemesis::cluster::{ClusterError, NodeName};
 use growler_nemesis::internal::{
-    AgentConfig, ConnectError, EarlyEnd, Effect, Facility, LeaseExpiry, LogStatus, NodeLeases, NodeSpec,
-    RemoteNode,
+    AgentConfig, Cgroup, ConnectError, EarlyEnd, Effect, Facility, LeaseExpiry, LogStatus, NodeLeases,
+    NodeSpec, ProcessEnd, RemoteNode,
 };
 use growler_results::test_file::command_line;
 use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 
-use super::error;
 use super::heal::{self, Heal, HealReport, HealTracker, OpenFault};
+use super::{OwnCluster, error};
 use crate::spec::{ClusterFile, Variables};
 
 /// Enough for a connected agent to show that it has outlived its node.
 pub(super) const CONFIRMATION_TIME: Duration = Duration::from_secs(10);
+const CGROUP_ROOT: &str = "/sys/fs/cgroup";
 
 pub(super) struct Agents {
     file: Arc<ClusterFile>,
@@ -146,9 +147,14 @@ fn config(file: &ClusterFile, place: &Variables) -> anyhow::Result<AgentConfig> 
     let keys = node.agent().context("the node has no `agent`")?;
     let fill = |template: &Option<String>| template.as_ref().map(|template| place.fill(template)).transpose();
 
+    let cgroup = fill(&keys.cgroup)?
+        .map(|path| Cgroup { path: Path::new(CGROUP_ROOT).join(path), is_oldest_main: keys.pid.is_none() });
+    let pid = fill(&keys.pid)?.or_else(|| cgroup.as_ref().map(listing_command));
+
     let spec = NodeSpec {
         name: place.own.node.clone(),
-        pid: place.fill(&keys.pid)?,
+        pid: pid.context("the node has neither `pid` nor `cgroup`")?,
+        cgroup,
         start: place.fill(&keys.start)?,
         kill: fill(&keys.kill)?,
         shutdown: fill(&keys.shutdown)?,
@@ -167,9 +173,31 @@ fn config(file: &ClusterFile, place: &Variables) -> anyhow::Result<AgentConfig> 
     Ok(AgentConfig { command: place.fill(&keys.command)?, directory: file.folder().to_owned(), log, spec })
 }
 
+/// How a user lists the processes of a cgroup.
+fn listing_command(cgroup: &Cgroup) -> String {
+    let path = cgroup.path.to_string_lossy().replace('\'', r"'\''");
+    format!("find '{path}' -name cgroup.procs -exec cat {{}} +")
+}
+
+impl OwnCluster {
+    /// The ends of processes other than the nodes' managers, since the last call.
+    pub(crate) fn take_process_ends(&self) -> Vec<(NodeName, ProcessEnd)> {
+        self.nodes.agents.get().map(|agents| agents.take_process_ends(Instant::now())).unwrap_or_default()
+    }
+}
+
 impl Agents {
     pub(super) async fn close(&self) {
         join_all(self.nodes.values().map(|node| node.remote.close())).await;
+    }
+
+    /// The ends of processes other than the nodes' managers before `end`. One is repeated while its process is missing.
+    pub(super) fn take_process_ends(&self, end: Instant) -> Vec<(NodeName, ProcessEnd)> {
+        let mut all = Vec::new();
+        for (name, node) in &self.nodes {
+            all.extend(node.remote.take_process_ends(end).into_iter().map(|one| (name.clone(), one)));
+        }
+        all
     }
 
     /// Notes on the faults that were shorter than planned, since the last call.

@@ -25,7 +25,9 @@ impl Clock {
             let clocks =
                 ProcessClocks::create(std::slice::from_ref(&self.node)).map_err(|e| e.to_string())?;
             let service = Arc::clone(&self.service);
-            clocks.follow_pids(move |_| service.pid());
+            clocks.follow_pids(move |_, _| {
+                service.targets().iter().flatten().map(|process| process.pid).collect()
+            });
             Ok(clocks)
         });
         clocks.as_ref().map_err(String::clone)
@@ -33,26 +35,26 @@ impl Clock {
 
     pub(super) async fn check(&self) -> Result<(), String> {
         probe().await.map_err(|e| e.to_string())?;
-        self.check_target()?;
 
-        let Some(pid) = self.service.pid() else { return Ok(()) };
-        std::fs::File::open(format!("/proc/{pid}/mem")).map(drop).map_err(|e| {
-            format!("cannot trace process {pid}: {e}; run the agent as root, or with CAP_SYS_PTRACE")
-        })
-    }
-
-    /// The tree of an ancestor, such as the init, may be the whole host.
-    fn check_target(&self) -> Result<(), String> {
-        match self.service.main() {
-            Some(main) if main.contains_agent() => {
-                Err(format!("`pid` names process {}, of which the agent is a descendant", main.pid))
+        for process in self.service.targets()? {
+            let pid = process.pid;
+            if let Err(e) = std::fs::File::open(format!("/proc/{pid}/mem"))
+                && e.kind() == std::io::ErrorKind::PermissionDenied
+            {
+                return Err(format!(
+                    "cannot trace process {pid}: {e}; run the agent as root, or with CAP_SYS_PTRACE"
+                ));
             }
-            _ => Ok(()),
         }
+        Ok(())
     }
 
     pub(super) async fn skew(&self, setting: ClockSetting) -> Result<(), String> {
-        self.check_target()?;
+        // Not for each step of a strobe: polls find the later processes.
+        if !self.journal.entries().is_skewed && self.service.main().is_some() {
+            self.service.find_all().await?;
+        }
+        self.service.targets()?;
         let clocks = self.clocks()?;
 
         self.journal.update(|entries| entries.is_skewed = true)?;

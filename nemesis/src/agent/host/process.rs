@@ -51,25 +51,20 @@ impl Process {
             )),
         }
     }
+}
 
-    /// It and its descendants, parents first. Its process group may hold strangers, such as the rest of a boot script.
-    pub(super) fn tree(self) -> Vec<Self> {
-        let mut rest = all_processes();
-        let mut tree = vec![self];
+/// These and their descendants. Their process groups may hold strangers, such as the rest of a boot script.
+pub(super) fn with_descendants(mut found: Vec<Process>) -> Vec<Process> {
+    let mut rest = all_processes();
+    rest.retain(|stat| !found.contains(&Process::of(stat)));
 
-        let mut next = 0;
-        while let Some(parent) = tree.get(next).copied() {
-            let children = rest.extract_if(.., |stat| stat.parent.as_raw().cast_unsigned() == parent.pid);
-            tree.extend(children.map(|stat| Self::of(&stat)));
-            next += 1;
-        }
-        tree
+    let mut next = 0;
+    while let Some(parent) = found.get(next).copied() {
+        let children = rest.extract_if(.., |stat| stat.parent.as_raw().cast_unsigned() == parent.pid);
+        found.extend(children.map(|stat| Process::of(&stat)));
+        next += 1;
     }
-
-    /// Whether a fault on its tree would hit the agent too.
-    pub(super) fn contains_agent(self) -> bool {
-        lineage(std::process::id()).any(|pid| pid == self.pid)
-    }
+    found
 }
 
 fn stat(pid: u32) -> Option<Stat> {

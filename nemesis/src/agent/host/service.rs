@@ -1,4 +1,6 @@
-//! Finds, stops, starts and pauses a node: the process that `pid` names, and its descendants.
+//! Finds, stops, starts and pauses a node: the processes that `pid` and `cgroup` name, and their descendants.
+
+mod start;
 
 use std::collections::BTreeSet;
 use std::fs::{File, TryLockError};
@@ -8,19 +10,23 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use parking_lot::Mutex;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, timeout};
 
 use super::journal::Journal;
+use super::listing::{Listing, in_cgroup};
+use super::members::Members;
 use super::namespace::Namespace;
-use super::process::{await_condition, await_exit, is_hidden, lineage, signal_all};
-use super::shell::{self, Job, Output};
-use crate::agent::protocol::{ConnectError, NodeSpec, Process, Response};
+use super::process::{await_condition, await_exit, lineage, signal_all, with_descendants};
+use super::shell::{self, Output};
+use crate::agent::protocol::{Companion, ConnectError, NodeSpec, Process, Response};
 
-const POLL: Duration = Duration::from_millis(100);
 /// How long a service manager or a pid file may lag behind the process.
 const LAG: Duration = Duration::from_secs(1);
 /// How often to look for processes that were forked while their parents were being stopped.
 const FREEZE_ROUNDS: usize = 16;
+/// While a node is one live process, polls rest this many times as long as `pid` took, which may be costly.
+const REST_FACTOR: u32 = 20;
+const REST_MAX: Duration = Duration::from_secs(3);
 
 /// What `pid` says.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,7 +40,10 @@ enum Lookup {
 /// What is known from the latest lookup.
 #[derive(Default)]
 struct Seen {
-    main: Option<Process>,
+    members: Members,
+    /// When the lookup began.
+    began: Option<Instant>,
+    rests_until: Option<Instant>,
     is_down: bool,
     /// These two outlast the process.
     addresses: BTreeSet<IpAddr>,
@@ -45,6 +54,30 @@ struct Seen {
     bystanders: Vec<Process>,
     /// Whether `start` has been seen to work. Until then, a node that stays down may only show a wrong command.
     has_started: bool,
+}
+
+impl Seen {
+    /// Accepts a new main process.
+    fn claim(&mut self, main: Process) -> Result<(), ConnectError> {
+        if self.bystanders.contains(&main) {
+            return Err(ConnectError::Failed(format!(
+                "`pid` now names process {}, which ran beside the node; correct `pid`",
+                main.pid
+            )));
+        }
+
+        let path = format!("/proc/{}", main.pid);
+        self.claim = File::open(&path).ok();
+        if let Some(Err(TryLockError::WouldBlock)) = self.claim.as_ref().map(File::try_lock) {
+            return Err(ConnectError::Locked(path));
+        }
+
+        if let Ok(namespace) = Namespace::of(main.pid) {
+            self.shares_network = matches!(namespace, Namespace::Own);
+            self.addresses = namespace.addresses().unwrap_or_default();
+        }
+        Ok(())
+    }
 }
 
 pub(crate) struct Service {
@@ -60,11 +93,48 @@ impl Service {
 
     /// The main process of the latest lookup, if it is still alive.
     pub(super) fn main(&self) -> Option<Process> {
-        self.seen.lock().main.filter(|main| main.is_alive())
+        self.seen.lock().members.main.filter(|main| main.is_alive())
     }
 
     pub(super) fn pid(&self) -> Option<u32> {
         self.main().map(|main| main.pid)
+    }
+
+    pub(super) fn companions(&self) -> Vec<Companion> {
+        let mut companions = self.seen.lock().members.companions.clone();
+        companions.retain(|companion| companion.process.is_alive());
+        companions
+    }
+
+    fn companion_processes(&self) -> Vec<Process> {
+        self.companions().iter().map(|companion| companion.process).collect()
+    }
+
+    /// The live processes that the lookups have found, and those that are in the cgroup now.
+    fn named(&self) -> Result<Vec<Process>, String> {
+        let mut named = self.seen.lock().members.named.clone();
+        named.retain(|process| process.is_alive());
+
+        let mut others = in_cgroup(&self.spec)?;
+        others.retain(|process| !named.contains(process));
+        Ok([named, others].concat())
+    }
+
+    /// The named processes, unless a fault on them and their descendants would hit the agent too.
+    pub(super) fn targets(&self) -> Result<Vec<Process>, String> {
+        let named = self.named()?;
+        match lineage(std::process::id()).find(|pid| named.iter().any(|process| process.pid == *pid)) {
+            Some(pid) => Err(contains_agent(pid)),
+            None => Ok(named),
+        }
+    }
+
+    pub(super) fn processes(&self) -> Result<Vec<Process>, String> {
+        self.named().map(with_descendants)
+    }
+
+    fn has_several(&self) -> bool {
+        self.seen.lock().members.has_several
     }
 
     pub(super) fn is_down(&self) -> bool {
@@ -90,8 +160,10 @@ impl Service {
 
     /// The first lookup. It fails only if another run has the node.
     pub(crate) async fn discover(&self) -> Result<(), ConnectError> {
-        let lookup = self.run(&self.spec.pid).await.and_then(|output| parse_lookup(&self.spec.pid, &output));
-        lookup.map_or(Ok(()), |lookup| self.remember(lookup))
+        match self.list().await {
+            Err(locked @ ConnectError::Locked(_)) => Err(locked),
+            _ => Ok(()),
+        }
     }
 
     /// The main process, or none if the node is down. An error means that its state is unknown.
@@ -102,57 +174,69 @@ impl Service {
         })
     }
 
-    /// Notices a crash, or a restart by somebody else.
+    /// The same, and finds the processes that have started since the latest lookup.
+    pub(super) async fn find_all(&self) -> Result<Option<Process>, String> {
+        // `pid` may ask the node, which cannot respond while it is paused.
+        if self.is_paused() {
+            return self.find().await;
+        }
+
+        match self.list().await {
+            Err(e) if self.has_several() || self.main().is_none() => Err(e.to_string()),
+            _ => Ok(self.main()),
+        }
+    }
+
+    fn is_paused(&self) -> bool {
+        !self.journal.entries().paused.is_empty()
+    }
+
+    /// Notices a crash, a new process, or a restart by somebody else.
     pub(crate) async fn poll(&self) {
-        if self.journal.entries().restart.is_none() && self.look_up().await.is_err() {
+        let entries = self.journal.entries();
+        let rests = self.seen.lock().rests_until.is_some_and(|until| Instant::now() < until);
+        let is_changing = entries.restart.is_some() || entries.starting.is_some_and(Process::is_alive);
+        if is_changing || (rests && !self.has_several() && self.main().is_some()) {
+            return;
+        }
+
+        if self.find_all().await.is_err() {
             self.seen.lock().is_down = false;
         }
     }
 
     async fn look_up(&self) -> Result<Lookup, String> {
-        if let Some(main) = self.main() {
-            return Ok(Lookup::Alive(main));
+        match self.main() {
+            Some(main) => Ok(Lookup::Alive(main)),
+            None => self.list().await.map_err(|e| e.to_string()),
         }
-
-        let lookup = parse_lookup(&self.spec.pid, &self.run(&self.spec.pid).await?)?;
-        // A concurrent lookup may have seen a later state.
-        if let Some(main) = self.main() {
-            return Ok(Lookup::Alive(main));
-        }
-        if let Lookup::Alive(main) = lookup
-            && self.seen.lock().bystanders.contains(&main)
-        {
-            return Err(format!(
-                "`pid` now names process {}, which ran beside the node; correct `pid`",
-                main.pid
-            ));
-        }
-
-        self.remember(lookup).map_err(|e| e.to_string())?;
-        Ok(lookup)
     }
 
-    fn remember(&self, lookup: Lookup) -> Result<(), ConnectError> {
+    async fn list(&self) -> Result<Lookup, ConnectError> {
+        let began = Instant::now();
+        let listing =
+            Listing::read(&self.spec, &self.journal.directory).await.map_err(ConnectError::Failed)?;
+        let is_stopping = self.journal.entries().stopping.iter().any(|process| process.is_alive());
+
         let mut seen = self.seen.lock();
-        seen.main = None;
-        let Lookup::Alive(main) = lookup else {
-            seen.is_down = true;
-            return Ok(());
-        };
-
-        let path = format!("/proc/{}", main.pid);
-        seen.claim = File::open(&path).ok();
-        if let Some(Err(TryLockError::WouldBlock)) = seen.claim.as_ref().map(File::try_lock) {
-            return Err(ConnectError::Locked(path));
+        let mut members = seen.members.clone();
+        members.retain(Process::is_alive);
+        // A concurrent lookup may have seen a later state. And what is left during a stop is no new node.
+        if seen.began <= Some(began) && (members.main.is_some() || !is_stopping) {
+            members.update(&listing);
+            seen.began = Some(began);
         }
 
-        seen.main = Some(main);
-        seen.is_down = false;
-        if let Ok(namespace) = Namespace::of(main.pid) {
-            seen.shares_network = matches!(namespace, Namespace::Own);
-            seen.addresses = namespace.addresses().unwrap_or_default();
+        let main = members.main;
+        if let Some(main) = main.filter(|main| seen.members.main != Some(*main)) {
+            seen.claim(main)?;
         }
-        Ok(())
+        seen.members = members;
+        seen.is_down = main.is_none();
+        seen.rests_until = Some(Instant::now() + (began.elapsed() * REST_FACTOR).min(REST_MAX));
+
+        let dead = listing.first.filter(|pid| Process::find(*pid).is_none());
+        Ok(main.map(Lookup::Alive).or(dead.map(Lookup::Stale)).unwrap_or(Lookup::Absent))
     }
 
     async fn run(&self, command: &str) -> Result<Output, String> {
@@ -160,15 +244,23 @@ impl Service {
     }
 
     pub(super) fn check_signals(&self) -> Result<(), String> {
-        let Some(main) = self.main() else { return Ok(()) };
-        if main.pid == 1 || main.contains_agent() {
+        if let Some(cgroup) = &self.spec.cgroup
+            && in_cgroup(&self.spec)?.is_empty()
+            && self.main().is_some()
+        {
             return Err(format!(
-                "`pid` names process {}, without which the agent cannot run; start the agent outside the node, such \
-                 as on a container's host",
-                main.pid
+                "the node runs, but {} has no process; correct `cgroup`",
+                cgroup.path.display()
             ));
         }
-        main.signal(None)
+
+        for process in self.targets()? {
+            if process.pid == 1 {
+                return Err(contains_agent(process.pid));
+            }
+            process.signal(None)?;
+        }
+        Ok(())
     }
 
     /// Like [`Service::find`], but fails for a node that somebody else has paused.
@@ -182,10 +274,11 @@ impl Service {
     }
 
     pub(super) async fn pause(&self) -> Result<(), String> {
+        self.find_all().await?;
         let main = self.find_unpaused().await?.ok_or("it is down")?;
         self.check_signals()?;
 
-        self.freeze(main)?;
+        self.freeze().await?;
         let has_settled = await_condition(self.spec.deadline, || main.is_stopped() || !main.is_alive()).await;
         if has_settled && main.is_alive() {
             Ok(())
@@ -194,11 +287,21 @@ impl Service {
         }
     }
 
-    /// Sends SIGSTOP to the whole tree, and returns it.
-    fn freeze(&self, main: Process) -> Result<Vec<Process>, String> {
-        let mut frozen = Vec::new();
+    /// Sends SIGSTOP to all of the node's processes, and returns them.
+    async fn freeze(&self) -> Result<Vec<Process>, String> {
+        let frozen = self.freeze_beside(Vec::new())?;
+        if !self.has_several() {
+            return Ok(frozen);
+        }
+
+        // The manager may have detached another since the lookup.
+        let _ = timeout(LAG, self.list()).await;
+        self.freeze_beside(frozen)
+    }
+
+    fn freeze_beside(&self, mut frozen: Vec<Process>) -> Result<Vec<Process>, String> {
         for _ in 0..FREEZE_ROUNDS {
-            let mut found = main.tree();
+            let mut found = with_descendants(self.targets()?);
             found.retain(|process| !frozen.contains(process));
             if found.is_empty() {
                 break;
@@ -218,7 +321,11 @@ impl Service {
     }
 
     pub(super) async fn stop(&self, is_graceful: bool, restart: Option<String>) -> Result<Response, String> {
-        let Some(main) = self.find().await? else {
+        let Some(main) = self.find_all().await? else {
+            if restart.is_none() {
+                // Others may have outlived their manager.
+                self.kill(&with_descendants(self.targets()?)).await?;
+            }
             if self.journal.entries().restart.is_none() {
                 return Ok(Response::Unchanged);
             }
@@ -229,7 +336,7 @@ impl Service {
         self.check_signals()?;
 
         let mut bystanders = Process::all();
-        let tree = main.tree();
+        let tree = self.processes()?;
         bystanders.retain(|process| !tree.contains(process));
         self.seen.lock().bystanders = bystanders;
 
@@ -246,7 +353,11 @@ impl Service {
             Some(command) => self.stop_with(command, main, is_graceful).await?,
             None if is_graceful => was_killed = Some(!self.terminate(main, &tree).await?),
             // Frozen first, so that none escapes by losing its parent, or reacts to another's death.
-            None => self.kill(&self.freeze(main)?).await?,
+            None => {
+                let frozen = self.freeze().await?;
+                self.journal.update(|entries| entries.stopping.clone_from(&frozen))?;
+                self.kill(&frozen).await?;
+            }
         }
 
         self.seen.lock().is_down = true;
@@ -259,6 +370,7 @@ impl Service {
     }
 
     async fn stop_with(&self, command: &str, main: Process, is_graceful: bool) -> Result<(), String> {
+        let awaited = [vec![main], self.companion_processes()].concat();
         if let Err(why) = self.run(command).await?.success(command) {
             // The heal has no stop to complete. After a success it has, or the node could exit later.
             self.journal.update(|entries| entries.stopping.clear())?;
@@ -266,18 +378,31 @@ impl Service {
         }
 
         let limit = if is_graceful { self.spec.shutdown_timeout } else { self.spec.deadline };
-        if await_exit(&[main], limit).await {
-            return Ok(());
+        await_exit(&awaited, limit).await;
+        match awaited.iter().find(|process| process.is_alive()) {
+            Some(left) => Err(format!("`{command}` succeeded, but process {} is still there", left.pid)),
+            None => Ok(()),
         }
-        Err(format!("`{command}` succeeded, but process {} is still there", main.pid))
     }
 
     /// Asks the node to exit, and kills it if that takes too long. Returns whether it exited by itself.
     async fn terminate(&self, main: Process, tree: &[Process]) -> Result<bool, String> {
         let signal: Signal = self.spec.shutdown_signal.parse().map_err(|_| "the host has no such signal")?;
-        main.signal(signal)?;
+        let limit = self.spec.shutdown_timeout;
+        let began = Instant::now();
+        let companions = self.companion_processes();
 
-        let has_exited = await_exit(tree, self.spec.shutdown_timeout).await;
+        // A manager stops the others in its own way. Only those that it leaves get the signal.
+        main.signal(signal)?;
+        if await_exit(&[main], limit).await {
+            signal_all(&companions, signal)?;
+        }
+
+        let has_exited = await_exit(tree, limit.saturating_sub(began.elapsed())).await;
+        if main.is_alive() {
+            // It may have started others meanwhile.
+            self.kill(&self.freeze().await?).await?;
+        }
         self.kill(tree).await?;
         Ok(has_exited)
     }
@@ -289,152 +414,11 @@ impl Service {
         }
         Err(format!("it is still there {:?} after SIGKILL", self.spec.deadline))
     }
-
-    /// Starts the node, unless it runs. Also succeeds if a new process has crashed at once, which the status then shows.
-    pub(super) async fn start(&self, command: &str, is_upgrade: bool) -> Result<Response, String> {
-        self.complete_interrupted().await?;
-
-        let before = match self.look_up().await {
-            // `pid` may fail just because the node is dead, which is no reason to skip its heal.
-            Err(_) if self.journal.entries().restart.is_some() => Lookup::Absent,
-            lookup => lookup?,
-        };
-        let response = match before {
-            Lookup::Alive(main) => {
-                // A stop that has failed does not explain every later exit.
-                self.journal.update(|entries| _ = entries.stopped.take_if(|stopped| *stopped == main))?;
-                Response::Unchanged
-            }
-            before => {
-                self.journal.update(|entries| entries.is_upgraded = is_upgrade)?;
-                let launched = self.launch(command, before).await;
-                self.journal.update(|entries| entries.starting = None)?;
-                launched?
-            }
-        };
-
-        if response != Response::StayedDown {
-            self.journal.update(|entries| entries.restart = None)?;
-        }
-        Ok(response)
-    }
-
-    /// Completes a stop or a start that the end of a lease has interrupted.
-    async fn complete_interrupted(&self) -> Result<(), String> {
-        let entries = self.journal.entries();
-
-        // A graceful stop gets its full time: the node may be saving its data.
-        let patience = if entries.is_stop_graceful { self.spec.shutdown_timeout } else { Duration::ZERO };
-        if !await_exit(&entries.stopping, patience).await {
-            self.kill(&entries.stopping).await?;
-        }
-        if let Some(shell) = entries.starting {
-            await_exit(&[shell], self.spec.deadline).await;
-            sleep(LAG).await;
-        }
-
-        self.journal.update(|entries| {
-            entries.stopping.clear();
-            entries.starting = None;
-        })
-    }
-
-    async fn launch(&self, command: &str, before: Lookup) -> Result<Response, String> {
-        let job = Job::spawn(command, &self.journal.directory)?;
-        self.journal.update(|entries| entries.starting = job.pid().and_then(Process::find))?;
-        job.wait(self.spec.deadline).await?.success(command)?;
-
-        let began = Instant::now();
-        let mut previous = Ok(before);
-        while began.elapsed() < self.spec.deadline {
-            let lookup = self.look_up().await;
-            let has_settled = lookup != Ok(before) && lookup == previous && began.elapsed() >= LAG;
-            match lookup {
-                Ok(Lookup::Alive(_)) => {
-                    self.seen.lock().has_started = true;
-                    return Ok(Response::Done);
-                }
-                Ok(Lookup::Stale(_)) if has_settled => break,
-                Ok(Lookup::Absent) if has_settled => {
-                    return Err(format!("`{command}` ran before the node's manager had noticed its death"));
-                }
-                _ => previous = lookup,
-            }
-            sleep(POLL).await;
-        }
-
-        let has_crashed = previous.is_ok() && self.seen.lock().has_started;
-        Ok(if has_crashed { Response::Done } else { Response::StayedDown })
-    }
-
-    /// Starts the node, if a fault holds it down.
-    pub(super) async fn restart(&self) -> Result<(), String> {
-        let Some(command) = self.journal.entries().restart else { return Ok(()) };
-        self.start(&command, false).await?.into_started().map(drop)
-    }
-
-    /// Restarts the node with its own version, if it runs the other.
-    pub(super) async fn roll_back(&self) -> Result<(), String> {
-        if !self.journal.entries().is_upgraded {
-            // An earlier attempt may have stopped it, and failed to start it.
-            return self.restart().await;
-        }
-
-        self.complete_interrupted().await?;
-        self.stop(false, Some(self.spec.start.clone())).await?;
-        self.start(&self.spec.start, false).await?.into_started().map(drop)
-    }
 }
 
-fn parse_lookup(command: &str, output: &Output) -> Result<Lookup, String> {
-    // This is how `pgrep` and `pidof` say that there is no such process.
-    let is_no_match = output.status.code() == Some(1) && output.stderr.is_empty();
-    if !output.status.success() && !is_no_match {
-        return Err(output.failure(command));
-    }
-
-    let pids: Result<Vec<u32>, _> = output.stdout.split_whitespace().map(str::parse).collect();
-    let mut pids =
-        pids.map_err(|_| format!("`{command}` printed `{}`, which is no process id", output.stdout))?;
-    pids.retain(|pid| *pid != 0);
-    if let Some(pid) = pids.iter().find(|pid| is_hidden(**pid)) {
-        return Err(format!("/proc hides process {pid}; run the agent as root"));
-    }
-
-    let roots = pids.iter().filter(|pid| !lineage(**pid).skip(1).any(|ancestor| pids.contains(&ancestor)));
-    let alive: Vec<_> = roots.filter_map(|pid| Process::find(*pid)).collect();
-    match alive[..] {
-        [] => Ok(pids.first().map_or(Lookup::Absent, |pid| Lookup::Stale(*pid))),
-        [main] => Ok(Lookup::Alive(main)),
-        _ => Err(format!("`{command}` names {} unrelated processes, and must name one", alive.len())),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::os::unix::process::ExitStatusExt;
-    use std::process::ExitStatus;
-
-    use super::*;
-
-    fn lookup(code: i32, stdout: &str, stderr: &str) -> Result<Lookup, String> {
-        let status = ExitStatus::from_raw(code << 8);
-        parse_lookup("pid", &Output { status, stdout: stdout.to_owned(), stderr: stderr.to_owned() })
-    }
-
-    #[test]
-    fn a_lookup_that_failed_is_no_evidence() {
-        assert!(lookup(1, "", "cannot reach the daemon").is_err());
-        assert!(lookup(137, "", "").is_err());
-        assert!(lookup(0, "MainPID=7", "").is_err());
-        assert!(lookup(0, "-1", "").is_err());
-    }
-
-    #[test]
-    fn a_node_is_down_if_no_live_process_is_named() {
-        assert_eq!(lookup(0, "0", ""), Ok(Lookup::Absent));
-        assert_eq!(lookup(1, "", ""), Ok(Lookup::Absent));
-        assert_eq!(lookup(0, "4294967295", ""), Ok(Lookup::Stale(u32::MAX)));
-        assert!(matches!(lookup(0, &std::process::id().to_string(), "a warning"), Ok(Lookup::Alive(_))));
-    }
+fn contains_agent(pid: u32) -> String {
+    format!(
+        "the node includes process {pid}, without which the agent cannot run; start the agent outside the node, such \
+         as on a container's host"
+    )
 }

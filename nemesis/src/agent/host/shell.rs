@@ -17,6 +17,7 @@ use crate::platform::Tripwire;
 
 /// The most bytes that are read of each output.
 const OUTPUT_MAX: usize = 4096;
+const GATE: &str = "read -r _ || exit; exec </dev/null; ";
 
 pub(super) struct Output {
     pub(super) status: ExitStatus,
@@ -79,7 +80,7 @@ impl<'a> Job<'a> {
 /// Runs a command that dies with this call and with the agent, so that it cannot act after a heal.
 pub(super) async fn run(command: &str, directory: &Path, limit: Duration) -> Result<Output, String> {
     // It waits for a line, since the agent could die before the tripwire is armed.
-    let mut gated = shell(&format!("read -r _ || exit; exec </dev/null; {command}"));
+    let mut gated = shell(&format!("{GATE}{command}"));
     gated.stdin(Stdio::piped());
     let mut job = Job::of(gated, command, directory)?;
 
@@ -89,6 +90,11 @@ pub(super) async fn run(command: &str, directory: &Path, limit: Duration) -> Res
         let _ = gate.write_all(b"\n").await;
     }
     job.wait(limit).await
+}
+
+/// Whether a process is the shell of any agent's [`run`]. A `pgrep -f` finds that of a concurrent lookup.
+pub(super) fn is_gated(pid: u32) -> bool {
+    fs::read(format!("/proc/{pid}/cmdline")).is_ok_and(|line| String::from_utf8_lossy(&line).contains(GATE))
 }
 
 pub(super) fn shell(command: &str) -> Command {
@@ -123,5 +129,8 @@ fn output_file(directory: &Path) -> io::Result<File> {
 fn read(file: &File) -> String {
     let mut bytes = [0; OUTPUT_MAX];
     let length = file.read_at(&mut bytes, 0).unwrap_or(0);
-    String::from_utf8_lossy(&bytes[..length]).trim().to_owned()
+
+    // A part of a process id would name a stranger.
+    let last_space = bytes.iter().rposition(u8::is_ascii_whitespace).filter(|_| length == OUTPUT_MAX);
+    String::from_utf8_lossy(&bytes[..last_space.unwrap_or(length)]).trim().to_owned()
 }

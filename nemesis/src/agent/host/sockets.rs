@@ -38,11 +38,11 @@ impl Socket {
     }
 }
 
-/// The sockets of a process and its descendants.
-pub(super) fn list(main: Process) -> Result<Sockets, String> {
+/// The sockets of a node's processes.
+pub(super) fn list(main: Process, processes: &[Process]) -> Result<Sockets, String> {
     let mut inodes = BTreeSet::new();
     let mut is_denied = false;
-    for process in main.tree() {
+    for &process in processes {
         let added = add_inodes(process, &mut inodes);
         is_denied |= added.is_err_and(|e| e.kind() == io::ErrorKind::PermissionDenied);
     }

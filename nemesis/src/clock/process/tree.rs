@@ -1,4 +1,4 @@
-//! The processes of a node: the one that growler started, its process group, and their descendants. A process stays a member
+//! The processes of a node: its roots, the process group of the first, and their descendants. A process stays a member
 //! when it leaves the group or loses its parent.
 
 use std::collections::BTreeMap;
@@ -83,6 +83,7 @@ impl ProcessTable {
 #[derive(Debug, Default)]
 pub(super) struct Tree {
     root: Option<(u32, Instant)>,
+    roots: Vec<u32>,
     members: Vec<Process>,
 }
 
@@ -96,7 +97,9 @@ impl Tree {
         self.root.map(|(_, since)| since.elapsed())
     }
 
-    pub(super) fn refresh(&mut self, root: Option<u32>, table: &ProcessTable) -> io::Result<()> {
+    pub(super) fn refresh(&mut self, roots: Vec<u32>, table: &ProcessTable) -> io::Result<()> {
+        let root = roots.first().copied();
+        self.roots = roots;
         if self.root.map(|(pid, _)| pid) != root {
             self.root = root.map(|pid| (pid, Instant::now()));
         }
@@ -120,7 +123,7 @@ impl Tree {
     }
 
     fn belongs(&self, pid: u32, stat: &ProcStat) -> bool {
-        self.root.is_some_and(|(root, _)| root == pid || root == stat.group) || self.contains(stat.parent)
+        self.roots.contains(&pid) || self.roots.first() == Some(&stat.group) || self.contains(stat.parent)
     }
 
     fn contains(&self, pid: u32) -> bool {

@@ -1,0 +1,77 @@
+//! Nodes of several processes.
+
+use std::fs;
+use std::time::Instant;
+
+use growler_nemesis::internal::{Cgroup, Effect, RemoteNode};
+use nix::sys::signal::{Signal, kill};
+
+use super::{Host, read_pid};
+use crate::support::{PATIENCE, eventually, state_of};
+
+/// The manager replaces its detached server whenever the pid file is missing.
+const START: &str = "rm -f server; sh -c 'while sleep 0.1; do \
+                     test -e server || (setsid sleep 600 & echo $! >server); done' & echo $! >pid";
+
+impl Host {
+    fn state_of(&self, file: &str) -> Option<char> {
+        state_of(read_pid(&self.path(file))?).filter(|state| *state != 'Z')
+    }
+
+    async fn pause_with(&self, node: &RemoteNode, other: &str) {
+        eventually("the other process runs", || {
+            read_pid(&self.path(other))
+                .is_some_and(|pid| fs::read(format!("/proc/{pid}/comm")).is_ok_and(|name| name == b"sleep\n"))
+        });
+        node.pause().await.unwrap();
+        eventually("both are paused", || [self.state(), self.state_of(other)] == [Some('T'); 2]);
+        node.heal(Effect::Paused).await.unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn faults_reach_a_restarted_server_whose_end_is_no_exit() {
+    let host = Host::new();
+    let mut config = host.config(PATIENCE);
+    config.spec.pid = "cat pid server 2>/dev/null".to_owned();
+    config.spec.start = START.to_owned();
+    let node = RemoteNode::connect(config).await.unwrap();
+    node.start().await.unwrap();
+    host.pause_with(&node, "server").await;
+
+    kill(read_pid(&host.path("server")).unwrap(), Signal::SIGKILL).unwrap();
+    fs::remove_file(host.path("server")).unwrap();
+    host.pause_with(&node, "server").await;
+
+    assert_eq!(node.stop(true, START.to_owned()).await, Ok(Some(false)));
+    assert_eq!(host.state_of("server"), None);
+    node.heal(Effect::Down).await.unwrap();
+    eventually("the server runs", || host.state_of("server").is_some());
+
+    let end = Instant::now();
+    node.confirm_exits(end).await;
+    assert_eq!(node.take_exits(end), []);
+    node.remove().await.unwrap();
+    assert_eq!(host.state_of("server"), None);
+
+    let ends = node.take_process_ends(Instant::now());
+    assert!(matches!(ends[..], [end] if end.replaced.is_some()), "{ends:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn faults_reach_a_cgroup_and_those_below_it() {
+    let host = Host::new();
+    let inner = "group/inner/cgroup.procs";
+    let mut config = host.config(PATIENCE);
+    config.spec.cgroup = Some(Cgroup { path: host.path("group"), is_oldest_main: true });
+    config.spec.start = format!(
+        "mkdir -p group/inner; sleep 600 & echo $! >pid; cp pid group/cgroup.procs; sleep 600 & echo $! >{inner}"
+    );
+    let node = RemoteNode::connect(config).await.unwrap();
+    assert_eq!(node.is_down().await, Ok(true));
+
+    node.start().await.unwrap();
+    host.pause_with(&node, inner).await;
+    node.remove().await.unwrap();
+    assert_eq!([host.state_of("pid"), host.state_of(inner)], [None; 2]);
+}

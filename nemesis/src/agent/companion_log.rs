@@ -1,0 +1,199 @@
+//! Derives the ends of a node's other processes from the statuses of its agents. The harness decides what they mean.
+
+use std::time::{Duration, Instant};
+
+use super::protocol::{Companion, Process, Status};
+
+/// A process that ends this soon before its manager exits has gone down with it.
+const EXIT_GRACE: Duration = Duration::from_secs(5);
+
+/// An end of a process other than the main one that no agent caused, or its absence after a restart of its node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ProcessEnd {
+    /// When growler learned of it.
+    pub noticed: Instant,
+    /// When another process took its place, under the same manager.
+    pub replaced: Option<Instant>,
+    /// When the whole node went down instead, so that the manager had no more time.
+    pub node_down: Option<Instant>,
+}
+
+impl ProcessEnd {
+    fn at(noticed: Instant) -> Self {
+        Self { noticed, replaced: None, node_down: None }
+    }
+
+    fn is_open(&self) -> bool {
+        self.replaced.is_none() && self.node_down.is_none()
+    }
+}
+
+#[derive(Debug)]
+struct Entry {
+    companion: Companion,
+    end: ProcessEnd,
+}
+
+impl Entry {
+    fn awaits(&self, successor: &Companion) -> bool {
+        let are_required = self.companion.is_required && successor.is_required;
+        self.end.is_open() && (are_required || self.companion.program == successor.program)
+    }
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Arrival {
+    process: Process,
+    since: Instant,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct CompanionLog {
+    entries: Vec<Entry>,
+    manager: Option<Arrival>,
+    running: Vec<Companion>,
+    /// The companions that may still turn out to replace another.
+    newcomers: Vec<Arrival>,
+    /// How many required processes have yet to return since the node was down.
+    awaited: usize,
+}
+
+impl CompanionLog {
+    pub(super) fn note_status(&mut self, status: &Status, now: Instant) {
+        if let Some(Arrival { process, .. }) = self.manager {
+            let is_stopped = status.stopped == Some(process);
+            if is_stopped || !status.runs(process) {
+                self.note_node_down(is_stopped, now);
+            }
+        }
+
+        let Some(process) = status.process.filter(|main| status.stopped != Some(*main)) else { return };
+        self.manager.get_or_insert(Arrival { process, since: now }).process = process;
+
+        let before = std::mem::replace(&mut self.running, status.companions.clone());
+        for companion in before.iter().filter(|companion| !status.runs(companion.process)) {
+            self.entries.push(Entry { companion: companion.clone(), end: ProcessEnd::at(now) });
+        }
+        for companion in &status.companions {
+            if !before.iter().any(|known| known.process == companion.process) {
+                self.newcomers.push(Arrival { process: companion.process, since: now });
+            }
+        }
+
+        for newcomer in std::mem::take(&mut self.newcomers) {
+            if let Some(companion) = status.companions.iter().find(|one| one.process == newcomer.process) {
+                self.place(companion, newcomer);
+            }
+        }
+    }
+
+    fn note_node_down(&mut self, is_stopped: bool, now: Instant) {
+        self.manager = None;
+        self.awaited += self.running.drain(..).filter(|companion| companion.is_required).count();
+
+        if !is_stopped {
+            self.entries.retain(|entry| !entry.end.is_open() || now - entry.end.noticed > EXIT_GRACE);
+        }
+        for entry in self.entries.iter_mut().filter(|entry| entry.end.is_open()) {
+            entry.end.node_down = Some(now);
+        }
+    }
+
+    /// It replaces the latest process of its program, or else of any once it is required itself.
+    fn place(&mut self, companion: &Companion, arrival: Arrival) {
+        let open = self
+            .entries
+            .iter_mut()
+            .filter(|entry| entry.end.noticed <= arrival.since && entry.awaits(companion));
+        match open.max_by_key(|entry| entry.companion.program == companion.program) {
+            Some(entry) => entry.end.replaced = Some(arrival.since),
+            None if companion.is_required => self.awaited = self.awaited.saturating_sub(1),
+            None => self.newcomers.push(arrival),
+        }
+    }
+
+    /// Takes the ends before `end`, and keeps the open ones. A restarted node has `deadline` to become complete.
+    pub(super) fn take(&mut self, end: Instant, deadline: Duration) -> Vec<ProcessEnd> {
+        let counted =
+            self.entries.iter().filter(|entry| entry.companion.is_required || entry.end.replaced.is_some());
+        let mut taken: Vec<_> = counted.map(|entry| entry.end).filter(|one| one.noticed < end).collect();
+        if let Some(manager) = self.manager
+            && end.saturating_duration_since(manager.since) > deadline
+        {
+            taken.extend(std::iter::repeat_n(ProcessEnd::at(manager.since), self.awaited));
+        }
+
+        self.entries.retain(|entry| entry.end.noticed >= end || entry.end.is_open());
+        taken
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const DEADLINE: Duration = Duration::from_secs(3);
+
+    fn process(letter: char) -> Process {
+        Process { pid: letter.into(), started: 0 }
+    }
+
+    /// The main process or `-`, and then its companions, of which digits are jobs. With `!`, an agent has stopped M.
+    fn status(word: &str) -> Status {
+        let mut letters = word.trim_end_matches('!').chars();
+        let main = letters.next().filter(|letter| *letter != '-');
+        let companions = letters.map(|letter| Companion {
+            process: process(letter),
+            program: if letter.is_numeric() { "job".to_owned() } else { letter.to_lowercase().to_string() },
+            is_required: !letter.is_numeric(),
+        });
+
+        Status {
+            process: main.map(process),
+            companions: companions.collect(),
+            stopped: word.ends_with('!').then(|| process('M')),
+            ..Status::default()
+        }
+    }
+
+    #[test]
+    fn each_end_that_growler_did_not_cause_is_recorded_with_its_sequel() {
+        // One status in each second.
+        for (statuses, expected) in [
+            ("M M Ma Ma", vec![]),
+            ("a Ma Ma", vec![]),
+            ("Ma M! -! N! Nb!", vec![]),
+            ("Ma M -", vec![]),
+            ("Ma -a -", vec![]),
+            ("M1 M Ma", vec![]),
+            ("M1 M12 M2 M2", vec![]),
+            ("M1 M M2", vec![(1, Some(2), None)]),
+            ("Ma Mb", vec![(1, Some(1), None)]),
+            ("Ma M Mb M", vec![(1, Some(2), None), (3, None, None)]),
+            ("Mab Mb M MA", vec![(1, Some(3), None), (2, None, None)]),
+            ("Ma M M1", vec![(1, None, None)]),
+            ("Ma M -! Nb!", vec![(1, None, Some(2))]),
+            ("Ma M M M M M M -", vec![(1, None, Some(7))]),
+            ("Ma -! N! N!", vec![]),
+            ("Ma -! N! N! N! N!", vec![(2, None, None)]),
+        ] {
+            let start = Instant::now();
+            let mut now = start;
+            let mut log = CompanionLog::default();
+            for word in statuses.split(' ') {
+                log.note_status(&status(word), now);
+                now += Duration::from_secs(1);
+            }
+
+            let second = |time: Instant| (time - start).as_secs();
+            let mut ends = log.take(now, DEADLINE);
+            let found = ends
+                .iter()
+                .map(|end| (second(end.noticed), end.replaced.map(second), end.node_down.map(second)));
+            assert_eq!(found.collect::<Vec<_>>(), expected, "{statuses}");
+
+            ends.retain(ProcessEnd::is_open);
+            assert_eq!(log.take(now, DEADLINE), ends, "{statuses}");
+        }
+    }
+}

@@ -1,0 +1,180 @@
+//! Lists the processes that a node's `pid` and `cgroup` name.
+
+use std::path::Path;
+use std::time::Duration;
+use std::{fs, io};
+
+use nix::time::ClockId;
+
+use super::process::{is_hidden, lineage};
+use super::shell::{self, Output};
+use crate::agent::protocol::{NodeSpec, Process};
+use crate::platform::proc_stat::ProcStat;
+
+/// A younger process may be a launcher or a short command.
+const SETTLED_AGE: Duration = Duration::from_secs(2);
+/// The unit of times in `/proc`.
+const TICK_MS: u64 = 10;
+
+/// How a process is related to the others that are named.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Descent {
+    /// It descends from none.
+    Root,
+    /// One of them has run it as a program.
+    Child,
+    /// It is a copy of one, such as a backend of PostgreSQL.
+    Worker,
+}
+
+/// A live process that the file names.
+#[derive(Debug, Clone)]
+pub(super) struct Named {
+    pub(super) process: Process,
+    pub(super) program: String,
+    pub(super) descent: Descent,
+    /// Otherwise only the cgroup has it.
+    pub(super) is_printed: bool,
+    pub(super) is_settled: bool,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Listing {
+    /// Those that `pid` printed, in that order, and then the cgroup's by age.
+    pub(super) named: Vec<Named>,
+    /// The first id that `pid` printed, even of a dead process.
+    pub(super) first: Option<u32>,
+    pub(super) is_oldest_main: bool,
+}
+
+impl Listing {
+    /// `directory` takes the command's output.
+    pub(super) async fn read(spec: &NodeSpec, directory: &Path) -> Result<Self, String> {
+        let is_oldest_main = spec.cgroup.as_ref().is_some_and(|cgroup| cgroup.is_oldest_main);
+        let printed = match is_oldest_main {
+            true => Vec::new(),
+            false => parse_pids(&spec.pid, &shell::run(&spec.pid, directory, spec.deadline).await?)?,
+        };
+
+        let mut all = Vec::new();
+        for pid in printed.iter().copied().chain(in_cgroup(spec)?.iter().map(|process| process.pid)) {
+            if !all.contains(&pid) {
+                all.push(pid);
+            }
+        }
+
+        let named = all.iter().filter_map(|pid| describe(*pid, &printed, &all)).collect();
+        Ok(Self { named, first: printed.first().copied(), is_oldest_main })
+    }
+
+    pub(super) fn get(&self, process: Process) -> Option<&Named> {
+        self.named.iter().find(|named| named.process == process)
+    }
+}
+
+fn describe(pid: u32, printed: &[u32], all: &[u32]) -> Option<Named> {
+    let is_printed = printed.contains(&pid);
+    let relatives = if is_printed { printed } else { all };
+    // First, since a worker that ends meanwhile has no ancestors.
+    let has_ancestor = lineage(pid).skip(1).any(|ancestor| relatives.contains(&ancestor));
+
+    let stat =
+        ProcStat::parse(&fs::read(format!("/proc/{pid}/stat")).ok()?).filter(|stat| !stat.is_zombie)?;
+    let descent = match has_ancestor {
+        false => Descent::Root,
+        true if stat.is_fork => Descent::Worker,
+        true => Descent::Child,
+    };
+
+    let settles = Duration::from_millis(stat.started_ticks * TICK_MS) + SETTLED_AGE;
+    let is_settled = ClockId::CLOCK_BOOTTIME.now().is_ok_and(|uptime| Duration::from(uptime) >= settles);
+    let process = Process { pid, started: stat.started_ticks };
+    Some(Named { process, program: stat.name, descent, is_printed, is_settled })
+}
+
+fn parse_pids(command: &str, output: &Output) -> Result<Vec<u32>, String> {
+    let pids: Result<Vec<u32>, _> = output.stdout.split_whitespace().map(str::parse).collect();
+
+    // `pgrep` exits with 1 if there is no such process, and `cat` if one of several pid files is missing.
+    let names_live_process = pids.iter().flatten().any(|pid| Process::find(*pid).is_some());
+    let is_no_match = output.status.code() == Some(1) && (output.stderr.is_empty() || names_live_process);
+    if !output.status.success() && !is_no_match {
+        return Err(output.failure(command));
+    }
+
+    let mut pids =
+        pids.map_err(|_| format!("`{command}` printed `{}`, which is no process id", output.stdout))?;
+    pids.retain(|pid| *pid != 0 && !shell::is_gated(*pid));
+    check_visible(&pids)?;
+    Ok(pids)
+}
+
+fn check_visible(pids: &[u32]) -> Result<(), String> {
+    match pids.iter().find(|pid| is_hidden(**pid)) {
+        Some(pid) => Err(format!("/proc hides process {pid}; run the agent as root")),
+        None => Ok(()),
+    }
+}
+
+/// The processes in the node's cgroup, the oldest first.
+pub(super) fn in_cgroup(spec: &NodeSpec) -> Result<Vec<Process>, String> {
+    let Some(cgroup) = &spec.cgroup else { return Ok(Vec::new()) };
+    let mut pids = Vec::new();
+    add_cgroup(&cgroup.path, &mut pids)
+        .map_err(|e| format!("cannot read the cgroup {}: {e}", cgroup.path.display()))?;
+    check_visible(&pids)?;
+
+    let mut processes: Vec<_> = pids.into_iter().filter_map(Process::find).collect();
+    processes.sort_unstable_by_key(|process| (process.started, process.pid));
+    Ok(processes)
+}
+
+fn add_cgroup(path: &Path, pids: &mut Vec<u32>) -> io::Result<()> {
+    let text = match fs::read_to_string(path.join("cgroup.procs")) {
+        // systemd removes the cgroup of a stopped service.
+        Err(_) if !path.try_exists()? => return Ok(()),
+        // The parent of a threaded cgroup lists its processes.
+        Err(e) if e.raw_os_error() == Some(nix::libc::EOPNOTSUPP) => return Ok(()),
+        text => text?,
+    };
+    pids.extend(text.lines().filter_map(|line| line.parse::<u32>().ok()));
+
+    for entry in fs::read_dir(path).into_iter().flatten().flatten() {
+        if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+            add_cgroup(&entry.path(), pids)?;
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::process::ExitStatusExt;
+    use std::process::ExitStatus;
+
+    use super::*;
+
+    fn lookup(code: i32, stdout: &str, stderr: &str) -> Result<Vec<u32>, String> {
+        let status = ExitStatus::from_raw(code << 8);
+        parse_pids("pid", &Output { status, stdout: stdout.to_owned(), stderr: stderr.to_owned() })
+    }
+
+    #[test]
+    fn a_lookup_that_failed_is_no_evidence() {
+        assert!(lookup(1, "", "cannot reach the daemon").is_err());
+        assert!(lookup(1, "4294967295", "no such file").is_err());
+        assert!(lookup(137, "", "").is_err());
+        assert!(lookup(0, "MainPID=7", "").is_err());
+        assert!(lookup(0, "-1", "").is_err());
+    }
+
+    #[test]
+    fn any_process_may_be_absent() {
+        let own = std::process::id();
+        assert_eq!(lookup(0, "0", ""), Ok(vec![]));
+        assert_eq!(lookup(1, "", ""), Ok(vec![]));
+        assert_eq!(lookup(0, "4294967295", ""), Ok(vec![u32::MAX]));
+        assert_eq!(lookup(0, &own.to_string(), "a warning"), Ok(vec![own]));
+        assert_eq!(lookup(1, &own.to_string(), "no such file"), Ok(vec![own]));
+    }
+}

@@ -1,0 +1,162 @@
+//! Decides, from one listing after another, which of a node's processes is the main one, and whose ends are recorded.
+
+use super::listing::{Descent, Listing, Named};
+use crate::agent::protocol::{Companion, Process};
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Members {
+    pub(super) main: Option<Process>,
+    pub(super) companions: Vec<Companion>,
+    /// All that have been named. A server may remove its pid file long before it exits.
+    pub(super) named: Vec<Process>,
+    /// A worker stays one when it loses its parent.
+    workers: Vec<Process>,
+    /// If these outlive the main process, the node is still down.
+    subordinates: Vec<Process>,
+    /// Whether the node has ever had a companion.
+    pub(super) has_several: bool,
+}
+
+impl Members {
+    pub(super) fn retain(&mut self, is_alive: impl Fn(Process) -> bool) {
+        self.main = self.main.filter(|main| is_alive(*main));
+        self.companions.retain(|companion| is_alive(companion.process));
+        for processes in [&mut self.named, &mut self.workers, &mut self.subordinates] {
+            processes.retain(|process| is_alive(*process));
+        }
+    }
+
+    /// The dead must have been removed.
+    pub(super) fn update(&mut self, listing: &Listing) {
+        let Some(main) = self.choose_main(listing) else { return };
+        self.main = Some(main.process);
+
+        let mut companions = Vec::new();
+        for named in &listing.named {
+            insert(&mut self.named, named.process);
+            if named.process == main.process {
+                continue;
+            }
+
+            let companion = self.companion(named);
+            if companion.is_none() && named.descent == Descent::Worker {
+                insert(&mut self.workers, named.process);
+            }
+            if main.is_settled && ((companion.is_some() && named.is_settled) || !named.is_printed) {
+                insert(&mut self.subordinates, named.process);
+            }
+            companions.extend(companion);
+        }
+
+        // One that is no longer named stays until it ends, or has a successor.
+        if companions.iter().all(|companion| self.is_companion(companion.process)) {
+            companions.extend(self.companions.drain(..).filter(|known| listing.get(known.process).is_none()));
+        }
+        self.has_several |= !companions.is_empty();
+        self.companions = companions;
+    }
+
+    /// None if the node is down, or the listing lacks the live main process and so may be of strangers.
+    fn choose_main<'a>(&self, listing: &'a Listing) -> Option<&'a Named> {
+        let mut roots = listing.named.iter().filter(|named| named.descent == Descent::Root);
+        let first = roots.find(|named| {
+            (named.is_printed || listing.is_oldest_main) && !self.subordinates.contains(&named.process)
+        });
+        let Some(main) = self.main else { return first };
+        let main = listing.get(main)?;
+
+        // A manager may start after its server. But `pidof` prints any later run of the same program first.
+        let manager =
+            first.filter(|first| !main.is_settled || (first.is_settled && first.program != main.program));
+        manager.filter(|_| main.descent == Descent::Root).or(Some(main))
+    }
+
+    fn companion(&self, named: &Named) -> Option<Companion> {
+        let is_root = named.descent == Descent::Root;
+        let is_worker = named.descent == Descent::Worker || self.workers.contains(&named.process);
+        let is_lasting = named.is_settled || (named.is_printed && is_root);
+
+        (self.is_companion(named.process) || (is_lasting && !is_worker)).then(|| Companion {
+            process: named.process,
+            program: named.program.clone(),
+            is_required: named.is_settled && (named.is_printed || is_root),
+        })
+    }
+
+    fn is_companion(&self, process: Process) -> bool {
+        self.companions.iter().any(|companion| companion.process == process)
+    }
+}
+
+fn insert(processes: &mut Vec<Process>, process: Process) {
+    if !processes.contains(&process) {
+        processes.push(process);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A process's letter, whose case does not change the program. It may be a child (`c`), a worker (`w`), young (`y`), only
+    /// in the cgroup (`g`), or alive but unnamed (`u`).
+    fn named(word: &str) -> Named {
+        let (letter, flags) = word.split_at(1);
+        let descent = match flags.chars().next() {
+            Some('c') => Descent::Child,
+            Some('w') => Descent::Worker,
+            _ => Descent::Root,
+        };
+
+        Named {
+            process: Process { pid: letter.as_bytes()[0].into(), started: 0 },
+            program: letter.to_lowercase(),
+            descent,
+            is_printed: !flags.contains('g'),
+            is_settled: !flags.contains('y'),
+        }
+    }
+
+    fn letter(process: Process) -> char {
+        char::from_u32(process.pid).unwrap()
+    }
+
+    #[test]
+    fn each_process_has_its_role() {
+        // The main process, and then the companions, with `?` unless they are required.
+        for (listings, expected) in [
+            ("M Sy", "MS?"),
+            ("M Sy, M S", "MS"),
+            ("Bw M Cw", "M"),
+            ("M Sc Jcy", "MS"),
+            ("M S Bw, M B", "M"),
+            ("M S, S", "-S"),
+            ("M S, S, N S", "NS"),
+            ("S, My S, M S", "MS"),
+            ("Sy, My Sy", "MS?"),
+            ("M, Xy M, M", "M"),
+            ("Ly Dy, D", "D"),
+            ("M, m M, M", "M"),
+            ("M, Mu X", "M"),
+            ("M S, M Su", "MS"),
+            ("M S, M Su T", "MT"),
+            ("Mg Sg Bwg Jcg Xgy", "MSJ?"),
+            ("Mg Bwg, Bg", "-"),
+            ("M, Xg", "-"),
+        ] {
+            let mut members = Members::default();
+            for words in listings.split(", ") {
+                members.retain(|process| words.split(' ').any(|word| named(word).process == process));
+                let named = words.split(' ').filter(|word| !word.ends_with('u')).map(named).collect();
+                members.update(&Listing { named, first: None, is_oldest_main: listings.starts_with("Mg") });
+            }
+
+            let mut found = String::from(members.main.map_or('-', letter));
+            for companion in &members.companions {
+                found.push(letter(companion.process));
+                found.extend((!companion.is_required).then_some('?'));
+            }
+            assert_eq!(found, expected, "{listings}");
+        }
+    }
+}
