@@ -4,6 +4,7 @@ mod exits;
 mod identity;
 mod logs;
 mod several;
+mod slow_starts;
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write};

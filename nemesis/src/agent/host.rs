@@ -69,7 +69,9 @@ impl Host {
     pub(super) async fn execute(&self, request: Request) -> Result<Response, String> {
         match request {
             Request::Stop { is_graceful, restart } => return self.service.stop(is_graceful, restart).await,
-            Request::Start { command, is_upgrade } => return self.service.start(&command, is_upgrade).await,
+            Request::Start { command, is_upgrade, is_heal } => {
+                return self.service.start(&command, is_upgrade, is_heal).await;
+            }
             Request::ReadClock => return Ok(Response::Clock { offset_ns: self.clock.offset_ns().await? }),
             Request::ListSockets => {
                 let main = self.service.find_all().await?.ok_or("it is down")?;

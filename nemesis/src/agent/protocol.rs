@@ -232,6 +232,8 @@ pub(super) enum Request {
     Start {
         command: String,
         is_upgrade: bool,
+        /// Whether a fault took the node down. A reboot may have erased that from the journal.
+        is_heal: bool,
     },
     /// The node has left its cluster, and must not be restarted.
     Retire,

@@ -258,7 +258,8 @@ impl RemoteNode {
     pub async fn start(&self) -> Result<(), String> {
         let (command, is_upgrade) = self.shared.state.lock().start.clone();
         let is_first_attempt = std::mem::take(&mut self.shared.state.lock().awaits_start);
-        let request = Request::Start { command, is_upgrade };
+        let is_heal = self.effects().contains(&Effect::Down);
+        let request = Request::Start { command, is_upgrade, is_heal };
         self.shared.exits.lock().note_start_request();
         let response = if is_upgrade {
             self.inject(Effect::Upgraded, request).await?

@@ -5,7 +5,7 @@ use std::process::Command;
 use nix::unistd::Pid;
 use serde::{Deserialize, Serialize};
 
-use super::system::environment;
+use super::system::{all_processes, environment};
 
 /// Marks the processes of one run of a command. One that clears or overwrites its environment loses the mark.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,6 +21,13 @@ impl Mark {
     /// Marks a command that is about to be spawned.
     pub fn apply_to(self, command: &mut Command) {
         command.env(self.variable(), "1");
+    }
+
+    /// The id of the oldest live process with this mark.
+    #[must_use]
+    pub fn oldest_process(self) -> Option<u32> {
+        let marked = all_processes().into_iter().filter(|process| self.is_on(process.pid));
+        marked.min_by_key(|process| process.started).map(|process| process.pid.as_raw().cast_unsigned())
     }
 
     pub(crate) fn is_on(self, pid: Pid) -> bool {

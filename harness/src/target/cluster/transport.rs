@@ -2,13 +2,15 @@
 
 use std::fs::{File, OpenOptions};
 use std::io::{ErrorKind, Read, Seek};
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use growler_nemesis::internal::Mark;
 use growler_nemesis::network::switch::SwitchNetwork;
 use nix::errno::Errno;
 use tokio::net::TcpStream;
@@ -93,10 +95,27 @@ pub(super) trait Transport: Send + Sync {
     /// Runs a command to its end; with `inside`, in that node's network namespace if it has one.
     async fn execute(&self, command: &str, inside: Option<&str>) -> Result<Output, Failure>;
 
+    /// Runs a command that brings a node back, and marks its processes. They may be the node, so they outlive the deadline.
+    async fn restart(&self, command: &str, _: Mark) -> Result<Output, Failure> {
+        self.execute(command, None).await
+    }
+
+    /// A live process of that command.
+    fn survivor(&self, _: Mark) -> Option<u32> {
+        None
+    }
+
     async fn contact(&self, url: &str) -> Contact;
 
     /// The body of a successful response.
     async fn page(&self, url: &str) -> Result<String, Failure>;
+}
+
+/// What becomes of a command that is still running.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum AtDeadline {
+    Kill,
+    Leave,
 }
 
 pub(super) struct Shell {
@@ -128,6 +147,56 @@ impl Shell {
         Ok(file)
     }
 
+    async fn run(
+        &self,
+        command: &str,
+        mut shell: Command,
+        at_deadline: AtDeadline,
+    ) -> Result<Output, Failure> {
+        let secrets = self.file.vars.secrets();
+        let shown = secrets.redact(command);
+        let not_run = |e: std::io::Error| Failure {
+            kind: FailureKind::NotRun,
+            reason: format!("`{shown}` cannot be run: {e}"),
+            shortage: shortage::of_os_error(e.raw_os_error()),
+        };
+        let lost = |e: std::io::Error| Failure::new(FailureKind::Indeterminate, format!("`{shown}`: {e}"));
+
+        let stdout = self.output_file().map_err(not_run)?;
+        let stderr = self.output_file().map_err(not_run)?;
+        shell.current_dir(self.file.folder()).stdin(Stdio::null());
+        shell.stdout(stdout.try_clone().map_err(not_run)?).stderr(stderr.try_clone().map_err(not_run)?);
+
+        let deadline = self.file.deadline;
+        let status = match at_deadline {
+            // A process that it leaves in the background may be the node itself.
+            AtDeadline::Kill => DaemonStarter::spawn(shell).map_err(not_run)?.wait(deadline).await,
+            AtDeadline::Leave => {
+                // Out of the reach of Ctrl-C.
+                shell.process_group(0);
+                let mut child = tokio::process::Command::from(shell).spawn().map_err(not_run)?;
+                timeout(deadline, child.wait()).await.ok().transpose()
+            }
+        };
+        let Some(status) = status.map_err(lost)? else {
+            let fate = if at_deadline == AtDeadline::Kill { "stopped" } else { "left running" };
+            let reason = format!("`{shown}` timed out after {deadline:?} and was {fate}");
+            return Err(Failure::new(FailureKind::Indeterminate, reason));
+        };
+
+        let output = Output { stdout: read(stdout).map_err(lost)?, stderr: read(stderr).map_err(lost)? };
+        if status.success() {
+            return Ok(output);
+        }
+
+        let quoted: String = secrets.redact_output(&output.both()).chars().take(QUOTED_MAX).collect();
+        Err(Failure {
+            kind: FailureKind::of_exit(status.code()),
+            reason: format!("`{shown}` failed ({status}): {quoted}"),
+            shortage: shortage::in_output(&quoted),
+        })
+    }
+
     /// For an endpoint that gave no HTTP response.
     async fn connect(&self, url: &str) -> Contact {
         let Ok(address) = resolve(url).await else { return Contact::Unreachable };
@@ -146,42 +215,21 @@ impl Shell {
 #[async_trait]
 impl Transport for Shell {
     async fn execute(&self, command: &str, inside: Option<&str>) -> Result<Output, Failure> {
-        let secrets = self.file.vars.secrets();
-        let shown = secrets.redact(command);
-        let not_run = |e: std::io::Error| Failure {
-            kind: FailureKind::NotRun,
-            reason: format!("`{shown}` cannot be run: {e}"),
-            shortage: shortage::of_os_error(e.raw_os_error()),
-        };
-        let lost = |e: std::io::Error| Failure::new(FailureKind::Indeterminate, format!("`{shown}`: {e}"));
-
         let mut shell = shell(command);
         if let Some((switch, node)) = self.switch.as_ref().zip(inside) {
             switch.run_on(node, &mut shell);
         }
-        let stdout = self.output_file().map_err(not_run)?;
-        let stderr = self.output_file().map_err(not_run)?;
-        shell.current_dir(self.file.folder()).stdin(Stdio::null());
-        shell.stdout(stdout.try_clone().map_err(not_run)?).stderr(stderr.try_clone().map_err(not_run)?);
+        self.run(command, shell, AtDeadline::Kill).await
+    }
 
-        // A process that it leaves in the background may be the node itself.
-        let process = DaemonStarter::spawn(shell).map_err(not_run)?;
-        let Some(status) = process.wait(self.file.deadline).await.map_err(lost)? else {
-            let reason = format!("`{shown}` timed out after {:?} and was stopped", self.file.deadline);
-            return Err(Failure::new(FailureKind::Indeterminate, reason));
-        };
+    async fn restart(&self, command: &str, mark: Mark) -> Result<Output, Failure> {
+        let mut shell = shell(command);
+        mark.apply_to(&mut shell);
+        self.run(command, shell, AtDeadline::Leave).await
+    }
 
-        let output = Output { stdout: read(stdout).map_err(lost)?, stderr: read(stderr).map_err(lost)? };
-        if status.success() {
-            return Ok(output);
-        }
-
-        let quoted: String = secrets.redact_output(&output.both()).chars().take(QUOTED_MAX).collect();
-        Err(Failure {
-            kind: FailureKind::of_exit(status.code()),
-            reason: format!("`{shown}` failed ({status}): {quoted}"),
-            shortage: shortage::in_output(&quoted),
-        })
+    fn survivor(&self, mark: Mark) -> Option<u32> {
+        mark.oldest_process()
     }
 
     async fn contact(&self, url: &str) -> Contact {

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use crate::agent::protocol::{ConnectError, Effect, NodeSpec, Process, encode};
+use crate::platform::mark::Mark;
 
 /// Whose network namespace has the node's table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,6 +37,8 @@ pub(crate) struct Entries {
     pub(super) is_stop_graceful: bool,
     /// The shell of a start that is under way. It outlives the agent, and must not be repeated.
     pub(super) starting: Option<Process>,
+    /// Marks what a heal has started, until `pid` names the node.
+    pub(super) start_mark: Option<Mark>,
     /// When the host last healed by itself, on its monotonic clock.
     healed_at: Option<Duration>,
 }

@@ -343,6 +343,8 @@ impl Service {
         self.journal.update(|entries| {
             entries.restart = restart;
             entries.stopped = Some(main);
+            entries.starting = None;
+            entries.start_mark = None;
             entries.stopping.clone_from(&tree);
             entries.is_stop_graceful = is_graceful;
         })?;

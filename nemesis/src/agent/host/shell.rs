@@ -14,6 +14,7 @@ use tokio::process::{Child, Command};
 
 use super::journal::private_file;
 use crate::platform::Tripwire;
+use crate::platform::mark::Mark;
 
 /// The most bytes that are read of each output.
 const OUTPUT_MAX: usize = 4096;
@@ -44,8 +45,10 @@ pub(super) struct Job<'a> {
 }
 
 impl<'a> Job<'a> {
-    pub(super) fn spawn(command: &'a str, directory: &Path) -> Result<Self, String> {
-        Self::of(shell(command), command, directory)
+    pub(super) fn spawn(command: &'a str, directory: &Path, mark: Mark) -> Result<Self, String> {
+        let mut shell = shell(command);
+        mark.apply_to(shell.as_std_mut());
+        Self::of(shell, command, directory)
     }
 
     fn of(shell: Command, command: &'a str, directory: &Path) -> Result<Self, String> {
@@ -64,15 +67,20 @@ impl<'a> Job<'a> {
         self.child.id()
     }
 
+    /// Kills it at the time limit, with its process group.
     pub(super) async fn wait(mut self, limit: Duration) -> Result<Output, String> {
-        let Ok(status) = tokio::time::timeout(limit, self.child.wait()).await else {
-            if let Some(group) = group(&self.child) {
-                let _ = killpg(group, Signal::SIGKILL);
-            }
-            return Err(format!("`{}` timed out on the host after {limit:?}", self.command));
-        };
+        if let Ok(output) = tokio::time::timeout(limit, self.output()).await {
+            return output;
+        }
 
-        let status = status.map_err(|e| format!("`{}`: {e}", self.command))?;
+        if let Some(group) = group(&self.child) {
+            let _ = killpg(group, Signal::SIGKILL);
+        }
+        Err(format!("`{}` timed out on the host after {limit:?}", self.command))
+    }
+
+    pub(super) async fn output(&mut self) -> Result<Output, String> {
+        let status = self.child.wait().await.map_err(|e| format!("`{}`: {e}", self.command))?;
         Ok(Output { status, stdout: read(&self.stdout), stderr: read(&self.stderr) })
     }
 }

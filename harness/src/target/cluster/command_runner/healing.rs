@@ -3,6 +3,8 @@
 //! A command that timed out or lost its connection may still arrive. Its heal therefore first waits for its effect, for one
 //! `deadline` at most.
 
+mod pending_start;
+
 use std::time::Instant;
 
 use async_trait::async_trait;
@@ -115,7 +117,7 @@ impl CommandRunner {
         let mut in_flight = self.turn(node).await;
         let Some(command) = self.journal.command(entry) else { return Ok(()) };
 
-        self.send("start", &command, &mut in_flight.start).await?;
+        self.send_rollback(entry, node, &command, &mut in_flight).await?;
         self.verify(node, &command, ProcessState::Running).await?;
         if let Some(ready) = &self.file.nodes[node].ready {
             self.until_ready(&self.places[node], ready).await?;
@@ -182,10 +184,12 @@ impl CommandRunner {
     }
 
     pub(super) fn close(&self, entry: &str) -> Result<(), String> {
+        self.forget_pending_start(entry);
         self.journal.is_mended(entry).map_err(|e| format!("cannot update the fault journal: {e}"))
     }
 
     pub(super) fn close_outages(&self, node: &str) -> Result<(), String> {
+        self.forget_pending_start(node);
         Outage::ALL.iter().try_for_each(|outage| self.close(&outage.entry(node)))
     }
 
@@ -242,8 +246,16 @@ impl CommandRunner {
         }
 
         self.record(node).is_starting = true;
-        self.send("start", command, &mut in_flight.start).await?;
+        if self.check_not_starting(node).is_err() && self.await_pending_start(node, node, command).await? {
+            self.record(node).was_restarted = true;
+            return Ok(());
+        }
+
+        self.send_start(node, command, in_flight).await?;
         let verified = self.verify(node, command, ProcessState::Running).await;
+        if verified.is_err() {
+            self.check_not_starting(node)?;
+        }
         let stayed_down = verified.is_err() && self.observe(node).await.is_surely_down();
 
         let is_unexplained = stayed_down && !self.has_custom_fault(node);

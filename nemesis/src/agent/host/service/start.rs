@@ -1,13 +1,14 @@
-//! Starts a node.
+//! Starts a node. A heal never kills its `start`, whose processes may be the node, and does not repeat it while they live.
 
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::{LAG, Lookup, Service};
 use crate::agent::host::process::await_exit;
 use crate::agent::host::shell::Job;
 use crate::agent::protocol::{Process, Response};
+use crate::platform::mark::Mark;
 
 const POLL: Duration = Duration::from_millis(100);
 
@@ -17,6 +18,7 @@ impl Service {
         &self,
         command: &str,
         is_upgrade: bool,
+        is_heal: bool,
     ) -> Result<Response, String> {
         self.complete_interrupted().await?;
 
@@ -32,20 +34,24 @@ impl Service {
                 Response::Unchanged
             }
             before => {
+                self.check_not_starting()?;
                 self.journal.update(|entries| entries.is_upgraded = is_upgrade)?;
-                let launched = self.launch(command, before).await;
-                self.journal.update(|entries| entries.starting = None)?;
-                launched?
+                self.launch(command, is_heal).await?;
+                self.await_process(command, before).await?
             }
         };
 
-        if response != Response::StayedDown {
-            self.journal.update(|entries| entries.restart = None)?;
-        }
+        self.journal.update(|entries| {
+            entries.starting = None;
+            entries.start_mark = None;
+            if response != Response::StayedDown {
+                entries.restart = None;
+            }
+        })?;
         Ok(response)
     }
 
-    /// Completes a stop or a start that the end of a lease has interrupted.
+    /// Completes a stop or a start that has outlasted its lease or its `deadline`.
     async fn complete_interrupted(&self) -> Result<(), String> {
         let entries = self.journal.entries();
 
@@ -61,15 +67,48 @@ impl Service {
 
         self.journal.update(|entries| {
             entries.stopping.clear();
-            entries.starting = None;
+            entries.starting.take_if(|shell| !shell.is_alive());
         })
     }
 
-    async fn launch(&self, command: &str, before: Lookup) -> Result<Response, String> {
-        let job = Job::spawn(command, &self.journal.directory)?;
-        self.journal.update(|entries| entries.starting = job.pid().and_then(Process::find))?;
-        job.wait(self.spec.deadline).await?.success(command)?;
+    /// Fails while a process of the latest start lives. It may be a node that has yet to write its pid file.
+    fn check_not_starting(&self) -> Result<(), String> {
+        let entries = self.journal.entries();
+        let shell = entries.starting.filter(|shell| shell.is_alive()).map(|shell| shell.pid);
+        match shell.or_else(|| entries.start_mark?.oldest_process()) {
+            Some(pid) => Err(format!(
+                "it may still be starting: `pid` names no live process, but process {pid} of its `start` runs on the \
+                 host; raise `deadline`, correct `pid`, or end that process"
+            )),
+            None => Ok(()),
+        }
+    }
 
+    async fn launch(&self, command: &str, is_heal: bool) -> Result<(), String> {
+        let deadline = self.spec.deadline;
+        let mark = Mark::unique();
+        self.journal.update(|entries| entries.start_mark = is_heal.then_some(mark))?;
+
+        let mut job = Job::spawn(command, &self.journal.directory, mark)?;
+        self.journal.update(|entries| entries.starting = job.pid().and_then(Process::find))?;
+
+        // After a first start that fails, nobody would stop what it leaves.
+        let output =
+            if is_heal { timeout(deadline, job.output()).await } else { Ok(job.wait(deadline).await) };
+        let Ok(output) = output else {
+            return Err(format!(
+                "`{command}` is still running on the host after {deadline:?}; raise `deadline`"
+            ));
+        };
+
+        let outcome = output.and_then(|output| output.success(command));
+        if outcome.is_err() {
+            self.journal.update(|entries| entries.starting = None)?;
+        }
+        outcome
+    }
+
+    async fn await_process(&self, command: &str, before: Lookup) -> Result<Response, String> {
         let began = Instant::now();
         let mut previous = Ok(before);
         while began.elapsed() < self.spec.deadline {
@@ -89,6 +128,11 @@ impl Service {
             sleep(POLL).await;
         }
 
+        let has_died = matches!(previous, Ok(Lookup::Stale(_))) && previous != Ok(before);
+        if !has_died {
+            self.check_not_starting()?;
+        }
+
         let has_crashed = previous.is_ok() && self.seen.lock().has_started;
         Ok(if has_crashed { Response::Done } else { Response::StayedDown })
     }
@@ -96,7 +140,7 @@ impl Service {
     /// Starts the node, if a fault holds it down.
     pub(in crate::agent::host) async fn restart(&self) -> Result<(), String> {
         let Some(command) = self.journal.entries().restart else { return Ok(()) };
-        self.start(&command, false).await?.into_started().map(drop)
+        self.start(&command, false, true).await?.into_started().map(drop)
     }
 
     /// Restarts the node with its own version, if it runs the other.
@@ -108,6 +152,6 @@ impl Service {
 
         self.complete_interrupted().await?;
         self.stop(false, Some(self.spec.start.clone())).await?;
-        self.start(&self.spec.start, false).await?.into_started().map(drop)
+        self.start(&self.spec.start, false, true).await?.into_started().map(drop)
     }
 }

@@ -1,0 +1,106 @@
+//! A heal's start of a node, until it is verified. It is never killed, and not repeated while one of its processes lives.
+//!
+//! Its mark is kept beside the journal, so that this also holds for `clean` and the next run.
+
+use std::fs::{self, File};
+use std::path::PathBuf;
+use std::time::Instant;
+
+use growler_nemesis::cluster::ProcessState;
+use growler_nemesis::internal::Mark;
+
+use crate::target::cluster::command_runner::{CommandRunner, InFlight};
+use crate::target::cluster::transport::FailureKind;
+
+impl CommandRunner {
+    /// `entry` tells a node's rollback from its restart.
+    fn mark_path(&self, entry: &str) -> Option<PathBuf> {
+        let journal = &self.journal.path;
+        journal
+            .file_name()
+            .map(|_| journal.with_extension(format!("{}.start", entry.replace([' ', '/'], "-"))))
+    }
+
+    fn read_mark(&self, entry: &str) -> Option<Mark> {
+        serde_json::from_slice(&fs::read(self.mark_path(entry)?).ok()?).ok()
+    }
+
+    pub(super) fn forget_pending_start(&self, entry: &str) {
+        if let Some(path) = self.mark_path(entry) {
+            let _ = fs::remove_file(path);
+        }
+    }
+
+    pub(super) async fn send_start(
+        &self,
+        entry: &str,
+        command: &str,
+        in_flight: &mut InFlight,
+    ) -> Result<(), String> {
+        let mark = Mark::unique();
+        self.forget_pending_start(entry);
+        if let Some(path) = self.mark_path(entry)
+            && let Err(e) = File::create_new(&path).and_then(|file| Ok(serde_json::to_writer(file, &mark)?))
+        {
+            tracing::warn!("cannot write {}: {e}", path.display());
+        }
+
+        // Set first, in case this future is dropped.
+        let earlier = in_flight.start.replace(Instant::now() + self.file.deadline);
+        let outcome = self.transport.restart(command, mark).await;
+        let is_lost = outcome.as_ref().is_err_and(|failure| failure.kind == FailureKind::Indeterminate);
+        in_flight.start = if is_lost { Some(Instant::now() + self.file.deadline) } else { earlier };
+
+        let Err(failure) = outcome else { return Ok(()) };
+        if self.transport.survivor(mark).is_none() {
+            self.forget_pending_start(entry);
+        }
+
+        let reason = format!("start: {}", failure.reason);
+        self.shortage.note(failure.shortage, &reason);
+        Err(reason)
+    }
+
+    /// Runs a rollback. It begins with a kill, which must not hit the node that an earlier attempt is bringing back.
+    pub(super) async fn send_rollback(
+        &self,
+        entry: &str,
+        node: &str,
+        command: &str,
+        in_flight: &mut InFlight,
+    ) -> Result<(), String> {
+        if self.read_mark(entry).is_some() && self.await_pending_start(entry, node, command).await? {
+            return Ok(());
+        }
+
+        let sent = self.send_start(entry, command, in_flight).await;
+        // The node may still be the other version, so only another rollback can verify this one.
+        if sent.is_err() && !self.observe(node).await.shows(ProcessState::Dead) {
+            self.forget_pending_start(entry);
+        }
+        sent
+    }
+
+    /// Fails while a process of the pending start lives.
+    pub(super) fn check_not_starting(&self, entry: &str) -> Result<(), String> {
+        match self.read_mark(entry).and_then(|mark| self.transport.survivor(mark)) {
+            Some(pid) => Err(format!(
+                "it may still be starting, since process {pid} of its `start` runs; raise `deadline`, or end that process"
+            )),
+            None => Ok(()),
+        }
+    }
+
+    /// Gives the pending start another `deadline`. Returns whether the node runs: if not, it may be started again.
+    pub(super) async fn await_pending_start(
+        &self,
+        entry: &str,
+        node: &str,
+        command: &str,
+    ) -> Result<bool, String> {
+        if self.verify(node, command, ProcessState::Running).await.is_ok() {
+            return Ok(true);
+        }
+        self.check_not_starting(entry).map(|()| false)
+    }
+}
