@@ -20,5 +20,6 @@ pub(crate) mod remote_node;
 #[cfg(target_os = "linux")]
 pub(crate) mod server;
 pub(crate) mod session;
+pub(crate) mod traffic;
 #[cfg(target_os = "linux")]
 pub(crate) mod watchdog;

@@ -16,8 +16,9 @@ pub(crate) mod disk {
 mod domain;
 pub(crate) mod kind;
 mod membership;
-mod network {
+pub(crate) mod network {
     pub(super) mod connection;
+    pub(crate) mod cut_links;
     mod degraded_links;
     pub(super) mod delay;
     mod link_targets;

@@ -8,12 +8,14 @@ pub use crate::agent::protocol::{
 };
 pub use crate::agent::remote_node::{EarlyEnd, RemoteNode};
 pub use crate::agent::session::AgentConfig;
+pub use crate::agent::traffic::{OwnTraffic, TrafficReport};
 #[cfg(target_os = "linux")]
 pub use crate::agent::{server::serve_agent, watchdog::watch_agent};
 pub use crate::cluster::file_patterns::FilePatterns;
 pub use crate::cluster::lease::{LeaseExpiry, NodeLeases};
 pub use crate::fault::disk::power_loss::discarded_anything;
 pub use crate::fault::kind::TrialSite;
+pub use crate::fault::network::cut_links::{LinkDoubts, NodePair};
 pub use crate::fault::properties::{Property, with_implied};
 pub use crate::fault::registry::detail_fields;
 pub use crate::platform::descendants;

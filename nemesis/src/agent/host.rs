@@ -14,6 +14,7 @@ pub(super) mod shell;
 mod sockets;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use self::clock::Clock;
 use self::firewall::Firewall;
@@ -21,6 +22,7 @@ use self::journal::Journal;
 use self::logs::LogFollower;
 use self::service::Service;
 use super::protocol::{Effect, Facility, NodeSpec, Request, Response, Status};
+use super::traffic::TrafficReport;
 
 pub(super) struct Host {
     pub(super) journal: Arc<Journal>,
@@ -28,6 +30,7 @@ pub(super) struct Host {
     pub(super) firewall: Firewall,
     pub(super) logs: LogFollower,
     clock: Clock,
+    is_tracing: AtomicBool,
     ssh_port: Option<u16>,
     boot_id: Option<String>,
 }
@@ -42,6 +45,7 @@ impl Host {
             firewall: Firewall::new(spec, Arc::clone(&service), Arc::clone(&journal)),
             clock: Clock::new(&spec.name, Arc::clone(&service), Arc::clone(&journal)),
             logs: LogFollower::default(),
+            is_tracing: AtomicBool::new(false),
             ssh_port: process::ssh_port(),
             boot_id: std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok(),
             journal,
@@ -62,8 +66,22 @@ impl Host {
             log: self.logs.status(),
             addresses: self.service.addresses(),
             ssh_port: self.ssh_port,
-            counters: self.firewall.counters(),
         }
+    }
+
+    /// None unless the driver has asked for reports.
+    pub(super) async fn take_traffic(&self) -> Option<TrafficReport> {
+        if !self.is_tracing.load(Ordering::Relaxed) {
+            return None;
+        }
+
+        let processes = self.service.processes().unwrap_or_default();
+        let sockets = self.service.main().map(|main| sockets::own(main, &processes)).unwrap_or_default();
+        Some(TrafficReport {
+            sockets,
+            cuts: self.firewall.cuts().await,
+            dropped: self.firewall.take_dropped(),
+        })
     }
 
     pub(super) async fn execute(&self, request: Request) -> Result<Response, String> {
@@ -84,6 +102,7 @@ impl Host {
             Request::Retire => self.journal.update(|entries| entries.restart = None)?,
             Request::Pause => self.service.pause().await?,
             Request::Filter(filter) => self.firewall.set(filter).await?,
+            Request::Trace(is_on) => self.is_tracing.store(is_on, Ordering::Relaxed),
             Request::Skew(setting) => self.clock.skew(setting).await?,
             Request::Heal(effect) => self.heal(effect).await?,
         }

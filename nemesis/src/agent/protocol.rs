@@ -1,6 +1,6 @@
 //! The messages between driver and agent: one JSON value per line.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::traffic::TrafficReport;
 use crate::cluster::{ClockSetting, NodeName};
 
 /// Both sides must have the same. Raise the protocol's number when a message changes.
@@ -128,9 +129,6 @@ pub struct Sockets {
     pub clients: BTreeSet<SocketAddr>,
 }
 
-/// Counters by peer and name.
-pub(super) type Counters = BTreeMap<NodeName, BTreeMap<String, u64>>;
-
 /// Whether `logs` follows the node's log.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
 pub struct LogStatus {
@@ -183,8 +181,6 @@ pub struct Status {
     pub addresses: BTreeSet<IpAddr>,
     /// The port of the SSH server that started the agent, if one did.
     pub ssh_port: Option<u16>,
-    /// What was dropped, by peer, with the counters' names of `Network::counters`.
-    pub counters: Counters,
 }
 
 impl Status {
@@ -239,6 +235,8 @@ pub(super) enum Request {
     Retire,
     Pause,
     Filter(Filter),
+    /// Begins or ends the reports of traffic.
+    Trace(bool),
     Skew(ClockSetting),
     ReadClock,
     ListSockets,
@@ -317,6 +315,7 @@ pub(super) enum AgentMessage {
         status: Status,
     },
     Log(String),
+    Traffic(TrafficReport),
     /// The lease is over, for this reason.
     Ended(String),
 }

@@ -12,9 +12,10 @@ use tokio::time::{sleep, timeout};
 use super::companion_log::ProcessEnd;
 use super::exit_log::{ExitLog, RemoteExit};
 use super::protocol::{
-    ConnectError, Counters, Effect, Facility, Filter, LogStatus, Request, Response, Sockets, Status,
+    ConnectError, Effect, Facility, Filter, LogStatus, Request, Response, Sockets, Status,
 };
 use super::session::{AgentConfig, Session};
+use super::traffic::TrafficReport;
 use crate::cluster::lease::LeaseExpiry;
 use crate::cluster::{ClockSetting, ProcessState};
 
@@ -47,7 +48,6 @@ struct State {
     /// The end of the session before it.
     expiry: Option<LeaseExpiry>,
     /// The totals of earlier sessions.
-    counters: Counters,
     log: LogStatus,
     /// What may be active.
     effects: BTreeMap<Effect, Origin>,
@@ -89,7 +89,6 @@ impl RemoteNode {
             session,
             failure: None,
             expiry: None,
-            counters: Counters::new(),
             log: LogStatus::default(),
             process: ProcessState::Running,
             stayed_down: false,
@@ -293,6 +292,17 @@ impl RemoteNode {
         self.inject(Effect::Filtered, Request::Filter(filter)).await.map(drop)
     }
 
+    /// Begins or ends the reports of its traffic. A lost agent only costs evidence.
+    pub fn trace(&self, is_on: bool) {
+        drop(self.shared.session().send(Request::Trace(is_on)));
+    }
+
+    /// The reports since the last call.
+    #[must_use]
+    pub fn take_traffic(&self) -> Vec<TrafficReport> {
+        std::mem::take(&mut self.shared.session().traffic.lock())
+    }
+
     /// Sets the node's clock, until [`Effect::Skewed`] is healed.
     pub async fn skew(&self, setting: ClockSetting) -> Result<(), String> {
         self.inject(Effect::Skewed, Request::Skew(setting)).await.map(drop)
@@ -421,11 +431,6 @@ impl State {
         let mut status = self.session.status();
         status.log.interruptions += self.log.interruptions;
         status.log.failures += self.log.failures;
-        for (peer, counters) in &self.counters {
-            for (name, count) in counters {
-                *status.counters.entry(peer.clone()).or_default().entry(name.clone()).or_default() += count;
-            }
-        }
         status
     }
 
@@ -437,9 +442,7 @@ impl State {
 
         let effects = self.effects.keys().chain(&opened.effects);
         self.effects = effects.map(|effect| (*effect, Origin::EarlierSession)).collect();
-        let totals = self.status();
-        self.counters = totals.counters;
-        self.log = totals.log;
+        self.log = self.status().log;
         self.log.interruptions += 1;
         self.awaits_start = false;
         self.failure = None;

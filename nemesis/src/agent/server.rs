@@ -46,7 +46,7 @@ impl Queue {
 
     fn of(request: &Request) -> Self {
         match request {
-            Request::Filter(_) | Request::Heal(Effect::Filtered) => Self::Firewall,
+            Request::Filter(_) | Request::Trace(_) | Request::Heal(Effect::Filtered) => Self::Firewall,
             Request::Skew(_) | Request::Heal(Effect::Skewed) => Self::Clock,
             Request::ReadClock | Request::ListSockets | Request::Check(_) | Request::Look => Self::Queries,
             Request::Stop { .. }
@@ -234,6 +234,9 @@ impl Server {
             // The kernel will end the cut, and the driver must learn of that.
             if let Err(why) = self.host.firewall.poll().await {
                 self.lease.revoke(format!("it cannot renew a cut: {why}"));
+            }
+            if let Some(report) = self.host.take_traffic().await {
+                self.send(AgentMessage::Traffic(report));
             }
         }
     }

@@ -20,6 +20,7 @@ use super::exit_log::ExitLog;
 use super::protocol::{
     AgentMessage, ConnectError, DriverMessage, NodeSpec, Opened, Request, Response, Status, VERSION, encode,
 };
+use super::traffic::TrafficReport;
 use crate::platform::Tripwire;
 
 /// A message may list all connections of a busy node.
@@ -58,6 +59,8 @@ struct Calls {
 pub(super) struct Session {
     pub(super) opened: Opened,
     status: Mutex<Status>,
+    /// The reports that nobody has taken yet.
+    pub(super) traffic: Mutex<Vec<TrafficReport>>,
     exits: Arc<Mutex<ExitLog>>,
     calls: Mutex<Calls>,
     outbox: mpsc::UnboundedSender<DriverMessage>,
@@ -89,6 +92,7 @@ impl Session {
             status: Mutex::new(opened.status.clone()),
             exits: Arc::clone(exits),
             opened,
+            traffic: Mutex::default(),
             calls: Mutex::default(),
             outbox,
             end: watch::Sender::new(None),
@@ -193,6 +197,7 @@ impl Session {
                         return format!("cannot write {}: {e}", config.log.display());
                     }
                 }
+                Some(AgentMessage::Traffic(report)) => self.traffic.lock().push(report),
                 Some(AgentMessage::Ended(reason)) => return reason,
                 Some(_) => return "it sent an invalid message".to_owned(),
                 None => return "the connection was closed".to_owned(),

@@ -18,7 +18,7 @@ use growler_nemesis::ProxyNetwork;
 use growler_nemesis::cluster::{ClusterError, NodeName};
 use growler_nemesis::internal::{
     AgentConfig, Cgroup, ConnectError, EarlyEnd, Effect, Facility, LeaseExpiry, LogStatus, NodeLeases,
-    NodeSpec, ProcessEnd, RemoteNode,
+    NodeSpec, OwnTraffic, ProcessEnd, RemoteNode,
 };
 use growler_results::test_file::command_line;
 use parking_lot::Mutex;
@@ -38,6 +38,7 @@ pub(super) struct Agents {
     /// They carry the clients' traffic, in a run with faults.
     proxies: Option<Arc<ProxyNetwork>>,
     links: tokio::sync::Mutex<network::Links>,
+    traffic: Mutex<OwnTraffic>,
     heals: Arc<HealTracker>,
     /// Why `pid` is wrong, for each founder for which it is.
     wrong_pids: OnceCell<BTreeMap<NodeName, String>>,
@@ -95,6 +96,7 @@ impl Attempt {
             nodes,
             proxies,
             links: tokio::sync::Mutex::default(),
+            traffic: Mutex::default(),
             heals: Arc::clone(heals),
             wrong_pids: OnceCell::new(),
         };

@@ -1,5 +1,7 @@
 //! Tries each kind of fault once on a running cluster, for `growler doctor`.
 
+mod link_notes;
+
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -152,6 +154,7 @@ impl OwnCluster {
             never = self.provoke(kind, &targets[0]) => match never {},
         };
         let wrong = report.heal_errors.iter().chain(&report.crashed).next().map(ToString::to_string);
+        let doubts = link_notes::sentences(&report.plan);
         let fault = report.plan.faults.into_iter().next();
         let (outcome, why, evidence) =
             fault.map_or((None, None, Value::Null), |fault| (fault.outcome, fault.reason, fault.evidence));
@@ -167,7 +170,7 @@ impl OwnCluster {
         if let Some(remedy) = self.file().lacks_peer_links(kind) {
             reason = format!("only on client links ({remedy}); {reason}");
         }
-        for note in self.take_proof_notes() {
+        for note in self.take_proof_notes().into_iter().chain(doubts) {
             reason = format!("{note}; {reason}");
         }
         Trial { fault: name, works, reason, was_tried: true, is_host_unfit }

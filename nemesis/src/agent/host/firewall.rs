@@ -1,5 +1,6 @@
 //! Drops the packets of peers, with a table of its own in the node's network namespace. No other table is touched.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::process::Stdio;
@@ -15,7 +16,9 @@ use super::journal::{Journal, TableSite, key};
 use super::namespace::Namespace;
 use super::ruleset;
 use super::service::Service;
-use crate::agent::protocol::{Counters, Filter, Loss, NodeSpec, PeerRule};
+use crate::agent::protocol::{Filter, Loss, NodeSpec, PeerRule};
+use crate::agent::traffic::{Dropped, Flow};
+use crate::cluster::NodeName;
 use crate::platform::die_with_parent;
 
 /// How much longer than the lease the kernel keeps a cut. It is the last resort, and must not end one early.
@@ -28,8 +31,8 @@ struct Installed {
     namespace: Namespace,
     filter: Filter,
     since: Instant,
-    /// The totals of earlier tables.
-    counted: Counters,
+    /// Its counters at the latest reading.
+    counted: BTreeMap<Flow, u64>,
 }
 
 #[derive(Default)]
@@ -44,7 +47,8 @@ pub(crate) struct Firewall {
     service: Arc<Service>,
     journal: Arc<Journal>,
     state: tokio::sync::Mutex<State>,
-    counters: Mutex<Counters>,
+    /// What has yet to be reported.
+    dropped: Mutex<Vec<Dropped>>,
 }
 
 impl Firewall {
@@ -55,12 +59,22 @@ impl Firewall {
             service,
             journal,
             state: tokio::sync::Mutex::default(),
-            counters: Mutex::default(),
+            dropped: Mutex::default(),
         }
     }
 
-    pub(super) fn counters(&self) -> Counters {
-        self.counters.lock().clone()
+    pub(super) fn take_dropped(&self) -> Vec<Dropped> {
+        std::mem::take(&mut self.dropped.lock())
+    }
+
+    /// The addresses whose packets are all dropped, by peer.
+    pub(super) async fn cuts(&self) -> BTreeMap<NodeName, BTreeSet<IpAddr>> {
+        let state = self.state.lock().await;
+        let rules = state.wanted.iter().flat_map(|filter| &filter.rules);
+        rules
+            .filter(|rule| rule.loss == Loss::Total)
+            .map(|rule| (rule.peer.clone(), rule.addresses.clone()))
+            .collect()
     }
 
     /// Has the kernel validate a table, without installing it.
@@ -85,7 +99,7 @@ impl Firewall {
         let mut state = self.state.lock().await;
         let Some(filter) = state.wanted.clone() else { return Ok(()) };
 
-        match &state.installed {
+        match &mut state.installed {
             Some(installed) if self.is_current(installed)? => self.count(installed).await,
             _ => self.install(&mut state, &filter).await?,
         }
@@ -103,7 +117,7 @@ impl Firewall {
         // A container that is down gets its table once it runs.
         let Some(namespace) = self.service.namespace()?.or(previous) else { return Ok(()) };
 
-        if let Some(installed) = &state.installed {
+        if let Some(installed) = &mut state.installed {
             self.count(installed).await;
             if installed.namespace.inode() != namespace.inode() {
                 self.remove(&installed.namespace).await?;
@@ -117,23 +131,27 @@ impl Firewall {
         nft(&namespace, &["-f", "-"], &ruleset::replacement(&self.table, filter, self.lease + MARGIN))
             .await?;
         state.installed =
-            Some(Installed { namespace, filter: filter.clone(), since, counted: self.counters() });
+            Some(Installed { namespace, filter: filter.clone(), since, counted: BTreeMap::new() });
         Ok(())
     }
 
     /// A failure only costs evidence.
-    async fn count(&self, installed: &Installed) {
+    async fn count(&self, installed: &mut Installed) {
         let listed = nft(&installed.namespace, &["--json", "list", "table", "inet", &self.table], "").await;
         let Some(listing) = listed.ok().and_then(|json| serde_json::from_slice(&json).ok()) else { return };
 
-        let mut totals = installed.counted.clone();
-        ruleset::add_counters(&mut totals, &installed.filter, &listing);
-        *self.counters.lock() = totals;
+        for Dropped { flow, amount } in ruleset::dropped(&installed.filter, &listing) {
+            let before = installed.counted.insert(flow.clone(), amount).unwrap_or(0);
+            if amount > before {
+                self.dropped.lock().push(Dropped { flow, amount: amount - before });
+            }
+        }
     }
 
     pub(super) async fn clear(&self) -> Result<(), String> {
         let mut state = self.state.lock().await;
         state.wanted = None;
+        self.dropped.lock().clear();
 
         let namespace = match (&state.installed, self.journal.entries().table) {
             (Some(installed), _) => Some(installed.namespace.clone()),

@@ -1,17 +1,18 @@
-//! Reads a node's TCP sockets from `/proc`, in its own network namespace.
+//! Reads a node's sockets from `/proc`, in its own network namespace.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::{fs, io};
 
 use crate::agent::protocol::{Process, Sockets};
+use crate::agent::traffic::{Connection, OwnSockets, Port};
 
 const ESTABLISHED: u8 = 1;
 /// With `TCP_DEFER_ACCEPT`, an idle connection stays in this state.
 const SYN_RECEIVED: u8 = 3;
 const LISTENING: u8 = 10;
 
-/// A line of `/proc/PID/net/tcp`.
+/// A line of `/proc/PID/net/tcp` or `udp`.
 struct Socket {
     local: SocketAddr,
     remote: SocketAddr,
@@ -49,8 +50,7 @@ pub(super) fn list(main: Process, processes: &[Process]) -> Result<Sockets, Stri
 
     let mut sockets = Sockets::default();
     for name in ["tcp", "tcp6"] {
-        let text = fs::read_to_string(format!("/proc/{}/net/{name}", main.pid)).unwrap_or_default();
-        let table: Vec<_> = text.lines().filter_map(Socket::parse).collect();
+        let table = read_table(main, name);
 
         for listener in
             table.iter().filter(|socket| socket.state == LISTENING && inodes.contains(&socket.inode))
@@ -65,6 +65,32 @@ pub(super) fn list(main: Process, processes: &[Process]) -> Result<Sockets, Stri
         return Err(format!("cannot read the sockets of process {}; run the agent as root", main.pid));
     }
     Ok(sockets)
+}
+
+/// All ports and connections of a node's processes, as far as they can be read.
+pub(super) fn own(main: Process, processes: &[Process]) -> OwnSockets {
+    let mut inodes = BTreeSet::new();
+    for &process in processes {
+        let _ = add_inodes(process, &mut inodes);
+    }
+
+    let mut own = OwnSockets::default();
+    for name in ["tcp", "tcp6", "udp", "udp6"] {
+        let is_tcp = name.starts_with("tcp");
+        for socket in read_table(main, name).iter().filter(|socket| inodes.contains(&socket.inode)) {
+            let port = socket.local.port();
+            own.ports.insert(if is_tcp { Port::Tcp(port) } else { Port::Udp(port) });
+            if is_tcp && socket.state == ESTABLISHED {
+                own.connections.insert(Connection { local: socket.local, remote: socket.remote });
+            }
+        }
+    }
+    own
+}
+
+fn read_table(main: Process, name: &str) -> Vec<Socket> {
+    let text = fs::read_to_string(format!("/proc/{}/net/{name}", main.pid)).unwrap_or_default();
+    text.lines().filter_map(Socket::parse).collect()
 }
 
 fn add_inodes(process: Process, inodes: &mut BTreeSet<u64>) -> io::Result<()> {

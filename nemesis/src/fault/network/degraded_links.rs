@@ -79,12 +79,23 @@ impl Fault for DegradedLinks {
         let increase = counters.into_iter().map(|name| (name, self.traffic.all.increase(name)));
         let mut evidence =
             Evidence { shows: increase.clone().any(|(_, n)| n > 0), value: increase.collect(), missing };
+        let Some(peers) = self.traffic.between_nodes.as_ref().filter(|_| evidence.shows) else {
+            return evidence;
+        };
+
         // A delay affects every byte, so nodes that use their links show it. The others affect a sample, and may miss a quiet link.
-        if let (Degradation::Late(_), Some(peers), true) =
-            (self.how, &self.traffic.between_nodes, evidence.shows)
-        {
-            evidence.shows = peers.increase("bytes_delayed") > 0;
-            evidence.missing = "no bytes were sent over a delayed link between nodes: they were silent, or reach each other by another route";
+        match self.how {
+            Degradation::Late(_) => {
+                evidence.shows = peers.increase("bytes_delayed") > 0;
+                evidence.missing = "no bytes were sent over a delayed link between nodes: they were silent, or reach each other by another route";
+            }
+            Degradation::Impaired(_) => {
+                evidence.shows = ["packets_forwarded", "packets_lost", "packets_delayed"]
+                    .iter()
+                    .any(|name| peers.increase(name) > 0);
+                evidence.missing = "no packet was sent over an impaired link between nodes: they were silent, or reach each other by another route";
+            }
+            Degradation::Flawed(_) => (),
         }
         evidence
     }

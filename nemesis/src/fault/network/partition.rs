@@ -1,4 +1,5 @@
-//! Cuts links. Evidence: dropped bytes or held connection attempts. If links between nodes are cut, it must come from those.
+//! Cuts links. Evidence: dropped bytes or held connection attempts. If links between nodes are cut, it must come from those,
+//! and none of them may be [bypassed](super::cut_links).
 
 use async_trait::async_trait;
 use rand::RngExt;
@@ -6,8 +7,9 @@ use rand::seq::IndexedRandom;
 use serde::Deserialize;
 use serde_json::json;
 
+use super::cut_links::LinkState;
 use super::link_targets::on_links;
-use super::traffic::{LinkCounters, Traffic};
+use super::traffic::Traffic;
 use crate::cluster::{CLIENTS, ClusterError, Grudge};
 use crate::draw::{Draw, Drawn, at_leader};
 use crate::fault::kind::{
@@ -83,25 +85,24 @@ impl Fault for Partition {
 
     async fn evidence(&mut self, stage: &Stage) -> Evidence {
         self.traffic.look(stage);
-        let counts = |counters: &LinkCounters| {
-            (counters.increase("bytes_dropped"), counters.increase("connects_held"))
-        };
-        let (dropped, held) = counts(&self.traffic.all);
+        let dropped = self.traffic.all.increase("bytes_dropped");
+        let held = self.traffic.all.increase("connects_held");
         let mut evidence = Evidence {
             shows: dropped + held > 0,
             value: json!({ "bytes_dropped": dropped, "connects_held": held }),
             missing: "no bytes were sent and no connection was attempted over a cut link",
         };
-        if let Some(peers) = self.traffic.between_nodes.as_ref().filter(|_| evidence.shows) {
-            let (dropped, held) = counts(peers);
-            // Nodes that were just restarted or cut off only try to connect. On a link that nothing has ever crossed, that proves nothing.
-            let used = ["bytes_dropped", "bytes_delayed", "connections_reset"]
-                .iter()
-                .any(|name| peers.before(name) > 0);
-            evidence.shows = dropped > 0 || (held > 0 && used);
-            evidence.value["bytes_dropped_between_nodes"] = json!(dropped);
+        let Some(peers) = &self.traffic.between_nodes else { return evidence };
+
+        let links = self.traffic.each.states();
+        if links.has(LinkState::Bypassed) {
+            evidence.missing = "nodes stayed connected through addresses that were not cut";
+        } else if evidence.shows {
             evidence.missing = "no bytes were sent over a cut link between nodes: they were silent, or reach each other by another route";
         }
+        evidence.shows = links.has(LinkState::Confirmed) && !links.has(LinkState::Bypassed);
+        evidence.value["bytes_dropped_between_nodes"] = json!(peers.increase("bytes_dropped"));
+        evidence.value["links"] = json!(links);
         evidence
     }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::cut_links::CutLinks;
 use crate::cluster::{CLIENTS, Grudge};
 use crate::stage::Stage;
 
@@ -18,7 +19,7 @@ impl LinkCounters {
         Self { before: stage.counters(&links), latest: BTreeMap::new(), links }
     }
 
-    pub(crate) fn before(&self, counter: &str) -> u64 {
+    fn before(&self, counter: &str) -> u64 {
         self.before.get(counter).copied().unwrap_or(0)
     }
 
@@ -33,6 +34,7 @@ pub(crate) struct Traffic {
     pub(crate) all: LinkCounters,
     /// The links between nodes, if the fault has any. Clients always use their links, but nodes can go around a proxy.
     pub(crate) between_nodes: Option<LinkCounters>,
+    pub(crate) each: CutLinks,
     in_force: bool,
 }
 
@@ -44,11 +46,17 @@ impl Traffic {
             to != CLIENTS && !senders.is_empty()
         });
         let between_nodes = (!peers.is_empty()).then(|| LinkCounters::from_now(stage, peers));
-        Self { all: LinkCounters::from_now(stage, links.clone()), between_nodes, in_force: true }
+        Self {
+            all: LinkCounters::from_now(stage, links.clone()),
+            between_nodes,
+            each: CutLinks::from_now(stage, links),
+            in_force: true,
+        }
     }
 
     pub(crate) fn look(&mut self, stage: &Stage) {
         if self.in_force {
+            self.each.look(stage);
             for counters in self.between_nodes.iter_mut().chain([&mut self.all]) {
                 counters.latest = stage.counters(&counters.links);
             }

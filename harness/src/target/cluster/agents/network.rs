@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use std::time::Instant;
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
@@ -28,6 +29,10 @@ pub(super) struct Links {
 }
 
 impl Links {
+    fn is_whole(&self) -> bool {
+        self.cuts.is_empty() && self.impairments.is_empty()
+    }
+
     fn losses(&self, node: &str) -> Losses {
         let impaired = self.impairments.iter().filter(|((_, to), _)| to == node);
         let mut losses: Losses =
@@ -79,6 +84,12 @@ impl Agents {
         let mut links = self.links.lock().await;
         let before = links.clone();
         change(&mut links);
+
+        if before.is_whole() {
+            self.traffic.lock().reset_sightings();
+        }
+        // All nodes: one that drops nothing still sends.
+        self.nodes.values().for_each(|node| node.remote.trace(!links.is_whole()));
 
         let changes =
             self.nodes.keys().map(|node| self.change_losses(node, before.losses(node), links.losses(node)));
@@ -178,11 +189,14 @@ impl Network for Agents {
 
     fn counters(&self) -> BTreeMap<String, BTreeMap<String, u64>> {
         let mut all = self.proxies.as_deref().map(Network::counters).unwrap_or_default();
-        for (to, node) in &self.nodes {
-            for (from, counters) in node.remote.status().counters {
-                all.insert(format!("{from}->{to}"), counters);
+        let mut traffic = self.traffic.lock();
+        for (name, node) in &self.nodes {
+            for report in node.remote.take_traffic() {
+                traffic.add(name, report, Instant::now());
             }
         }
+
+        all.extend(traffic.counters());
         all
     }
 }

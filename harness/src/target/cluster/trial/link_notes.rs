@@ -1,0 +1,64 @@
+//! Names the links whose cuts may have had no effect, for runs and for `doctor`.
+
+use std::collections::BTreeSet;
+
+use growler_checker::finding::Note;
+use growler_nemesis::Plan;
+use growler_nemesis::internal::{LinkDoubts, NodePair};
+
+use crate::target::cluster::OwnCluster;
+
+impl OwnCluster {
+    /// The notes for an executed plan. Only the nodes of a cluster file can take a route that growler does not know.
+    pub(crate) fn link_notes(plan: &Plan) -> Vec<Note> {
+        sentences(plan).into_iter().map(Note::remark).collect()
+    }
+}
+
+pub(super) fn sentences(plan: &Plan) -> Vec<String> {
+    let LinkDoubts { unseen, bypassed } = LinkDoubts::of(plan);
+    let mut sentences = Vec::new();
+
+    if !bypassed.is_empty() {
+        sentences.push(format!(
+            "a partition leaked {}: the nodes stayed connected through other addresses; list them all in `ip`",
+            name(&bypassed)
+        ));
+    }
+    if !unseen.is_empty() {
+        sentences.push(format!(
+            "no partition stopped any of the nodes' own traffic {}: they did not talk to each other, or did so by a \
+             route that growler does not cut",
+            name(&unseen)
+        ));
+    }
+    sentences
+}
+
+fn name(links: &BTreeSet<NodePair>) -> String {
+    let names: Vec<_> = links.iter().map(|[first, second]| format!("between {first} and {second}")).collect();
+    names.join(", ")
+}
+
+#[cfg(test)]
+mod tests {
+    use growler_nemesis::PlannedFault;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_link_is_named_if_it_leaked_or_no_partition_saw_it_in_use() {
+        let links = [
+            json!({ "a": { "b": "unseen", "c": "unseen", "d": "bypassed", "e": "idle" } }),
+            json!({ "a": { "b": "confirmed", "d": "confirmed" } }),
+            json!(null),
+        ];
+        let faults = links
+            .map(|links| PlannedFault { evidence: json!({ "links": links }), ..PlannedFault::default() });
+
+        let found = sentences(&Plan { seed: 0, faults: faults.into() });
+        assert!(found[0].contains("leaked between a and d:"), "{found:?}");
+        assert!(found[1].contains("traffic between a and c:"), "{found:?}");
+    }
+}
