@@ -4,7 +4,7 @@ use std::fs;
 use std::time::Duration;
 
 use growler_nemesis::internal::{Effect, RemoteNode};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::Host;
 use crate::support::{PATIENCE, code, eventually, run, stderr};
@@ -53,6 +53,11 @@ async fn heal_slowly(start: &str) {
 #[test]
 #[ignore = "long"]
 fn clean_neither_kills_nor_repeats_a_slow_start_without_an_agent() {
+    clean_slowly(&json!({ "kill n1": START }));
+    clean_slowly(&json!({ "upgrade n1": format!("(false); {START}") }));
+}
+
+fn clean_slowly(journal: &Value) {
     let host = Host::new();
     let file = host.path("cluster.toml");
     let text = format!(
@@ -60,7 +65,7 @@ fn clean_neither_kills_nor_repeats_a_slow_start_without_an_agent() {
          status = 'test -e pid || echo down'"
     );
     fs::write(&file, &text).unwrap();
-    fs::write(host.path("cluster.broken.json"), json!({ "kill n1": START }).to_string()).unwrap();
+    fs::write(host.path("cluster.broken.json"), journal.to_string()).unwrap();
     fs::write(host.path("slow"), "").unwrap();
     let clean = ["clean", "--cluster", file.to_str().unwrap()];
 

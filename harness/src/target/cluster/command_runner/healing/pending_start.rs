@@ -73,6 +73,17 @@ impl CommandRunner {
             return Ok(());
         }
 
+        // Apart if the file still has this `start`, so that a pending start implies a finished kill.
+        let start = self.start_command(&self.places[node]).unwrap_or_default();
+        if let Some(kill) =
+            command.strip_prefix('(').and_then(|rest| rest.strip_suffix(&format!("); {start}")))
+        {
+            return match self.execute("kill", kill).await {
+                Err(failure) if failure.kind != FailureKind::Negative => Err(failure.reason),
+                _ => self.send_start(entry, &start, in_flight).await,
+            };
+        }
+
         let sent = self.send_start(entry, command, in_flight).await;
         // The node may still be the other version, so only another rollback can verify this one.
         if sent.is_err() && !self.observe(node).await.shows(ProcessState::Dead) {
