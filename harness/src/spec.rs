@@ -45,8 +45,8 @@ pub(crate) use baseline::{API, BaselineOptions, case_plan, sweep_of};
 pub(crate) use bounds::Bounds;
 pub(crate) use client::{ClientCommand, UserClient};
 pub(crate) use cluster::{
-    Addresses, ClusterFile, Commands, Condition, HealCheck, HttpProbe, Lifecycle, Member, Node, Variables,
-    needs,
+    Addresses, ClusterFile, Commands, Condition, HealCheck, HttpProbe, LeaderOnly, Lifecycle, Member, Node,
+    Variables, needs,
 };
 pub(crate) use custom::{CUSTOM, PROPOSE};
 pub(crate) use growler_results::secrets::redacted;
@@ -143,6 +143,17 @@ pub(crate) struct Load {
 }
 
 impl TestSpec {
+    /// Whether it is unknown which node gets a request. Where a file merely repeats one endpoint, a user's client may
+    /// choose its node by the name that it is given.
+    pub(crate) fn hides_nodes(&self) -> bool {
+        let shared = self.target.cluster().and_then(|file| file.shared_endpoint.as_ref());
+        shared.is_some_and(|shared| shared.is_declared || self.client.is_none())
+    }
+
+    pub(crate) fn is_leader_only(&self) -> bool {
+        self.target.cluster().is_some_and(|file| file.leader_only.is_some())
+    }
+
     /// Whether it has to finish the cases of a baseline, which take fewer requests than the run that recorded them.
     pub(crate) fn has_recorded_cases(&self) -> bool {
         self.baseline.as_ref().is_some_and(|gate| !gate.record.recorded.is_empty())

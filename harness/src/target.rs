@@ -13,16 +13,20 @@ mod interventions;
 mod leader_probe;
 mod ports;
 mod probe_client;
+mod route;
 mod scratch;
 mod shortage;
 mod status;
 
 pub(crate) use bundled::{AdminClient, Bundled, BundledOptions, FatalError, SECRET};
-pub(crate) use cluster::{FailedHeals, OwnCluster, Trial, enter_namespaces};
+pub(crate) use cluster::{
+    FailedHeals, HealthProbes, OwnCluster, Trial, Unhealthy, enter_namespaces,
+};
 pub(crate) use connector::Connector;
 pub(crate) use disk_faults::DiskFaults;
 pub(crate) use endpoints::{Endpoints, refusing, with_advice_to_wait};
 pub(crate) use leader_probe::{Claims, LeaderProbe};
+pub(crate) use route::{Leader, Route, WHOLE_CLUSTER};
 pub(crate) use scratch::{Scratch, remove_abandoned_scratch, scratch_directories};
 pub(crate) use shortage::shortage_event;
 
@@ -36,6 +40,7 @@ use growler_checker::internal::CollectTree;
 use growler_nemesis::cluster::Cluster;
 use growler_results::internal::nodes::{Controller, Exit, ExitKind, NodeEvent, Setting, Time};
 use growler_results::test_file::SystemUnderTest;
+use growler_results::visible::without_secrets;
 use growler_workloads::dynamodb::Endpoint;
 
 use crate::clock::RunClock;
@@ -89,6 +94,24 @@ impl System {
             Self::Bundled(b) => b.endpoints(),
             Self::Cluster(c) => c.endpoints.clone(),
             Self::Endpoints(e) => e.endpoints.clone(),
+        }
+    }
+
+    pub(crate) fn route(&self, spec: &TestSpec) -> Route {
+        match self.own_cluster().and_then(|cluster| cluster.leader.clone()) {
+            Some(leader) => Route::Leader(leader),
+            None if spec.hides_nodes() => Route::Shared,
+            None => Route::EachNode,
+        }
+    }
+
+    /// The destinations whose outages a watch reports, without secrets.
+    pub(crate) fn watched_endpoints(&self, spec: &TestSpec) -> Vec<String> {
+        let urls = self.endpoints().into_iter().map(|endpoint| without_secrets(&endpoint.url));
+        match self.route(spec) {
+            Route::EachNode => urls.collect(),
+            Route::Shared => urls.take(1).collect(),
+            Route::Leader(_) => vec!["the leader".to_owned()],
         }
     }
 

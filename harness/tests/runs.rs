@@ -51,6 +51,7 @@ mod recorder;
 mod regions;
 mod repro;
 mod resharding;
+mod routes;
 mod schemas;
 mod services;
 mod shards;

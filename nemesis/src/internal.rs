@@ -18,9 +18,11 @@ pub use crate::fault::kind::TrialSite;
 pub use crate::fault::network::cut_links::{LinkDoubts, NodePair};
 pub use crate::fault::properties::{Property, with_implied};
 pub use crate::fault::registry::detail_fields;
+pub use crate::network::proxy::upstream::{Upstream, bind_proxies};
 pub use crate::platform::descendants;
 pub use crate::platform::mark::Mark;
 pub use crate::platform::proc_stat::ProcStat;
 #[cfg(target_os = "macos")]
 pub use crate::platform::stand_ins::{serve_agent, watch_agent};
+pub use crate::process::listeners::expect_listeners;
 pub use crate::run::log_trigger::check_log_trigger;

@@ -9,6 +9,7 @@
 
 #[cfg(target_os = "linux")]
 mod container;
+pub(crate) mod listeners;
 mod process_tree;
 mod slot;
 mod spawner;
@@ -101,6 +102,7 @@ pub struct LocalProcesses {
     on_up: NodeCallback,
     on_down: NodeCallback,
     switch: Option<Arc<SwitchNetwork>>,
+    listeners: BTreeMap<NodeName, Vec<SocketAddr>>,
     /// Last, so that it goes last: the children die with its thread.
     spawner: Spawner,
 }
@@ -138,7 +140,15 @@ impl LocalProcesses {
     ) -> Result<Self, ProcessError> {
         let spawner = Spawner::start().map_err(ProcessError::Thread)?;
         let slots = commands.into_iter().map(|c| (c.node.clone(), Arc::new(Slot::new(c)))).collect();
-        Ok(Self { slots, exits: Arc::default(), on_up, on_down, switch: None, spawner })
+        Ok(Self {
+            slots,
+            exits: Arc::default(),
+            on_up,
+            on_down,
+            switch: None,
+            listeners: BTreeMap::new(),
+            spawner,
+        })
     }
 
     /// The same, with proxies that listen while their nodes do.
@@ -204,7 +214,7 @@ impl LocalProcesses {
                 let how = status.ok().and_then(|s| *s).map_or_else(String::new, |s| format!(" ({s})"));
                 Err((format!("it exited before it started listening{how}; see {}", command.log.display()), false))
             }
-            listening = timeout(command.start_timeout, self.listens(command.ready)) => listening.map_err(|_| {
+            listening = timeout(command.start_timeout, self.await_listener(command)) => listening.map_err(|_| {
                 let (ready, limit, log) = (command.ready, command.start_timeout, command.log.display());
                 (format!("nothing listens on {ready} after {limit:?}; see {log}"), true)
             }),

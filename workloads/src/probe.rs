@@ -44,7 +44,7 @@ const NAME: &str = "canary";
 /// The canary's table.
 #[derive(Debug)]
 pub struct Canary {
-    table: Table,
+    pub(crate) table: Table,
 }
 
 impl Canary {

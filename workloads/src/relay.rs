@@ -100,7 +100,7 @@ impl Link {
         let (mut sender, task) = match idle {
             Some(idle) => idle,
             None => {
-                let stream = TcpStream::connect(address).await?;
+                let stream = crate::dial::dial(address).await?;
                 stream.set_nodelay(true)?;
                 let ((sender, connection), mut task) =
                     (handshake(TokioIo::new(stream)).await?, JoinSet::new());

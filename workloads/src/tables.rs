@@ -231,6 +231,17 @@ impl Table {
         }
     }
 
+    /// Sends the first request of [`Table::create`] to one node, once. Returns its failure, unless that concerns the table.
+    pub(crate) async fn begin_at(&self, client: &Client, node: usize) -> Option<Failure> {
+        match &self.place {
+            Place::Own(own) => own.ask_for(client, node).await,
+            Place::Existing(existing) => {
+                let failure = describe(client, node, &existing.name).await.err();
+                failure.filter(|failure| failure.error != "ResourceNotFoundException")
+            }
+        }
+    }
+
     /// Creates it as a global table with a replica in each of the client's regions.
     pub(crate) async fn create_global(&self, client: &Client, mode: Replicated) -> Result<(), PrepareError> {
         match &self.place {

@@ -151,11 +151,11 @@ impl DoctorCommand {
                 Some(command) => Some(try_client(file, command, &cluster.endpoints, &logs).await),
                 None => None,
             };
-            (client.map(ClientTrial::from), cluster.try_out().await)
+            (client.map(ClientTrial::from), cluster.try_out().await, cluster.await_health().await)
         };
-        let (client, trials) = tokio::select! {
+        let (client, trials, health) = tokio::select! {
             biased;
-            () = interrupt.wait() => (None, Vec::new()),
+            () = interrupt.wait() => (None, Vec::new(), Vec::new()),
             tried = trying => tried,
         };
         let log_health = cluster.take_log_health();
@@ -164,6 +164,7 @@ impl DoctorCommand {
         let troubles = cluster.shut_down().await;
         let failed = |trial: &Trial| trial.was_tried && !trial.works;
         let is_sound = troubles.is_empty()
+            && health.iter().all(|node| node.works != Some(false))
             && log_health.error.is_none()
             && client.as_ref().is_none_or(|client| client.works);
         let told = is_sound && !trials.iter().any(failed) && std::fs::remove_dir_all(&logs).is_ok();
@@ -171,20 +172,13 @@ impl DoctorCommand {
         if self.json {
             super::print_json(&json!({
                 "nodes": nodes, "leaders": leaders, "client": client, "faults": trials, "troubles": troubles,
-                "log_problems": log_problems,
+                "log_problems": log_problems, "health": health,
             }))
             .internal()?;
         } else {
             let state = if file.has_agents() { "running" } else { "started" };
             super::print(&format!("{:<18} {state}: {}{logs}", "nodes", nodes.join(", ")));
-            let told = match &leaders {
-                None => "unknown: the file has no `leads`, so no fault is aimed at a leader".to_owned(),
-                Some(leaders) if leaders.is_empty() => {
-                    "none: the `leads` probe succeeds on no node".to_owned()
-                }
-                Some(leaders) => leaders.join(", "),
-            };
-            super::print(&format!("{:<18} {told}", "leader"));
+            super::print(&format!("{:<18} {}", "leader", describe_leaders(leaders.as_deref())));
             if let Some(ClientTrial { works, reason }) = &client {
                 super::print(&format!(
                     "{:<18} {:<6} {reason}",
@@ -195,6 +189,9 @@ impl DoctorCommand {
             for Trial { fault, works, reason, .. } in &trials {
                 let mark = if *works { "works" } else { "NO" };
                 super::print(&format!("{fault:<18} {mark:<6} {reason}"));
+            }
+            for node in &health {
+                super::print(&format!("{:<18} {}: {}", "health", node.node, node.reason));
             }
             for problem in log_problems {
                 super::print(&format!("{:<18} {problem}", "logs"));
@@ -261,6 +258,14 @@ impl DoctorCommand {
             "actions": actions(offer.workload, self.table.is_some()),
             "policy": Policy::new(&[offer.workload], url, self.table.as_deref()),
         })
+    }
+}
+
+fn describe_leaders(leaders: Option<&[String]>) -> String {
+    match leaders {
+        None => "unknown: the file has no `leads`, so no fault is aimed at a leader".to_owned(),
+        Some([]) => "none: the `leads` probe succeeds on no node".to_owned(),
+        Some(leaders) => leaders.join(", "),
     }
 }
 

@@ -90,6 +90,8 @@ struct Load {
     extra: u64,
     /// The read-only clients, each of which stays with its node.
     readers: u64,
+    /// Whether each worker may start an external client for every node.
+    follows_leader: bool,
 }
 
 impl Load {
@@ -112,6 +114,7 @@ impl Load {
             burst: burst::Settings::of(spec).clients as u64,
             extra: burst::Settings::of(spec).others as u64,
             readers: burst::Settings::of(spec).readers as u64,
+            follows_leader: spec.is_leader_only(),
         }
     }
 
@@ -144,6 +147,7 @@ impl Load {
             parts.push(("the links".to_owned(), links * PER_LINK + between + held));
         }
         if self.external {
+            let clients = if self.follows_leader { clients * nodes } else { clients };
             parts.push((
                 "client processes".to_owned(),
                 (clients + self.readers + nodes * (1 + self.burst)) * PER_CLIENT_PROCESS,
@@ -194,6 +198,7 @@ mod tests {
         burst: 32,
         extra: 0,
         readers: 0,
+        follows_leader: false,
     };
 
     #[test]

@@ -7,6 +7,7 @@ pub(crate) mod carried_registers;
 mod dynamodb;
 mod external;
 pub(crate) mod fault_target;
+pub(crate) mod leadership;
 pub(crate) mod probing;
 
 use std::sync::Arc;
@@ -25,6 +26,9 @@ use growler_workloads::workload::{Executor, Generator, Service};
 pub(crate) use dynamodb::{DynamoDb, Tenancy, Windowed};
 pub(crate) use external::External;
 pub(crate) use external::handshake::try_client;
+
+/// The key of probes that concern no particular partition.
+const PROBE_KEY: &str = "probe";
 
 /// What a successful set-up found.
 pub(crate) struct Prepared {
@@ -83,6 +87,9 @@ pub(crate) trait Driver: Criteria {
 
     /// Asks `node` for one service, once, outside the history.
     async fn probe(&self, node: usize, key: &str, service: Service) -> Result<(), RequestError>;
+
+    /// After a failed set-up: tries to make probes possible, and returns what they may ask for.
+    async fn salvage_probes(&self) -> Option<&'static [Service]>;
 
     /// Undoes the set-up, also a partial one, and returns notes for the report.
     async fn tear_down(&self) -> Vec<Note>;

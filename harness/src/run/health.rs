@@ -93,7 +93,7 @@ pub(crate) trait Listener: Send + Sync {
     fn serves(&self, endpoint: &str, access: Access, serves: bool);
 }
 
-/// What each endpoint serves, across windows.
+/// What each endpoint serves, across windows. Indexes wrap around, so one endpoint can stand for a whole cluster.
 pub(crate) struct Health {
     pub(crate) listener: Arc<dyn Listener>,
     urls: Vec<String>,
@@ -288,7 +288,7 @@ impl Health {
 
     /// Whether more of these requests have failed lately than have succeeded.
     pub(crate) fn is_troubled(&self, node: usize, access: Access) -> bool {
-        self.state.lock().records[node][access as usize].is_troubled()
+        self.state.lock().records[node % self.urls.len()][access as usize].is_troubled()
     }
 
     /// Whether the latest reads have failed at each endpoint in use.
@@ -300,7 +300,7 @@ impl Health {
 
     /// Whether these requests are part of a reported outage.
     pub(crate) fn is_down(&self, node: usize, access: Access) -> bool {
-        self.state.lock().records[node][access as usize].outage.is_some()
+        self.state.lock().records[node % self.urls.len()][access as usize].outage.is_some()
     }
 
     /// Whether some endpoint has served nothing for this long.

@@ -10,6 +10,7 @@ pub(crate) mod arrivals;
 pub(crate) mod burst;
 mod cases;
 mod extra_clients;
+pub(crate) mod followers;
 pub(crate) mod members;
 pub(crate) mod noise;
 pub(crate) mod outages;
@@ -17,6 +18,7 @@ pub(crate) mod process_ids;
 pub(crate) mod readers;
 pub(crate) mod recording;
 pub(crate) mod rerouting;
+mod routing;
 pub(crate) mod scheduled_events;
 pub(crate) mod scheduler_lag;
 pub(crate) mod surge;
@@ -45,6 +47,7 @@ use super::load::rerouting::Rerouting;
 use super::load::scheduled_events::ScheduledEvents;
 use super::recording::exchanges::ExchangeRecorder;
 use crate::clock::{RunClock, nanoseconds};
+use crate::target::Route;
 
 /// What the workers should be doing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -96,6 +99,9 @@ pub struct Load {
     recorder: Recorder,
     clock: RunClock,
     nodes: Vec<Name>,
+    route: Route,
+    /// What the history records for each node's index.
+    destinations: Vec<Name>,
     concurrency: u64,
     arrivals: Option<Mutex<Arrivals>>,
     mode: watch::Receiver<Mode>,
@@ -133,6 +139,8 @@ impl Load {
             }),
             recorder,
             clock,
+            route: Route::EachNode,
+            destinations: nodes.iter().cloned().map(Name::from).collect(),
             nodes: nodes.into_iter().map(Name::from).collect(),
             concurrency: concurrency as u64,
             arrivals: arrivals.map(|(rate, seed)| Mutex::new(Arrivals::new(seed, rate, clock.elapsed()))),
@@ -295,7 +303,7 @@ impl Load {
 
     /// Delivers a duplicate of a request. No client sees its response, so it is indeterminate.
     async fn repeat(&self, op: &Invocation, client: u64, processes: &mut Processes, executor: &dyn Executor) {
-        let node = op.node.and_then(|node| self.nodes.get(node).cloned());
+        let node = op.node.and_then(|node| self.destinations.get(node).cloned());
         let copy = self.record(&mut self.source.lock(), invoked(op, processes.take(), client, node));
         let ended = self.execute(op, executor).await;
         let (value, error) = (copy.value.clone(), Some("duplicate-delivery".into()));
@@ -318,19 +326,12 @@ impl Load {
         home: usize,
         intended: Option<u64>,
     ) -> NextRequest {
-        let context = Context { time: self.clock.elapsed(), client, nodes: self.nodes.len() };
+        let context = self.context(client);
         let mut source = self.source.lock();
-        let Source { generator, rerouting, .. } = &mut *source;
-        match rerouting.next(&mut **generator, &context) {
+        match self.next_routed(&mut source, &context, home) {
             Next::Done => NextRequest::Done,
             Next::Wait(longest) => NextRequest::Wait(longest.max(Duration::from_millis(1))),
-            Next::Op(mut op) => {
-                let node = op.node.unwrap_or(home);
-                // A worker that left would borrow clients, and so cut its own session and theirs into pieces.
-                op.node = Some(match self.session_step {
-                    Some(_) => node,
-                    None => source.outages.route(client as usize, node, context.nodes),
-                });
+            Next::Op(op) => {
                 NextRequest::Op(Box::new(self.invoke(&mut source, op, &context, processes, intended)))
             }
         }
@@ -344,7 +345,7 @@ impl Load {
         node: usize,
         seed: u64,
     ) -> Option<Invoked> {
-        let context = Context { time: self.clock.elapsed(), client, nodes: self.nodes.len() };
+        let context = self.context(client);
         let mut source = self.source.lock();
         if source.is_ending || *self.mode.borrow() != Mode::Go {
             return None;
@@ -366,7 +367,7 @@ impl Load {
         processes: &mut Processes,
         intended: Option<u64>,
     ) -> Invoked {
-        let node = op.node.and_then(|node| self.nodes.get(node));
+        let node = op.node.and_then(|node| self.destinations.get(node));
         let begin = |op| {
             let event = invoked(op, processes.take(), context.client, node.cloned());
             self.record(source, Event { intended: intended.and_then(Number::new), ..event })

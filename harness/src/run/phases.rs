@@ -27,7 +27,7 @@ use super::load::burst::{self, Bursts};
 use super::load::process_ids::Processes;
 use super::load::surge::{self, Surges};
 use super::load::{Crowd, Load, Member, Mode, Purpose};
-use super::load::{noise, readers, recording, scheduler_lag};
+use super::load::{followers, noise, readers, recording, scheduler_lag};
 use super::recording::marks::Marks;
 use super::recovery::Probes;
 use super::{NOTABLE_WAIT, Run, faults};
@@ -259,6 +259,7 @@ impl Run {
 
     fn note_pacing(&mut self, mut pacing: Pacing, scene: &Scene<'_>) {
         (pacing.first_reader, pacing.session_step) = self.numbering(scene);
+        pacing.deliberate_clients = burst::deliberate_clients(&self.spec);
         self.test.pacing = Some(pacing);
     }
 
@@ -286,7 +287,10 @@ impl Run {
         if let Some(feed) = &feed {
             scene.before.iter().for_each(|event| feed.send(event.clone()));
         }
-        let load = load.watched_by(feed).numbering_sessions(self.numbering(scene).1);
+        let load = load
+            .along(scene.system.route(&self.spec))
+            .watched_by(feed)
+            .numbering_sessions(self.numbering(scene).1);
         if self.spec.client.is_some() { load } else { load.logging_to(self.exchanges.clone()) }
     }
 
@@ -303,10 +307,11 @@ impl Run {
         let spec = &self.spec;
         let nodes = load.nodes().len();
         let settings = burst::Settings::of(spec);
-        let bursts =
-            Bursts::start(load, settings, &scene.before, workers, |node| scene.driver.executor(node))?;
+        let bursts = Bursts::start(load, settings, &scene.before, workers, |node| {
+            if spec.is_leader_only() { scene.driver.reader(node) } else { scene.driver.executor(node) }
+        })?;
 
-        // Extra clients are numbered in this order: bursts, surges, noise, readers.
+        // Extra clients are numbered in this order: bursts, surges, noise, readers, followers.
         let first_surging = nodes * settings.clients;
         let all = settings.all(nodes);
         let member = |extra: usize, executor| -> Member {
@@ -316,7 +321,9 @@ impl Run {
 
         let first_reader = all - settings.readers;
         let reading = (first_reader..).zip(reading).map(|(extra, executor)| member(extra, executor));
-        readers::start(load, spec.seeds.stream("readers"), reading.collect(), workers);
+        let mut reading: Vec<_> = reading.collect();
+        followers::start(load, reading.split_off(readers::clients(spec)), workers);
+        readers::start(load, spec.seeds.stream("readers"), reading, workers);
 
         let mut surging = Vec::new();
         for extra in first_surging..first_reader {
@@ -440,9 +447,10 @@ fn lagging(workload: &Description) -> Option<&'static str> {
 
 /// Opens the readers' executors. Those with work are started now, or a slow client would miss the first fault.
 async fn open_readers(spec: &TestSpec, scene: &Scene<'_>) -> anyhow::Result<Vec<Box<dyn Executor>>> {
-    let all = (0..readers::clients(spec)).map(|node| scene.driver.reader(node));
+    let all =
+        (0..readers::clients(spec)).chain(0..followers::clients(spec)).map(|node| scene.driver.reader(node));
     let all = all.collect::<anyhow::Result<Vec<_>>>()?;
-    if scene.driver.functions().into_iter().any(readers::may_read) {
+    if spec.is_leader_only() || scene.driver.functions().into_iter().any(readers::may_read) {
         let absent = super::load::members::absent(&scene.probes.roster, &scene.probes.nodes);
         let present = all.iter().filter(|reader| !absent.contains(&reader.home()));
         join_all(present.map(Executor::prepare)).await;

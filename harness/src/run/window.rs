@@ -16,7 +16,6 @@ use growler_nemesis::internal::Property;
 use growler_results::internal::PhaseKind;
 use growler_results::internal::nodes::Time;
 use growler_results::run::RunFolder;
-use growler_results::visible::without_secrets;
 
 pub(crate) use checking::{Unchecked, check_window};
 
@@ -66,7 +65,7 @@ impl Session {
         // Left by a killed watch that had the same process id, as is usual in containers.
         let _ = fs::remove_dir_all(&logs);
         let system = System::start(spec, logs.clone()).await.environment()?;
-        let urls = system.endpoints().iter().map(|endpoint| without_secrets(&endpoint.url)).collect();
+        let urls = system.watched_endpoints(spec);
         let health = Health::new(listener, urls, outage_after, system.is_foreign());
         let tenancy = match Tenancy::new(spec, &system, &connector, carried_keys, health) {
             Ok(tenancy) => Arc::new(tenancy),
@@ -131,7 +130,7 @@ impl Session {
 
     /// Follows the health of the endpoints, in and between windows, until the future is dropped.
     pub(crate) async fn follow_health(&self) {
-        tokio::join!(self.tenancy.prober.keep_probing(), self.try_connections());
+        tokio::join!(self.tenancy.keep_probing(), self.try_connections());
     }
 
     /// Finds a dead endpoint while the load is slow or paused. A connection without a request costs nothing.

@@ -12,6 +12,7 @@ mod agent;
 mod condition;
 mod membership;
 mod own_fault;
+mod route;
 mod signal;
 mod support;
 mod template_context;
@@ -39,6 +40,8 @@ pub(crate) use condition::{Condition, HttpProbe};
 use membership::MembershipCommands;
 pub(crate) use own_fault::HealCheck;
 use own_fault::OwnFault;
+pub(crate) use route::LeaderOnly;
+use route::SharedEndpoint;
 pub(crate) use support::needs;
 pub(crate) use template_context::{Addresses, Member, Ports, Variables};
 pub(crate) use vars::Vars;
@@ -77,6 +80,8 @@ pub(crate) struct ClusterFile {
     pub(crate) corrupt_files: FilePatterns,
     /// The command of an external client, run in the file's directory.
     pub(crate) client: Option<String>,
+    pub(crate) shared_endpoint: Option<SharedEndpoint>,
+    pub(crate) leader_only: Option<LeaderOnly>,
     pub(crate) nodes: BTreeMap<String, Node>,
     pub(crate) faults: BTreeMap<String, OwnFault>,
     pub(crate) membership: MembershipCommands,
@@ -89,6 +94,7 @@ pub(crate) struct ClusterFile {
 #[derive(Debug, Clone)]
 pub(crate) struct Node {
     pub(crate) lifecycle: Lifecycle,
+    /// Its own, or else the cluster's: see [`ClusterFile::own_endpoint`].
     pub(crate) endpoint: String,
     /// Growler chooses each port that has no number.
     pub(crate) ports: Ports,
@@ -111,6 +117,13 @@ pub(crate) struct Node {
     pub(crate) shutdown_signal: Signal,
     /// How long a process then has before SIGKILL; by default the file's `deadline`.
     pub(crate) shutdown_timeout: Option<Duration>,
+}
+
+impl Node {
+    /// `ready`, if it shows the present. A log never retracts a line.
+    pub(crate) fn live_ready(&self) -> Option<&Condition> {
+        self.ready.as_ref().filter(|ready| !matches!(ready, Condition::Log(_)))
+    }
 }
 
 /// How a node is started and stopped.
@@ -170,6 +183,8 @@ struct Written {
     disks: bool,
     corrupt_files: Option<Spanned<FilePatterns>>,
     client: Option<Spanned<String>>,
+    endpoint: Option<Spanned<String>>,
+    leader_only: Option<LeaderOnly>,
     membership: Option<Spanned<MembershipCommands>>,
     #[serde(default)]
     node: WrittenNode,
@@ -255,6 +270,7 @@ impl ClusterFile {
         }
         let vars = written.vars.clone().with(vars).with_context(|| text.name.clone())?;
         let example = |index, ports: &Ports| Variables::example(&names, index, ports, &vars);
+        let shared_endpoint = written.shared_endpoint(&text, &example(0, &written.node.ports()))?;
         let nodes = written.nodes(&text, example)?;
         let mechanisms = written.mechanisms(&text, &nodes)?;
         let first = example(0, &Ports::new());
@@ -281,7 +297,7 @@ impl ClusterFile {
             let at = format!("{}: client", text.at(&command));
             vars.fill_client(command.into_inner()).context(at)
         });
-        Ok(Self {
+        let mut file = Self {
             path: path.to_owned(),
             name: written.name.or(stem).unwrap_or_else(|| "cluster".to_owned()),
             failover: written.failover.unwrap_or(FAILOVER),
@@ -302,29 +318,20 @@ impl ClusterFile {
             client: client.transpose()?,
             vars,
             is_run_by_growler: true,
+            shared_endpoint,
+            leader_only: written.leader_only,
             nodes,
             faults: written.faults.into_iter().map(|(name, fault)| (name, fault.into_inner())).collect(),
             membership: written.membership.map(Spanned::into_inner).unwrap_or_default(),
             access: Endpoints::default(),
-        })
+        };
+        file.settle_endpoints().context(text.name)?;
+        Ok(file)
     }
 
     /// The working directory of its commands.
     pub(crate) fn folder(&self) -> &Path {
         self.path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
-    }
-
-    /// The nodes' endpoints, with example addresses for ports that are not chosen yet.
-    pub(crate) fn urls(&self) -> Vec<String> {
-        let names: Vec<String> = self.nodes.keys().cloned().collect();
-        let of = |(index, node): (usize, &Node)| {
-            let mut place = Variables::example(&names, index, &node.ports, &self.vars);
-            for member in place.members.iter_mut().chain(&mut place.peers).chain([&mut place.own]) {
-                member.ip = self.nodes[&member.node].ip();
-            }
-            place.fill(&node.endpoint).ok()
-        };
-        self.nodes.values().enumerate().filter_map(of).collect()
     }
 
     /// Whether growler starts all nodes, and they end with it.
@@ -365,6 +372,7 @@ impl Written {
         text: &Text<'_>,
         example: impl Fn(usize, &Ports) -> Variables,
     ) -> anyhow::Result<BTreeMap<String, Node>> {
+        let defaults = self.node_defaults()?;
         let mut nodes = BTreeMap::new();
         for (index, (name, own)) in self.nodes.iter().enumerate() {
             let (at, name) = (text.at(name), name.get_ref());
@@ -374,7 +382,7 @@ impl Written {
             if !is_plain || is_misread || name == growler_nemesis::cluster::CLIENTS {
                 bail!("{at}: a node cannot be called `{name}`: use letters, digits and inner hyphens");
             }
-            let node = own.clone().over(self.node.clone());
+            let node = own.clone().over(defaults.clone());
             if node.has_fixed_ports() && self.network == NetworkKind::Proxies {
                 bail!("{at}: fixed ports need `{}`", Mechanism::Namespaces.setting());
             }

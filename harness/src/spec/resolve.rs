@@ -198,8 +198,17 @@ fn find_target(options: &TestOptions, file: Option<ClusterFile>, has_client: boo
     let check = if has_client { Endpoints::check_for_client } else { Endpoints::check };
     if let Some(mut file) = file {
         let (table, cacert, aws) = (options.table.clone(), options.cacert.clone(), options.aws.clone());
-        file.access = Endpoints { urls: file.urls(), table, cacert, aws, ..Endpoints::default() };
+        file.access = Endpoints { urls: file.client_urls(), table, cacert, aws, ..Endpoints::default() };
         check(&file.access, options.allow_remote)?;
+        if file.shared_endpoint.is_some() {
+            // Probes connect to the nodes' own endpoints, in any protocol.
+            Endpoints { urls: file.urls(), ..Endpoints::default() }.check_for_client(options.allow_remote)?;
+        }
+        if options.bounds.min_availability.is_some() && file.declares_route() {
+            bail!(
+                "--min-availability needs nodes that each serve clients; use --slo with `availability` instead"
+            );
+        }
         if let Some(bug) = options.bug.first() {
             bail!("--bug {bug}: only the bundled store has planted bugs; the file may start it with one");
         }
@@ -344,7 +353,7 @@ fn possible(
 fn is_plain_http(target: &Target) -> bool {
     let urls = match target {
         Target::Bundled(_) => Vec::new(),
-        Target::Cluster(file) => file.urls(),
+        Target::Cluster(file) => file.client_urls(),
         Target::Endpoints(endpoints) => endpoints.urls.clone(),
     };
     urls.iter().all(|url| url.starts_with("http://"))

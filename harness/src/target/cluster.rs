@@ -12,6 +12,7 @@ mod command_runner;
 mod custom_faults;
 mod events;
 mod heal;
+mod health;
 mod journal;
 mod layout;
 mod membership;
@@ -47,14 +48,17 @@ use growler_workloads::dynamodb::Endpoint;
 use super::DiskFaults;
 use super::leader_probe::LeaderProbe;
 use super::ports::Ports;
+use super::route::Leader;
 use super::scratch::{Scratch, remove_abandoned_links};
 use crate::mechanism::Mechanism;
 use crate::spec::{ClusterFile, Condition, Lifecycle, Variables};
 use agents::{Agents, Attempt};
 use command_runner::CommandRunner;
 use heal::{Heal, HealReport};
+pub(crate) use health::HealthProbes;
 use journal::Journal;
-use layout::{choose_ports, commands, links, own_endpoints, places};
+use layout::{choose_ports, client_endpoints, commands, listeners, places, proxies};
+pub(crate) use node_state::Unhealthy;
 use paths::PlainPaths;
 pub(crate) use restoration::FailedHeals;
 use sandbox::Sandbox;
@@ -78,6 +82,8 @@ const EXITS_WITHIN: Duration = Duration::from_millis(50);
 pub(crate) struct OwnCluster {
     nodes: Arc<Nodes>,
     pub(crate) endpoints: Vec<Endpoint>,
+    /// With `leader-only`.
+    pub(super) leader: Option<Arc<Leader>>,
     pub(super) data: PathBuf,
     /// How many exits of growler's children are in the log of an earlier window.
     exits_taken: parking_lot::Mutex<usize>,
@@ -123,19 +129,20 @@ impl OwnCluster {
         let log_of = |node: &NodeName| (node.clone(), logs.join(node).join("node.log"));
         let logs: BTreeMap<_, _> = file.nodes.keys().map(log_of).collect_tree();
         let mut paths = PlainPaths::default();
-        let endpoints = own_endpoints(file, &places(file, &addresses, None, &logs, &data, &mut paths)?)?;
+        let direct = places(file, &addresses, None, &logs, &data, &mut paths)?;
+        let endpoints = client_endpoints(file, &direct)?;
         let names: Vec<_> = file.nodes.keys().cloned().collect();
         let sandbox = Sandbox::create(&file.mechanisms_for(faults), &names, &data, seed).await?;
         sandbox.disks.iter().for_each(|disks| file.corrupt_files.apply_to(disks));
         let network = match !faults.is_empty() && sandbox.switch.is_none() {
-            true => Some(Arc::new(ProxyNetwork::bind(links(&addresses, &endpoints).await?).await?)),
+            true => Some(Arc::new(proxies(file, &addresses, &endpoints).await?)),
             false => None,
         };
         let layouts = places(file, &addresses, network.as_deref(), &logs, &data, &mut paths)?;
         let mut places = layouts.clone();
         places.values_mut().for_each(|place| place.retain(|node| !file.nodes[node].is_spare));
-        let commands = commands(file, &places, &logs, &endpoints).await?;
-        let processes = sandbox.processes(commands, network.clone())?;
+        let commands = commands(file, &places, &logs).await?;
+        let processes = sandbox.processes(commands, listeners(file, &direct).await?, network.clone())?;
         let outlives = !file.is_ours() || !file.faults.is_empty();
         let journal = outlives.then(|| Journal::open(&file.path)).transpose()?;
         let shell = Arc::new(Shell::new(file, &data, sandbox.switch.clone()));
@@ -165,19 +172,21 @@ impl OwnCluster {
             .into_iter()
             .map(|(name, url)| Endpoint { connect_to: connect_to(&name), name, url })
             .collect();
-        let cluster = Self {
-            nodes,
-            endpoints,
-            data,
-            exits_taken: 0.into(),
-            _scratch: scratch,
-            _ports: ports,
-            _paths: paths,
-        };
-        if let Err(e) = cluster.nodes.begin().await {
+        let leader =
+            nodes.file.leader_only.map(|only| Arc::new(Leader::new(only, names, nodes.file.deadline)));
+        let cluster =
+            Self { nodes, endpoints, leader, data, exits_taken: 0.into(), _scratch: scratch, _ports: ports, _paths: paths };
+        if let Err(e) = cluster.begin().await {
             return Err(cluster.abandon(e).await);
         }
         Ok(cluster)
+    }
+
+    async fn begin(&self) -> anyhow::Result<()> {
+        self.nodes.begin().await?;
+        self.await_shared_endpoint().await?;
+        self.note_listeners().await;
+        Ok(())
     }
 
     /// Heals the faults in a killed run's journal, and stops the nodes that it started.

@@ -6,14 +6,18 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow};
 use futures_util::future::join_all;
+use growler_nemesis::ProxyNetwork;
 use growler_nemesis::cluster::{CLIENTS, Cluster, Network, NodeName};
-use growler_nemesis::{Link, ProxyNetwork};
+use growler_nemesis::internal::{Upstream, bind_proxies};
 use growler_workloads::dynamodb::Endpoint;
 use tokio::net::TcpStream;
 
 use crate::spec;
 
 const CONNECTS_WITHIN: Duration = Duration::from_secs(2);
+
+/// How long the choice among several addresses waits for each.
+const SILENT_AFTER: Duration = Duration::from_secs(1);
 
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
@@ -33,15 +37,14 @@ impl Endpoints {
         if !proxied {
             return Ok(Self { endpoints, network: None, hops });
         }
-        let mut links = Vec::new();
+        let mut upstreams = BTreeMap::new();
         for (endpoint, hop) in endpoints.iter().zip(&hops) {
-            links.push(Link {
-                from: CLIENTS.to_owned(),
-                to: endpoint.name.clone(),
-                target: find(hop).await.map_err(|e| with_advice_if_refused(e, given))?,
-            });
+            let open = find(hop).await.map_err(|e| with_advice_if_refused(e, given))?;
+            let others = addresses(hop).await?.into_iter().filter(|address| *address != open);
+            let addresses = [open].into_iter().chain(others).collect();
+            upstreams.insert(endpoint.name.clone(), Upstream { addresses, is_shared: false });
         }
-        let network = ProxyNetwork::bind(links).await?;
+        let network = bind_proxies(Vec::new(), &upstreams)?;
         for endpoint in &mut endpoints {
             network.node_up(&endpoint.name)?;
             endpoint.connect_to = network.address(CLIENTS, &endpoint.name);
@@ -83,43 +86,78 @@ async fn wait_for(urls: &[String], longest: Duration) -> anyhow::Result<()> {
     }
     let deadline = Instant::now() + longest;
     for url in urls {
-        while let Err(e) = find(url).await {
-            if Instant::now() >= deadline {
-                return Err(e.context(format!("no connection was accepted within {longest:?} (--wait)")));
-            }
-            tokio::time::sleep(LOOK_EVERY).await;
-        }
+        let accepted = await_connection(url, deadline).await;
+        accepted.with_context(|| format!("no connection was accepted within {longest:?} (--wait)"))?;
     }
     Ok(())
 }
 
-/// The first address of a URL, which need not accept connections yet.
-pub(super) async fn resolve(url: &str) -> anyhow::Result<SocketAddr> {
-    let mut addresses = addresses(url).await?;
-    addresses.next().with_context(|| format!("cannot reach {url}: its host name resolves to no address"))
+/// What an address does with a connection. A server's state is the first of these among its addresses.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Reception {
+    Accepts,
+    /// The server may be there, although another address refuses.
+    Silent,
+    Refuses,
+    Unreachable,
 }
 
-async fn addresses(url: &str) -> anyhow::Result<impl Iterator<Item = SocketAddr>> {
+/// The address of a URL that shows the state of its server now. Do not keep it: a server that is down may come up at another.
+pub(super) async fn resolve(url: &str) -> anyhow::Result<SocketAddr> {
+    Ok(choose(&addresses(url).await?).await)
+}
+
+async fn choose(addresses: &[SocketAddr]) -> SocketAddr {
+    if let [only] = addresses {
+        return *only;
+    }
+
+    let receptions = join_all(addresses.iter().copied().map(reception)).await;
+    addresses[(0..addresses.len()).min_by_key(|index| &receptions[*index]).unwrap_or(0)]
+}
+
+async fn reception(address: SocketAddr) -> Reception {
+    match tokio::time::timeout(SILENT_AFTER, TcpStream::connect(address)).await {
+        Ok(Ok(_)) => Reception::Accepts,
+        Ok(Err(e)) if e.kind() == std::io::ErrorKind::ConnectionRefused => Reception::Refuses,
+        Ok(Err(_)) => Reception::Unreachable,
+        Err(_) => Reception::Silent,
+    }
+}
+
+/// All addresses of a URL: at least one.
+pub(super) async fn addresses(url: &str) -> anyhow::Result<Vec<SocketAddr>> {
     let parsed = reqwest::Url::parse(url).with_context(|| format!("`{url}` is not a URL"))?;
     let host = parsed.host_str().with_context(|| format!("`{url}` has no host"))?;
     let port = parsed.port_or_known_default().with_context(|| format!("`{url}` has no port"))?;
     let host = host.trim_matches(['[', ']']).to_owned();
     let found = tokio::net::lookup_host((host.clone(), port)).await;
     let found = found.with_context(|| format!("cannot reach {url}: the name `{host}` cannot be resolved"))?;
-    Ok(found.collect::<Vec<_>>().into_iter())
+    let found: Vec<_> = found.collect();
+    anyhow::ensure!(!found.is_empty(), "cannot reach {url}: its host name resolves to no address");
+    Ok(found)
 }
 
 /// The first address of a URL that accepts a connection. `localhost` has two, and a server may listen on only one.
-async fn find(url: &str) -> anyhow::Result<SocketAddr> {
-    let mut why = anyhow!("its host name resolves to no address");
-    for address in addresses(url).await? {
-        match tokio::time::timeout(CONNECTS_WITHIN, TcpStream::connect(address)).await {
-            Ok(Ok(_)) => return Ok(address),
-            Ok(Err(e)) => why = anyhow::Error::new(e).context(address),
-            Err(_) => why = anyhow!("{address}: no connection within {CONNECTS_WITHIN:?}"),
-        }
-    }
+pub(super) async fn find(url: &str) -> anyhow::Result<SocketAddr> {
+    let address = resolve(url).await?;
+    let why = match tokio::time::timeout(CONNECTS_WITHIN, TcpStream::connect(address)).await {
+        Ok(Ok(_)) => return Ok(address),
+        Ok(Err(e)) => anyhow::Error::new(e).context(address),
+        Err(_) => anyhow!("{address}: no connection within {CONNECTS_WITHIN:?}"),
+    };
     Err(why.context(format!("cannot reach {url}")))
+}
+
+/// Waits until a URL accepts a connection.
+pub(super) async fn await_connection(url: &str, deadline: Instant) -> anyhow::Result<()> {
+    while let Err(e) = find(url).await {
+        if Instant::now() >= deadline {
+            return Err(e);
+        }
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+    Ok(())
 }
 
 /// Whether the connection was refused, as opposed to a timeout or a lack of file descriptors.
@@ -133,6 +171,24 @@ fn is_refusal(error: &anyhow::Error) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn a_server_is_found_at_whichever_address_it_comes_up() {
+        let sockets = [(); 2].map(|()| tokio::net::TcpSocket::new_v4().unwrap());
+        sockets.iter().for_each(|socket| socket.bind(([127, 0, 0, 1], 0).into()).unwrap());
+        let addresses = sockets.each_ref().map(|socket| socket.local_addr().unwrap());
+
+        let upstream = Upstream { addresses: addresses.to_vec(), is_shared: false };
+        let network = bind_proxies(Vec::new(), &[("n1".to_owned(), upstream)].into()).unwrap();
+        assert_eq!(choose(&addresses).await, addresses[0]);
+
+        let [_refusing, second] = sockets;
+        let server = second.listen(8).unwrap();
+        network.node_up("n1").unwrap();
+        let _client = TcpStream::connect(network.address(CLIENTS, "n1").unwrap()).await.unwrap();
+        assert!(tokio::time::timeout(Duration::from_secs(60), server.accept()).await.is_ok());
+        assert_eq!(choose(&addresses).await, addresses[1]);
+    }
 
     #[tokio::test]
     async fn only_a_refusal_shows_that_nobody_is_there() {

@@ -12,6 +12,7 @@
 mod connection;
 mod direction;
 mod port;
+pub(crate) mod upstream;
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
@@ -28,6 +29,7 @@ use tokio::task::JoinHandle;
 use self::connection::{Connection, Duplex, serve};
 use self::direction::Direction;
 use self::port::{Port, stop_listening};
+use self::upstream::Upstream;
 use super::grudge::directions;
 use crate::cluster::{ClusterError, Flaw, Grudge, Network, NodeName};
 
@@ -76,6 +78,7 @@ pub struct ProxyNetwork {
 #[derive(Debug)]
 struct Proxy {
     link: Link,
+    upstream: Upstream,
     port: Port,
     up: Arc<Direction>,
     down: Arc<Direction>,
@@ -95,6 +98,13 @@ impl ProxyNetwork {
     /// tokio runtime, on which the proxies then run.
     #[allow(clippy::unused_async, reason = "async tells that a runtime is needed")]
     pub async fn bind(links: Vec<Link>) -> Result<Self, ProxyError> {
+        Self::with_upstreams(links, &BTreeMap::new())
+    }
+
+    fn with_upstreams(
+        links: Vec<Link>,
+        of_clients: &BTreeMap<NodeName, Upstream>,
+    ) -> Result<Self, ProxyError> {
         let mut network = Self {
             links: BTreeMap::new(),
             directions: BTreeMap::new(),
@@ -110,7 +120,11 @@ impl ProxyNetwork {
             let up = network.direction(&link.from, &link.to);
             let down = network.direction(&link.to, &link.from);
             let way = (link.from.clone(), link.to.clone(), link.target);
-            network.links.insert(way, Arc::new(Proxy::new(link, port, up, down)));
+            let upstream = match of_clients.get(&link.to) {
+                Some(upstream) if link.from == crate::cluster::CLIENTS => upstream.clone(),
+                _ => Upstream { addresses: vec![link.target], is_shared: false },
+            };
+            network.links.insert(way, Arc::new(Proxy::new(link, upstream, port, up, down)));
         }
         Ok(network)
     }
@@ -132,7 +146,7 @@ impl ProxyNetwork {
     /// reset, as the kernel does for a killed process. Connections on a cut link are reset at the heal.
     pub fn node_down(&self, node: &str) {
         let _one = self.changing.lock();
-        for proxy in self.links.values() {
+        for proxy in self.links.values().filter(|proxy| !proxy.upstream.is_shared) {
             if proxy.link.to == node {
                 proxy.stop_listening();
             }
@@ -211,9 +225,9 @@ impl Network for ProxyNetwork {
 }
 
 impl Proxy {
-    fn new(link: Link, port: Port, up: Arc<Direction>, down: Arc<Direction>) -> Self {
+    fn new(link: Link, upstream: Upstream, port: Port, up: Arc<Direction>, down: Arc<Direction>) -> Self {
         let (listening, open) = (Mutex::default(), Mutex::default());
-        Self { link, port, up, down, listening, open, next: AtomicU64::new(0) }
+        Self { link, upstream, port, up, down, listening, open, next: AtomicU64::new(0) }
     }
 
     fn duplex(&self) -> Duplex<'_> {
@@ -259,7 +273,7 @@ impl Proxy {
         let connection = Arc::new(Connection::default());
         self.open.lock().insert(id, Arc::clone(&connection));
         tokio::spawn(async move {
-            serve(client, proxy.link.target, proxy.duplex(), &connection).await;
+            serve(client, &proxy.upstream.addresses, proxy.duplex(), &connection).await;
             proxy.open.lock().remove(&id);
         });
     }

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use growler_checker::internal::Histogram;
 
 use super::availability::{Availability, AvailabilitySum, availability};
+use super::expected_rejections::ExpectedRejections;
 use crate::files::contents::Contents;
+use crate::plan::PlanFile;
 use crate::series::{FunctionCounts, Series, SeriesSum, bucket_for, count_by_function, series};
 
 pub(crate) struct Activity {
@@ -17,12 +19,19 @@ pub(crate) struct Activity {
 
 impl Activity {
     pub(crate) fn of(contents: &Contents<'_>, disturbed: &[(u64, u64)], run_ns: u64) -> Self {
+        let expected = contents.test.as_ref().map(|test| ExpectedRejections::of(test, &PlanFile::default()));
+        let expected = expected.unwrap_or_default();
+
         let mut functions = BTreeMap::new();
         let Some(long) = contents.long() else {
             count_by_function(&mut functions, contents.operations);
             return Self {
                 series: series(contents.operations, bucket_for(run_ns), run_ns),
-                availability: availability(contents.operations, disturbed, run_ns),
+                availability: availability(
+                    &expected.without_deliberate(contents.operations),
+                    disturbed,
+                    run_ns,
+                ),
                 functions,
             };
         };
@@ -31,7 +40,7 @@ impl Activity {
         let mut availability = AvailabilitySum::new(contents.operations, disturbed, run_ns);
         long.scan_from(contents.origin_ns, &mut |chunk| {
             series.add(chunk.operations());
-            availability.add(chunk.operations());
+            availability.add(&expected.without_deliberate(chunk.operations()));
             count_by_function(&mut functions, chunk.operations());
         });
         Self { series: series.finish(), availability: availability.finish(), functions }

@@ -186,6 +186,9 @@ pub struct Pacing {
     /// The clients from this number on are the nodes' read-only clients, which are in no figure.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub first_reader: Option<u64>,
+    /// With `leader-only`, the clients that keep to one node whether or not it leads. They are in no figure.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub deliberate_clients: Vec<std::ops::Range<u64>>,
     /// What each new session adds to a client's number, if the client reports sessions.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub session_step: Option<u64>,

@@ -76,7 +76,8 @@ pub(crate) struct Clients {
     /// Extra clients are numbered after the workers.
     pub(crate) workers: Option<u64>,
     pub(crate) session_step: u64,
-    pub(crate) first_reader: Option<u64>,
+    /// The clients that are in no figure.
+    pub(crate) uncounted: Vec<Range<u64>>,
     pub(crate) noisy_prefix: Option<String>,
     /// When the load ended.
     pub(crate) end_ns: Option<u64>,
@@ -159,7 +160,7 @@ impl RequestCollector {
     fn add_one(&mut self, op: &Operation<'_>) {
         let in_first_session = |client: u64| client.checked_rem(self.clients.session_step).unwrap_or(client);
         let client = op.invocation.client.map(Number::get).map(in_first_session);
-        if client.zip(self.clients.first_reader).is_some_and(|(client, first)| client >= first) {
+        if client.is_some_and(|client| self.clients.uncounted.iter().any(|range| range.contains(&client))) {
             return;
         }
 

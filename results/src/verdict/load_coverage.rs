@@ -28,6 +28,8 @@ pub struct LoadCoverage {
     pub reads: Option<&'static [&'static str]>,
     /// As for [`super::FailureReason::table`].
     pub is_refusal: fn(&str, &str) -> bool,
+    /// They are no refusals.
+    pub expected: crate::analysis::expected_rejections::ExpectedRejections,
 }
 
 impl LoadCoverage {
@@ -55,7 +57,9 @@ impl LoadCoverage {
                 covered.invoked += invoked_during(events, &self.plan, kind, earlier_ns);
             }
             earlier_ns = earlier_ns.max(operations.last().map(Operation::start_ns));
-            outcomes.add(events, self.is_refusal);
+            events
+                .split(|event| self.expected.covers(event))
+                .for_each(|rest| outcomes.add(rest, self.is_refusal));
             contention.add(operations, &[]);
             final_reads.iter_mut().for_each(|reads| reads.add(operations));
         };

@@ -153,7 +153,7 @@ impl Own {
     }
 
     /// Sends one CreateTable, and returns the failure unless the table now exists.
-    async fn ask_for(&self, client: &Client, node: usize) -> Option<Failure> {
+    pub(super) async fn ask_for(&self, client: &Client, node: usize) -> Option<Failure> {
         let body = self.definition.clone().unwrap_or_else(|| self.creation());
         let request = Creation(&body);
         let before = self.existence(client);

@@ -128,6 +128,8 @@ impl Carried {
 pub(crate) struct Carrying {
     workload: Box<dyn Generator>,
     carried: Arc<Mutex<Carried>>,
+    /// Only clients below this number get operations on carried registers.
+    clients: u64,
     interval: Duration,
     due: Duration,
     /// The workload's operations since the last one of these.
@@ -138,11 +140,17 @@ pub(crate) struct Carrying {
 }
 
 impl Carrying {
-    pub(crate) fn new(workload: Box<dyn Generator>, carried: Arc<Mutex<Carried>>, window: Duration) -> Self {
+    pub(crate) fn new(
+        workload: Box<dyn Generator>,
+        carried: Arc<Mutex<Carried>>,
+        window: Duration,
+        clients: u64,
+    ) -> Self {
         let interval = PERIOD.min(window / 2) / carried.lock().slots.len().max(1) as u32;
         Self {
             workload,
             carried,
+            clients,
             interval,
             due: Duration::ZERO,
             since: 0,
@@ -157,7 +165,11 @@ impl Generator for Carrying {
         if let Some(reads) = &mut self.final_reads {
             return reads.next(context);
         }
-        if !self.is_ending && self.since >= SPACING && context.time >= self.due {
+        if !self.is_ending
+            && context.client < self.clients
+            && self.since >= SPACING
+            && context.time >= self.due
+        {
             (self.since, self.due) = (0, context.time + self.interval);
             if let Some(op) = self.carried.lock().next() {
                 return Next::Op(op);

@@ -1,5 +1,6 @@
 //! The driver of growler's own DynamoDB client: tables, the canary, spending caps, request faults and credentials.
 
+mod leader_search;
 mod prober;
 mod tear_down;
 mod tenancy;
@@ -31,6 +32,7 @@ use tokio::task::JoinSet;
 pub(crate) use tenancy::Tenancy;
 pub(crate) use windowed::Windowed;
 
+use self::leader_search::LeaderSearch;
 use super::{Criteria, Driver, Prepared, SetUpFailure};
 use crate::clean::{keep_marking, table_prefix};
 use crate::interrupt::Interrupt;
@@ -43,7 +45,7 @@ use crate::run::recording::exchanges::ExchangeRecorder;
 use crate::run::shape::{options, shape, widened_tolerance};
 use crate::run::{Run, faults};
 use crate::spec::TestSpec;
-use crate::target::{Connector, System};
+use crate::target::{Connector, Route, System};
 
 /// A wait for credentials that is long enough to be reported.
 const LONG_WAIT: Duration = Duration::from_secs(1);
@@ -56,6 +58,8 @@ pub(crate) struct DynamoDb {
     clients: ClientFactory,
     /// Sets up and tears down.
     client: Arc<Client>,
+    route: Route,
+    search: LeaderSearch,
     credentials: Arc<CredentialCache>,
     canary: Arc<Canary>,
     tracker: Tracker,
@@ -99,9 +103,15 @@ impl DynamoDb {
         let workload = DynamoDbWorkload::new(spec.workload.name, &shape(&spec, tables), &options)?;
         run.exchanges.observer = Observer::new(&workload, &clients);
         let progress = run.progress.clone();
+
+        let route = system.route(&spec);
+        let client = Arc::new(clients.client(0)?);
+        route.leader().inspect(|leader| leader.steer(&client));
         Ok(Self {
             workload: Arc::new(workload),
-            client: Arc::new(clients.client(0)?),
+            client,
+            route: route.clone(),
+            search: LeaderSearch::new(&clients)?,
             clients,
             credentials: Arc::clone(&connector.credentials),
             canary,
@@ -110,7 +120,8 @@ impl DynamoDb {
             journal: Probing::new(
                 &run.recorder,
                 &run.exchanges,
-                system.nodes().first(),
+                system.nodes(),
+                route,
                 spec.load.concurrency,
             ),
             exchanges: run.exchanges.clone(),
@@ -175,9 +186,12 @@ fn prepared(
 #[async_trait]
 impl Driver for DynamoDb {
     async fn set_up(&mut self) -> Result<Prepared, SetUpFailure> {
-        let Self { workload, client, canary, tracker, marks, journal, exchanges, .. } = self;
+        let Self { workload, client, canary, tracker, marks, journal, exchanges, route, search, .. } = self;
         let workload = Arc::get_mut(workload).expect("no executor is opened before the set-up");
         let set_up = exchange::capturing(async {
+            if let Some(leader) = route.leader() {
+                search.run(leader, canary).await?;
+            }
             workload.prepare(client).await?;
             canary.create_table(client).await?;
             marks.get_mut().spawn(keep_marking(Arc::clone(canary), Arc::clone(client)));
@@ -202,6 +216,11 @@ impl Driver for DynamoDb {
         Err(RequestError::new(&error, &message, is_refusal(&error, &message)))
     }
 
+    async fn salvage_probes(&self) -> Option<&'static [Service]> {
+        let created = self.tracker.track(self.search.create_table(&self.canary)).await;
+        matches!(created, Ok(None)).then(|| self.workload.services())
+    }
+
     async fn tear_down(&self) -> Vec<Note> {
         let mut notes = Vec::from_iter(self.delay().filter(|_| self.lapse().is_none()).map(Note::remark));
         self.clients.caps().begin_clean_up();
@@ -224,7 +243,9 @@ impl Driver for DynamoDb {
     }
 
     fn avoid(&self, absent: &[usize]) {
-        self.client.avoid(absent);
+        if self.route.leader().is_none() {
+            self.client.avoid(absent);
+        }
     }
 
     fn lapse(&self) -> Option<String> {

@@ -38,15 +38,15 @@ use tokio::time::Instant;
 
 use self::binding::CustomWorkload;
 use self::client::{Client, ClientError, Launcher, Trouble};
-use self::pool::{Pool, Shared, Worker};
+use self::pool::{Pool, Shared, Worker, nodes_in_use};
 use self::request_faults::RequestFaults;
 use super::fault_target::WithClients;
-use super::{Criteria, Driver, Prepared, SetUpFailure};
+use super::{Criteria, Driver, PROBE_KEY, Prepared, SetUpFailure, leadership};
 use crate::clock::RunClock;
 use crate::run::Run;
 use crate::run::shape::shape;
 use crate::spec::UserClient;
-use crate::target::System;
+use crate::target::{Route, System};
 
 /// Starting a client, `set-up` and `tear-down` may each take so many times `--recovery`.
 const PATIENCE: u32 = 3;
@@ -54,8 +54,6 @@ const PATIENCE: u32 = 3;
 const AT_ONCE: usize = 8;
 /// The set-up gives up on a request that breaks the client so often.
 const MOST_BREACHES: u32 = 3;
-/// What the keys of probes begin with.
-const PROBE: &str = "probe";
 /// Schemes whose clients verify the host name.
 const TLS: [&str; 3] = ["https", "rediss", "wss"];
 const SECOND_NS: u64 = 1_000_000_000;
@@ -64,6 +62,7 @@ const SECOND_NS: u64 = 1_000_000_000;
 pub(crate) struct External {
     pool: Arc<Pool>,
     endpoints: Vec<Endpoint>,
+    route: Route,
     request_faults: RequestFaults,
     concurrency: usize,
     /// Whether the promise is about sessions that end with their client process, even if that reports none.
@@ -116,6 +115,7 @@ impl External {
             pool: Arc::new(pool),
             members: Mutex::new((0..endpoints.len()).collect()),
             endpoints,
+            route: system.route(spec),
             request_faults,
             concurrency: spec.load.concurrency,
             orders_sessions: spec.promise == "sequential",
@@ -164,9 +164,20 @@ impl External {
         }
     }
 
+    /// A client that the set-up started, or else a new one.
+    fn take_client(&self, node: usize) -> Shared {
+        match self.started.lock().iter_mut().find(|(home, _, is_taken)| *home == node && !is_taken) {
+            Some((_, client, is_taken)) => {
+                *is_taken = true;
+                Arc::clone(client)
+            }
+            None => self.pool.add(node),
+        }
+    }
+
     /// Sends `tear-down`, if the client has it. Returns why it failed.
     async fn remove_data(&self) -> Option<String> {
-        let node = *self.members.lock().first()?;
+        let node = self.route.entry(*self.members.lock().first()?);
         let (mut client, launcher) = (self.pool.probers[node].lock().await, &self.pool.launcher);
         if !self.is_set_up || !client.offers("tear-down") {
             return None;
@@ -227,35 +238,49 @@ impl Driver for External {
         if pool.probers[nodes[0]].lock().await.offers("set-up") {
             self.insist(&nodes, pool.launcher.patience, || Call::bare("set-up")).await?;
         }
+        if let Some(leader) = self.route.leader() {
+            let found = leadership::find(&*self, leader, &nodes, leader.patience).await;
+            found.map_err(|why| {
+                SetUpFailure::Environment(format!("waited {:?}, and {why}", leader.patience))
+            })?;
+        }
+
+        let entry = self.route.entry(nodes[0]);
+        let from_entry: Vec<_> =
+            [entry].into_iter().chain(nodes.iter().copied().filter(|node| *node != entry)).collect();
         for write in pool.workload.initial_writes() {
-            self.insist(&nodes, deadline, || write.clone()).await?;
+            self.insist(&from_entry, deadline, || write.clone()).await?;
         }
         let services = pool.workload.services();
         for &node in &nodes {
             for &service in services {
-                self.insist(&[node], deadline, || self.probe_call(PROBE, service)).await?;
+                let through =
+                    if self.route.is_owed_by_each_node(service) { &[node][..] } else { &from_entry };
+                self.insist(through, deadline, || self.probe_call(PROBE_KEY, service)).await?;
             }
         }
-        let homes = (0..self.concurrency).map(|worker| nodes[worker % nodes.len()]);
+        try_join_all(nodes.iter().map(|node| start(&pool.probers[*node]))).await?;
+
+        let homes =
+            (0..self.concurrency).flat_map(|worker| nodes_in_use(&self.route, nodes[worker % nodes.len()]));
         let workers: Vec<_> = homes.map(|node| (node, pool.add(node), false)).collect();
         for some in workers.chunks(AT_ONCE) {
             try_join_all(some.iter().map(|(_, client, _)| start(client))).await?;
         }
         *self.started.get_mut() = workers;
-        let keys = vec![(PROBE.to_owned(), WHOLE.to_owned())];
+        let keys = vec![(PROBE_KEY.to_owned(), WHOLE.to_owned())];
         Ok(Prepared { keys, services, before: Vec::new(), notes: Vec::new(), features: BTreeMap::new() })
     }
 
     fn executor(&self, node: usize) -> anyhow::Result<Box<dyn Executor>> {
-        let client =
-            match self.started.lock().iter_mut().find(|(home, _, is_taken)| *home == node && !is_taken) {
-                Some((_, client, is_taken)) => {
-                    *is_taken = true;
-                    Arc::clone(client)
-                }
-                None => self.pool.add(node),
-            };
-        Ok(Box::new(Worker::new(&self.pool, node, client)))
+        let Some(leader) = self.route.leader() else {
+            return Ok(Box::new(Worker::new(&self.pool, node, self.take_client(node))));
+        };
+
+        let used = nodes_in_use(&self.route, node);
+        let clients = (0..self.endpoints.len())
+            .map(|other| if used.contains(&other) { self.take_client(other) } else { self.pool.add(other) });
+        Ok(Box::new(Worker::following(&self.pool, node, clients.collect(), leader)))
     }
 
     fn reader(&self, node: usize) -> anyhow::Result<Box<dyn Executor>> {
@@ -287,6 +312,10 @@ impl Driver for External {
             }
             Err(e) => Err(RequestError::new(Trouble::Bug.name(), &e.to_string(), false)),
         }
+    }
+
+    async fn salvage_probes(&self) -> Option<&'static [Service]> {
+        self.is_set_up.then(|| self.pool.workload.services())
     }
 
     async fn tear_down(&self) -> Vec<Note> {

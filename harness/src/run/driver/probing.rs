@@ -12,12 +12,14 @@ use parking_lot::Mutex;
 use crate::run::load::process_ids::Processes;
 use crate::run::load::{completions, invoked};
 use crate::run::recording::exchanges::ExchangeRecorder;
+use crate::target::Route;
 
 /// Records what one client sends before the load.
 pub(crate) struct Probing {
     recorder: Recorder,
     exchanges: ExchangeRecorder,
-    node: Option<Name>,
+    destinations: Vec<String>,
+    route: Route,
     /// Clients of the load: their numbers come before this one's.
     concurrency: u64,
     processes: Mutex<Processes>,
@@ -26,18 +28,20 @@ pub(crate) struct Probing {
 }
 
 impl Probing {
-    /// The journal of a client that asks `node`, before a load of so many others.
+    /// The journal of a client that asks the first node or the leader, before a load of so many others.
     pub(crate) fn new(
         recorder: &Recorder,
         exchanges: &ExchangeRecorder,
-        node: Option<&String>,
+        nodes: Vec<String>,
+        route: Route,
         concurrency: usize,
     ) -> Self {
         let concurrency = concurrency as u64;
         Self {
             recorder: recorder.clone(),
             exchanges: exchanges.clone(),
-            node: node.map(|node| Name::from(node.as_str())),
+            destinations: route.destinations(nodes),
+            route,
             concurrency,
             processes: Mutex::new(Processes::new(concurrency, concurrency)),
             open: Mutex::default(),
@@ -60,9 +64,10 @@ impl Probing {
 impl Journal for Probing {
     fn begin(&self, op: &Invocation) {
         self.exchanges.record_set_up(exchange::take());
+        let node = self.destinations.get(self.route.entry(0)).map(|node| Name::from(node.as_str()));
         for op in std::iter::once(op).chain(&op.with) {
             let process = self.processes.lock().take();
-            self.open.lock().push(self.record(invoked(op, process, self.concurrency, self.node.clone())));
+            self.open.lock().push(self.record(invoked(op, process, self.concurrency, node.clone())));
         }
     }
 

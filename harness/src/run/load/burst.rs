@@ -5,6 +5,7 @@
 //! follow in the next milliseconds: a lease may be renewed by an old message that the node reads only after the waiting requests.
 //! An unreachable node gets all after its return. The operations come from the generator and are recorded like all others.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -23,7 +24,7 @@ use tokio::task::JoinSet;
 
 use super::Load;
 use super::process_ids::Processes;
-use super::{noise, readers, surge};
+use super::{followers, noise, readers, surge};
 use crate::spec::TestSpec;
 
 /// The most clients of a burst.
@@ -47,7 +48,7 @@ pub(crate) struct Settings {
     pub(crate) clients: usize,
     /// The extra clients of surges and noise, which are numbered after those of bursts.
     pub(crate) others: usize,
-    /// The read-only clients, which are numbered last.
+    /// The read-only clients, and then those that try followers. They are numbered last.
     pub(crate) readers: usize,
     notice: Duration,
     seed: u64,
@@ -62,7 +63,7 @@ impl Settings {
         Self {
             clients: if spec.faults.kinds.is_empty() { 0 } else { clients },
             others: surge::clients(spec) + noise::clients(spec),
-            readers: readers::clients(spec),
+            readers: readers::clients(spec) + followers::clients(spec),
             notice: NOTICE.min(spec.load.timeout / 4),
             seed: spec.seeds.stream("bursts"),
         }
@@ -72,6 +73,19 @@ impl Settings {
     pub(crate) fn all(self, nodes: usize) -> usize {
         nodes * self.clients + self.others + self.readers
     }
+}
+
+/// With `leader-only`, the numbers of the clients that keep to one node: those of bursts, and the last ones.
+pub(crate) fn deliberate_clients(spec: &TestSpec) -> Vec<Range<u64>> {
+    if !spec.is_leader_only() {
+        return Vec::new();
+    }
+
+    let settings = Settings::of(spec);
+    let first = spec.load.concurrency as u64 + 1;
+    let bursts = first..first + (spec.target.nodes().len() * settings.clients) as u64;
+    let first_reader = bursts.end + settings.others as u64;
+    vec![bursts, first_reader..first_reader + settings.readers as u64]
 }
 
 /// The first `clients` of a node get ready, and each sends so many operations.

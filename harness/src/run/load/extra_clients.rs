@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use growler_workloads::dynamodb::exchange;
-use growler_workloads::workload::{BACK_OFF, Context, Executor, Invocation, Next};
+use growler_workloads::workload::{BACK_OFF, Executor, Invocation, Next};
 use parking_lot::Mutex;
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
@@ -152,7 +152,7 @@ impl Shared {
     /// Takes an operation from the generator, and records its invocation.
     fn begin(&self, client: u64, processes: &mut Processes, home: usize) -> Option<Invoked> {
         let load = &self.load;
-        let context = Context { time: load.clock.elapsed(), client, nodes: load.nodes.len() };
+        let context = load.context(client);
         let mut source = load.source.lock();
         let holds = source.generator.holds(client);
         if source.is_ending && !holds {
@@ -171,7 +171,7 @@ impl Shared {
                 })
             }
         }?;
-        let node = source.outages.route(client as usize, op.node.unwrap_or(home), context.nodes);
+        let node = load.node_for(&source, &op, client, home);
         Some(load.invoke(&mut source, Invocation { node: Some(node), ..op }, &context, processes, None))
     }
 }

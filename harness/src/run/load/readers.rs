@@ -16,7 +16,7 @@ use growler_nemesis::stage::Capability;
 use growler_results::internal::Operations;
 use growler_results::plan::PlanFile;
 use growler_workloads::dynamodb::exchange;
-use growler_workloads::workload::{BACK_OFF, Context, Invocation};
+use growler_workloads::workload::{BACK_OFF, Invocation};
 use parking_lot::MutexGuard;
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
@@ -26,6 +26,7 @@ use tokio::task::JoinSet;
 use super::process_ids::Processes;
 use super::{Invoked, Load, Member, Mode, Source};
 use crate::spec::{TestSpec, needs};
+use crate::target::WHOLE_CLUSTER;
 
 /// A reader's pause after each read.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -72,6 +73,12 @@ pub(crate) fn is_read(f: &str, argument: &Value) -> bool {
     }
 }
 
+/// As [`is_read`], including the reads that no reader sends.
+pub(crate) fn only_reads(op: &Invocation) -> bool {
+    let f = op.f.as_str();
+    is_read(f, &op.value) || f.ends_with("read") || matches!(f, "GetItem" | "Scan")
+}
+
 /// Adds the readers to `workers`. They end with the main phase.
 pub(crate) fn start(load: &Arc<Load>, seed: u64, members: Vec<Member>, workers: &mut JoinSet<()>) {
     let mut seeds = ChaCha8Rng::seed_from_u64(seed);
@@ -97,12 +104,12 @@ async fn keep_reading(load: Arc<Load>, (client, mut processes, executor): Member
     }
 }
 
-fn is_main(load: &Load, source: &Source) -> bool {
+pub(super) fn is_main(load: &Load, source: &Source) -> bool {
     !source.is_ending && *load.mode.borrow() == Mode::Go
 }
 
 /// The source of operations, if a reader may send one to this node now.
-fn source_for(load: &Load, node: usize) -> Option<MutexGuard<'_, Source>> {
+pub(super) fn source_for(load: &Load, node: usize) -> Option<MutexGuard<'_, Source>> {
     Some(load.source.lock()).filter(|source| is_main(load, source) && !source.outages.is_unreachable(node))
 }
 
@@ -121,7 +128,7 @@ fn begin(
     processes: &mut Processes,
     node: usize,
 ) -> Option<Invoked> {
-    let context = Context { time: load.clock.elapsed(), client, nodes: load.nodes.len() };
+    let context = load.context(client);
     Some(load.invoke(&mut *source_for(load, node)?, op, &context, processes, None))
 }
 
@@ -155,7 +162,8 @@ pub(crate) fn unread_nodes(plan: &Plan, written: &PlanFile, operations: Operatio
     operations.each_chunk(&mut |chunk| {
         end_ns = chunk.last().map_or(0, Operation::start_ns).max(end_ns);
         let Some(reads) = sent_reads(chunk) else { return };
-        has_reads = true;
+        // Behind one endpoint, nobody knows which nodes they reached.
+        has_reads |= !reads.contains_key(WHOLE_CLUSTER);
         for (number, fault) in written.faults.iter().enumerate() {
             let Some((from, to)) = fault.window(end_ns) else { continue };
             let is_read = |node: &&String| {

@@ -45,7 +45,7 @@ pub(crate) fn test_file(spec: &TestSpec, started: jiff::Timestamp) -> TestFile {
 fn logs_may_hold_secrets(spec: &TestSpec) -> bool {
     let Some(file) = spec.target.cluster() else { return false };
 
-    let endpoints = file.nodes.values().map(|node| node.endpoint.as_str());
+    let endpoints = file.nodes.iter().flat_map(|(name, node)| [&node.endpoint, file.client_endpoint(name)]);
     let commands = [spec.options.client.as_deref(), file.client.as_deref()].into_iter().flatten();
     spec.secrets(endpoints.chain(commands)).has_long()
 }

@@ -61,7 +61,7 @@ impl ClusterFile {
     pub(crate) fn without_spares(&self) -> Self {
         let mut file = self.clone();
         file.nodes.retain(|_, node| !node.is_spare);
-        file.access.urls = file.urls();
+        file.access.urls = file.client_urls();
         file
     }
 

@@ -40,9 +40,10 @@ impl ClusterFile {
         lacking.map(|why| format!("{}: {why}", self.path.display()))
     }
 
-    /// Whether an endpoint hides the process that an agent controls.
+    /// Whether a node's endpoint hides the process that an agent controls.
     pub(crate) fn has_gateways(&self) -> bool {
-        self.nodes.values().any(|node| node.agent().is_some_and(|keys| keys.listen_port.is_some()))
+        self.shared_endpoint.is_none()
+            && self.nodes.values().any(|node| node.agent().is_some_and(|keys| keys.listen_port.is_some()))
     }
 
     /// What links between nodes would need, if this kind of fault affects only client links.
@@ -94,6 +95,15 @@ impl ClusterFile {
         }
     }
 
+    /// Whether growler can see that this node is dead or paused.
+    fn shows_state(&self, node: &str) -> bool {
+        match &self.nodes[node].lifecycle {
+            Lifecycle::Process(_) | Lifecycle::Agent(_) => true,
+            Lifecycle::Commands(commands) if commands.status.is_some() => true,
+            Lifecycle::Commands(_) | Lifecycle::Attached => self.own_endpoint(node).is_some(),
+        }
+    }
+
     fn lacks_process_control(&self, pauses: bool) -> Option<String> {
         let is_able = |lifecycle: &Lifecycle| match lifecycle {
             Lifecycle::Process(_) | Lifecycle::Agent(_) => true,
@@ -103,6 +113,11 @@ impl ClusterFile {
         if let Some((name, _)) = self.nodes.iter().find(|(_, node)| !is_able(&node.lifecycle)) {
             let needed = if pauses { "`pause` and `resume`" } else { "`run`, or `start` and `kill`" };
             return Some(format!("the node {name} has no {needed}"));
+        }
+        if let Some(name) = self.nodes.keys().find(|name| !self.shows_state(name)) {
+            return Some(format!(
+                "the node {name} needs `status` or its own `endpoint`: the cluster's endpoint cannot show that it is down"
+            ));
         }
         (self.max_unavailable == 0).then(|| {
             format!(

@@ -114,3 +114,41 @@ fn fixed_ports_need_namespaces() {
     assert_eq!(cluster.nodes["b"].ports["raft"], Some(2380));
     assert!(wrong(&format!("network = 'bridge'\n{THREE}")).starts_with("three.toml:1: "));
 }
+
+#[test]
+fn only_an_endpoint_that_leads_to_one_node_is_its_own() {
+    const SHARED: &str = "endpoint = 'http://balancer'";
+    // The top of the file, `[node]`, whether the endpoint is shared, and whether a node has its own.
+    let cases = [
+        (SHARED, "", true, false),
+        ("", SHARED, true, false),
+        (SHARED, SHARED, true, false),
+        (SHARED, "endpoint = 'http://{{ node }}'", true, true),
+        (SHARED, "run = 'x'\nports = ['client']", true, true),
+        (SHARED, "run = 'x'", true, false),
+        ("", "endpoint = 'http://{{ node }}'", false, true),
+        ("", "run = 'x'\nports = ['client']", false, true),
+        ("network = 'namespaces'", "run = 'x'\nendpoint = 'http://{{ ip }}:80'", false, true),
+    ];
+
+    for (top, node, is_shared, has_own) in cases {
+        let file = parse(&format!("{top}\n[node]\n{node}\n[nodes.a]\n[nodes.b]")).unwrap();
+        assert_eq!(file.client_urls() == ["http://balancer"], is_shared, "{top}, {node}");
+        assert_eq!(file.own_endpoint("b").is_some(), has_own, "{top}, {node}");
+    }
+    assert!(parse(&format!("[nodes.a]\n{SHARED}")).unwrap().own_endpoint("a").is_some());
+}
+
+#[test]
+fn a_route_that_cannot_work_is_rejected() {
+    assert!(wrong("endpoint = 'http://{{ node }}'\n[nodes.a]").contains("belongs under [node]"));
+    assert!(
+        wrong("endpoint = 'http://b'\nleader-only = 'writes'\n[nodes.a]")
+            .contains("an endpoint for each node")
+    );
+    assert!(wrong(&format!("leader-only = 'reads'{THREE}")).contains("writes"));
+
+    let unobserved = "endpoint = 'http://b'\nmax-unavailable = 1\n[nodes.a]\nstart = 'x'\nkill = 'y'\n";
+    assert!(parse(unobserved).unwrap().lacks("kill").unwrap().contains("a needs `status`"));
+    assert_eq!(parse(&format!("{unobserved}status = 'z'")).unwrap().lacks("kill"), None);
+}

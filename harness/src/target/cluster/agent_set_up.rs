@@ -13,7 +13,11 @@ impl Nodes {
         }
 
         if !attempt.needs_set_up() {
-            let _ = self.agents.set(attempt.complete().await?);
+            let agents = attempt.complete().await?;
+            if self.file.shared_endpoint.is_some() {
+                agents.report_states(&self.runner);
+            }
+            let _ = self.agents.set(agents);
         }
         Ok(())
     }

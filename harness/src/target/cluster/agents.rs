@@ -315,7 +315,7 @@ impl Heal for Agents {
         if node.remote.is_connected() {
             return Err(why);
         }
-        let endpoint = if node.responds().await { ", and the endpoint responds" } else { "" };
+        let endpoint = if self.responds(node).await { ", and the endpoint responds" } else { "" };
         Err(format!(
             "the host should have healed it when the lease ended{endpoint}, but growler could not confirm that: {why}"
         ))

@@ -71,8 +71,8 @@ struct NodeRecord {
     is_away: bool,
     /// It was started again, and `ready` has not succeeded since.
     is_starting: bool,
-    /// Its agent says so.
-    is_down: bool,
+    /// What its agent said last.
+    is_down: Option<bool>,
     /// A heal started it, and saw it run.
     was_restarted: bool,
     /// `start` succeeded during the current heal, but the node stayed down.
@@ -299,15 +299,38 @@ impl CommandRunner {
         render("start", place, upgrade.filter(|_| place.upgraded().exists()).unwrap_or(start))
     }
 
-    async fn contact(&self, node: &str) -> Contact {
-        let endpoint = self.places[node].fill(&self.file.nodes[node].endpoint);
-        self.transport.contact(&endpoint.unwrap_or_default()).await
+    /// Tries the node's own endpoint. Behind the cluster's, only `ready` can show more than a proxy in front of a dead node.
+    pub(super) async fn contact(&self, node: &str) -> Contact {
+        match self.file.own_endpoint(node) {
+            Some(endpoint) => self.contact_at(node, endpoint).await,
+            None if self.observe_ready(node).await.is_available() => Contact::Responds,
+            None => Contact::Accepts,
+        }
     }
 
-    async fn observe(&self, node: &str) -> Observation {
+    async fn contact_at(&self, node: &str, endpoint: &str) -> Contact {
+        self.transport.contact(&self.places[node].fill(endpoint).unwrap_or_default()).await
+    }
+
+    async fn observe_ready(&self, node: &str) -> Observation {
+        let Some(ready) = self.file.nodes[node].live_ready() else { return Observation::Nothing };
+        let outcome = self.holds("ready", &self.places[node], ready).await;
+        Observation::Ready(outcome.map(drop).map_err(|failure| failure.reason))
+    }
+
+    async fn observe_without_status(&self, node: &str) -> Observation {
+        if let Some(endpoint) = self.file.own_endpoint(node) {
+            return Observation::Endpoint(self.contact_at(node, endpoint).await);
+        }
+
+        let Some(is_down) = self.record(node).is_down else { return self.observe_ready(node).await };
+        Observation::Agent { is_down }
+    }
+
+    pub(super) async fn observe(&self, node: &str) -> Observation {
         let status = self.commands(node).ok().and_then(|commands| commands.status.as_ref());
         let Some(status) = status.and_then(|status| self.places[node].fill(status).ok()) else {
-            return Observation::Endpoint(self.contact(node).await);
+            return self.observe_without_status(node).await;
         };
 
         match self.execute("status", &status).await {

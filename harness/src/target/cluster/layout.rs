@@ -7,14 +7,15 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use growler_checker::internal::CollectTree;
-use growler_nemesis::cluster::{CLIENTS, NodeName};
+use growler_nemesis::cluster::NodeName;
+use growler_nemesis::internal::{Upstream, bind_proxies};
 use growler_nemesis::network::switch::SwitchNetwork;
 use growler_nemesis::{Link, NodeCommand, ProxyNetwork};
 
 use super::paths::PlainPaths;
 use crate::mechanism::Mechanism;
 use crate::spec::{Addresses, ClusterFile, Lifecycle, Member, Node, Variables};
-use crate::target::endpoints::resolve;
+use crate::target::endpoints::addresses;
 use crate::target::ports::Ports;
 
 /// The first port that growler assigns inside a namespace, where all are free.
@@ -78,29 +79,48 @@ pub(super) fn places(
     Ok(places)
 }
 
-/// Where clients reach the nodes, past every proxy.
-pub(super) fn own_endpoints(
+/// Where each node's share of the clients connects, past every proxy.
+pub(super) fn client_endpoints(
     file: &ClusterFile,
     places: &BTreeMap<NodeName, Variables>,
 ) -> anyhow::Result<Vec<(NodeName, String)>> {
-    let url = |(name, node): (&NodeName, &Node)| Ok((name.clone(), places[name].fill(&node.endpoint)?));
-    file.nodes.iter().map(url).collect()
+    places.iter().map(|(name, place)| Ok((name.clone(), place.fill(file.client_endpoint(name))?))).collect()
 }
 
-/// A link from every node to every port of every other node, and from the clients to every endpoint.
-pub(super) async fn links(
-    addresses: &BTreeMap<NodeName, Addresses>,
+/// A proxy from every node to every port of every other node, and from the clients to every endpoint.
+pub(super) async fn proxies(
+    file: &ClusterFile,
+    ports: &BTreeMap<NodeName, Addresses>,
     endpoints: &[(NodeName, String)],
-) -> anyhow::Result<Vec<Link>> {
+) -> anyhow::Result<ProxyNetwork> {
+    let is_shared = file.shared_endpoint.is_some();
+    let mut upstreams = BTreeMap::new();
     let mut links = Vec::new();
     for (to, url) in endpoints {
-        links.push(Link { from: CLIENTS.to_owned(), to: to.clone(), target: resolve(url).await? });
-        for from in addresses.keys().filter(|from| *from != to) {
-            let all = addresses.get(to).into_iter().flatten();
+        upstreams.insert(to.clone(), Upstream { addresses: addresses(url).await?, is_shared });
+        for from in ports.keys().filter(|from| *from != to) {
+            let all = ports.get(to).into_iter().flatten();
             links.extend(all.map(|(_, target)| Link { from: from.clone(), to: to.clone(), target: *target }));
         }
     }
-    Ok(links)
+
+    Ok(bind_proxies(links, &upstreams)?)
+}
+
+/// Where each node that growler starts may listen. Nowhere, if it has no endpoint of its own.
+pub(super) async fn listeners(
+    file: &ClusterFile,
+    places: &BTreeMap<NodeName, Variables>,
+) -> anyhow::Result<BTreeMap<NodeName, Vec<SocketAddr>>> {
+    let mut listeners = BTreeMap::new();
+    for (name, _) in file.nodes.iter().filter(|(_, node)| matches!(node.lifecycle, Lifecycle::Process(_))) {
+        let own = match file.own_endpoint(name) {
+            Some(endpoint) => addresses(&places[name].fill(endpoint)?).await?,
+            None => Vec::new(),
+        };
+        listeners.insert(name.clone(), own);
+    }
+    Ok(listeners)
 }
 
 /// The commands of the nodes that growler starts.
@@ -108,10 +128,9 @@ pub(super) async fn commands(
     file: &ClusterFile,
     places: &BTreeMap<NodeName, Variables>,
     logs: &BTreeMap<NodeName, PathBuf>,
-    endpoints: &[(NodeName, String)],
 ) -> anyhow::Result<Vec<NodeCommand>> {
     let mut commands = Vec::new();
-    for ((name, node), (_, url)) in file.nodes.iter().zip(endpoints) {
+    for (name, node) in &file.nodes {
         let Lifecycle::Process(run) = &node.lifecycle else { continue };
         let (place, log) = (&places[name], logs[name].clone());
         if let Some(folder) = log.parent() {
@@ -133,7 +152,7 @@ pub(super) async fn commands(
             args: [OsString::from("-c"), run.into()].to_vec(),
             env,
             log,
-            ready: resolve(url).await?,
+            ready: addresses(&place.fill(&node.endpoint)?).await?[0],
             start_timeout: file.deadline,
         });
     }

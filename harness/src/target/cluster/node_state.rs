@@ -1,4 +1,4 @@
-//! What an external node's `status` command and endpoint show about it.
+//! What an external node's own probes show about it.
 
 use std::fmt;
 
@@ -24,6 +24,16 @@ impl fmt::Display for NodeState {
     }
 }
 
+/// Why a node is not known to be healthy.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Unhealthy {
+    Failed(String),
+    /// The node did not respond in time.
+    Silent(String),
+    /// The probe could not ask, which says nothing against the node.
+    Unknown(String),
+}
+
 #[derive(Debug)]
 pub(super) enum Observation {
     /// `status` succeeded.
@@ -32,6 +42,12 @@ pub(super) enum Observation {
     StatusFailed(Failure, Contact),
     /// The node has no `status`.
     Endpoint(Contact),
+    /// It has no endpoint of its own either, so this is from its agent.
+    Agent { is_down: bool },
+    /// It has only `ready`, whose failure does not show that it is down.
+    Ready(Result<(), String>),
+    /// It has nothing that shows its state.
+    Nothing,
 }
 
 impl Observation {
@@ -40,9 +56,15 @@ impl Observation {
             Self::Status(output) => parse_state(output),
             Self::StatusFailed(failure, contact) if confirms_death(failure, *contact) => ProcessState::Dead,
             Self::StatusFailed(failure, _) => return NodeState::Unknown(failure.reason.clone()),
-            Self::Endpoint(Contact::Responds | Contact::Accepts) => ProcessState::Running,
+            Self::Endpoint(Contact::Responds | Contact::Accepts)
+            | Self::Agent { is_down: false }
+            | Self::Ready(Ok(())) => ProcessState::Running,
             Self::Endpoint(Contact::Silent) => ProcessState::Stopped,
-            Self::Endpoint(Contact::Refuses | Contact::Unreachable) => ProcessState::Dead,
+            Self::Endpoint(Contact::Refuses | Contact::Unreachable) | Self::Agent { is_down: true } => {
+                ProcessState::Dead
+            }
+            Self::Ready(Err(why)) => return NodeState::Unknown(why.clone()),
+            Self::Nothing => return NodeState::Unknown("it has no probe of its own".to_owned()),
         })
     }
 
@@ -58,7 +80,8 @@ impl Observation {
     /// Whether nothing shows that it exists. `status` may know a stopped node, and a silent one may be paused.
     pub(super) fn is_absent(&self) -> bool {
         match self {
-            Self::Status(_) => false,
+            Self::Status(_) | Self::Ready(_) | Self::Nothing => false,
+            Self::Agent { is_down } => *is_down,
             // An unreachable host may not exist yet.
             Self::StatusFailed(_, contact) | Self::Endpoint(contact) => {
                 matches!(contact, Contact::Refuses | Contact::Unreachable)
@@ -69,7 +92,8 @@ impl Observation {
     /// Whether it is dead, and a broken path to its host cannot explain that.
     pub(super) fn is_surely_down(&self) -> bool {
         match self {
-            Self::Status(_) => self.shows(ProcessState::Dead),
+            Self::Status(_) | Self::Agent { .. } => self.shows(ProcessState::Dead),
+            Self::Ready(_) | Self::Nothing => false,
             Self::StatusFailed(failure, contact) => {
                 failure.kind == FailureKind::Negative && *contact == Contact::Refuses
             }

@@ -1,6 +1,7 @@
 //! What a cluster file can put around its nodes: network namespaces, clocks and disks.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -9,6 +10,7 @@ use growler_checker::internal::CollectTree;
 use growler_nemesis::clock::process::ProcessClocks;
 use growler_nemesis::cluster::NodeName;
 use growler_nemesis::disk::FuseDisks;
+use growler_nemesis::internal::expect_listeners;
 use growler_nemesis::network::switch::SwitchNetwork;
 use growler_nemesis::{LocalProcesses, NodeCommand, ProxyNetwork};
 
@@ -64,12 +66,16 @@ impl Sandbox {
     pub(super) fn processes(
         &self,
         commands: Vec<NodeCommand>,
+        listeners: BTreeMap<NodeName, Vec<SocketAddr>>,
         proxies: Option<Arc<ProxyNetwork>>,
     ) -> anyhow::Result<Arc<LocalProcesses>> {
-        let processes = Arc::new(match &self.switch {
+        let mut processes = match &self.switch {
             Some(switch) => LocalProcesses::in_namespaces(commands, switch)?,
             None => LocalProcesses::followed_by(commands, proxies)?,
-        });
+        };
+        expect_listeners(&mut processes, listeners);
+
+        let processes = Arc::new(processes);
         if let Some(clocks) = &self.clocks {
             clocks.follow(&processes);
         }

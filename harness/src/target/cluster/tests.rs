@@ -4,6 +4,7 @@
 
 mod custom_faults;
 mod hosts;
+mod shared_endpoint;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -55,7 +56,7 @@ fn nodes(file: &Arc<ClusterFile>, hosts: &Arc<Hosts>, journal: Journal) -> Arc<N
         layouts: places.clone(),
         places,
         changes: parking_lot::Mutex::default(),
-        processes: sandbox.processes(Vec::new(), None).unwrap(),
+        processes: sandbox.processes(Vec::new(), BTreeMap::new(), None).unwrap(),
         agents: OnceLock::new(),
         network: None,
         disk_faults: Arc::default(),

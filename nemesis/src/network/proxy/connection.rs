@@ -15,6 +15,7 @@ use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, Interest};
 use tokio::net::TcpStream;
 use tokio::net::tcp::{ReadHalf, WriteHalf};
@@ -29,6 +30,8 @@ use crate::cluster::Flaw;
 const BUFFER: usize = 16 * 1024;
 /// The interval between polls of a held connection attempt.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
+/// How long a silent address of a node delays the attempt at its next, as in RFC 8305.
+const ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 /// The chunk size under [`Flaw::Drip`].
 const DROP: usize = 64;
 /// The length of a stall, and the delay of a slow close.
@@ -80,12 +83,17 @@ impl Duplex<'_> {
 struct Broken;
 
 /// Forwards one accepted connection until it ends.
-pub(super) async fn serve(mut client: TcpStream, target: SocketAddr, duplex: Duplex<'_>, state: &Connection) {
+pub(super) async fn serve(
+    mut client: TcpStream,
+    targets: &[SocketAddr],
+    duplex: Duplex<'_>,
+    state: &Connection,
+) {
     let _ = client.set_nodelay(true);
     let node = select! {
         biased;
         () = state.reset.notified() => None,
-        connected = connect(&client, target, duplex) => connected,
+        connected = connect(&client, targets, duplex) => connected,
     };
     let Some(mut node) = node else {
         reset(&[&client], duplex);
@@ -118,14 +126,27 @@ fn reset(sockets: &[&TcpStream], duplex: Duplex<'_>) {
 }
 
 /// Connects to the node behind; `None` if the node refuses, or the client gave up while it was held.
-async fn connect(client: &TcpStream, target: SocketAddr, duplex: Duplex<'_>) -> Option<TcpStream> {
+async fn connect(client: &TcpStream, targets: &[SocketAddr], duplex: Duplex<'_>) -> Option<TcpStream> {
     hold(client, duplex).await?;
     // A handshake needs one way there and one back.
     tokio::time::sleep(duplex.up.delay() + duplex.down.delay()).await;
-    let node = TcpStream::connect(target).await.ok()?;
+    let node = connect_any(targets).await?;
     let _ = node.set_nodelay(true);
     hold(client, duplex).await?;
     Some(node)
+}
+
+async fn connect_any(addresses: &[SocketAddr]) -> Option<TcpStream> {
+    let mut untried = addresses.iter().copied();
+    let mut attempts = FuturesUnordered::new();
+    loop {
+        attempts.extend(untried.next().map(TcpStream::connect));
+        if let Ok(attempt) = tokio::time::timeout(ATTEMPT_DELAY, attempts.next()).await
+            && let Ok(stream) = attempt?
+        {
+            return Some(stream);
+        }
+    }
 }
 
 /// Waits until both directions pass.

@@ -27,8 +27,8 @@ const KEY: &str = "probe";
 pub(crate) struct Prober {
     health: Arc<Health>,
     pub(super) canary: Arc<Canary>,
-    /// It avoids no endpoint.
-    client: Client,
+    /// It avoids no endpoint, but follows a leader.
+    client: Arc<Client>,
     read: Service,
     /// False until the first set-up has made the table.
     has_begun: AtomicBool,
@@ -39,7 +39,12 @@ pub(crate) struct Prober {
 }
 
 impl Prober {
-    pub(super) fn new(spec: &TestSpec, health: Arc<Health>, canary: Arc<Canary>, client: Client) -> Self {
+    pub(super) fn new(
+        spec: &TestSpec,
+        health: Arc<Health>,
+        canary: Arc<Canary>,
+        client: Arc<Client>,
+    ) -> Self {
         let is_strong = Mode::of(&spec.promise) == Mode::Strong;
         let read = if is_strong { Service::StrongRead } else { Service::EventualRead };
         let (has_begun, pause) = (AtomicBool::new(false), Mutex::new(RETRY));

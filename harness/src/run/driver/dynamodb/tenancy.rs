@@ -17,6 +17,7 @@ use growler_workloads::workload::{SetUpError, Workload};
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
 
+use super::leader_search::LeaderSearch;
 use super::prober::{Prober, RETRY};
 use super::tear_down::TEAR_DOWN;
 use crate::clean::{self, keep_marking, table_prefix};
@@ -24,7 +25,7 @@ use crate::interrupt::Interrupt;
 use crate::run::driver::carried_registers::Carried;
 use crate::run::health::{Access, Health};
 use crate::spec::TestSpec;
-use crate::target::{Connector, System};
+use crate::target::{Connector, Leader, System};
 
 /// Windows whose keys may wait for their removal.
 const BACKLOG_MAX: usize = 32;
@@ -39,6 +40,8 @@ pub(crate) struct Tenancy {
     tables: Tables,
     /// Outside every window and its caps.
     client: Arc<Client>,
+    leader: Option<Arc<Leader>>,
+    search: LeaderSearch,
     /// Empty until the first set-up has succeeded.
     probe_keys: Mutex<Vec<(String, String)>>,
     /// False after a failure, since the tables may be gone.
@@ -71,14 +74,25 @@ impl Tenancy {
                 existing: Some(table.name().to_owned()),
             }))
         };
+
+        let client = Arc::new(clients.client(0)?);
+        let probing = Arc::new(clients.client(0)?);
+        let leader = system.route(spec).leader().cloned();
+        if let Some(leader) = &leader {
+            leader.steer(&client);
+            leader.steer(&probing);
+        }
+
         Ok(Self {
-            prober: Prober::new(spec, Arc::clone(&health), probed, clients.client(0)?),
+            prober: Prober::new(spec, Arc::clone(&health), probed, probing),
             health,
             table,
             canary,
             carried: Arc::new(Mutex::new(Carried::new(carried_keys))),
             tables,
-            client: Arc::new(clients.client(0)?),
+            client,
+            leader,
+            search: LeaderSearch::new(&clients)?,
             probe_keys: Mutex::default(),
             has_tables: AtomicBool::new(false),
             backlog: Mutex::default(),
@@ -99,6 +113,10 @@ impl Tenancy {
         client: &Client,
         patience: Duration,
     ) -> Result<(Vec<(String, String)>, Option<String>), PrepareError> {
+        if let Some(leader) = self.leader.as_ref().filter(|leader| !leader.is_known()) {
+            self.search.run(leader, &self.canary).await?;
+        }
+
         let keys = self.probe_keys.lock().clone();
         if keys.is_empty() {
             self.create(client).await?;
@@ -119,6 +137,21 @@ impl Tenancy {
             keys,
             is_missing.then(|| format!("the table {} was missing, and was created again", self.table.name())),
         ))
+    }
+
+    /// Probes whatever is in doubt, and follows a leader also between windows, until the future is dropped.
+    pub(crate) async fn keep_probing(&self) {
+        let Some(leader) = &self.leader else { return self.prober.keep_probing().await };
+        let following = async {
+            while self.probe_keys.lock().is_empty() {
+                tokio::time::sleep(RETRY).await;
+            }
+            leader.follow(|node| async move { self.search.write(&self.canary, node).await.is_ok() }).await
+        };
+        tokio::select! {
+            () = self.prober.keep_probing() => (),
+            never = following => match never {},
+        }
     }
 
     /// True if the table is missing.
@@ -147,6 +180,11 @@ impl Tenancy {
 
     /// Keeps this client, and the heartbeats, away from the avoided endpoints.
     pub(super) fn steer(&self, client: &Client) {
+        // The leader steers them itself.
+        if self.leader.is_some() {
+            return;
+        }
+
         let avoided = self.health.avoided();
         client.avoid(&avoided);
         self.client.avoid(&avoided);

@@ -27,7 +27,7 @@ use crate::run::driver::carried_registers::{self, Carrying, is_carried};
 use crate::run::driver::{Criteria, Driver, Prepared, SetUpFailure};
 use crate::run::health::Access;
 use crate::run::load::readers;
-use crate::target::{Connector, System};
+use crate::target::{Connector, Route, System};
 
 /// A workload in one window.
 pub(crate) struct Windowed {
@@ -115,7 +115,17 @@ impl Driver for Windowed {
         Ok(Box::new(Metered {
             sender: Sender { workload: workload.clone(), client: clients.client(node)? },
             tenancy: Arc::clone(&self.tenancy),
+            route: self.inner.route.clone(),
         }))
+    }
+
+    fn reader(&self, node: usize) -> anyhow::Result<Box<dyn Executor>> {
+        // A deliberate attempt at a follower is no outage, and belongs in no metric.
+        if self.inner.route.leader().is_some() { self.inner.executor(node) } else { self.executor(node) }
+    }
+
+    async fn salvage_probes(&self) -> Option<&'static [Service]> {
+        self.inner.salvage_probes().await
     }
 
     async fn probe(&self, node: usize, key: &str, service: Service) -> Result<(), RequestError> {
@@ -159,7 +169,10 @@ impl Driver for Windowed {
 
     fn generator(&self) -> Box<dyn Generator> {
         let carried = Arc::clone(&self.tenancy.carried);
-        Box::new(Carrying::new(self.inner.generator(), carried, self.inner.spec.load.time))
+        let spec = &self.inner.spec;
+        // A follower would reject the one write of a carried register.
+        let clients = if spec.is_leader_only() { spec.load.concurrency as u64 } else { u64::MAX };
+        Box::new(Carrying::new(self.inner.generator(), carried, spec.load.time, clients))
     }
 
     fn hindrance(&self, node: Option<&str>, round: &Round) -> Option<String> {
@@ -192,9 +205,7 @@ impl Driver for Windowed {
 }
 
 fn access(op: &Invocation) -> Access {
-    let f = op.f.as_str();
-    let reads = readers::is_read(f, &op.value) || f.ends_with("read") || matches!(f, "GetItem" | "Scan");
-    if reads { Access::Read } else { Access::Write }
+    if readers::only_reads(op) { Access::Read } else { Access::Write }
 }
 
 /// The error of a failed operation, unless it says nothing about the endpoint: a cap of growler's, or the load's own
@@ -218,6 +229,7 @@ fn unavailability(completion: &Completion) -> Option<&str> {
 /// Sends the operations of the workload and those on carried registers, and reports each.
 struct Metered {
     sender: Sender,
+    route: Route,
     tenancy: Arc<Tenancy>,
 }
 
@@ -235,6 +247,11 @@ impl Executor for Metered {
         };
         health.listener.completed(op.f.as_str(), completion.kind, sent.elapsed());
         let node = op.node.unwrap_or(self.home());
+        // Only the leader's outage is the cluster's. The end of each window probes the followers.
+        if self.route.entry(node) != node {
+            return completion;
+        }
+
         if completion.is_at_work() {
             health.served(node, access(op));
         } else if let Some(error) = unavailability(&completion) {

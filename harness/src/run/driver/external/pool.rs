@@ -3,6 +3,7 @@
 //! A client is bound to one node. An operation for another node, such as a final read, borrows a client there, so that a
 //! run needs one process for each worker, and not one for each worker and node.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
 use async_trait::async_trait;
@@ -10,13 +11,14 @@ use futures_util::future::select_all;
 use growler_checker::history::EventType;
 use growler_checker::internal::ClientFailure;
 use growler_workloads::external::unsuccessful;
-use growler_workloads::workload::{Completion, Executor, Invocation};
+use growler_workloads::workload::{Completion, Executor, Invocation, Service};
 use tokio::sync::{Mutex, OwnedMutexGuard};
 use tokio::time::{Instant, timeout};
 
 use super::binding::Binding;
 use super::client::{Client, Launcher, Trouble};
 use crate::interrupt::Interrupt;
+use crate::target::{Leader, Route};
 
 /// A client that serves one call at a time.
 pub(super) type Shared = Arc<Mutex<Client>>;
@@ -66,15 +68,42 @@ impl Pool {
 pub(super) struct Worker {
     pool: Arc<Pool>,
     home: usize,
-    client: Shared,
+    /// By node.
+    clients: BTreeMap<usize, Shared>,
+    route: Route,
     /// The session of its last call, which may be that of a borrowed client.
     session: parking_lot::Mutex<Option<u64>>,
 }
 
 impl Worker {
     pub(super) fn new(pool: &Arc<Pool>, home: usize, client: Shared) -> Self {
-        Self { pool: Arc::clone(pool), home, client, session: parking_lot::Mutex::default() }
+        let clients = [(home, client)].into();
+        Self { pool: Arc::clone(pool), home, clients, route: Route::EachNode, session: Default::default() }
     }
+
+    /// A worker with a client for each node, which starts once that node leads. Workers cannot all borrow the leader's few.
+    pub(super) fn following(
+        pool: &Arc<Pool>,
+        home: usize,
+        clients: Vec<Shared>,
+        leader: &Arc<Leader>,
+    ) -> Self {
+        let clients = clients.into_iter().enumerate().collect();
+        let route = Route::Leader(Arc::clone(leader));
+        Self { pool: Arc::clone(pool), home, clients, route, session: Default::default() }
+    }
+
+    fn own_client(&self, node: usize) -> Option<OwnedMutexGuard<Client>> {
+        let is_used = nodes_in_use(&self.route, self.home).contains(&node);
+        Arc::clone(self.clients.get(&node).filter(|_| is_used)?).try_lock_owned().ok()
+    }
+}
+
+/// The nodes at which a worker needs a client of its own now.
+pub(super) fn nodes_in_use(route: &Route, home: usize) -> Vec<usize> {
+    let entry = route.entry(home);
+    let reads_at_home = entry != home && route.is_owed_by_each_node(Service::StrongRead);
+    if reads_at_home { vec![entry, home] } else { vec![entry] }
 }
 
 #[async_trait]
@@ -84,13 +113,15 @@ impl Executor for Worker {
     }
 
     async fn prepare(&self) {
-        // Whoever has borrowed it finds it running, or starts it.
-        let Ok(mut client) = self.client.try_lock() else { return };
-        tokio::select! {
-            biased;
-            // A failure has been counted, and the next operation fails.
-            _ = client.start() => (),
-            () = self.pool.interrupt.wait() => (),
+        for node in nodes_in_use(&self.route, self.home) {
+            // Whoever has borrowed it finds it running, or starts it.
+            let Some(mut client) = self.own_client(node) else { continue };
+            tokio::select! {
+                biased;
+                // A failure has been counted, and the next operation fails.
+                _ = client.start() => (),
+                () = self.pool.interrupt.wait() => (),
+            }
         }
     }
 
@@ -99,8 +130,7 @@ impl Executor for Worker {
         let unsent = |name| unsuccessful(op, EventType::Fail, name, "");
         let Some(call) = workload.call(op) else { return unsent("unsendable") };
         let node = op.node.map_or(self.home, |node| node % launcher.nodes.len());
-        let own = (node == self.home).then(|| Arc::clone(&self.client).try_lock_owned().ok()).flatten();
-        let mut client = match own {
+        let mut client = match self.own_client(node) {
             Some(own) => own,
             None => match timeout(launcher.deadline(), self.pool.borrow(node)).await {
                 Ok(borrowed) => borrowed,

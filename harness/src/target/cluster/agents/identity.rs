@@ -67,6 +67,8 @@ impl Agents {
         loop {
             let checked = match listen_port {
                 Some(port) => node.check_listener(port).await,
+                // Its start has shown that it listens, and the cluster's endpoint may lead to any node.
+                None if self.file.own_endpoint(name).is_none() => Ok(()),
                 None => node.check_arrival(delay, &mut strangers).await,
             };
             if checked.is_ok() || began.elapsed() >= patience {

@@ -1,6 +1,8 @@
 //! The processes of nodes with agents. The command runner keeps the count for `max-unavailable`.
 
-use std::io::ErrorKind;
+mod listeners;
+
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -8,20 +10,15 @@ use futures_util::FutureExt;
 use futures_util::future::join_all;
 use growler_nemesis::cluster::{ClusterError, ProcessState, Shutdown};
 use growler_nemesis::internal::{Effect, RemoteExit};
-use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
 use super::{AgentNode, Agents, CONFIRMATION_TIME};
 use crate::spec::Variables;
 use crate::target::cluster::command_runner::CommandRunner;
-use crate::target::endpoints::resolve;
 
 const WRONG_PID: &str = "its endpoint kept responding, so `pid` does not name its process";
-const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
-const POLL: Duration = Duration::from_millis(50);
 const RESERVATION_POLL: Duration = Duration::from_millis(250);
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A node's part in this run.
 #[derive(Debug, Default)]
@@ -32,15 +29,11 @@ pub(super) struct Record {
     is_upgrade_due: bool,
     /// When its outage began, and whether the endpoint responded during it.
     probe: Option<(Instant, JoinHandle<bool>)>,
+    /// Where it listened before the first fault, if the cluster has one endpoint.
+    ports: BTreeSet<u16>,
 }
 
 impl AgentNode {
-    /// A forwarded port or a gateway may be there for a dead node, so only the node's own response counts.
-    pub(super) fn responds(&self) -> impl Future<Output = bool> + use<> {
-        let request = crate::target::probe_client::direct().get(&self.endpoint).timeout(RESPONSE_TIMEOUT);
-        async { request.send().await.is_ok_and(|response| !matches!(response.status().as_u16(), 502..=504)) }
-    }
-
     fn with_log_hint(&self, why: &str) -> String {
         // The file exists only with `logs`, and its path may lead through a temporary link.
         match self.config.log.canonicalize() {
@@ -64,20 +57,6 @@ impl AgentNode {
             return self.manual_stop();
         }
         format!("kill PID # of the server at {}, on its host", self.endpoint)
-    }
-
-    /// If `pid` has found nothing after `start`, only the endpoint shows whether something runs.
-    async fn confirm_absence(&self) -> Result<(), String> {
-        let address = resolve(&self.endpoint).await.map_err(|e| format!("{e:#}"))?;
-        match timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await {
-            Ok(Err(e)) if e.kind() == ErrorKind::ConnectionRefused => Ok(()),
-            _ => Err("it may be running, but `pid` did not name it when it was started".to_owned()),
-        }
-    }
-
-    /// Tests that a kill or pause has silenced the endpoint. Waiting for that would make the fault's recorded start late.
-    fn probe_outage(&self) {
-        self.record.lock().probe = Some((Instant::now(), tokio::spawn(self.responds())));
     }
 
     /// Runs the heal of an outage, and then fails if the outage has missed the node.
@@ -127,7 +106,7 @@ impl Agents {
             stopped => stopped.map_err(failed)?,
         };
 
-        node.probe_outage();
+        self.probe_outage(node);
 
         let signal = killed.map(|_| self.file.nodes[name].shutdown_signal.as_str());
         Ok(Shutdown { signal, exit_code: None, killed })
@@ -185,10 +164,13 @@ impl Agents {
             return Ok(());
         }
 
-        let listens = timeout(self.file.deadline, Self::await_listener(node)).await;
+        let listens = timeout(self.file.deadline, self.await_listener(node)).await;
         if is_first && listens != Ok(true) {
-            let why =
-                if listens.is_ok() { "it exited before it listened" } else { "its endpoint does not listen" };
+            let why = match self.own_endpoint(node) {
+                _ if listens.is_ok() => "it exited before it listened",
+                Some(_) => "its endpoint does not listen",
+                None => "the process that `pid` names does not listen, or not on `listen-port`",
+            };
             return Err(node.with_log_hint(why));
         }
 
@@ -204,7 +186,7 @@ impl Agents {
             return Ok(());
         }
 
-        if node.responds().await {
+        if self.responds(node).await {
             return Err(format!(
                 "its endpoint responds, but `{}` names no live process",
                 node.config.spec.pid
@@ -220,7 +202,7 @@ impl Agents {
             // A server that is slow to listen must not be taken for absent. A spare's start is repeated instead.
             if !is_spare {
                 let patience = self.file.deadline.saturating_sub(began.elapsed());
-                let _ = timeout(patience, Self::await_listener(node)).await;
+                let _ = timeout(patience, self.await_listener(node)).await;
             }
             return started
                 .map_err(|why| node.with_log_hint(&format!("{why}, and stop any process that it left")));
@@ -251,10 +233,23 @@ impl Agents {
 
     /// The runner sees only endpoints, and one may accept connections for a dead node.
     async fn try_reserve_outage(&self, runner: &CommandRunner, target: &str) -> Result<(), String> {
+        let unhealthy = self.unhealthy_without_endpoint(target).await;
+        self.report_states(runner);
+        for name in unhealthy {
+            runner.note_down(name, true);
+        }
+        runner.reserve_outage(target).await
+    }
+
+    pub(in crate::target::cluster) fn report_states(&self, runner: &CommandRunner) {
         for (name, node) in &self.nodes {
             runner.note_down(name, node.remote.status().is_down);
         }
-        runner.reserve_outage(target).await
+    }
+
+    /// Tests that a kill or pause has silenced the endpoint. Waiting for that would make the fault's recorded start late.
+    fn probe_outage(&self, node: &AgentNode) {
+        node.record.lock().probe = Some((Instant::now(), tokio::spawn(self.responds(node))));
     }
 
     pub(in crate::target::cluster) fn has_foreign_node(&self) -> bool {
@@ -282,19 +277,6 @@ impl Agents {
         all
     }
 
-    /// Waits until the node's endpoint accepts a connection. False if the node dies first.
-    async fn await_listener(node: &AgentNode) -> bool {
-        while node.remote.state() != ProcessState::Dead {
-            if let Ok(address) = resolve(&node.endpoint).await
-                && let Ok(Ok(_)) = timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await
-            {
-                return true;
-            }
-            sleep(POLL).await;
-        }
-        false
-    }
-
     fn start_command(&self, place: &Variables, is_upgrade: bool) -> Result<String, String> {
         let node = &self.file.nodes[&place.own.node];
         let template = if is_upgrade { node.upgrade.as_ref() } else { node.agent().map(|keys| &keys.start) };
@@ -309,7 +291,7 @@ impl Agents {
         let remote = &self.node(node)?.remote;
         self.reserve_outage(runner, node).await.map_err(|why| self.error("pause", node, &why))?;
         remote.pause().await.map_err(|why| self.error("pause", node, &why))?;
-        self.nodes[node].probe_outage();
+        self.probe_outage(&self.nodes[node]);
         Ok(())
     }
 
@@ -357,13 +339,13 @@ impl Agents {
         let node = self.nodes.get(name).ok_or("it has no agent")?;
         if node.manual_stop() != command {
             if node.manual_stop_without_pid() == command {
-                return node.confirm_absence().await;
+                return self.confirm_absence(node).await;
             }
             return Err("it was started with another file, or other `--var` values".to_owned());
         }
 
         node.remote.remove().await.map_err(|why| self.redact(&why))?;
-        if node.responds().await {
+        if self.responds(node).await {
             return Err(WRONG_PID.to_owned());
         }
         Ok(())

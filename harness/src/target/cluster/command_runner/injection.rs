@@ -6,6 +6,7 @@ use growler_nemesis::cluster::{ClusterError, ProcessState};
 use super::{CommandRunner, Outage, not_journaled, render};
 use crate::spec::Variables;
 use crate::target::cluster::error;
+use crate::target::cluster::node_state::Observation;
 
 impl CommandRunner {
     /// Kills, stops or pauses a node, and verifies that.
@@ -31,7 +32,7 @@ impl CommandRunner {
 
         let mut in_flight = self.turn(node).await;
         // Its death would pass for evidence, and the heal would hide its crash.
-        if !self.is_leaving(node) && self.observe(node).await.is_surely_down() {
+        if !self.is_leaving(node) && self.is_already_down(node).await {
             return Err("it is already down".to_owned());
         }
 
@@ -43,6 +44,12 @@ impl CommandRunner {
 
         self.record(node).faulted = Some(wanted);
         Ok(())
+    }
+
+    /// Without an endpoint to confirm it, a failed `status` is all the evidence that a kill would get.
+    async fn is_already_down(&self, node: &str) -> bool {
+        let seen = self.observe(node).await;
+        seen.is_surely_down() || (self.file.own_endpoint(node).is_none() && seen.shows(ProcessState::Dead))
     }
 
     pub(super) fn write_ahead(&self, entry: &str, undo: &str) -> Result<(), String> {
@@ -87,13 +94,16 @@ impl CommandRunner {
             return false;
         }
 
-        if self.record(node).is_down {
+        if self.record(node).is_down == Some(true) {
             return true;
         }
 
         match settings.ready.as_ref().filter(|_| self.record(node).is_starting) {
             Some(ready) => self.holds("ready", &self.places[node], ready).await.is_err(),
-            None => !self.observe(node).await.is_available(),
+            None => match self.observe(node).await {
+                Observation::Nothing => false,
+                seen => !seen.is_available(),
+            },
         }
     }
 
@@ -104,7 +114,7 @@ impl CommandRunner {
 
     /// What the node's agent knows.
     pub(in crate::target::cluster) fn note_down(&self, node: &str, is_down: bool) {
-        self.record(node).is_down = is_down;
+        self.record(node).is_down = Some(is_down);
     }
 
     /// The node runs, and no fault holds it.

@@ -1,11 +1,14 @@
 //! Leaves a cluster as it was found: growler stops only what it knows it started.
 
+use std::time::Instant;
+
 use futures_util::future::join_all;
 use growler_nemesis::cluster::ProcessState;
 
-use super::{CommandRunner, FIRST_OBSERVATIONS, LOOK_EVERY, NodeRecord, Origin, render};
+use super::{CommandRunner, FIRST_OBSERVATIONS, InFlight, LOOK_EVERY, NodeRecord, Origin, render};
 use crate::spec::Variables;
 use crate::target::cluster::node_state::Observation;
+use crate::target::cluster::transport::Contact;
 
 impl CommandRunner {
     /// Observes a node that growler has not touched. One failed command must not decide whose it is.
@@ -74,7 +77,9 @@ impl CommandRunner {
         let mut in_flight = self.turn(node).await;
 
         let seen = self.observe_untouched(node).await;
-        if !seen.is_available() {
+        if matches!(seen, Observation::Nothing) {
+            self.start_unobserved(node, &command, &mut in_flight).await?;
+        } else if !seen.is_available() {
             let started = self.send("start", &command, &mut in_flight.start).await;
             self.note_start(node, started.is_ok() && seen.is_surely_down());
             started?;
@@ -85,6 +90,31 @@ impl CommandRunner {
             self.verify(node, &command, ProcessState::Running).await?;
         }
         self.end_outage(node);
+        Ok(())
+    }
+
+    /// Starts a node that has no probe, unless the cluster as a whole responds.
+    async fn start_unobserved(
+        &self,
+        node: &str,
+        command: &str,
+        in_flight: &mut InFlight,
+    ) -> Result<(), String> {
+        let endpoint = self.file.client_endpoint(node);
+        if self.contact_at(node, endpoint).await == Contact::Responds {
+            return Ok(());
+        }
+
+        self.note_start(node, false);
+        self.send("start", command, &mut in_flight.start).await?;
+
+        // If it never responds, the workload's set-up says so.
+        let began = Instant::now();
+        while began.elapsed() < self.file.deadline
+            && self.contact_at(node, endpoint).await != Contact::Responds
+        {
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
         Ok(())
     }
 

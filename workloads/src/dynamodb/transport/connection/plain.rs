@@ -13,10 +13,10 @@ use http_body_util::Full;
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
-use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 
 use super::{Connection, LONGEST_HEAD, collect, innermost, not_connected, unanswered};
+use crate::dial::dial;
 use crate::dynamodb::outcome::Seen;
 
 #[derive(Debug)]
@@ -58,7 +58,7 @@ impl Plain {
     }
 
     async fn dial(&self) -> Result<Live, (Seen, String)> {
-        let stream = TcpStream::connect(&self.address)
+        let stream = dial(&self.address)
             .await
             .and_then(|stream| stream.set_nodelay(true).map(|()| stream))
             .map_err(|e| (not_connected(Some(&e)), e.to_string()))?;

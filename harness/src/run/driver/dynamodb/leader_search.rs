@@ -1,0 +1,63 @@
+//! Finds the leader before anything else is set up. Its probes need the canary's table, which only it may be able to create.
+
+use std::collections::BTreeMap;
+use std::time::Instant;
+
+use growler_workloads::dynamodb::{Client, ClientFactory};
+use growler_workloads::internal::{PrepareError, create_canary_at};
+use growler_workloads::probe::Canary;
+use growler_workloads::workload::{BACK_OFF, SetUpError};
+
+use crate::run::driver::PROBE_KEY;
+use crate::target::{Leader, WHOLE_CLUSTER};
+
+pub(super) struct LeaderSearch {
+    /// It keeps to one node at a time.
+    creator: Client,
+    /// It reaches every node.
+    writer: Client,
+}
+
+impl LeaderSearch {
+    pub(super) fn new(clients: &ClientFactory) -> anyhow::Result<Self> {
+        Ok(Self { creator: clients.client(0)?, writer: clients.client(0)? })
+    }
+
+    /// Tries each node once, until one creates the table. If none does, returns their errors.
+    pub(super) async fn create_table(
+        &self,
+        canary: &Canary,
+    ) -> Result<Option<BTreeMap<usize, String>>, PrepareError> {
+        let mut errors = BTreeMap::new();
+        for node in 0..self.creator.nodes() {
+            let Some(rejection) = create_canary_at(canary, &self.creator, node).await? else {
+                return Ok(None);
+            };
+            errors.insert(node, rejection.to_string());
+        }
+        Ok(Some(errors))
+    }
+
+    pub(super) async fn write(&self, canary: &Canary, node: usize) -> Result<(), String> {
+        canary.write(&self.writer, node, PROBE_KEY).await.map(drop).map_err(|failure| failure.to_string())
+    }
+
+    pub(super) async fn run(&self, leader: &Leader, canary: &Canary) -> Result<(), PrepareError> {
+        let nodes = Vec::from_iter(0..leader.nodes.len());
+        let began = Instant::now();
+        while let Some(errors) = self.create_table(canary).await? {
+            if began.elapsed() >= leader.patience {
+                return Err(not_found(leader, "CreateTable", leader.describe_search(&nodes, &errors)));
+            }
+            tokio::time::sleep(BACK_OFF).await;
+        }
+
+        let found = leader.find(&nodes, leader.patience, |node| self.write(canary, node)).await;
+        found.map_err(|reason| not_found(leader, "PutItem", reason))
+    }
+}
+
+fn not_found(leader: &Leader, operation: &'static str, reason: String) -> PrepareError {
+    SetUpError::NotReady { endpoint: WHOLE_CLUSTER.to_owned(), operation, patience: leader.patience, reason }
+        .into()
+}

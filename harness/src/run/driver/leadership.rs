@@ -1,0 +1,144 @@
+//! What a driver's probes show about leaders: which node leads, and whether a cluster needs `leader-only`.
+
+use std::convert::Infallible;
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+use growler_checker::internal::ErrorClass;
+use growler_nemesis::Roster;
+use growler_results::internal::{RequestError, masked_output};
+use growler_workloads::workload::Service;
+
+use super::{Driver, PROBE_KEY};
+use crate::target::Leader;
+
+const SURVEY_INTERVAL: Duration = Duration::from_millis(500);
+
+/// As [`Leader::find`].
+pub(crate) async fn find(
+    driver: &dyn Driver,
+    leader: &Leader,
+    members: &[usize],
+    within: Duration,
+) -> Result<(), String> {
+    leader
+        .find(members, within, |node| async move { write(driver, node).await.map_err(|error| quote(&error)) })
+        .await
+}
+
+/// As [`Leader::follow`], among the current members.
+pub(crate) async fn follow(driver: &dyn Driver, leader: &Leader, roster: &Roster) -> Infallible {
+    leader
+        .follow(|node| async move {
+            roster.serving().contains(&leader.nodes[node]) && write(driver, node).await.is_ok()
+        })
+        .await
+}
+
+async fn write(driver: &dyn Driver, node: usize) -> Result<(), RequestError> {
+    driver.probe(node, PROBE_KEY, Service::Write).await
+}
+
+fn quote(RequestError { name, message, .. }: &RequestError) -> String {
+    masked_output(&if name.ends_with(message) { name.clone() } else { format!("{name} “{message}”") })
+}
+
+/// Looks for a leader in a cluster whose file says that every node serves.
+pub(crate) struct Survey<'a> {
+    pub(crate) driver: &'a dyn Driver,
+    pub(crate) nodes: &'a [String],
+    pub(crate) members: &'a [usize],
+    pub(crate) services: &'a [Service],
+}
+
+impl Survey<'_> {
+    /// What to change, if only one node accepts writes for this long. The others may merely be starting.
+    pub(crate) async fn advice(&self, patience: Duration) -> Option<String> {
+        let began = Instant::now();
+        loop {
+            let writes = join_all(self.members.iter().map(|node| write(self.driver, *node))).await;
+            let split = Split::of(&writes)?;
+            if began.elapsed() >= patience {
+                return Some(self.describe(&split).await);
+            }
+            tokio::time::sleep(SURVEY_INTERVAL).await;
+        }
+    }
+
+    async fn describe(&self, split: &Split<'_>) -> String {
+        let follower = self.members[split.follower];
+        let serves_reads = match self.services.iter().find(|service| **service != Service::Write) {
+            Some(read) => self.driver.probe(follower, PROBE_KEY, *read).await.is_ok(),
+            None => false,
+        };
+
+        format!(
+            "only {} accepts writes, and {} rejects them with {}; every node must serve or forward all requests, unless \
+             the cluster file has `leader-only = \"{}\"`",
+            self.nodes[self.members[split.leader]],
+            self.nodes[follower],
+            quote(split.error),
+            if serves_reads { "writes" } else { "requests" },
+        )
+    }
+}
+
+/// One node acknowledged a write, and all others rejected it.
+struct Split<'a> {
+    leader: usize,
+    follower: usize,
+    error: &'a RequestError,
+}
+
+impl<'a> Split<'a> {
+    fn of(writes: &'a [Result<(), RequestError>]) -> Option<Self> {
+        let leader = writes.iter().position(Result::is_ok)?;
+        let follower = writes.iter().position(Result::is_err)?;
+        let error = writes[follower].as_ref().err()?;
+
+        let rejections = writes.iter().filter(|write| write.as_ref().is_err_and(is_rejection)).count();
+        (rejections + 1 == writes.len()).then_some(Self { leader, follower, error })
+    }
+}
+
+/// Whether the node responded, and neither its load nor a missing table explains the error.
+fn is_rejection(error: &RequestError) -> bool {
+    match ErrorClass::of(&error.name) {
+        ErrorClass::ServerError => true,
+        ErrorClass::Other => !error.is_retryable,
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn outcome(name: &str) -> Result<(), RequestError> {
+        if name == "ok" {
+            return Ok(());
+        }
+        Err(RequestError::new(name, "not the leader", name.ends_with("Exception")))
+    }
+
+    #[test]
+    fn a_leader_is_suspected_only_if_all_other_nodes_reject_writes() {
+        let cases = [
+            ("http-503 ok http-503", Some((1, 0))),
+            ("ok NotLeaderException", Some((0, 1))),
+            ("ok client:READONLY", Some((0, 1))),
+            ("ok", None),
+            ("ok ok http-503", None),
+            ("http-503 http-503", None),
+            ("ok timeout", None),
+            ("ok connection-refused", None),
+            ("ok ThrottlingException", None),
+            ("ok ResourceNotFoundException", None),
+        ];
+
+        for (names, expected) in cases {
+            let writes: Vec<_> = names.split(' ').map(outcome).collect();
+            assert_eq!(Split::of(&writes).map(|split| (split.leader, split.follower)), expected, "{names}");
+        }
+    }
+}

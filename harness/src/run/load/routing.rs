@@ -1,0 +1,52 @@
+//! Chooses the node of each ordinary operation, along the clients' [`Route`].
+
+use growler_checker::history::Name;
+use growler_workloads::workload::{Context, Invocation, Next, Service};
+
+use super::{Load, Source, readers};
+use crate::target::Route;
+
+impl Load {
+    #[must_use]
+    pub(crate) fn along(self, route: Route) -> Self {
+        let nodes = self.nodes.iter().map(ToString::to_string).collect();
+        Self { destinations: route.destinations(nodes).into_iter().map(Name::from).collect(), route, ..self }
+    }
+
+    /// Whether it matters which node a generator chooses.
+    fn has_choice(&self) -> bool {
+        self.route.is_owed_by_each_node(Service::StrongRead)
+    }
+
+    /// What a generator sees: one node, if it has no choice.
+    pub(super) fn context(&self, client: u64) -> Context {
+        let nodes = if self.has_choice() { self.nodes.len() } else { 1 };
+        Context { time: self.clock.elapsed(), client, nodes }
+    }
+
+    /// A worker's next operation, with its node.
+    pub(super) fn next_routed(&self, source: &mut Source, context: &Context, home: usize) -> Next {
+        let mut next = match self.has_choice() {
+            true => source.rerouting.next(&mut *source.generator, context),
+            false => source.generator.next(context),
+        };
+
+        if let Next::Op(op) = &mut next {
+            // A worker that left would borrow clients, and so cut its own session and theirs into pieces.
+            op.node = Some(match (self.session_step, self.route.leader()) {
+                (Some(_), Some(leader)) if !source.is_ending => leader.current(),
+                (Some(_), None) if self.has_choice() => op.node.unwrap_or(home),
+                _ => self.node_for(source, op, context.client, home),
+            });
+        }
+        next
+    }
+
+    pub(super) fn node_for(&self, source: &Source, op: &Invocation, client: u64, home: usize) -> usize {
+        let service = if readers::only_reads(op) { Service::StrongRead } else { Service::Write };
+        if !self.route.is_owed_by_each_node(service) {
+            return self.route.entry(home);
+        }
+        source.outages.route(client as usize, op.node.unwrap_or(home), self.nodes.len())
+    }
+}

@@ -1,0 +1,160 @@
+//! How clients reach a cluster: the top-level keys `endpoint` and `leader-only`.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+
+use anyhow::{Context, ensure};
+use growler_nemesis::network::switch::SwitchNetwork;
+use serde::Deserialize;
+
+use super::template_context::names_node;
+use super::written_node::WrittenNode;
+use super::{CLIENT, ClusterFile, Lifecycle, Member, Text, Variables, Written};
+use crate::mechanism::Mechanism;
+
+/// What only the leader serves.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum LeaderOnly {
+    Requests,
+    Writes,
+}
+
+/// One endpoint for the whole cluster, such as a load balancer. Its responses say nothing about any one node.
+#[derive(Debug, Clone)]
+pub(crate) struct SharedEndpoint {
+    pub(crate) template: String,
+    /// False if the file only gives all nodes the same endpoint.
+    pub(crate) is_declared: bool,
+}
+
+impl Written {
+    /// Validates the top-level `endpoint`.
+    pub(super) fn shared_endpoint(
+        &self,
+        text: &Text<'_>,
+        place: &Variables,
+    ) -> anyhow::Result<Option<SharedEndpoint>> {
+        let Some(endpoint) = &self.endpoint else { return Ok(None) };
+        ensure!(
+            !names_node(endpoint.get_ref()),
+            "{}: the cluster's `endpoint` cannot use a node's variables: such an endpoint belongs under [node]",
+            text.at(endpoint)
+        );
+
+        let template = text.template("endpoint", Some(endpoint.clone()), place)?;
+        Ok(template.map(|template| SharedEndpoint { template, is_declared: true }))
+    }
+
+    /// `[node]`, with the cluster's endpoint unless it has another.
+    pub(super) fn node_defaults(&self) -> anyhow::Result<WrittenNode> {
+        let Some(endpoint) = &self.endpoint else { return Ok(self.node.clone()) };
+        let line = format!("endpoint = {}", serde_json::json!(endpoint.get_ref()));
+        let of_cluster = toml::from_str(&line).ok().context("the cluster's `endpoint` is not a URL")?;
+        Ok(self.node.clone().over(of_cluster))
+    }
+}
+
+impl ClusterFile {
+    /// Decides whether the cluster has one endpoint, and which nodes have their own.
+    pub(super) fn settle_endpoints(&mut self) -> anyhow::Result<()> {
+        self.shared_endpoint = self.shared_endpoint.take().or_else(|| self.common_endpoint());
+        let Some(SharedEndpoint { template, .. }) = self.shared_endpoint.clone() else { return Ok(()) };
+        ensure!(
+            self.leader_only.is_none(),
+            "`leader-only` needs an endpoint for each node; one endpoint for the cluster must lead to the leader itself"
+        );
+
+        let places = self.distinct_places();
+        for (node, place) in self.nodes.values_mut().zip(places) {
+            if place.fill(&node.endpoint).ok() != place.fill(&template).ok() {
+                continue;
+            }
+
+            let has_port = matches!(node.lifecycle, Lifecycle::Process(_)) && node.ports.contains_key(CLIENT);
+            node.endpoint =
+                if has_port { format!("http://{{{{ address.{CLIENT} }}}}") } else { template.clone() };
+        }
+        Ok(())
+    }
+
+    fn common_endpoint(&self) -> Option<SharedEndpoint> {
+        let mut urls = BTreeSet::new();
+        for (node, place) in self.nodes.values().zip(self.distinct_places()) {
+            urls.insert(place.fill(&node.endpoint).ok()?);
+        }
+
+        let template = self.nodes.values().next()?.endpoint.clone();
+        (self.nodes.len() > 1 && urls.len() == 1).then_some(SharedEndpoint { template, is_declared: false })
+    }
+
+    /// Example variables that differ between nodes wherever the real ones will.
+    fn distinct_places(&self) -> Vec<Variables> {
+        let mut members = Vec::new();
+        for ((name, node), index) in self.nodes.iter().zip(1..) {
+            let ip = if self.uses(Mechanism::Namespaces) { SwitchNetwork::address(index) } else { node.ip() };
+            let address = SocketAddr::from((ip, index as u16));
+            members.push(Member::new(
+                name,
+                index,
+                ip,
+                node.ports.keys().map(|port| (port.clone(), address)).collect(),
+            ));
+        }
+
+        let mut places = Vec::new();
+        for (index, name) in self.nodes.keys().enumerate() {
+            let paths = [name, name, "shared", "growler"].map(str::to_owned);
+            places.push(Variables::of(members.clone(), index, paths, &self.vars));
+        }
+        places
+    }
+
+    /// Whether it has `leader-only` or a top-level `endpoint`.
+    pub(crate) fn declares_route(&self) -> bool {
+        self.leader_only.is_some() || self.shared_endpoint.as_ref().is_some_and(|shared| shared.is_declared)
+    }
+
+    /// The template of the endpoint that leads to this node alone. Only that shows the node's state.
+    pub(crate) fn own_endpoint(&self, node: &str) -> Option<&str> {
+        let endpoint = &self.nodes.get(node)?.endpoint;
+        self.shared_endpoint.as_ref().is_none_or(|shared| shared.template != *endpoint).then_some(endpoint)
+    }
+
+    /// The template of the endpoint that this node's share of the clients uses.
+    pub(crate) fn client_endpoint(&self, node: &str) -> &str {
+        self.shared_endpoint.as_ref().map_or(&self.nodes[node].endpoint, |shared| &shared.template)
+    }
+
+    /// The endpoints that clients use, with example addresses for ports that are not chosen yet.
+    pub(crate) fn client_urls(&self) -> Vec<String> {
+        let count = if self.shared_endpoint.is_some() { 1 } else { self.nodes.len() };
+        self.nodes
+            .keys()
+            .take(count)
+            .filter_map(|node| self.example_url(node, self.client_endpoint(node)))
+            .collect()
+    }
+
+    /// The same, and those that only probes use.
+    pub(crate) fn urls(&self) -> Vec<String> {
+        let mut urls = self.client_urls();
+        if self.shared_endpoint.is_some() {
+            urls.extend(
+                self.nodes.keys().filter_map(|node| self.example_url(node, self.own_endpoint(node)?)),
+            );
+        }
+        urls
+    }
+
+    fn example_url(&self, node: &str, template: &str) -> Option<String> {
+        let names: Vec<String> = self.nodes.keys().cloned().collect();
+        let index = names.iter().position(|name| name == node)?;
+
+        let mut place = Variables::example(&names, index, &self.nodes[node].ports, &self.vars);
+        for member in place.members.iter_mut().chain(&mut place.peers).chain([&mut place.own]) {
+            member.ip = self.nodes[&member.node].ip();
+        }
+        place.fill(template).ok()
+    }
+}

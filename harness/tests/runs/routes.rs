@@ -1,0 +1,89 @@
+//! Clusters with one endpoint, and clusters in which only the leader writes.
+
+use std::net::TcpListener;
+use std::path::PathBuf;
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use crate::support::{TestRun, code, json, latest, stderr, stdout};
+
+const CLIENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/leader_client.py");
+
+/// Two nodes, of which n2 leads until the fault.
+const LED: &str = "set-up = 'echo n2 >leader'\nnode.endpoint = 'files://ADDRESS/{{ node }}'\nnodes = { n1 = {}, n2 = {} }\n\
+                   faults.it = { begin = 'echo n1 >leader', end = 'true', proof = 'grep n1 leader' }";
+
+struct Ran {
+    code: i32,
+    said: String,
+    home: TempDir,
+}
+
+impl Ran {
+    /// Tests this cluster under its fault `it`.
+    fn new(cluster: &str, options: &str) -> Self {
+        let home = tempfile::tempdir().unwrap();
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let cluster = cluster.replace("ADDRESS", &listener.local_addr().unwrap().to_string());
+        let file = home.path().join("cluster.toml");
+        std::fs::write(&file, format!("client = 'exec python3 -S {CLIENT}'\n{cluster}")).unwrap();
+
+        let fault =
+            json!({"fault": "custom", "detail": {"name": "it"}, "planned": [300_000_000, 1_300_000_000]});
+        let plan = home.path().join("plan.json");
+        std::fs::write(&plan, json!({"main_start_ns": 0, "faults": [fault]}).to_string()).unwrap();
+
+        let test = TestRun::new(home.path().join("out")).option("--cluster", file).option("--plan", plan);
+        let output = test.options("--workload register --concurrency 2").options(options).output();
+        Self { code: code(output.status), said: stdout(&output) + &stderr(&output), home }
+    }
+
+    fn file(&self, name: &str) -> PathBuf {
+        latest(&self.home.path().join("out")).join(name)
+    }
+
+    fn completions(&self) -> Vec<Value> {
+        let text = std::fs::read_to_string(self.file("history.jsonl")).unwrap();
+        let events = text.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+        events.filter(|event| event["process"] != "nemesis" && event["type"] != "invoke").collect()
+    }
+}
+
+#[test]
+fn workers_follow_the_leader_while_others_try_the_deposed_one() {
+    let ran = Ran::new(&format!("leader-only = 'requests'\n{LED}"), "--time 3s --timeout 20s");
+    assert!(ran.code == 0 && !ran.said.contains("left behind"), "{}", ran.said);
+
+    let (ordinary, deliberate): (Vec<_>, Vec<_>) =
+        ran.completions().into_iter().partition(|event| event["client"].as_u64() < Some(2));
+    assert_eq!([&ordinary[0]["node"], &ordinary.last().unwrap()["node"]], ["n2", "n1"]);
+
+    // The last client is the one that tries n2 while it does not lead.
+    let end = json(&ran.file("test.json"))["pacing"]["deliberate_clients"][1]["end"].as_u64().unwrap();
+    assert!(deliberate.iter().any(|event| event["client"] == end - 1 && event["node"] == "n2"));
+}
+
+#[test]
+#[ignore = "long"]
+fn a_set_up_that_meets_an_undeclared_leader_names_the_key() {
+    let ran = Ran::new(LED, "--recovery 1s --timeout 5s");
+    assert_eq!(ran.code, 4, "{}", ran.said);
+    for part in ["n1 rejects", "ask another node", "`leader-only = \"writes\"`"] {
+        assert!(ran.said.contains(part), "{part}: {}", ran.said);
+    }
+}
+
+#[test]
+#[ignore = "long"]
+fn a_node_behind_the_clusters_endpoint_must_recover_by_its_own_probe() {
+    let cluster = "endpoint = 'files://ADDRESS'\nnodes = { n1 = { ready = 'test ! -e broken' }, n2 = {} }\n\
+                   faults.it = { begin = 'touch broken active', end = 'rm -f active', proof = 'test -e active' }";
+    let ran = Ran::new(cluster, "--recovery 3s");
+
+    assert_ne!(ran.code, 0, "{}", ran.said);
+    for part in ["test ! -e broken", "the health of n2 was not checked"] {
+        assert!(ran.said.contains(part), "{part}: {}", ran.said);
+    }
+    assert!(ran.completions().iter().all(|event| event["node"] == "the cluster"));
+}

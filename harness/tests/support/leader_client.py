@@ -1,0 +1,27 @@
+"""An external client of registers in the current directory. If the file `leader` exists, only the node that it names writes."""
+import fcntl
+import json
+import sys
+from pathlib import Path
+
+node = json.loads(input())["node"]
+lock = open("lock", "w")
+leader = Path("leader")
+
+
+def perform(request):
+    register = Path(f"key-{request.get('key')}")
+    if request["f"] == "read":
+        return {"type": "ok", "value": json.loads(register.read_text()) if register.exists() else None}
+    if leader.exists() and leader.read_text().strip() != node:
+        return {"type": "info", "error": "READONLY: ask another node"}
+    register.write_text(json.dumps(request.get("value")))
+    return {"type": "ok"}
+
+
+print(json.dumps({"type": "ready", "protocol": 1, "functions": ["read", "write", "set-up", "tear-down"]}), flush=True)
+for request in map(json.loads, sys.stdin):
+    fcntl.flock(lock, fcntl.LOCK_EX)
+    response = perform(request)
+    fcntl.flock(lock, fcntl.LOCK_UN)
+    print(json.dumps({"id": request["id"], **response}), flush=True)
