@@ -19,14 +19,12 @@ mod shortage;
 mod status;
 
 pub(crate) use bundled::{AdminClient, Bundled, BundledOptions, FatalError, SECRET};
-pub(crate) use cluster::{
-    FailedHeals, HealthProbes, OwnCluster, Trial, Unhealthy, enter_namespaces,
-};
+pub(crate) use cluster::{FailedHeals, HealthProbes, OwnCluster, Trial, Unhealthy, enter_namespaces};
 pub(crate) use connector::Connector;
 pub(crate) use disk_faults::DiskFaults;
 pub(crate) use endpoints::{Endpoints, refusing, with_advice_to_wait};
 pub(crate) use leader_probe::{Claims, LeaderProbe};
-pub(crate) use route::{Leader, Route, WHOLE_CLUSTER};
+pub(crate) use route::{Leader, Route, WHOLE_CLUSTER, destinations};
 pub(crate) use scratch::{Scratch, remove_abandoned_scratch, scratch_directories};
 pub(crate) use shortage::shortage_event;
 

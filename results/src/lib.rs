@@ -72,6 +72,7 @@ pub use compat::operations;
 /// For growler's other crates. Not part of the public interface.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::analysis::expected_rejections::ExpectedRejections;
     pub use crate::analysis::objective::sequential::{Decision, SequentialTest};
     pub use crate::app::{
         AppFailure, AppFile, AppFinding, AppFolder, Baseline, CallFilter, CommandResult, Coverage,

@@ -271,6 +271,7 @@ impl CheckCommand {
         options.promise =
             Some(if is_untimed { completions::without_real_time(promise) } else { promise }.to_owned());
         options.initial.clone_from(&self.initial);
+        self.bounds.check_route(test).usage()?;
         options.terms = recorded_terms(test, self.bounds);
         options.strict_indexes =
             test.map_or(self.bounds, |test| self.bounds.or_recorded(test)).strict_indexes;

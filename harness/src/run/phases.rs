@@ -460,8 +460,7 @@ async fn open_readers(spec: &TestSpec, scene: &Scene<'_>) -> anyhow::Result<Vec<
 
 /// Starts the workers, each with a client that is at home at one of the nodes.
 fn start(load: &Arc<Load>, scene: &Scene<'_>, concurrency: usize) -> anyhow::Result<JoinSet<()>> {
-    let absent = super::load::members::absent(&scene.probes.roster, &scene.probes.nodes);
-    let homes: Vec<_> = (0..scene.probes.nodes.len()).filter(|node| !absent.contains(node)).collect();
+    let homes = super::load::members::present(&scene.probes.roster, &scene.probes.nodes);
     let mut workers = JoinSet::new();
     for client in 0..concurrency {
         let (load, executor) = (Arc::clone(load), scene.driver.executor(homes[client % homes.len()])?);

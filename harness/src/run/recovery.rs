@@ -4,6 +4,8 @@
 //! partition and kind of request that the workload makes. The next fault cuts the measurement short. The last measurement is
 //! cut short only with the run (Ctrl-C, `--fail-fast`). Each measurement is a round of the node log.
 //!
+//! What only a shared endpoint or the leader serves is requested there instead, and each node's own health is probed.
+//!
 //! Corrupted nodes, non-members and the endpoints that a watch avoids are left out.
 //! The canary items have their own table, and are not in the history.
 
@@ -12,7 +14,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use growler_nemesis::{ActiveFault, Roster};
-use growler_results::internal::nodes::{ErrorCounts, NodeEvent, Occasion, Probe, ProbeRequest, Round, Time};
+use growler_results::internal::nodes::{
+    ErrorCounts, NodeEvent, Occasion, Period, Probe, ProbeRequest, RequestError, Round, Time,
+};
 use growler_workloads::probe::Service;
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, watch};
@@ -22,7 +26,7 @@ use super::control::EarlyEnd;
 use super::driver::Driver;
 use super::recording::node_log::NodeLog;
 use crate::clock::{RunClock, nanoseconds};
-use crate::target::{DiskFaults, refusing};
+use crate::target::{DiskFaults, HealthProbes, Route, Unhealthy, refusing};
 
 const RETRY: Duration = Duration::from_millis(50);
 
@@ -41,6 +45,8 @@ pub(crate) struct Probes {
     /// The kinds of request that the workload makes.
     pub(crate) services: &'static [Service],
     pub(crate) nodes: Vec<String>,
+    pub(crate) route: Route,
+    pub(crate) health: Option<HealthProbes>,
     pub(crate) roster: Roster,
     pub(crate) disk_faults: Arc<DiskFaults>,
     /// See [`crate::target::System::direct_urls`].
@@ -105,7 +111,13 @@ impl Probes {
             let round = self
                 .measure_through(|node| node == name, Occasion::EndOfLoad, self.clock.now(), patience)
                 .await;
-            lost.extend(round.probes.iter().any(|probe| probe.served.is_none()).then_some(index));
+            lost.extend(
+                round
+                    .probes
+                    .iter()
+                    .any(|probe| probe.node.is_some() && probe.served.is_none())
+                    .then_some(index),
+            );
         }
         lost
     }
@@ -118,7 +130,8 @@ impl Probes {
         cut_short: impl Future<Output = ()>,
     ) -> Round {
         let deadline_ns = began.ns().saturating_add(nanoseconds(self.deadline));
-        let (probes, mut pending) = self.start_probes(is_probed);
+        let nodes: Vec<_> = (0..self.nodes.len()).filter(|node| is_probed(&self.nodes[*node])).collect();
+        let (attempts, mut pending) = self.start_probes(&nodes);
 
         let left = Duration::from_nanos(deadline_ns.saturating_sub(self.clock.now_ns()));
         let all_served = async { while pending.join_next().await.is_some() {} };
@@ -130,58 +143,165 @@ impl Probes {
         };
         drop(pending);
 
-        let probes = probes.iter().map(|probe| probe.lock().clone()).collect();
+        let probes = attempts.iter().map(|attempts| attempts.lock().probe.clone()).collect();
         let mut round = Round { occasion, began, deadline: Time::from_ns(deadline_ns), cut_short, probes };
         if round.has_missed() {
+            self.log_obstacles(&round, &attempts);
             let gone = refusing(&self.direct_urls).await;
             for probe in &mut round.probes {
-                probe.is_unreachable = probe.node.as_ref().is_some_and(|node| gone.contains(node));
+                probe.is_unreachable = self.is_unreachable(probe, &gone);
             }
         }
         round
     }
 
-    /// Starts a task for each node, partition and kind of request, which fills in its probe.
-    fn start_probes(&self, is_probed: impl Fn(&str) -> bool) -> (Vec<Arc<Mutex<Probe>>>, JoinSet<()>) {
-        let mut probes = Vec::new();
+    /// Starts a task for each probe of these nodes, which fills it in.
+    fn start_probes(&self, nodes: &[usize]) -> (Vec<Arc<Mutex<Attempts>>>, JoinSet<()>) {
+        let mut all = Vec::new();
         let mut pending = JoinSet::new();
+        let mut limits = BTreeMap::new();
 
-        for (node, name) in self.nodes.iter().enumerate().filter(|(_, name)| is_probed(name)) {
-            let limit = ProbeLimit::new();
-            for (key, partition) in &self.keys {
-                for &service in self.services {
-                    let probe = Arc::new(Mutex::new(Probe {
-                        node: Some(name.clone()),
-                        request: ProbeRequest::Item {
-                            kind: service.name().to_owned(),
-                            partition: partition.clone(),
-                        },
-                        served: None,
-                        errors: ErrorCounts::default(),
-                        is_unreachable: false,
-                    }));
-                    probes.push(Arc::clone(&probe));
+        let has_health =
+            |node: usize| self.health.as_ref().is_some_and(|health| health.covers(&self.nodes[node]));
+        for subject in subjects(&self.route, nodes, self.keys.len(), self.services, has_health) {
+            let attempts = Arc::new(Mutex::new(self.unserved(subject)));
+            all.push(Arc::clone(&attempts));
 
-                    let this = self.clone();
-                    let key = key.clone();
-                    let limit = limit.clone();
-                    pending.spawn(async move {
-                        limit.until_served(|| this.attempt(node, &key, service, &probe)).await;
-                    });
+            let this = self.clone();
+            match subject {
+                Subject::Health { node } => {
+                    pending.spawn(async move { this.await_health(node, &attempts).await })
                 }
-            }
+                Subject::Item { node, key, service } => {
+                    let limit = limits.entry(node).or_insert_with(ProbeLimit::new).clone();
+                    pending.spawn(async move {
+                        limit.until_served(|| this.request(node, key, service, &attempts)).await;
+                    })
+                }
+            };
         }
-        (probes, pending)
+        (all, pending)
+    }
+
+    fn unserved(&self, subject: Subject) -> Attempts {
+        let (node, request) = match subject {
+            Subject::Health { node } => (Some(node), ProbeRequest::Health),
+            Subject::Item { node, key, service } => (
+                node,
+                ProbeRequest::Item { kind: service.name().to_owned(), partition: self.keys[key].1.clone() },
+            ),
+        };
+
+        let node = node.map(|node| self.nodes[node].clone());
+        let obstacle = (request == ProbeRequest::Health).then(|| "its probe did not finish".to_owned());
+        let probe =
+            Probe { node, request, served: None, errors: ErrorCounts::default(), is_unreachable: false };
+        Attempts { probe, obstacle }
     }
 
     /// Returns whether it was served.
-    async fn attempt(&self, node: usize, key: &str, service: Service, probe: &Mutex<Probe>) -> bool {
-        let outcome = self.driver.probe(node, key, service).await;
-        match &outcome {
-            Ok(()) => probe.lock().served = Some(self.clock.now()),
-            Err(error) => probe.lock().errors.add(error, self.clock.now_ns()),
+    async fn request(
+        &self,
+        node: Option<usize>,
+        key: usize,
+        service: Service,
+        attempts: &Mutex<Attempts>,
+    ) -> bool {
+        let node = node.unwrap_or_else(|| self.route.entry(0));
+        self.note(self.driver.probe(node, &self.keys[key].0, service).await, attempts)
+    }
+
+    async fn await_health(&self, node: usize, attempts: &Mutex<Attempts>) {
+        let Some(health) = &self.health else { return };
+        loop {
+            let outcome = health.probe(&self.nodes[node]).await;
+            attempts.lock().obstacle = match &outcome {
+                Err(Unhealthy::Unknown(why)) => Some(why.clone()),
+                _ => None,
+            };
+
+            if self.note(outcome.map_err(health_error), attempts) {
+                return;
+            }
+            tokio::time::sleep(HealthProbes::INTERVAL).await;
         }
-        outcome.is_ok()
+    }
+
+    fn note(&self, outcome: Result<(), RequestError>, attempts: &Mutex<Attempts>) -> bool {
+        let probe = &mut attempts.lock().probe;
+        match outcome {
+            Ok(()) => probe.served = Some(self.clock.now()),
+            Err(error) => probe.errors.add(&error, self.clock.now_ns()),
+        }
+        probe.served.is_some()
+    }
+
+    /// A health probe that could not ask says nothing against its node.
+    fn log_obstacles(&self, round: &Round, all: &[Arc<Mutex<Attempts>>]) {
+        let period = Period { from: round.began, until: Some(round.deadline) };
+        for attempts in all {
+            if let Attempts { probe: Probe { node: Some(node), .. }, obstacle: Some(why) } = &*attempts.lock()
+            {
+                let reason = format!("the health of {node} is unknown: {why}");
+                self.log.append(NodeEvent::ClientFailure { node: Some(node.clone()), period, reason });
+            }
+        }
+    }
+
+    /// Whether a probe's endpoint is among those that refuse connections. The cluster's one endpoint stands for no node.
+    fn is_unreachable(&self, probe: &Probe, gone: &[String]) -> bool {
+        match &probe.node {
+            None => gone.len() == self.nodes.len(),
+            Some(node) => !matches!(self.route, Route::Shared) && gone.contains(node),
+        }
+    }
+}
+
+/// A probe so far.
+struct Attempts {
+    probe: Probe,
+    /// Why its last attempt says nothing about the node.
+    obstacle: Option<String>,
+}
+
+/// What one probe asks for. Nodes and keys are indexes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Subject {
+    /// Without a node, along the clients' route.
+    Item {
+        node: Option<usize>,
+        key: usize,
+        service: Service,
+    },
+    Health {
+        node: usize,
+    },
+}
+
+fn subjects(
+    route: &Route,
+    nodes: &[usize],
+    keys: usize,
+    services: &[Service],
+    has_health: impl Fn(usize) -> bool,
+) -> Vec<Subject> {
+    let mut subjects = Vec::new();
+    for node in [None].into_iter().chain(nodes.iter().copied().map(Some)) {
+        for key in 0..keys {
+            let owed =
+                services.iter().filter(|service| route.is_owed_by_each_node(**service) == node.is_some());
+            subjects.extend(owed.map(|&service| Subject::Item { node, key, service }));
+        }
+        subjects.extend(node.filter(|node| has_health(*node)).map(|node| Subject::Health { node }));
+    }
+    subjects
+}
+
+/// As with a refused connection, a node may be unhealthy only because a busy machine slows its start.
+fn health_error(unhealthy: Unhealthy) -> RequestError {
+    match unhealthy {
+        Unhealthy::Silent(why) => RequestError::new("timeout", &why, false),
+        Unhealthy::Failed(why) | Unhealthy::Unknown(why) => RequestError::new("unhealthy", &why, false),
     }
 }
 
@@ -214,6 +334,33 @@ mod tests {
     use futures_util::future::{join_all, select};
 
     use super::*;
+    use crate::spec::LeaderOnly;
+    use crate::target::Leader;
+
+    fn describe(subject: Subject) -> String {
+        match subject {
+            Subject::Item { node: None, service, .. } => service.name().to_owned(),
+            Subject::Item { node: Some(node), service, .. } => format!("{} {node}", service.name()),
+            Subject::Health { node } => format!("health {node}"),
+        }
+    }
+
+    #[test]
+    fn a_node_is_asked_only_for_what_it_owes() {
+        let led = |only| Route::Leader(Arc::new(Leader::new(only, Vec::new(), Duration::ZERO)));
+        let cases = [
+            (Route::EachNode, &[][..], "write 0, strong read 0, write 2, strong read 2"),
+            (Route::Shared, &[1, 2], "write, strong read, health 2"),
+            (led(LeaderOnly::Requests), &[0, 1, 2], "write, strong read, health 0, health 2"),
+            (led(LeaderOnly::Writes), &[0, 1, 2], "write, strong read 0, health 0, strong read 2, health 2"),
+        ];
+
+        for (route, with_health, expected) in cases {
+            let services = [Service::Write, Service::StrongRead];
+            let subjects = subjects(&route, &[0, 2], 1, &services, |node| with_health.contains(&node));
+            assert_eq!(Vec::from_iter(subjects.into_iter().map(describe)).join(", "), expected);
+        }
+    }
 
     #[tokio::test]
     async fn probes_neither_flood_a_node_nor_wait_for_those_that_keep_failing() {

@@ -1,5 +1,7 @@
 //! Starts the system and sets the workload up before the load, and tears both down after it.
 
+mod route;
+
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -88,7 +90,7 @@ impl Run {
         let roster = Roster::of(&*system.cluster());
         driver.avoid(&members::absent(&roster, &system.nodes()));
         let prepared = tokio::select! {
-            prepared = driver.set_up() => Some(prepared),
+            prepared = self.set_up_along_route(&mut *driver, system, &roster) => Some(prepared),
             () = self.interrupt.wait() => None,
         };
         let driver: Arc<dyn Driver> = Arc::from(driver);
@@ -112,6 +114,8 @@ impl Run {
                     keys,
                     services,
                     nodes: system.nodes(),
+                    route: system.route(&self.spec),
+                    health: system.own_cluster().and_then(OwnCluster::health_probes),
                     roster: roster.clone(),
                     disk_faults: system.disk_faults(),
                     direct_urls: system.direct_urls(),
@@ -120,7 +124,7 @@ impl Run {
                     log: self.node_log.clone(),
                 };
                 let scene = Scene { system, driver: &driver, probes: &probes, before };
-                if let Err(e) = self.under_load(&scene).await {
+                if let Err(e) = self.load_along_route(&scene).await {
                     self.notes.environment.push(format!("{e:#}"));
                 }
                 self.note_client_trouble(&*driver);

@@ -29,7 +29,18 @@ pub(crate) struct Bounds {
     pub(crate) strict_indexes: bool,
 }
 
+pub(super) const NEEDS_SERVING_NODES: &str =
+    "--min-availability needs nodes that each serve clients; use --slo with `availability` instead";
+
 impl Bounds {
+    /// A recorded run's deliberate attempts at followers would count against a floor.
+    pub(crate) fn check_route(self, test: Option<&TestFile>) -> anyhow::Result<()> {
+        let pacing = test.and_then(|test| test.pacing.as_ref());
+        let is_leader_only = pacing.is_some_and(|pacing| !pacing.deliberate_clients.is_empty());
+        anyhow::ensure!(!is_leader_only || self.min_availability.is_none(), NEEDS_SERVING_NODES);
+        Ok(())
+    }
+
     /// These bounds, and those of a recorded run where these say nothing.
     pub(crate) fn or_recorded(self, test: &TestFile) -> Self {
         let time = |name: &str| duration(test.options.get(name)?.as_str()?).ok();

@@ -205,9 +205,7 @@ fn find_target(options: &TestOptions, file: Option<ClusterFile>, has_client: boo
             Endpoints { urls: file.urls(), ..Endpoints::default() }.check_for_client(options.allow_remote)?;
         }
         if options.bounds.min_availability.is_some() && file.declares_route() {
-            bail!(
-                "--min-availability needs nodes that each serve clients; use --slo with `availability` instead"
-            );
+            bail!(super::bounds::NEEDS_SERVING_NODES);
         }
         if let Some(bug) = options.bug.first() {
             bail!("--bug {bug}: only the bundled store has planted bugs; the file may start it with one");

@@ -174,8 +174,16 @@ impl OwnCluster {
             .collect();
         let leader =
             nodes.file.leader_only.map(|only| Arc::new(Leader::new(only, names, nodes.file.deadline)));
-        let cluster =
-            Self { nodes, endpoints, leader, data, exits_taken: 0.into(), _scratch: scratch, _ports: ports, _paths: paths };
+        let cluster = Self {
+            nodes,
+            endpoints,
+            leader,
+            data,
+            exits_taken: 0.into(),
+            _scratch: scratch,
+            _ports: ports,
+            _paths: paths,
+        };
         if let Err(e) = cluster.begin().await {
             return Err(cluster.abandon(e).await);
         }

@@ -46,9 +46,11 @@ impl Route {
 
     /// What the history calls the destination at each node's index.
     pub(crate) fn destinations(&self, nodes: Vec<String>) -> Vec<String> {
-        match self {
-            Self::Shared => vec![WHOLE_CLUSTER.to_owned(); nodes.len()],
-            Self::EachNode | Self::Leader(_) => nodes,
-        }
+        destinations(matches!(self, Self::Shared), nodes)
     }
+}
+
+/// As [`Route::destinations`], after the system has stopped.
+pub(crate) fn destinations(is_shared: bool, nodes: Vec<String>) -> Vec<String> {
+    if is_shared { vec![WHOLE_CLUSTER.to_owned(); nodes.len()] } else { nodes }
 }

@@ -176,7 +176,7 @@ impl<'a> Intake<'a> {
             expected_events: 0,
             events: Vec::new(),
             writer: None,
-            outcomes: Outcomes::default(),
+            outcomes: Outcomes::of(clients_of(reading.test)),
         }
     }
 
@@ -247,12 +247,11 @@ fn failure(file: &Path, error: WriteError) -> RecordingError {
 pub(crate) fn clients_of(test: Option<&TestFile>) -> Clients {
     let Some(test) = test else { return Clients::default() };
     let pacing = test.pacing.as_ref();
-    let readers = pacing.and_then(|pacing| pacing.first_reader).map(|first| first..u64::MAX);
-    let deliberate = pacing.into_iter().flat_map(|pacing| pacing.deliberate_clients.clone());
     Clients {
         workers: test.options.get("concurrency").and_then(Value::as_u64),
         session_step: pacing.and_then(|pacing| pacing.session_step).unwrap_or(0),
-        uncounted: deliberate.chain(readers).collect(),
+        first_reader: pacing.and_then(|pacing| pacing.first_reader),
+        deliberate: pacing.map(|pacing| pacing.deliberate_clients.clone()).unwrap_or_default(),
         noisy_prefix: test.neighbours.as_ref().map(|tables| tables.noisy_prefix.clone()),
         end_ns: PhaseKind::Main.find(&test.timings).map(|phase| phase.end_ns),
     }

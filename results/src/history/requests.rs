@@ -71,16 +71,26 @@ impl Request {
 }
 
 /// What a run says about its clients. Nothing is known of those of a bare history.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Clients {
     /// Extra clients are numbered after the workers.
     pub(crate) workers: Option<u64>,
     pub(crate) session_step: u64,
-    /// The clients that are in no figure.
-    pub(crate) uncounted: Vec<Range<u64>>,
+    pub(crate) first_reader: Option<u64>,
+    /// With `leader-only`, those that keep to one node.
+    pub(crate) deliberate: Vec<Range<u64>>,
     pub(crate) noisy_prefix: Option<String>,
     /// When the load ended.
     pub(crate) end_ns: Option<u64>,
+}
+
+impl Clients {
+    pub(crate) fn is_deliberate(&self, event: &Event) -> bool {
+        let Some(client) = event.session() else { return false };
+        self.deliberate
+            .iter()
+            .any(|range| range.contains(&client.checked_rem(self.session_step).unwrap_or(client)))
+    }
 }
 
 /// The requests that were sent.
@@ -160,7 +170,9 @@ impl RequestCollector {
     fn add_one(&mut self, op: &Operation<'_>) {
         let in_first_session = |client: u64| client.checked_rem(self.clients.session_step).unwrap_or(client);
         let client = op.invocation.client.map(Number::get).map(in_first_session);
-        if client.is_some_and(|client| self.clients.uncounted.iter().any(|range| range.contains(&client))) {
+        if client.zip(self.clients.first_reader).is_some_and(|(client, first)| client >= first)
+            || self.clients.is_deliberate(op.invocation)
+        {
             return;
         }
 

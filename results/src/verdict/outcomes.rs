@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::errors::{ErrorCounts, RequestError};
-use crate::history::requests::is_unserved;
+use crate::history::requests::{Clients, is_unserved};
 use crate::series::{ERRORS_MAX, OTHER_ERRORS};
 use crate::text::words::{count, share, unquoted};
 
@@ -190,9 +190,14 @@ pub struct Outcomes {
     /// By function, outcome, error and whether that is a rejection: the count of each message.
     errors: BTreeMap<(Name, EventType, String, bool), BTreeMap<String, u64>>,
     unserved: ErrorCounts,
+    clients: Clients,
 }
 
 impl Outcomes {
+    pub(crate) fn of(clients: Clients) -> Self {
+        Self { clients, ..Self::default() }
+    }
+
     pub(crate) fn add(&mut self, events: &[Event], is_refusal: impl Fn(&str, &str) -> bool) {
         let more = OpCounts::of(events);
         self.counts.ops += more.ops;
@@ -206,7 +211,7 @@ impl Outcomes {
                 (EventType::Fail | EventType::Info, Some(name)) => {
                     let message = message(event);
                     let refused = is_refusal(name, &message);
-                    if is_unserved(event) {
+                    if is_unserved(event) && !self.clients.is_deliberate(event) {
                         self.unserved
                             .add(&RequestError::new(name, &details(event).join(", "), refused), event.time);
                     }

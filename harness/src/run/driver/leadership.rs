@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 use growler_checker::internal::ErrorClass;
 use growler_nemesis::Roster;
-use growler_results::internal::{RequestError, masked_output};
+use growler_results::internal::masked_output;
+use growler_results::internal::nodes::RequestError;
 use growler_workloads::workload::Service;
 
 use super::{Driver, PROBE_KEY};

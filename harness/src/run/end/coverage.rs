@@ -60,6 +60,7 @@ impl Ending {
             final_reads_ns: PhaseKind::FinalReads.find(timings).map(|phase| phase.start_ns),
             reads: self.context.spec.custom_model().map(|model| model.reads),
             is_refusal,
+            expected: growler_results::internal::ExpectedRejections::of(&self.run.test, &self.stored_plan()),
         }
     }
 

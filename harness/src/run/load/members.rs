@@ -17,6 +17,12 @@ pub(crate) fn absent(roster: &Roster, nodes: &[String]) -> Vec<usize> {
     (0..nodes.len()).filter(|node| !serving.contains(&nodes[*node])).collect()
 }
 
+/// The indexes of the others.
+pub(crate) fn present(roster: &Roster, nodes: &[String]) -> Vec<usize> {
+    let absent = absent(roster, nodes);
+    (0..nodes.len()).filter(|node| !absent.contains(node)).collect()
+}
+
 /// Steers workers and bursts away from absent nodes: at once, and after every change for as long as the future is polled.
 pub(crate) fn follow(
     load: &Arc<Load>,

@@ -1,0 +1,111 @@
+//! What the clients' route adds around the set-up and the load of a cluster file.
+
+use std::time::Duration;
+
+use growler_nemesis::Roster;
+use growler_results::internal::nodes::NodeEvent;
+use tokio::task::JoinSet;
+
+use crate::run::Run;
+use crate::run::driver::leadership::{self, Survey};
+use crate::run::driver::{Driver, Prepared, SetUpFailure};
+use crate::run::load::members;
+use crate::run::phases::Scene;
+use crate::target::{Route, System};
+
+/// How long nodes may reject writes before a long run, unless `deadline` is longer.
+const START_PATIENCE: Duration = Duration::from_secs(60);
+
+impl Run {
+    /// Sets the workload up. Fails with advice if the cluster has a leader that its file does not declare.
+    pub(super) async fn set_up_along_route(
+        &self,
+        driver: &mut dyn Driver,
+        system: &System,
+        roster: &Roster,
+    ) -> Result<Prepared, SetUpFailure> {
+        let outcome = driver.set_up().await;
+        let is_first = self.window.as_ref().is_none_or(|(number, _)| *number <= 1);
+        let Some(cluster) = system.own_cluster().filter(|_| is_first) else { return outcome };
+
+        // A node may have opened further ports since it was started.
+        cluster.note_listeners().await;
+
+        let nodes = &system.nodes();
+        let members = &members::present(roster, nodes);
+        if members.len() < 2 || cluster.health_probes().is_some() {
+            return outcome;
+        }
+
+        let advice = match &outcome {
+            Ok(Prepared { services, .. }) => {
+                Survey { driver, nodes, members, services }.advice(self.start_patience()).await
+            }
+            Err(SetUpFailure::Limited(..)) => None,
+            Err(SetUpFailure::Usage(why) | SetUpFailure::Environment(why)) => {
+                let Some(services) = driver.salvage_probes().await else { return outcome };
+                let advice = Survey { driver, nodes, members, services }.advice(Duration::ZERO).await;
+                advice.map(|advice| format!("{advice}; the set-up failed: {why}"))
+            }
+        };
+        advice.map_or(outcome, |advice| Err(SetUpFailure::Environment(advice)))
+    }
+
+    /// How long a node may reject writes because it is still starting. One that does so for a whole run cannot pass.
+    fn start_patience(&self) -> Duration {
+        let whole_run = self.spec.load.time.saturating_add(self.spec.recovery);
+        let deadline = self.spec.target.cluster().map_or(Duration::ZERO, |file| file.deadline);
+        whole_run.min(deadline.max(START_PATIENCE))
+    }
+
+    /// Runs the load, and follows a leader until the tear-down can begin.
+    pub(super) async fn load_along_route(&mut self, scene: &Scene<'_>) -> anyhow::Result<()> {
+        self.note_unchecked(scene);
+
+        // A watch follows its leader by itself.
+        let Some(leader) = scene.probes.route.leader().filter(|_| self.window.is_none()) else {
+            return self.under_load(scene).await;
+        };
+
+        let mut following = JoinSet::new();
+        let probes = scene.probes.clone();
+        let followed = leader.clone();
+        following.spawn(async move { leadership::follow(&*probes.driver, &followed, &probes.roster).await });
+        let outcome = self.under_load(scene).await;
+        // A probe must not write behind the tear-down.
+        following.shutdown().await;
+
+        // An interrupted run may end amid an election. Without a leader, the tear-down says what it leaves.
+        if self.spec.target.outliving().is_some() || self.spec.client.is_some() {
+            let members = members::present(&scene.probes.roster, &scene.probes.nodes);
+            tokio::select! {
+                _ = leadership::find(&**scene.driver, leader, &members, self.spec.recovery) => (),
+                () = self.interrupt.wait_insisted() => (),
+            }
+        }
+        outcome
+    }
+
+    /// Notes what one endpoint for the whole cluster keeps growler from checking.
+    fn note_unchecked(&mut self, scene: &Scene<'_>) {
+        let Some((file, health)) = self.spec.target.cluster().zip(scene.probes.health.as_ref()) else {
+            return;
+        };
+        for node in file.nodes.keys().filter(|node| !health.covers(node)) {
+            self.node_log.append(NodeEvent::HealthUnchecked { node: node.clone() });
+        }
+
+        if file.shared_endpoint.is_some() && file.has_agents() && !self.spec.faults.kinds.is_empty() {
+            self.notes.warnings.push(
+                "growler assumed that the cluster's endpoint leads to the processes that `pid` names"
+                    .to_owned(),
+            );
+        }
+        if matches!(scene.probes.route, Route::Shared) && self.spec.options.bounds.min_availability.is_some()
+        {
+            self.notes
+                .warnings
+                .push("--min-availability was not checked: all nodes have the same endpoint".to_owned());
+        }
+    }
+}
