@@ -4,6 +4,7 @@
 //! [`Recorder`] appends, and [`read_history`] reads plain or compressed files. Even if the harness crashes, the file is
 //! a prefix of the full history, and all its complete lines are valid.
 
+pub(crate) mod expected_rejections;
 mod held_events;
 pub(crate) mod limits;
 pub(crate) mod long;

@@ -72,7 +72,6 @@ pub use compat::operations;
 /// For growler's other crates. Not part of the public interface.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::analysis::expected_rejections::ExpectedRejections;
     pub use crate::analysis::objective::sequential::{Decision, SequentialTest};
     pub use crate::app::{
         AppFailure, AppFile, AppFinding, AppFolder, Baseline, CallFilter, CommandResult, Coverage,
@@ -88,6 +87,7 @@ pub mod internal {
     pub use crate::files::write_permit::WritePermit;
     pub use crate::formats::bounded::{Imported, Interpretation};
     pub use crate::formats::broadcast::broadcast_as_set;
+    pub use crate::history::expected_rejections::ExpectedRejections;
     pub use crate::history::limits::Limits;
     pub use crate::history::long::{LongHistory, Operations};
     pub use crate::history::writer::hold_for_session;

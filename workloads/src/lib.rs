@@ -32,12 +32,10 @@
 #[doc(hidden)]
 pub mod audit;
 mod builtin;
-mod canary_set_up;
 mod case_plan;
 mod compat;
 mod descriptor;
 mod deviation;
-mod dial;
 pub mod dynamodb;
 pub mod external;
 pub mod generator;
@@ -66,7 +64,6 @@ pub use {builtin::register::neighbours, observer::Observer, shared_table::Shared
 pub mod internal {
     pub use crate::builtin::WORKLOADS;
     pub use crate::builtin::api::{REMOTE_SESSIONS, is_case, sweep_ids, with_cases};
-    pub use crate::canary_set_up::create_canary_at;
     pub use crate::case_plan::CasePlan;
     pub use crate::descriptor::cost::{Contribution, Cost, Footprint, Load, Spending, spending};
     pub use crate::descriptor::{Descriptor, TableKind, Unrecorded};
@@ -77,6 +74,7 @@ pub mod internal {
     };
     pub use crate::dynamodb::auth::profile::configured_endpoints;
     pub use crate::dynamodb::fault_proxy::{FaultProxy, Upstream};
+    pub use crate::probe::single_node::create_canary_at;
     pub use crate::registry::{DynamoDbWorkload, descriptor, table_kind};
     pub use crate::set_up::error::PrepareError;
 }

@@ -4,6 +4,8 @@
 //! one in all if it reports none. A system has recovered when it serves everything that the workload needs ([`Service`]):
 //! one that accepts writes and rejects every read leaves nothing to check.
 
+pub(crate) mod single_node;
+
 use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
@@ -44,7 +46,7 @@ const NAME: &str = "canary";
 /// The canary's table.
 #[derive(Debug)]
 pub struct Canary {
-    pub(crate) table: Table,
+    table: Table,
 }
 
 impl Canary {

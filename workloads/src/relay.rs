@@ -1,5 +1,7 @@
 //! The HTTP side of growler's proxies: accepts clients on loopback, and forwards whole requests to a node.
 
+pub(crate) mod dial;
+
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -100,7 +102,7 @@ impl Link {
         let (mut sender, task) = match idle {
             Some(idle) => idle,
             None => {
-                let stream = crate::dial::dial(address).await?;
+                let stream = dial::dial(address).await?;
                 stream.set_nodelay(true)?;
                 let ((sender, connection), mut task) =
                     (handshake(TokioIo::new(stream)).await?, JoinSet::new());

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use growler_checker::internal::Histogram;
 
 use super::availability::{Availability, AvailabilitySum, availability};
-use super::expected_rejections::ExpectedRejections;
 use crate::files::contents::Contents;
+use crate::history::expected_rejections::ExpectedRejections;
 use crate::plan::PlanFile;
 use crate::series::{FunctionCounts, Series, SeriesSum, bucket_for, count_by_function, series};
 

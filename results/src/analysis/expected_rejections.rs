@@ -1,22 +1,10 @@
-//! With `leader-only`: the operations whose failures say nothing about the service that clients get.
+//! Derives the rejections that a run with `leader-only` expects from its clients and its faults.
 
-use std::borrow::Cow;
-
-use growler_checker::history::{Event, EventType, Operation};
-
-use super::availability::{disturbances, overlaps};
+use super::availability::disturbances;
 use crate::files::recording::clients_of;
 use crate::files::test_file::TestFile;
-use crate::history::requests::Clients;
+use crate::history::expected_rejections::ExpectedRejections;
 use crate::plan::PlanFile;
-
-/// The requests that may have gone to a node that was not the leader. The default has none.
-#[derive(Debug, Clone, Default)]
-pub struct ExpectedRejections {
-    clients: Clients,
-    /// When ordinary clients may not have found a new leader yet.
-    failovers: Vec<(u64, u64)>,
-}
 
 impl ExpectedRejections {
     /// Those of a recorded run.
@@ -28,27 +16,11 @@ impl ExpectedRejections {
         }
         Self { clients, failovers: disturbances(plan, &test.timings, u64::MAX) }
     }
-
-    /// Whether a rejection here would not show that the request was invalid.
-    pub(crate) fn covers(&self, event: &Event) -> bool {
-        self.clients.is_deliberate(event)
-            || (event.kind != EventType::Invoke && overlaps(&self.failovers, event.time, event.time))
-    }
-
-    pub(crate) fn without_deliberate<'o, 'h>(
-        &self,
-        operations: &'o [Operation<'h>],
-    ) -> Cow<'o, [Operation<'h>]> {
-        if self.clients.deliberate.is_empty() {
-            return Cow::Borrowed(operations);
-        }
-        operations.iter().filter(|op| !self.clients.is_deliberate(op.invocation)).copied().collect()
-    }
 }
 
 #[cfg(test)]
 mod tests {
-    use growler_checker::history::{Number, Process, pair};
+    use growler_checker::history::{Event, EventType, Number, Process, pair};
     use serde_json::{Value, from_value, json};
 
     use super::*;

@@ -8,6 +8,7 @@ use super::contention::Exposure;
 use super::coverage::{Coverage, invoked_during};
 use super::final_reads::Ending;
 use super::outcomes::Outcomes;
+use crate::history::expected_rejections::ExpectedRejections;
 use crate::history::long::{LongHistory, Operations};
 use crate::plan::PlanFile;
 
@@ -29,7 +30,7 @@ pub struct LoadCoverage {
     /// As for [`super::FailureReason::table`].
     pub is_refusal: fn(&str, &str) -> bool,
     /// They are no refusals.
-    pub expected: crate::analysis::expected_rejections::ExpectedRejections,
+    pub expected: ExpectedRejections,
 }
 
 impl LoadCoverage {

@@ -16,8 +16,8 @@ use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 
 use super::{Connection, LONGEST_HEAD, collect, innermost, not_connected, unanswered};
-use crate::dial::dial;
 use crate::dynamodb::outcome::Seen;
+use crate::relay::dial::dial;
 
 #[derive(Debug)]
 pub(crate) struct Plain {

@@ -1,7 +1,7 @@
 //! The canary's set-up on a cluster in which only some node accepts it.
 
+use super::Canary;
 use crate::dynamodb::{Client, Failure};
-use crate::probe::Canary;
 use crate::set_up::error::PrepareError;
 
 /// Creates the canary's table through this node alone, to which `client` then keeps. Returns the node's rejection, if any.
