@@ -2,7 +2,9 @@
 """Tests `growler agent` over real SSH and under podman: that its faults find known bugs, and that each ends by itself.
 
 Run it as root. It needs Debian's openssh-server, nftables and etcd-server, and for the podman rows podman, runc, netavark and
-iptables. Each run has its own hosts, from hosts.sh. No run is repeated. Exits with 1 if any misses its expectation.
+iptables. The cluster files of Patroni and Sentinel name their packages.
+
+Each run has its own hosts, from hosts.sh. No run is repeated. Exits with 1 if any misses its expectation.
 """
 import argparse
 import json
@@ -35,6 +37,8 @@ class Row:
     options: str
     # The anomaly that a run must find; without one, it must pass.
     finds: str = ""
+    # Without one, the seed draws a plan from `faults`.
+    plan: str = ""
 
 
 CLIENT = "/usr/bin/python3 examples/clients/etcd_client.py"
@@ -42,7 +46,13 @@ ETCD = "--concurrency 6 --rate 60 --keys 2 --timeout 1s"
 LINEARIZABLE = f"{ETCD} --workload cas-register --time 60s --client '{CLIENT}'"
 SERIALIZABLE = f"{ETCD} --workload register --time 30s --client '{CLIENT} --serializable'"
 STORE = "--workload register --time 60s --concurrency 12 --rate 100 --keys 2 --timeout 300ms"
+SET = "--workload set --concurrency 4 --rate 30"
 ROWS = {
+    "patroni-synchronous": Row("examples/clusters/patroni.toml", "kill,pause,partition", f"{SET} --time 160s",
+                               plan="examples/plans/three-failovers.json"),
+    "patroni-asynchronous": Row("examples/clusters/patroni.toml", "partition", f"{SET} --time 45s --var synchronous=false",
+                                "lost-element", plan="examples/plans/one-failover.json"),
+    "sentinel": Row("examples/clusters/sentinel-ssh.toml", "partition", f"{SET} --time 35s", "lost-element", plan="leader-isolated"),
     "ssh-etcd": Row("examples/clusters/ssh.toml", "partition,kill,pause,clock", LINEARIZABLE),
     "ssh-etcd-serializable": Row("examples/clusters/ssh.toml", "partition", SERIALIZABLE, "stale-read"),
     "ssh-store": Row("tools/remote/ssh-store.toml", "partition,clock", STORE),
@@ -75,11 +85,20 @@ def interrupt_runs() -> None:
             os.killpg(process.pid, signal.SIGINT)
 
 
+def copy_cluster(cluster: Path, out: Path) -> Path:
+    """A cluster file is for one run at a time. The copy finds the examples' scripts by the same relative paths."""
+    for name in ("clients", "deploy"):
+        (out / name).symlink_to(ROOT / "examples" / name)
+
+    (out / "clusters").mkdir()
+    return Path(shutil.copy(cluster, out / "clusters"))
+
+
 def test_detection(growler: str, row: Row, seed: int, out: Path) -> tuple[bool, str]:
-    # A cluster file is for one run at a time.
-    cluster = shutil.copy(ROOT / row.cluster, out)
+    cluster = copy_cluster(ROOT / row.cluster, out)
+    schedule = f"--plan {row.plan}" if row.plan else f"--faults {row.faults}"
     wrapper = [str(HERE / "podman.sh")] if "podman" in row.cluster else []
-    options = shlex.split(f"--allow-remote --recovery 60s --seed {seed} --faults {row.faults} {row.options}")
+    options = shlex.split(f"--allow-remote --recovery 60s --seed {seed} {schedule} {row.options}")
     code = run_on_hosts(growler, [*wrapper, "growler", "test", "--cluster", str(cluster), "--out", str(out), *options], out / "log")
     if not (out / "latest/results.json").exists() or code not in (0, 1):
         return False, f"exit code {code}"
