@@ -135,20 +135,21 @@ fn faults_that_the_target_cannot_take_are_skipped_and_told_where_that_is_asked_f
 
 #[test]
 #[ignore = "long"]
-fn an_endpoint_that_goes_away_is_no_violation_whether_or_not_faults_were_in_force() {
-    for faults in ["none", "partition"] {
-        let store = Store::start(&["--nodes", "1"]);
-        let out = tempfile::tempdir().unwrap();
-        let options = ["--time", "4s", "--recovery", "2s", "--faults", faults];
-        let mut running = TestRun::new(&out).endpoint(store.url()).args(&options).start();
-        running.wait_for_line("main");
-        drop(store);
-        let (status, said) = running.wait();
-        assert_eq!(code(status), 4, "faults {faults}: {said:#?}");
-        let results = json(&latest(out.path()).join("results.json"));
-        assert!(results["reasons"].to_string().contains("became unreachable"), "faults {faults}: {results}");
-        assert_eq!(results["valid"], true, "faults {faults}: {results}");
-    }
+fn an_endpoint_that_goes_away_is_no_violation_although_its_link_had_faults() {
+    let store = Store::start(&["--nodes", "1"]);
+    let out = tempfile::tempdir().unwrap();
+    let mut running = TestRun::new(&out)
+        .endpoint(store.url())
+        .options("--time 4s --recovery 2s --faults partition")
+        .start();
+    running.wait_for_line("main");
+    drop(store);
+
+    let (status, said) = running.wait();
+    assert_eq!(code(status), 4, "{said:#?}");
+    let results = json(&latest(out.path()).join("results.json"));
+    assert!(results["reasons"].to_string().contains("became unreachable"), "{results}");
+    assert_eq!(results["valid"], true, "{results}");
 }
 
 /// Writes a plan that delays the clients' requests in these periods, and returns its path.

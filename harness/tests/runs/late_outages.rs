@@ -1,36 +1,12 @@
-//! Nodes that stop serving after the last recovery, while the others could serve the final reads.
+//! A node that stops serving after the last recovery. `results/src/verdict/nodes/tests.rs` has the other outages.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::fs;
-use std::sync::atomic::{AtomicU32, Ordering};
 
 use nix::sys::signal::{Signal, kill};
 
 use super::endpoints::plan_of_delays;
-use crate::support::store::Store;
-use crate::support::{TestRun, children_of, code, eventually, http, json, latest};
-
-#[test]
-#[ignore = "long"]
-fn a_run_does_not_pass_if_an_endpoint_stops_serving_after_the_last_recovery() {
-    let store = Store::start(&["--nodes", "1"]);
-    let requests = AtomicU32::new(0);
-    let failing = http::proxy(store.url(), move |request, upstream| {
-        let is_down = requests.fetch_add(1, Ordering::Relaxed) >= 300;
-        if is_down { None } else { upstream.exchange(request) }
-    });
-
-    let out = tempfile::tempdir().unwrap();
-    let test = TestRun::new(&out).endpoint(store.url()).endpoint(&failing);
-    let test = test.option("--plan", plan_of_delays(out.path(), &[[0, 1]]));
-    let output = test.options("--time 10m --max-requests 1000 --recovery 10s").output();
-
-    let results = json(&latest(out.path()).join("results.json"));
-    assert_eq!(code(output.status), 4, "{results}");
-    assert!(results["reasons"].to_string().contains("was served by n2"), "{results}");
-    let test = json(&latest(out.path()).join("test.json"));
-    assert!(test["timings"]["phases"].to_string().contains("final reads"), "{test}");
-}
+use crate::support::{TestRun, children_of, code, eventually, json, latest};
 
 #[test]
 #[ignore = "long"]

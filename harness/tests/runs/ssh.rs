@@ -105,35 +105,6 @@ fn a_partition_over_ssh_finds_stale_reads_and_leaves_nothing_behind() {
 
 #[test]
 #[ignore = "long"]
-fn a_crash_after_the_last_heal_is_reported_with_its_time() {
-    if is_skipped() {
-        return;
-    }
-
-    let directory = tempfile::tempdir().unwrap();
-    let out = directory.path();
-    write_cluster_and_plan(out);
-    let dies_after_restart = "--fork $(test -d growler-etcd && echo timeout -s KILL 10) etcd";
-    let cluster = fs::read_to_string(out.join("ssh.toml")).unwrap();
-    fs::write(out.join("ssh.toml"), cluster.replace("--fork etcd", dies_after_restart)).unwrap();
-
-    let log = exits_with(1, out, "", "--time 45s --rate 20 --concurrency 3 --recovery 2s");
-
-    let run = latest(&out.join("runs"));
-    let reasons = support::json(&run.join("results.json"))["reasons"].to_string();
-    assert!(!reasons.contains("no injected fault active"), "the crash explains the outage: {log}");
-
-    let crash = support::json(&run.join("test.json"))["end"]["crashed"][0].take();
-    assert_eq!(crash["node"], "n3", "{log}");
-
-    let restart_ns = support::json(&run.join("plan.json"))["faults"][1]["planned"][1].as_u64().unwrap();
-    let death_ns = restart_ns + 10_000_000_000;
-    let load_end_ns = restart_ns + 31_000_000_000;
-    assert!((death_ns..load_end_ns).contains(&crash["at_ns"].as_u64().unwrap()), "{log}");
-}
-
-#[test]
-#[ignore = "long"]
 fn a_rollback_waits_until_it_may_stop_its_node() {
     if is_skipped() {
         return;

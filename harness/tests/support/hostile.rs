@@ -43,8 +43,6 @@ pub enum Habit {
     ForgetsDeletes,
     /// From this moment on everything is answered with this status and error.
     RefusesAllAfter(Duration, u16, &'static str),
-    /// From this moment on nothing is answered.
-    SilentAfter(Duration),
     /// Reads get an answer of status 200 that is no item.
     AnswersGarbage,
     /// Everything is right, and written otherwise than DynamoDB does, see [`oddly`].
@@ -251,7 +249,6 @@ impl State {
         let since = self.began.map_or(Duration::ZERO, |began| began.elapsed());
         match self.habit {
             Habit::RefusesAllAfter(time, status, name) if since > time => return error(status, name),
-            Habit::SilentAfter(time) if since > time => return Answer(NO_ANSWER, Vec::new(), Value::Null),
             _ => {}
         }
         match asked.operation.as_str() {

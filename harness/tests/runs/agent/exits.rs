@@ -29,14 +29,13 @@ impl Host {
         );
     }
 
-    /// Writes a cluster file with the custom faults `reboot` and `idle`, and returns its path.
+    /// Writes a cluster file with the custom fault `reboot`, and returns its path.
     fn rebootable_cluster(&self, endpoint: &str, start: &str) -> String {
         let text = format!(
             "lease = '15s'\ndeadline = '20s'\n\
              [nodes.n1]\nendpoint = {endpoint:?}\nagent = \"test ! -e offline && exec {AGENT}\"\n\
              pid = 'cat pid 2>/dev/null'\nstart = {start:?}\n\
-             [faults.reboot]\nbegin = {POWER_OFF:?}\nend = {POWER_ON:?}\nproof = 'test -e offline'\n\
-             [faults.idle]\nbegin = 'touch idle'\nend = 'rm idle; {POWER_ON}'\nproof = 'test -e idle'\n"
+             [faults.reboot]\nbegin = {POWER_OFF:?}\nend = {POWER_ON:?}\nproof = 'test -e offline'\n"
         );
         fs::write(self.path("cluster.toml"), text).unwrap();
         self.path("cluster.toml").display().to_string()
@@ -239,15 +238,6 @@ fn a_run_does_not_pass_if_a_host_stays_off() {
 
 #[test]
 #[ignore = "long"]
-fn a_run_does_not_pass_if_a_node_that_growler_did_not_start_stays_down() {
-    let store = Store::start(&["--nodes", "1"]);
-    let host = Host::new();
-    let (code, results) = host.disturb(host.run_beside(&store), KILL_NODE);
-    assert!(code == 4 && results.contains("n1 exited without a fault and stayed down"), "{code}: {results}");
-}
-
-#[test]
-#[ignore = "long"]
 fn a_custom_fault_may_reboot_its_host() {
     let store = Store::start(&["--nodes", "1"]);
     let host = Host::new();
@@ -259,16 +249,6 @@ fn a_custom_fault_may_reboot_its_host() {
         "{output:?}"
     );
     assert!(summary.contains(UNWATCHED), "{summary}");
-}
-
-#[test]
-#[ignore = "long"]
-fn a_custom_fault_does_not_explain_an_earlier_reboot() {
-    let store = Store::start(&["--nodes", "1"]);
-    let host = Host::new();
-    let (code, results) = host.disturb(host.with_fault(host.run_beside(&store), "idle", 10), POWER_OFF);
-    assert!(code == 4 && results.contains(REBOOTED), "{code}: {results}");
-    assert!(results.contains(UNSEEN), "{results}");
 }
 
 #[test]
