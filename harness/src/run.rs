@@ -100,8 +100,6 @@ struct Notes {
     usage: Vec<String>,
     /// What went wrong around the system under test: exit code 4.
     environment: Vec<String>,
-    /// What the run had to leave out: exit code 3.
-    untested: Vec<String>,
     /// The faults that are still active, each with the command that heals it.
     unhealed: Vec<String>,
     /// Things a person should know that are no failure.

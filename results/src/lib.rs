@@ -111,7 +111,7 @@ pub mod internal {
         pub use crate::verdict::errors::{ErrorCounts, RequestError};
         pub use crate::verdict::node_events::{
             Action, Controller, Exit, ExitKind, Intervention, NodeEvent, Occasion, Period, Probe,
-            ProbeRequest, Reach, Round, Setting, Time,
+            ProbeRequest, ProcessEnd, Reach, Round, Setting, Time,
         };
         pub use crate::verdict::nodes::{NodeVerdict, Readability, judge_nodes};
         pub use crate::verdict::service::ServiceVerdict;

@@ -22,7 +22,7 @@ use portable::Portable;
 use protocol::{Call, Reply, Returns};
 
 /// The characters of a client's error that the history keeps.
-const LONGEST_ERROR: usize = 200;
+const LONGEST_ERROR: usize = 1000;
 
 /// The characters of its first word that name it.
 const LONGEST_NAME: usize = 48;

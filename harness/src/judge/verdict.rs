@@ -36,6 +36,7 @@ impl Checked {
             stats: outcomes.counts(),
             failures: outcomes.failures(),
             errors: outcomes.unserved().clone(),
+            final_read_errors: outcomes.unserved_final_reads().clone(),
             expectations: self.expectations.clone(),
             unfinished: self.unfinished.clone(),
             ..VerdictInput::default()

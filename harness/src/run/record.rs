@@ -7,7 +7,7 @@ use growler_nemesis::Plan;
 use growler_results::internal::PhaseKind;
 use growler_results::internal::nodes::{NodeVerdict, judge_nodes, recoveries};
 use growler_results::test_file::TestFile;
-use growler_results::verdict::{Cut, RunEnd, Verdict};
+use growler_results::verdict::{Cut, RunEnd};
 use growler_results::visible::without_secrets;
 use serde::{Deserialize, Serialize};
 
@@ -16,6 +16,7 @@ use super::load::readers;
 use super::{Notes, Run, power_losses, reach};
 use crate::clock::nanoseconds;
 use crate::spec::{ClusterFile, TestSpec};
+use crate::target::OwnCluster;
 
 /// A watch sends it to the child that checks the window, so no field may be skipped.
 #[derive(Debug, Serialize, Deserialize)]
@@ -100,7 +101,6 @@ impl Run {
                 .as_ref()
                 .map(|phase| interrupted_during(phase, self.interrupt.why())),
             internal: self.notes.internal.clone(),
-            told: self.notes.untested.iter().map(|why| (Verdict::Vacuous, why.clone())).collect(),
             ..RunEnd::default()
         }
     }
@@ -142,6 +142,9 @@ fn all_notes(notes: &Notes, of_nodes: Vec<Note>, spec: &TestSpec) -> Vec<Note> {
     all.extend(of_nodes);
     all.extend(untested(spec).into_iter().map(Note::remark));
     all.extend(notes.plan.as_ref().and_then(power_losses::note));
+    all.extend(
+        notes.plan.iter().filter(|_| spec.target.cluster().is_some()).flat_map(OwnCluster::link_notes),
+    );
     all
 }
 

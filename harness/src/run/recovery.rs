@@ -231,7 +231,7 @@ impl Probes {
         let probe = &mut attempts.lock().probe;
         match outcome {
             Ok(()) => probe.served = Some(self.clock.now()),
-            Err(error) => probe.errors.add(&error, self.clock.now_ns()),
+            Err(error) => probe.errors.add(&error),
         }
         probe.served.is_some()
     }

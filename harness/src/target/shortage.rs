@@ -74,7 +74,9 @@ pub(crate) fn told_in(log: &Path, node: &str) -> Option<NodeEvent> {
         _ => "free some space on the nodes' data disk, or point TMPDIR to another disk",
     };
     let reason = format!("node {node} ran out of system resources ({}): {advice}", errno.desc());
-    Some(shortage_event(Some(node), Time::from_ns(capture_time(log, length - 1).unwrap_or(0)), reason))
+    // The nodes share the disk and the limits of the machine, but each has its own limit of open files.
+    let node = (errno == Errno::EMFILE).then_some(node);
+    Some(shortage_event(node, Time::from_ns(capture_time(log, length - 1).unwrap_or(0)), reason))
 }
 
 /// The errors that mean a shortage when a process starts.

@@ -3,6 +3,7 @@
 //! A missed objective is the anomaly [`SLO_MISSED`] of the check [`CHECK`]. One that the run cannot decide makes it vacuous,
 //! unless the run is a window of a watch.
 
+mod goodput;
 mod observations;
 pub(crate) mod sequential;
 mod window;
@@ -10,11 +11,11 @@ mod window;
 use std::fmt;
 use std::str::FromStr;
 
-use growler_checker::anomaly::METASTABLE_FAILURE;
 use growler_checker::finding::Note;
 use growler_checker::history::Operation;
 use growler_checker::internal::facts::run::RunFacts;
 
+use self::goodput::add_goodput;
 use self::observations::Observations;
 use crate::analysis::performance::{
     Interference, SurgeOutcome, failed_requests, measure_all, surge_outcomes,
@@ -25,8 +26,7 @@ use crate::plan::PlanFile;
 use crate::text::words::{count, counted, duration};
 pub use crate::verdict::figures::{CHECK, Evaluation, Status, WindowCounts};
 use crate::verdict::figures::{
-    Figure, GOODPUT, Measurement, Metric, NEIGHBOUR_GROUPS, Performance, QUIET, SAMPLES_MIN, SURVIVOR, Scope,
-    Unit,
+    Figure, Measurement, Metric, NEIGHBOUR_GROUPS, Performance, QUIET, SAMPLES_MIN, SURVIVOR, Scope, Unit,
 };
 use crate::verdict::service::Doubt;
 use crate::verdict::{FailedRequests, Results, RunEnd, Verdict, VerdictInput, run_finding, run_report};
@@ -42,6 +42,8 @@ pub struct Assessment {
     failed_requests: Option<FailedRequests>,
     /// Whether it is a window of a watch, which need not decide its objectives.
     is_window: bool,
+    /// Whether an objective was missed because requests failed, and not because they were slow.
+    has_missed_by_failures: bool,
     /// For [`Assessment::results`], whose input lacks it.
     pub(crate) test: Option<TestFile>,
     /// The assessment that ignores a busy machine, if it was busy.
@@ -109,7 +111,10 @@ impl Assessment {
             }
             evaluation
         };
-        let evaluations = objectives.iter().map(evaluation).collect();
+        let evaluations: Vec<_> = objectives.iter().map(evaluation).collect();
+        let has_missed_by_failures = objectives.iter().zip(&evaluations).any(|(objective, evaluation)| {
+            evaluation.status == Status::Missed && objective.figure().metric == Metric::Availability
+        });
         let mut notes = Vec::new();
         if let Some(performance) = performance.filter(|_| !objectives.is_empty()) {
             notes.clone_from(&performance.notes);
@@ -131,6 +136,7 @@ impl Assessment {
             notes,
             failed_requests,
             is_window,
+            has_missed_by_failures,
             test: None,
             unexcused: None,
         }
@@ -152,7 +158,10 @@ impl Assessment {
             return results;
         }
 
-        let error = self.failed_requests.as_ref().and_then(|failed| input.errors.named(&failed.error));
+        let error = match &self.failed_requests {
+            Some(failed) => input.errors.named(&failed.error),
+            None => input.errors.most_frequent().filter(|_| unexcused.has_missed_by_failures),
+        };
         let lasting = error.filter(|error| input.service().doubt(Some(error)) == Doubt::LastingErrors);
         let if_quiet = unexcused.verdict(input, admits);
         match (if_quiet.verdict, lasting) {
@@ -452,38 +461,4 @@ fn absence(figure: &Figure, performance: &Performance) -> String {
         Scope::Healthy => format!("no {kind}request was sent outside faults"),
         Scope::Overall => format!("no {kind}request was sent"),
     }
-}
-
-/// Adds the check `goodput`. Returns why it is undecided, if it is.
-fn add_goodput(input: &mut VerdictInput, surge_outcomes: &[SurgeOutcome]) -> Option<String> {
-    let (mut failures, mut returns, mut doubts, mut unobserved) =
-        (Vec::new(), Vec::new(), Vec::new(), Vec::new());
-    for outcome in surge_outcomes {
-        match outcome {
-            SurgeOutcome::Returned(after_ns) => returns.push(*after_ns),
-            SurgeOutcome::Metastable(facts, why) => {
-                failures.push(run_finding(METASTABLE_FAILURE, facts.clone(), why.clone()));
-            }
-            SurgeOutcome::Doubtful(why) => doubts.push(why),
-            SurgeOutcome::Unobserved(why) => unobserved.push(why),
-        }
-    }
-    let mut check = run_report(failures);
-    check.stats.insert("surges".to_owned(), surge_outcomes.len().into());
-    check.stats.insert("returned".to_owned(), returns.len().into());
-    check.stats.extend(returns.iter().max().map(|ns| ("longest_return_ns".to_owned(), (*ns).into())));
-    // A return after the last surge shows that no earlier one did lasting harm.
-    let last = surge_outcomes.last().and_then(|last| match last {
-        SurgeOutcome::Unobserved(why) => Some(why),
-        _ => None,
-    });
-    let undecided = doubts.first().copied().or(last).filter(|_| check.findings.is_empty()).cloned();
-    if undecided.is_some() {
-        check.unchecked = Some("it is undecided".to_owned());
-    } else if let Some(why) = unobserved.first().filter(|_| check.findings.is_empty()) {
-        let note = format!("{} of {} surges were not judged: {why}", unobserved.len(), surge_outcomes.len());
-        input.evaluation.remarks.push(Note::remark(note));
-    }
-    input.add_check(GOODPUT, check);
-    undecided
 }

@@ -25,7 +25,7 @@ impl ServiceVerdict {
         let mut service = Self::of_released(end, &busy);
         service.unhealed_ns = test.heal_failed.then_some(0);
         if let Some(phase) = PhaseKind::FinalReads.find(&test.timings) {
-            service.set_final_reads(phase.start_ns..phase.end_ns, &busy);
+            service.has_busy_final_reads = busy.dominates(&(phase.start_ns..phase.end_ns));
         }
         service
     }

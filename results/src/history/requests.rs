@@ -82,6 +82,8 @@ pub(crate) struct Clients {
     pub(crate) noisy_prefix: Option<String>,
     /// When the load ended.
     pub(crate) end_ns: Option<u64>,
+    /// When the final reads began.
+    pub(crate) final_reads_ns: Option<u64>,
 }
 
 impl Clients {

@@ -5,7 +5,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use growler_checker::internal::{ErrorClass, IndexSort};
+use growler_checker::internal::{ClientFailure, ErrorClass, IndexSort};
 use serde::{Deserialize, Serialize};
 
 use crate::text::redaction::known::masked_output;
@@ -18,6 +18,19 @@ const OTHER_NAMES: &str = "other errors";
 /// Further messages of one name are not kept.
 const MESSAGES_MAX: usize = 8;
 const MESSAGE_CHARS_MAX: usize = 2000;
+
+/// Growler's own names for what a slow or starting node causes, and the two that the client protocol defines.
+const PASSING: [&str; 9] = [
+    "connection-refused",
+    "connection-closed",
+    "connection-lost",
+    "not-connected",
+    "truncated-answer",
+    "http-408",
+    "unhealthy",
+    "client:timeout",
+    "client:conflict",
+];
 
 /// The error of one request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,13 +47,16 @@ impl RequestError {
     /// `is_refusal` says whether the protocol takes the name for a rejection of the request as such.
     #[must_use]
     pub fn new(name: &str, message: &str, is_refusal: bool) -> Self {
-        let is_retryable = match name.strip_prefix("client:") {
-            // The client protocol gives no meaning to other words.
-            Some(word) => matches!(word, "timeout" | "conflict"),
-            None => {
-                !is_refusal && !matches!(name, "garbled-answer" | "wrong-checksum" | "untrusted-certificate")
+        let may_pass = match ErrorClass::of(name) {
+            ErrorClass::Throttled | ErrorClass::TimedOut | ErrorClass::ServerError => true,
+            ErrorClass::Client(failure) => matches!(failure, ClientFailure::Timeout | ClientFailure::Busy),
+            ErrorClass::MissingTable => false,
+            // DynamoDB's other exceptions are refusals unless they are documented to pass.
+            ErrorClass::Other => {
+                PASSING.contains(&name) || name.starts_with(|c: char| c.is_ascii_uppercase())
             }
         };
+        let is_retryable = may_pass && !is_refusal;
         Self { name: name.to_owned(), message: message.to_owned(), is_retryable }
     }
 
@@ -60,7 +76,6 @@ pub struct ErrorCounts(BTreeMap<String, Occurrences>);
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 struct Occurrences {
     count: u64,
-    last_ns: u64,
     is_retryable: bool,
     messages: Vec<Message>,
 }
@@ -72,15 +87,15 @@ struct Message {
 }
 
 impl ErrorCounts {
-    /// Counts an error at this time of the run.
-    pub fn add(&mut self, error: &RequestError, at_ns: u64) {
+    /// Counts an error.
+    pub fn add(&mut self, error: &RequestError) {
         let has_room = self.0.len() < NAMES_MAX || self.0.contains_key(&error.name);
         let name = if has_room { &error.name } else { OTHER_NAMES };
         // Redacted first, since half of a secret would not be recognised.
         let text = masked_output(&error.message).chars().take(MESSAGE_CHARS_MAX).collect();
 
         let messages = vec![Message { text, count: 1 }];
-        let one = Occurrences { count: 1, last_ns: at_ns, is_retryable: error.is_retryable, messages };
+        let one = Occurrences { count: 1, is_retryable: error.is_retryable, messages };
         self.0.entry(name.to_owned()).or_default().merge(&one);
     }
 
@@ -92,15 +107,9 @@ impl ErrorCounts {
         sum
     }
 
-    /// The most frequent of the errors that still occurred from this time on.
-    pub(super) fn most_frequent_since(&self, from_ns: u64) -> Option<RequestError> {
-        let recent = self.0.iter().filter(|(_, occurrences)| occurrences.last_ns >= from_ns);
-        let (name, _) = recent.min_by_key(|(_, occurrences)| Reverse(occurrences.count))?;
-        self.named(name)
-    }
-
     pub(crate) fn most_frequent(&self) -> Option<RequestError> {
-        self.most_frequent_since(0)
+        let (name, _) = self.0.iter().min_by_key(|(_, occurrences)| Reverse(occurrences.count))?;
+        self.named(name)
     }
 
     /// The error of this name, with its most frequent message.
@@ -133,7 +142,6 @@ impl ErrorCounts {
 impl Occurrences {
     fn merge(&mut self, other: &Self) {
         self.count += other.count;
-        self.last_ns = self.last_ns.max(other.last_ns);
         self.is_retryable = other.is_retryable;
 
         for message in &other.messages {
@@ -163,16 +171,15 @@ mod tests {
     fn the_most_frequent_message_is_quoted_although_its_keys_vary() {
         let mut errors = ErrorCounts::default();
         for _ in 0..5 {
-            errors.add(&RequestError::new("client:Error", "no leader", false), 1);
-            errors.add(&RequestError::new("timeout", "", false), 9);
+            errors.add(&RequestError::new("client:Error", "no leader", false));
+            errors.add(&RequestError::new("timeout", "", false));
         }
         for key in 0..100 {
-            errors.add(&RequestError::new("client:Error", &format!("stream s{key} not found"), false), 2);
+            errors.add(&RequestError::new("client:Error", &format!("stream s{key} not found"), false));
         }
 
         let quotation = errors.most_frequent().unwrap().quotation();
         assert_eq!(quotation, "the most frequent error was client:Error “stream s0 not found”");
-        assert_eq!(errors.most_frequent_since(3).unwrap().quotation(), "the most frequent error was timeout");
         assert_eq!(errors.list(), "105 client:Error, 5 timeout");
     }
 
@@ -184,6 +191,7 @@ mod tests {
             ("connection-refused", false, true),
             ("client:timeout", false, true),
             ("client:ServerError", false, false),
+            ("streamNotFound", false, false),
             ("ResourceNotFoundException", true, false),
         ] {
             assert_eq!(

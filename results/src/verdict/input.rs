@@ -30,6 +30,8 @@ pub struct VerdictInput {
     pub failures: Vec<FailureReason>,
     /// The errors of the requests that were not served.
     pub errors: ErrorCounts,
+    /// Those of the final reads among them.
+    pub final_read_errors: ErrorCounts,
     /// `--allow` and `--expect`.
     pub expectations: Expectations,
     /// `--baseline`.
@@ -62,7 +64,7 @@ impl VerdictInput {
         let is_permitted = is_known || self.expectations.permit(NOT_RECOVERED, &admits);
         self.run
             .as_ref()
-            .map(|end| self.service().recovery(end, &self.errors, is_permitted))
+            .map(|end| self.service().recovery(end, &self.final_read_errors, is_permitted))
             .unwrap_or_default()
     }
 

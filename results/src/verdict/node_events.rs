@@ -79,6 +79,7 @@ pub enum NodeEvent {
     },
     Intervention(Intervention),
     Exit(Exit),
+    ProcessEnd(ProcessEnd),
     /// The node was down, or did not start, while no fault held it. It may have failed earlier.
     FoundDown {
         node: String,
@@ -125,6 +126,8 @@ pub enum NodeEvent {
         from: Time,
         until: Time,
     },
+    /// They could have shown nothing, or a false loss.
+    FinalReadsSkipped,
     End {
         at: Time,
     },
@@ -211,6 +214,17 @@ impl Exit {
             _ => self.noticed,
         }
     }
+}
+
+/// An end of another of a node's processes, which its manager survived.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct ProcessEnd {
+    pub node: String,
+    pub noticed: Time,
+    /// When another process took its place.
+    pub replaced: Option<Time>,
+    /// When the whole node went down instead.
+    pub node_down: Option<Time>,
 }
 
 /// Probes that began together, and were repeated until they were served.

@@ -63,14 +63,16 @@ pub fn judge_nodes(events: &[NodeEvent]) -> NodeVerdict {
     outages::judge(&log, &excuses, &downtimes, &mut verdict);
 
     let is_corrupted = log.interventions().any(|one| one.action == Action::Corruption);
-    verdict.must_serve_final_reads = log.is_local(None) && excuses.is_empty() && !is_corrupted;
+    verdict.must_serve_final_reads =
+        log.is_local(None) && excuses.is_empty() && downtimes.is_empty() && !is_corrupted;
     verdict.service.busy = log.busy.describe();
     for event in events {
         match event {
             NodeEvent::Shortage { reason, .. } => verdict.service.shortage = Some(reason.clone()),
             NodeEvent::FinalReads { from, until } => {
-                verdict.service.set_final_reads(from.ns()..until.ns(), &log.busy);
+                verdict.service.has_busy_final_reads = log.busy.dominates(&(from.ns()..until.ns()));
             }
+            NodeEvent::FinalReadsSkipped => verdict.service.lacks_final_reads = true,
             _ => (),
         }
     }
@@ -102,6 +104,13 @@ impl<'a> Log<'a> {
     fn interventions(&self) -> impl Iterator<Item = &'a Intervention> {
         self.events.iter().filter_map(|event| match event {
             NodeEvent::Intervention(intervention) => Some(intervention),
+            _ => None,
+        })
+    }
+
+    fn faults(&self) -> impl Iterator<Item = Period> {
+        self.events.iter().filter_map(|event| match event {
+            NodeEvent::Fault { period, .. } => Some(*period),
             _ => None,
         })
     }

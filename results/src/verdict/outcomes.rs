@@ -190,6 +190,7 @@ pub struct Outcomes {
     /// By function, outcome, error and whether that is a rejection: the count of each message.
     errors: BTreeMap<(Name, EventType, String, bool), BTreeMap<String, u64>>,
     unserved: ErrorCounts,
+    unserved_final_reads: ErrorCounts,
     clients: Clients,
 }
 
@@ -212,8 +213,10 @@ impl Outcomes {
                     let message = message(event);
                     let refused = is_refusal(name, &message);
                     if is_unserved(event) && !self.clients.is_deliberate(event) {
-                        self.unserved
-                            .add(&RequestError::new(name, &details(event).join(", "), refused), event.time);
+                        self.add_unserved(
+                            &RequestError::new(name, &details(event).join(", "), refused),
+                            event.time,
+                        );
                     }
 
                     let mut error = (event.f.clone(), event.kind, name.to_owned(), refused);
@@ -229,6 +232,13 @@ impl Outcomes {
         }
     }
 
+    fn add_unserved(&mut self, error: &RequestError, time_ns: u64) {
+        self.unserved.add(error);
+        if self.clients.final_reads_ns.is_some_and(|from_ns| time_ns >= from_ns) {
+            self.unserved_final_reads.add(error);
+        }
+    }
+
     /// The operations by outcome.
     #[must_use]
     pub fn counts(&self) -> OpCounts {
@@ -239,6 +249,12 @@ impl Outcomes {
     #[must_use]
     pub fn unserved(&self) -> &ErrorCounts {
         &self.unserved
+    }
+
+    /// The same for the final reads alone.
+    #[must_use]
+    pub fn unserved_final_reads(&self) -> &ErrorCounts {
+        &self.unserved_final_reads
     }
 
     /// See [`FailureReason::table`].

@@ -128,7 +128,8 @@ fn has_searched_for(
     }
 
     let own_check = match anomaly {
-        NODE_CRASHED | NOT_RECOVERED => return true,
+        NOT_RECOVERED => return true,
+        NODE_CRASHED => reports.get("crashes"),
         SLO_MISSED => reports.get(figures::CHECK),
         METASTABLE_FAILURE => reports.get(figures::GOODPUT),
         _ => None,
@@ -148,7 +149,7 @@ pub(super) fn error_behind(input: &VerdictInput, found: &[&Finding]) -> Option<R
     let coverage = input.run.as_ref().map(|run| &run.coverage);
     let ending = coverage.and_then(|coverage| coverage.ending.as_ref());
     if ending.is_some_and(|ending| ending.coverage().has_many_failures()) {
-        return input.service().final_read_error(&input.errors);
+        return input.final_read_errors.most_frequent();
     }
 
     let has_finding =
@@ -326,6 +327,9 @@ fn gaps_of_run(input: &VerdictInput, has_known: bool, admits: Admits<'_>) -> Vec
         } else if covered.invoked == 0 {
             gaps.push(format!("no operation was invoked while the fault {fault} was active"));
         }
+    }
+    if input.service().lacks_final_reads {
+        gaps.push("no final reads were made, because not all nodes served after the load".to_owned());
     }
     // The rest asks whether the run could have found a defect. It found one, which lowers these figures by chance.
     if has_known {

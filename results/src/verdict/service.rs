@@ -1,7 +1,5 @@
 //! What the judge of the nodes decided about their service, as `test.json` stores it, and the check `recovery` that follows.
 
-use std::ops::Range;
-
 use growler_checker::Evaluation;
 use growler_checker::anomaly::{DIVERGED, NOT_RECOVERED, UNAVAILABLE};
 use growler_checker::finding::{Facts, Finding, Note};
@@ -24,8 +22,8 @@ pub struct ServiceVerdict {
     pub(super) misses: Vec<Miss>,
     /// What other processes took, as a clause, if the machine was ever busy.
     pub(super) busy: Option<String>,
-    final_reads_ns: u64,
-    has_busy_final_reads: bool,
+    pub(super) lacks_final_reads: bool,
+    pub(crate) has_busy_final_reads: bool,
     /// From when a fault may have been active that growler failed to heal.
     pub(crate) unhealed_ns: Option<u64>,
     /// What the machine ran out of.
@@ -118,25 +116,16 @@ impl ServiceVerdict {
         self.misses.insert(place, miss);
     }
 
-    pub(crate) fn set_final_reads(&mut self, period: Range<u64>, busy: &BusyTime) {
-        self.final_reads_ns = period.start;
-        self.has_busy_final_reads = busy.dominates(&period);
-    }
-
     /// What a busy machine makes of a failure with this most frequent error.
     pub(crate) fn doubt(&self, error: Option<&RequestError>) -> Doubt {
         Doubt::of(self.excuses_any_error || error.is_none_or(|error| error.is_retryable))
     }
 
-    pub(super) fn final_read_error(&self, errors: &ErrorCounts) -> Option<RequestError> {
-        errors.most_frequent_since(self.final_reads_ns)
-    }
-
-    /// `errors` are those of the history. If `not-recovered` is permitted, doubts do not matter, so that a pass stays a pass.
+    /// `errors` are those of the final reads. If `not-recovered` is permitted, doubts do not matter, so that a pass stays a pass.
     pub(super) fn recovery(&self, end: &RunEnd, errors: &ErrorCounts, is_permitted: bool) -> RecoveryCheck {
         let mut failures: Vec<_> = self.misses.iter().map(|miss| (miss.finding(), miss.doubt)).collect();
         if let Some(ending) = end.final_reads().filter(|ending| ending.is_not_recovered()) {
-            let error = self.final_read_error(errors);
+            let error = errors.most_frequent();
             let doubt = self.has_busy_final_reads.then(|| self.doubt(error.as_ref()));
             failures.extend(failed_final_reads(ending, error.as_ref()).map(|finding| (finding, doubt)));
         }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use growler_nemesis::cluster::ClusterError;
 use growler_nemesis::{NOT_REACHED, NemesisReport, Outcome, Plan};
 use growler_results::internal::nodes::{NodeEvent, Period, Time};
+use growler_results::visible::without_secrets;
 use tokio::task::JoinHandle;
 
 use crate::run::{Run, reach};
@@ -29,7 +30,9 @@ impl Run {
             }
             Err(e) => self.notes.internal.push(format!("the nemesis failed: {e}")),
         }
-        self.node_log.extend(errors.iter().map(|error| NodeEvent::HealError { reason: error.to_string() }));
+        self.node_log.extend(
+            errors.iter().map(|error| NodeEvent::HealError { reason: without_secrets(&error.to_string()) }),
+        );
 
         self.notes.unhealed.clear();
         if let Some(cluster) = system.own_cluster()

@@ -6,8 +6,6 @@ use growler_workloads::workload::Mode;
 use crate::run::Run;
 use crate::run::recovery::Probes;
 
-const NO_FINAL_READS: &str = "no final reads were made, because not all nodes served after the load";
-
 impl Run {
     /// Returns whether the final reads should be made.
     pub(super) async fn probe_after_load(&mut self, probes: &Probes, load_end: Time) -> bool {
@@ -22,7 +20,7 @@ impl Run {
             Readability::None => false,
         };
         if !can_read {
-            self.notes.untested.push(NO_FINAL_READS.to_owned());
+            self.node_log.append(NodeEvent::FinalReadsSkipped);
         }
         can_read && self.can_end_without(probes)
     }

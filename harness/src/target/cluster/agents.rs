@@ -24,8 +24,8 @@ use growler_results::test_file::command_line;
 use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 
+use super::error;
 use super::heal::{self, Heal, HealReport, HealTracker, OpenFault};
-use super::{OwnCluster, error};
 use crate::spec::{ClusterFile, Variables};
 
 /// Enough for a connected agent to show that it has outlived its node.
@@ -179,13 +179,6 @@ fn config(file: &ClusterFile, place: &Variables) -> anyhow::Result<AgentConfig> 
 fn listing_command(cgroup: &Cgroup) -> String {
     let path = cgroup.path.to_string_lossy().replace('\'', r"'\''");
     format!("find '{path}' -name cgroup.procs -exec cat {{}} +")
-}
-
-impl OwnCluster {
-    /// The ends of processes other than the nodes' managers, since the last call.
-    pub(crate) fn take_process_ends(&self) -> Vec<(NodeName, ProcessEnd)> {
-        self.nodes.agents.get().map(|agents| agents.take_process_ends(Instant::now())).unwrap_or_default()
-    }
 }
 
 impl Agents {

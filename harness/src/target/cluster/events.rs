@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use growler_nemesis::cluster::NodeName;
 use growler_nemesis::internal::{self as nemesis, RemoteExit};
-use growler_results::internal::nodes::{Controller, Exit, ExitKind, NodeEvent, Setting};
+use growler_results::internal::nodes::{Controller, Exit, ExitKind, NodeEvent, ProcessEnd, Setting};
 
 use super::OwnCluster;
 use super::agents::{Agents, CONFIRMATION_TIME};
@@ -65,6 +65,17 @@ impl OwnCluster {
 
         let mut events = interventions.take_events(clock, end, &kept);
         events.extend(exits.into_iter().map(|(node, exit)| remote_exit(node, &exit, clock)));
+        for (node, ended) in
+            self.nodes.agents.get().into_iter().flat_map(|agents| agents.take_process_ends(end))
+        {
+            events.push(NodeEvent::ProcessEnd(ProcessEnd {
+                node,
+                noticed: clock.time_of(ended.noticed),
+                replaced: ended.replaced.map(|time| clock.time_of(time)),
+                node_down: ended.node_down.map(|time| clock.time_of(time)),
+            }));
+        }
+
         events.extend(self.nodes.disk_faults.take_events(clock));
         for (name, node) in &self.nodes.file.nodes {
             events.extend(self.nodes.disk_faults.take_alarms(name, &node.alarms, clock));

@@ -5,12 +5,13 @@ use std::time::Duration;
 use growler_checker::finding::{Note, NoteKind};
 
 use super::{Downtime, Excuse, Log, NodeVerdict};
+use crate::text::words::{counted, seconds};
 use crate::verdict::Crash;
 use crate::verdict::node_events::{
-    Action, Controller, Exit, ExitKind, Intervention, NodeEvent, Period, Time,
+    Action, Controller, Exit, ExitKind, Intervention, NodeEvent, Period, ProcessEnd, Time,
 };
 
-/// How long after a command its new process may be found.
+/// How long after a command or a restart its new process may be found.
 const RETURN_LAG: Duration = Duration::from_secs(5);
 
 /// A child's exit is timed by the thread that reaps it, which may be this late. If a restarted process dies so soon, the
@@ -29,12 +30,14 @@ enum Judgement {
     /// The node is still down, perhaps without a crash. Its outage is not excused.
     StillDown(String),
     Note(String),
+    /// The manager has restarted another process.
+    Restart,
     Expected,
 }
 
 struct Failure {
     at: Time,
-    /// None for an alarm, which a node may survive.
+    /// None if the node may have gone on running.
     down: Option<Period>,
     judgement: Judgement,
 }
@@ -52,6 +55,7 @@ pub(super) fn judge<'a>(
         let failures = log.events.iter().filter_map(|event| failure(event, node, &interventions, log));
 
         let mut allowed = Vec::new();
+        let mut restarts = 0_u64;
         for Failure { at, down, judgement } in failures {
             match judgement {
                 Judgement::Crash(reason) => {
@@ -75,8 +79,16 @@ pub(super) fn judge<'a>(
                 }
                 Judgement::StillDown(what) => add_possible_crash(verdict, node, &what),
                 Judgement::Note(what) => verdict.add_note(Note::remark(format!("{node} {what}"))),
+                Judgement::Restart => restarts += 1,
                 Judgement::Expected => (),
             }
+        }
+
+        if restarts > 0 {
+            let restarts = counted(restarts, "restart");
+            verdict.add_note(Note::remark(format!(
+                "{node} had {restarts} of a process under its manager, which is no crash"
+            )));
         }
         verdict.notes.extend(note_on_disk(node, &interventions, &allowed).map(Note::remark));
     }
@@ -92,6 +104,11 @@ fn failure(event: &NodeEvent, name: &str, interventions: &[&Intervention], log: 
             let down = Some(Period { from: exit.time(), until: exit.returned });
             Some(Failure { at: exit.time(), down, judgement: judge_exit(exit, interventions, log) })
         }
+        NodeEvent::ProcessEnd(end) if end.node == name => Some(Failure {
+            at: end.noticed,
+            down: None,
+            judgement: judge_process_end(end, interventions, log),
+        }),
         // An agent reports the exit itself, with its circumstances.
         NodeEvent::FoundDown { node, at, reason }
             if node == name && log.controller(node) != Controller::Agent =>
@@ -147,6 +164,32 @@ fn judge_exit(exit: &Exit, interventions: &[&Intervention], log: &Log<'_>) -> Ju
         Judgement::Expected
     } else {
         Judgement::Crash(format!("it exited with {status}; its log is nodes/{}/node.log", exit.node))
+    }
+}
+
+/// The manager has `deadline` to replace a process, once no fault is in its way.
+fn judge_process_end(end: &ProcessEnd, interventions: &[&Intervention], log: &Log<'_>) -> Judgement {
+    if end.replaced.is_some() {
+        return Judgement::Restart;
+    }
+    let mut changes = interventions
+        .iter()
+        .filter(|one| matches!(one.action, Action::Join | Action::Replace | Action::Leave));
+    if changes.any(|change| change.period.overlaps(end.noticed, end.noticed)) {
+        return Judgement::Expected;
+    }
+
+    let what = format!("has lacked one of its processes since {}", seconds(end.noticed.ns()));
+    let until = log.end().unwrap_or(end.noticed);
+    let last_heal = log.faults().filter_map(|period| period.until).max().unwrap_or(end.noticed);
+    if end.node_down.is_some() {
+        Judgement::Note("lacked one of its processes when it went down".to_owned())
+    } else if until.since(end.noticed) < RETURN_LAG {
+        Judgement::Note(what)
+    } else if log.setting.are_watched && until.since(end.noticed.max(last_heal)) >= log.setting.deadline {
+        Judgement::Crash("it lost one of its processes, and none replaced it within `deadline`".to_owned())
+    } else {
+        Judgement::StillDown(what)
     }
 }
 

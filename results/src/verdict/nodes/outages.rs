@@ -63,7 +63,8 @@ pub(super) fn judge(
             excuses.iter().filter(|one| one.period.overlaps(round.began, round.deadline)).collect();
         let causes: Vec<_> = outages.iter().map(|outage| cause(outage, &active, downtimes, log)).collect();
         let excused_peer = active.first().map(|excuse| Cause::Excused(excuse));
-        let lost_peer = excused_peer.or(causes.iter().copied().find(|cause| matches!(cause, Cause::Outside)));
+        let has_stopped_peer = outages.iter().zip(&causes).any(|(outage, cause)| is_stopped(outage, *cause));
+        let lost_peer = excused_peer.or(has_stopped_peer.then_some(Cause::Outside));
 
         verdict.readability = Readability::Full;
         for (outage, own_cause) in outages.into_iter().zip(causes) {
@@ -92,6 +93,12 @@ pub(super) fn judge(
     }
 }
 
+/// Whether an outage with this cause cannot just follow from that of another node in its round.
+fn is_stopped(outage: &Outage<'_>, cause: Cause<'_>) -> bool {
+    matches!(cause, Cause::Outside)
+        && (outage.is_unreachable() || outage.is_throttled() || outage.past.first_missed.is_some())
+}
+
 /// The first rule that applies.
 fn cause<'e>(
     outage: &Outage<'_>,
@@ -101,12 +108,17 @@ fn cause<'e>(
 ) -> Cause<'e> {
     let is_local = log.is_local(outage.node);
     let is_limited_by_others = !is_local && outage.is_throttled();
+    let crash = downtimes.iter().filter(|one| outage.is_during(one)).map(|one| one.period.from).min();
+    let first_missed = outage.past.first_missed.unwrap_or(outage.round.began);
+    let failed_by = crash.map_or(first_missed, |crash| crash.min(first_missed));
 
     if let Some(excuse) = active.iter().find(|excuse| excuse.is_for(outage.node)) {
         Cause::Excused(excuse)
-    } else if !is_limited_by_others && log.events.iter().any(|event| may_have_caused(event, outage)) {
+    } else if !is_limited_by_others
+        && log.events.iter().any(|event| may_have_caused(event, outage, failed_by))
+    {
         Cause::Fault
-    } else if downtimes.iter().any(|downtime| outage.is_during(downtime)) {
+    } else if crash.is_some() {
         Cause::Crash
     } else if is_local {
         Cause::Itself
@@ -115,17 +127,16 @@ fn cause<'e>(
     }
 }
 
-/// Whether the event is a fault that reached the node after it last served, and before it was first seen to fail.
-fn may_have_caused(event: &NodeEvent, outage: &Outage<'_>) -> bool {
+/// Whether the event is a fault that reached the node after it last served, and before it is known to have failed.
+fn may_have_caused(event: &NodeEvent, outage: &Outage<'_>, failed_by: Time) -> bool {
     let NodeEvent::Fault { reach, period, .. } = event else { return false };
-    let first_missed = outage.past.first_missed.unwrap_or(outage.round.began);
     let is_timely =
-        period.from <= first_missed && period.until.is_none_or(|until| outage.past.last_served < until);
+        period.from <= failed_by && period.until.is_none_or(|until| outage.past.last_served < until);
 
     match reach {
         Reach::Cluster => is_timely,
         // Such a fault closes no port.
-        Reach::ClientLinks(_) if outage.probes.iter().any(|probe| probe.is_unreachable) => false,
+        Reach::ClientLinks(_) if outage.is_unreachable() => false,
         Reach::ClientLinks(nodes) => is_timely && outage.node.is_none_or(|node| nodes.contains(node)),
     }
 }
@@ -153,6 +164,10 @@ fn outages_in<'a>(round: &'a Round, pasts: &mut BTreeMap<Option<&'a str>, Past>)
 impl Outage<'_> {
     fn is_throttled(&self) -> bool {
         self.errors.are_mostly(&[Throttled])
+    }
+
+    fn is_unreachable(&self) -> bool {
+        self.probes.iter().any(|probe| probe.is_unreachable)
     }
 
     fn is_during(&self, downtime: &Downtime<'_>) -> bool {

@@ -1,6 +1,6 @@
 //! The verdict for each controller, failure and moment, from records alone. Times are in seconds.
 
-use std::time::Duration;
+mod story;
 
 use Controller::{Agent, Commands, External, Local};
 use growler_checker::anomaly::{DIVERGED, STALE_READ, UNAVAILABLE, admits};
@@ -9,173 +9,13 @@ use growler_checker::internal::facts::eventual::EventualFacts;
 use growler_checker::internal::facts::run::RunFacts;
 use growler_checker::verdict::Anomaly;
 
+use self::story::Failure::{Exits, Hangs, Rejects, Throttles};
+use self::story::{Story, at, busy, client_link, exit, failed_heal, intervention, period, shortage};
 use super::*;
-use crate::verdict::busy_time::BusyPeriod;
-use crate::verdict::errors::{ErrorCounts, RequestError};
-use crate::verdict::node_events::{Exit, ExitKind, Occasion, Probe, ProbeRequest, Reach};
-use crate::verdict::{OpCounts, Results, Verdict, VerdictInput, run_finding, run_report};
+use crate::verdict::node_events::{ExitKind, ProcessEnd, Reach};
+use crate::verdict::{Results, Verdict, run_finding, run_report};
 
 const CONTROLLERS: [Controller; 4] = [Local, Agent, Commands, External];
-const NODES: [&str; 3] = ["n1", "n2", "n3"];
-
-fn at(second: i64) -> Time {
-    Time(second * 1_000_000_000)
-}
-
-fn period(from: i64, until: Option<i64>) -> Period {
-    Period { from: at(from), until: until.map(at) }
-}
-
-#[derive(Debug, Clone, Copy, PartialEq)]
-enum Failure {
-    Hangs,
-    Rejects,
-    Throttles,
-    Exits,
-}
-use Failure::{Exits, Hangs, Rejects, Throttles};
-
-impl Failure {
-    fn error(self) -> RequestError {
-        match self {
-            Hangs => RequestError::new("timeout", "", false),
-            Rejects => RequestError::new("client:Error", "stream not found", false),
-            Throttles => RequestError::new("ThrottlingException", "slow down", false),
-            Exits => RequestError::new("connection-refused", "", false),
-        }
-    }
-}
-
-/// A run whose load ends at 100. Each fault lasts for 10, and probes get 10. Nodes fail for good at 45.
-#[derive(Clone)]
-struct Story {
-    controller: Controller,
-    failures: Vec<(&'static str, Failure)>,
-    faults: Vec<(i64, Reach)>,
-    others: Vec<NodeEvent>,
-}
-
-fn client_link(node: &str) -> Reach {
-    Reach::ClientLinks([node.to_owned()].into())
-}
-
-impl Story {
-    fn new(controller: Controller) -> Self {
-        Self { controller, failures: Vec::new(), faults: Vec::new(), others: Vec::new() }
-    }
-
-    fn fails(mut self, node: &'static str, failure: Failure) -> Self {
-        self.failures.push((node, failure));
-        let is_seen = failure == Exits && matches!(self.controller, Local | Agent);
-        self.others.extend(is_seen.then(|| exit(node, ExitKind::OfStartedNode, 45, None)));
-        self
-    }
-
-    fn fault(mut self, from: i64, reach: Reach) -> Self {
-        self.faults.push((from, reach));
-        self.faults.sort_unstable_by_key(|(from, _)| *from);
-        self
-    }
-
-    fn with(mut self, event: NodeEvent) -> Self {
-        self.others.push(event);
-        self
-    }
-
-    fn round(&self, occasion: Occasion, began: i64) -> NodeEvent {
-        let probes = NODES.map(|node| {
-            let failure =
-                self.failures.iter().find(|(name, _)| *name == node && began >= 45).map(|(_, how)| *how);
-            let mut errors = ErrorCounts::default();
-            failure.inspect(|failure| errors.add(&failure.error(), 0));
-            Probe {
-                node: Some(node.to_owned()),
-                request: ProbeRequest::Item { kind: "write".to_owned(), partition: "all".to_owned() },
-                served: failure.is_none().then(|| at(began)),
-                errors,
-                is_unreachable: failure == Some(Exits),
-            }
-        });
-        NodeEvent::Probes(Round {
-            occasion,
-            began: at(began),
-            deadline: at(began + 10),
-            cut_short: None,
-            probes: probes.into(),
-        })
-    }
-
-    fn judged(&self) -> NodeVerdict {
-        let nodes = NODES.map(|node| (node.to_owned(), self.controller)).into();
-        let mut events =
-            vec![NodeEvent::Begin(Setting { nodes, are_watched: true, deadline: Duration::from_secs(30) })];
-        for (from, reach) in self.faults.clone() {
-            events.push(NodeEvent::Fault {
-                kind: String::new(),
-                reach,
-                period: period(from, Some(from + 10)),
-            });
-            events.push(self.round(Occasion::Heal, from + 10));
-        }
-
-        events.push(self.round(Occasion::EndOfLoad, 100));
-        events.extend(self.others.clone());
-        events.push(NodeEvent::End { at: at(110) });
-        judge_nodes(&events)
-    }
-
-    /// Through JSON, as `growler check` gets it.
-    fn input(&self) -> VerdictInput {
-        let NodeVerdict { crashes: crashed, service, environment, notes, .. } = self.judged();
-        VerdictInput {
-            stats: OpCounts { ops: 1, ok: 1, ..OpCounts::default() },
-            run: Some(RunEnd { crashed, environment, ..RunEnd::default() }),
-            service: serde_json::from_value(serde_json::json!(service)).unwrap(),
-            run_notes: notes,
-            ..VerdictInput::default()
-        }
-    }
-
-    fn results(&self) -> Results {
-        Results::decide(&self.input(), &admits)
-    }
-
-    /// The anomalies, or else the verdict.
-    fn outcome(&self) -> String {
-        let results = self.results();
-        let names: Vec<_> = results.totals().into_iter().map(|(name, _)| name).collect();
-        if names.is_empty() { results.verdict.to_string() } else { names.join(" ") }
-    }
-}
-
-fn exit(node: &str, kind: ExitKind, second: i64, returned: Option<i64>) -> NodeEvent {
-    let noticed = at(second + i64::from(kind == ExitKind::Unconfirmed));
-    NodeEvent::Exit(Exit {
-        node: node.to_owned(),
-        kind,
-        status: None,
-        last_seen: at(second),
-        noticed,
-        returned: returned.map(at),
-    })
-}
-
-fn intervention(node: &str, action: Action, from: i64, until: Option<i64>) -> NodeEvent {
-    NodeEvent::Intervention(Intervention { node: Some(node.to_owned()), action, period: period(from, until) })
-}
-
-fn shortage(node: &str, second: i64) -> NodeEvent {
-    NodeEvent::Shortage { node: Some(node.to_owned()), at: at(second), reason: "no space".to_owned() }
-}
-
-fn failed_heal(node: &str, second: i64) -> NodeEvent {
-    NodeEvent::FailedHeal { node: Some(node.to_owned()), at: at(second), unhealed: vec!["kill".to_owned()] }
-}
-
-fn busy(from: i64, until: i64) -> NodeEvent {
-    NodeEvent::Busy(BusyPeriod { start_ns: at(from).ns(), end_ns: at(until).ns(), taken_ns: 1 })
-}
-
 const LATE: &str = "not-recovered";
 const CRASH: &str = "node-crashed";
 const BOTH: &str = "node-crashed not-recovered";
@@ -248,6 +88,43 @@ fn an_unrelated_healed_fault_changes_no_verdict() {
                 story.faults
             );
         }
+    }
+}
+
+#[test]
+fn a_crash_is_blamed_neither_on_a_later_fault_nor_on_the_final_reads() {
+    let story = Story::new(Local).fails("n1", Exits).fault(60, Reach::Cluster);
+    assert_eq!(story.outcome(), CRASH);
+    assert!(!story.judged().must_serve_final_reads && Story::new(Local).judged().must_serve_final_reads);
+}
+
+#[test]
+fn a_fault_of_one_client_link_may_wedge_all_nodes_but_stops_none() {
+    let story = Story::new(External).fault(40, client_link("n1")).fails("n1", Hangs).fails("n2", Hangs);
+    assert_eq!(story.clone().fails("n3", Hangs).outcome(), LATE);
+    assert_eq!(story.fails("n3", Exits).outcome(), OUTSIDE);
+}
+
+#[test]
+fn a_manager_may_restart_a_process_but_not_lose_it() {
+    for (noticed, replaced, node_down, outcome, words) in [
+        (10, Some(90), None, "pass", "n1 had 1 restart"),
+        (10, None, Some(20), "pass", "when it went down"),
+        (108, None, None, "pass", "has lacked"),
+        (90, None, None, OUTSIDE, "has lacked"),
+        (10, None, None, CRASH, "none replaced it"),
+    ] {
+        let end = ProcessEnd {
+            node: "n1".to_owned(),
+            noticed: at(noticed),
+            replaced: replaced.map(at),
+            node_down: node_down.map(at),
+        };
+        let story = Story::new(Agent).with(NodeEvent::ProcessEnd(end));
+        assert_eq!(story.outcome(), outcome, "{:?}", story.others);
+
+        let results = story.results();
+        assert!([results.reasons, results.notes].concat().concat().contains(words), "{words}");
     }
 }
 
@@ -419,6 +296,7 @@ fn final_reads_are_made_where_they_can_show_a_loss() {
     ] {
         assert_eq!(story.judged().readability, readability, "{:?}", story.failures);
     }
+    assert_eq!(Story::new(Local).with(NodeEvent::FinalReadsSkipped).outcome(), "vacuous");
 }
 
 #[test]

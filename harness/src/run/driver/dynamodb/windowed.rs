@@ -210,20 +210,20 @@ fn access(op: &Invocation) -> Access {
 
 /// The error of a failed operation, unless it says nothing about the endpoint: a cap of growler's, or the load's own
 /// contention.
-fn unavailability(completion: &Completion) -> Option<&str> {
+fn unavailability(completion: &Completion) -> Option<String> {
     let error = completion.error.as_ref();
     let parts =
         error.map_or(&[][..], |error| error.as_array().map_or(std::slice::from_ref(error), Vec::as_slice));
-    let mut parts = parts.iter().filter_map(Value::as_str);
-    let name = parts.next().unwrap_or_default();
+    let parts: Vec<_> = parts.iter().filter_map(Value::as_str).collect();
+    let name = parts.first().copied().unwrap_or_default();
     let is_ours = match name {
         CAP_REACHED | "TransactionConflictException" => true,
-        "TransactionCanceledException" => {
-            parts.all(|code| matches!(code, "None" | "TransactionConflict" | "ConditionalCheckFailed"))
-        }
+        "TransactionCanceledException" => parts[1..]
+            .iter()
+            .all(|code| matches!(*code, "None" | "TransactionConflict" | "ConditionalCheckFailed")),
         _ => false,
     };
-    (!is_ours).then_some(name)
+    (!is_ours).then(|| parts.join(": "))
 }
 
 /// Sends the operations of the workload and those on carried registers, and reports each.
@@ -255,7 +255,7 @@ impl Executor for Metered {
         if completion.is_at_work() {
             health.served(node, access(op));
         } else if let Some(error) = unavailability(&completion) {
-            health.failed(node, access(op), sent, error);
+            health.failed(node, access(op), sent, &error);
         }
         completion
     }
