@@ -367,7 +367,7 @@ mod tests {
                     input.add_check(
                         figures::CHECK,
                         Report { unchecked: Some(String::new()), ..Report::valid() },
-                    )
+                    );
                 },
                 [Violation, Unknown, Violation],
             ),
