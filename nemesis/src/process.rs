@@ -3,7 +3,7 @@
 //! Each node is a child in its own process group, so that Ctrl-C reaches only growler, and signals reach whatever the node started.
 //! Its output is appended to its log. No process may be left behind: [`LocalProcesses::shutdown`] and drop kill and reap the
 //! children, and they are killed, even while paused, if this process dies in any way ([`die_with_parent`]). Only a PID namespace
-//! ([`container`]) then also catches processes that detach themselves.
+//! ([`container`]) also catches processes that detach themselves.
 //!
 //! A crash is recorded ([`LocalProcesses::unexpected_exits`]), and the node is never restarted automatically.
 
@@ -41,7 +41,6 @@ use crate::cluster::{ClusterError, NodeName, ProcessState, Processes, Shutdown};
 use crate::network::ProxyNetwork;
 use crate::network::switch::SwitchNetwork;
 pub use crate::platform::die_with_parent;
-use crate::platform::mark::Mark;
 #[cfg(target_os = "macos")]
 use crate::platform::stand_ins::container;
 use crate::platform::{IS_LINUX, Tripwire};
@@ -263,11 +262,6 @@ impl LocalProcesses {
         join_all(self.slots.keys().map(|node| self.kill(node))).await.into_iter().collect()
     }
 
-    /// The ids of all of a node's processes, the main one first.
-    pub(crate) fn pids(&self, node: &str) -> Vec<u32> {
-        self.slots.get(node).map(|slot| slot.pids()).unwrap_or_default()
-    }
-
     fn slot(&self, node: &str, action: &'static str) -> Result<&Arc<Slot>, ClusterError> {
         self.slots.get(node).ok_or_else(|| error(action, node, "there is no such node"))
     }
@@ -326,12 +320,9 @@ impl LocalProcesses {
             switch.run_on(node, &mut command);
             return container::spawn(command).await;
         }
-
-        let mark = Mark::unique();
-        mark.apply_to(&mut command);
         die_with_parent(&mut command);
         let child = self.spawner.spawn(command).await?;
-        let tree = ProcessTree::new(&child, None).with_mark(mark);
+        let tree = ProcessTree::new(&child, None);
         Ok((child, tree))
     }
 

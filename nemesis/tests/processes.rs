@@ -94,28 +94,6 @@ async fn a_node_is_started_killed_and_started_again() {
     assert_eq!(log.matches("listening").count(), 2, "the log is appended to: {log}");
 }
 
-#[cfg(target_os = "linux")]
-#[tokio::test]
-async fn faults_reach_a_child_that_has_detached_itself() {
-    let folder = tempfile::tempdir().unwrap();
-    let daemon =
-        "(setsid sh -c 'echo $$ >new; mv new daemon; exec sleep 60' &); touch detached; exec sleep 60";
-    let command = shell("n1", folder.path(), &format!("cd '{}'; {daemon}", folder.path().display()));
-    let _listener = TcpListener::bind(command.ready).unwrap();
-    let (nodes, _) = processes(vec![command]);
-    nodes.start("n1").await.unwrap();
-    until("it detaches", || ["daemon", "detached"].iter().all(|file| folder.path().join(file).exists()))
-        .await;
-
-    let pid = std::fs::read_to_string(folder.path().join("daemon")).unwrap();
-    let stat = || std::fs::read_to_string(format!("/proc/{}/stat", pid.trim()));
-    nodes.pause("n1").await.unwrap();
-    until("it is paused", || stat().unwrap().contains(") T ")).await;
-
-    nodes.kill("n1").await.unwrap();
-    until("it is dead", || stat().map_or(true, |stat| stat.contains(") Z "))).await;
-}
-
 /// The shell dies of the signal at once. Its child saves later, in the second case after leaving the process group.
 #[cfg(target_os = "linux")]
 #[tokio::test]

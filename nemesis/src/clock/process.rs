@@ -34,8 +34,6 @@ use crate::process::LocalProcesses;
 const POLL_STARTING: Duration = Duration::from_millis(1);
 const POLL_SKEWED: Duration = Duration::from_millis(10);
 const POLL_IDLE: Duration = Duration::from_millis(100);
-/// Time between searches for the detached processes of a skewed node.
-const SEARCH_INTERVAL: Duration = Duration::from_millis(500);
 /// How long a node counts as starting.
 const STARTING: Duration = Duration::from_secs(1);
 /// How long a failure must last to be reported. A process cannot be patched in the middle of an exec or exit.
@@ -50,8 +48,8 @@ pub struct ProcessClocks {
     follower: Thread,
 }
 
-/// Gives the ids of the processes from which all of a node's descend. The flag asks for a search, even if that is costly.
-type FindRoots = dyn Fn(&str, bool) -> Vec<u32> + Send;
+/// Gives the ids of the processes from which all of a node's descend.
+type FindRoots = dyn Fn(&str) -> Vec<u32> + Send;
 
 struct Roots(Box<FindRoots>);
 
@@ -75,7 +73,6 @@ struct Node {
     skew: Skew,
     /// What drift had gained at the skew's anchor.
     gain_ns: i64,
-    searched: Option<Instant>,
 }
 
 impl ProcessClocks {
@@ -86,7 +83,7 @@ impl ProcessClocks {
     pub fn create(nodes: &[NodeName]) -> Result<Self, Unavailable> {
         let state = Arc::new(Mutex::new(State {
             patch: Patch::for_this_kernel().map_err(Unavailable::new)?,
-            roots: Roots(Box::new(|_, _| Vec::new())),
+            roots: Roots(Box::new(|_| Vec::new())),
             table: ProcessTable::default(),
             nodes: nodes.iter().map(|node| (node.clone(), Node::default())).collect(),
         }));
@@ -104,15 +101,11 @@ impl ProcessClocks {
     /// Sets the processes whose clocks are controlled.
     pub fn follow(&self, processes: &Arc<LocalProcesses>) {
         let processes = Arc::downgrade(processes);
-        self.follow_pids(move |node, searches| match processes.upgrade() {
-            Some(processes) if searches => processes.pids(node),
-            Some(processes) => Vec::from_iter(processes.pid(node)),
-            None => Vec::new(),
-        });
+        self.follow_pids(move |node| Vec::from_iter(processes.upgrade().and_then(|all| all.pid(node))));
     }
 
     /// The same for processes that growler did not start.
-    pub(crate) fn follow_pids(&self, pids: impl Fn(&str, bool) -> Vec<u32> + Send + 'static) {
+    pub(crate) fn follow_pids(&self, pids: impl Fn(&str) -> Vec<u32> + Send + 'static) {
         self.state.lock().roots = Roots(Box::new(pids));
     }
 
@@ -179,13 +172,7 @@ impl State {
     fn find_processes(&mut self) -> Result<(), PatchError> {
         self.table.refresh().map_err(|e| PatchError::Failed(format!("cannot list /proc: {e}")))?;
         for (name, node) in &mut self.nodes {
-            let is_due = node.searched.is_none_or(|searched| searched.elapsed() >= SEARCH_INTERVAL);
-            let searches = is_due && node.skew != Skew::default();
-            if searches {
-                node.searched = Some(Instant::now());
-            }
-
-            let roots = (self.roots.0)(name, searches);
+            let roots = (self.roots.0)(name);
             node.tree.refresh(roots, &self.table).map_err(|e| PatchError::Failed(e.to_string()))?;
         }
         Ok(())

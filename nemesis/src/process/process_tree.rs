@@ -1,7 +1,7 @@
 //! All processes of a node: the one that growler started, its process group, and their descendants.
 //!
 //! A signal to the group misses processes that left it, as PostgreSQL's do, so those are looked up. One that has also lost
-//! its parent is found by its [`Mark`] or, in a PID namespace ([`super::container`]), because the init adopts it.
+//! its parent can be found only in a PID namespace ([`super::container`]), where the init adopts it.
 
 use std::process::Child;
 use std::thread;
@@ -11,7 +11,6 @@ use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::platform::mark::Mark;
 use crate::platform::{Stat, Tripwire, all_processes, signal_group};
 
 /// How often to look for processes that were forked while their parents were being stopped.
@@ -24,7 +23,6 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) struct ProcessTree {
     leader: Pid,
     init: Option<Child>,
-    mark: Option<Mark>,
     killed: Vec<Pid>,
     /// The ids and start times of the other processes when a graceful stop began. They may lose their parents during it.
     terminated: Vec<(Pid, u64)>,
@@ -36,12 +34,7 @@ impl ProcessTree {
     pub(super) fn new(leader: &Child, init: Option<Child>) -> Self {
         let leader = pid(leader);
         let tripwire = init.is_none().then(|| Tripwire::arm(leader)).flatten();
-        Self { leader, init, mark: None, killed: Vec::new(), terminated: Vec::new(), _tripwire: tripwire }
-    }
-
-    /// Includes the processes with this mark.
-    pub(super) fn with_mark(self, mark: Mark) -> Self {
-        Self { mark: Some(mark), ..self }
+        Self { leader, init, killed: Vec::new(), terminated: Vec::new(), _tripwire: tripwire }
     }
 
     /// Signals all of them. The leader must not have been reaped.
@@ -89,11 +82,10 @@ impl ProcessTree {
     }
 
     /// All but the leader and the init.
-    pub(super) fn others(&self) -> Vec<Pid> {
+    fn others(&self) -> Vec<Pid> {
         let mut rest = all_processes();
         let mut found: Vec<Pid> = [self.leader].into_iter().chain(self.init.as_ref().map(pid)).collect();
         let roots = found.len();
-        found.extend(self.detached(&rest));
         rest.retain(|process| !found.contains(&process.pid));
         loop {
             let related = |process: &mut Stat| {
@@ -107,17 +99,6 @@ impl ProcessTree {
             }
             found.extend(more);
         }
-    }
-
-    /// The marked processes that have left the group, and that a process older than the node has adopted.
-    fn detached(&self, all: &[Stat]) -> Vec<Pid> {
-        let Some((mark, leader)) = self.mark.zip(Stat::read(self.leader)) else { return Vec::new() };
-        let younger: Vec<_> = all.iter().filter(|process| process.started >= leader.started).collect();
-
-        let outside =
-            younger.iter().filter(|process| process.group != self.leader && process.pid != self.leader);
-        let orphans = outside.filter(|process| !younger.iter().any(|parent| parent.pid == process.parent));
-        orphans.map(|process| process.pid).filter(|pid| mark.is_on(*pid)).collect()
     }
 
     /// Waits until the killed processes have released their ports and files. The leader must have been reaped.

@@ -165,16 +165,6 @@ impl Slot {
         self.life.lock().running.as_ref().map(|r| r.pid.as_raw().cast_unsigned())
     }
 
-    pub(super) fn pids(&self) -> Vec<u32> {
-        let life = self.life.lock();
-        let Some(running) = &life.running else { return Vec::new() };
-        [running.pid]
-            .into_iter()
-            .chain(running.tree.others())
-            .map(|pid| pid.as_raw().cast_unsigned())
-            .collect()
-    }
-
     /// Sends a signal to the process and whatever it started; `None` if it is dead.
     pub(super) fn signal(&self, signal: Signal) -> Result<Option<Ended>, Errno> {
         let mut life = self.life.lock();

@@ -25,7 +25,7 @@ impl Clock {
             let clocks =
                 ProcessClocks::create(std::slice::from_ref(&self.node)).map_err(|e| e.to_string())?;
             let service = Arc::clone(&self.service);
-            clocks.follow_pids(move |_, _| {
+            clocks.follow_pids(move |_| {
                 service.targets().iter().flatten().map(|process| process.pid).collect()
             });
             Ok(clocks)
