@@ -20,9 +20,7 @@ type Counters = BTreeMap<String, BTreeMap<String, u64>>;
 pub(crate) enum LinkState {
     /// The cut stopped the nodes' traffic.
     Confirmed,
-    /// The nodes have used it before, but not during the cut.
-    Idle,
-    /// The nodes were never seen on it: they do not talk, or take another route.
+    /// It stopped none: the nodes were silent, or took another route.
     Unseen,
     /// The nodes had a connection that the cut did not cover.
     Bypassed,
@@ -82,11 +80,11 @@ impl CutLinks {
         let is_mutual = self.grudge.get(from).is_some_and(|senders| senders.contains(to));
         let cut = if is_mutual { &both[..] } else { &both[..1] };
 
-        let was_used = ["bytes_dropped", "bytes_delayed", "packets_forwarded", "packets_lost"]
-            .iter()
-            .any(|name| sum(&self.before, &both, name) > 0);
         // Nodes that were just restarted or cut off only try to connect. On a link that nothing has ever crossed, that proves nothing.
-        let was_connected = was_used || sum(&self.before, &both, "connections_reset") > 0;
+        let was_connected =
+            ["bytes_dropped", "bytes_delayed", "packets_forwarded", "packets_lost", "connections_reset"]
+                .iter()
+                .any(|name| sum(&self.before, &both, name) > 0);
 
         if self.has_grown(cut, "bypasses") {
             LinkState::Bypassed
@@ -94,8 +92,6 @@ impl CutLinks {
             || (was_connected && self.has_grown(&both, "connects_held"))
         {
             LinkState::Confirmed
-        } else if was_used {
-            LinkState::Idle
         } else {
             LinkState::Unseen
         }
@@ -117,7 +113,7 @@ fn sum(counters: &Counters, directions: &[String], name: &str) -> u64 {
 /// The links whose cuts may have had no effect.
 #[derive(Debug, Default)]
 pub struct LinkDoubts {
-    /// No partition has seen the nodes' traffic on these.
+    /// No partition has stopped the nodes' traffic on these.
     pub unseen: BTreeSet<NodePair>,
     /// The nodes stayed connected during a cut of these.
     pub bypassed: BTreeSet<NodePair>,
@@ -135,7 +131,6 @@ impl LinkDoubts {
             doubts.unseen.extend(states.with(LinkState::Unseen));
             doubts.bypassed.extend(states.with(LinkState::Bypassed));
             seen.extend(states.with(LinkState::Confirmed));
-            seen.extend(states.with(LinkState::Idle));
         }
 
         doubts.unseen.retain(|pair| !seen.contains(pair) && !doubts.bypassed.contains(pair));
@@ -145,7 +140,7 @@ impl LinkDoubts {
 
 #[cfg(test)]
 mod tests {
-    use super::LinkState::{Bypassed, Confirmed, Idle, Unseen};
+    use super::LinkState::{Bypassed, Confirmed, Unseen};
     use super::*;
 
     fn counters(events: &str) -> Counters {
@@ -162,8 +157,8 @@ mod tests {
             ("", "a->b:bytes_dropped", Confirmed),
             ("", "c->b:bytes_dropped clients->b:bytes_dropped", Unseen),
             ("", "b->a:bytes_dropped", Unseen),
-            ("a->b:bytes_dropped", "", Idle),
-            ("b->a:packets_forwarded", "", Idle),
+            ("a->b:bytes_dropped", "", Unseen),
+            ("b->a:packets_forwarded", "", Unseen),
             ("a->b:connections_reset", "b->a:connects_held", Confirmed),
             ("c->b:connections_reset", "a->b:connects_held", Unseen),
             ("", "a->b:bytes_dropped a->b:bypasses", Bypassed),

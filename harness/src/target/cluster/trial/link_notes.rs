@@ -27,8 +27,7 @@ pub(super) fn sentences(plan: &Plan) -> Vec<String> {
     }
     if !unseen.is_empty() {
         sentences.push(format!(
-            "no partition stopped any of the nodes' own traffic {}: they did not talk to each other, or did so by a \
-             route that growler does not cut",
+            "no partition stopped traffic {}: there was none, or it took another route",
             name(&unseen)
         ));
     }
@@ -48,9 +47,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_link_is_named_if_it_leaked_or_no_partition_saw_it_in_use() {
+    fn a_link_is_named_if_it_leaked_or_no_partition_confirmed_it() {
         let links = [
-            json!({ "a": { "b": "unseen", "c": "unseen", "d": "bypassed", "e": "idle" } }),
+            json!({ "a": { "b": "unseen", "c": "unseen", "d": "bypassed" } }),
             json!({ "a": { "b": "confirmed", "d": "confirmed" } }),
             json!(null),
         ];
