@@ -277,6 +277,19 @@ async fn an_inherited_upgrade_is_rolled_back() {
 }
 
 #[tokio::test]
+async fn the_pending_start_of_a_deleted_journal_skips_no_rollback() {
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::write(directory.path().join("cluster.broken.upgrade-n2.start"), "1").unwrap();
+    let journal = Journal::open(&directory.path().join("cluster.toml")).unwrap();
+    let hosts = Hosts::new([Host::RUNNING; 3], 0, 0.0);
+    let nodes = nodes(&file(""), &hosts, journal);
+
+    nodes.runner.note_upgrade("n2", true).unwrap();
+    nodes.runner.heal_inherited().await;
+    assert!(hosts.log().ends_with("kill n2: Works, start n2: Works"), "{}", hosts.log());
+}
+
+#[tokio::test]
 async fn a_node_that_stays_down_has_crashed_if_its_start_command_worked_before() {
     for (before, crashes) in [(Host::DEAD, 1), (Host::RUNNING, 0)] {
         let hosts = Hosts::new([before; 3], 0, 0.0);

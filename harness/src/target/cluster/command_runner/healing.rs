@@ -95,6 +95,9 @@ impl CommandRunner {
             return self.close(&upgrade_entry(node));
         }
 
+        // One that has outlived its journal would pass for this upgrade's rollback.
+        self.forget_pending_start(&upgrade_entry(node));
+
         let rollback = format!("({}); {}", commands.kill, commands.start);
         self.write_ahead(&upgrade_entry(node), &render("upgrade", &self.places[node], &rollback)?)
     }
