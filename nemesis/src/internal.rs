@@ -25,4 +25,5 @@ pub use crate::platform::proc_stat::ProcStat;
 #[cfg(target_os = "macos")]
 pub use crate::platform::stand_ins::{serve_agent, watch_agent};
 pub use crate::process::listeners::expect_listeners;
+pub use crate::process::start_sparing_restarts;
 pub use crate::run::log_trigger::check_log_trigger;

@@ -191,6 +191,10 @@ impl LocalProcesses {
     /// The process could not be created, exited, or did not listen in time.
     #[doc(hidden)]
     pub async fn try_start(&self, node: &str) -> Result<(), StartError> {
+        self.start_with(node, AtTimeout::Kill).await
+    }
+
+    async fn start_with(&self, node: &str, at_timeout: AtTimeout) -> Result<(), StartError> {
         let slot = self.slot(node, "start")?;
         let _one = slot.starting.lock().await;
         if let Some(mut ended) = slot.dying() {
@@ -225,7 +229,9 @@ impl LocalProcesses {
                 Ok(())
             }
             Err((reason, timed_out)) => {
-                self.kill(node).await?;
+                if !timed_out || at_timeout == AtTimeout::Kill {
+                    self.kill(node).await?;
+                }
                 Err(StartError { timed_out, ..error("start", node, &reason).into() })
             }
         }
@@ -399,6 +405,19 @@ impl Drop for LocalProcesses {
         }
         self.slots.values().for_each(|slot| slot.join(SIGNAL_TIMEOUT));
     }
+}
+
+/// What becomes of a process that does not listen in time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum AtTimeout {
+    Kill,
+    Leave,
+}
+
+/// [`LocalProcesses::try_start`], but a restarted node that is too slow is left running. The next start waits for it again.
+pub async fn start_sparing_restarts(processes: &LocalProcesses, node: &str) -> Result<(), StartError> {
+    let is_restart = processes.slot(node, "start")?.has_listened();
+    processes.start_with(node, if is_restart { AtTimeout::Leave } else { AtTimeout::Kill }).await
 }
 
 fn build(node: &NodeCommand) -> io::Result<Command> {

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use growler_nemesis::cluster::{CLIENTS, ProcessState, Processes};
+use growler_nemesis::internal::start_sparing_restarts;
 use growler_nemesis::network::{Link, ProxyNetwork};
 use growler_nemesis::process::{LocalProcesses, NodeCommand};
 use nix::sys::signal::{Signal, kill};
@@ -169,6 +170,29 @@ async fn a_death_that_nobody_asked_for_is_remembered_with_its_cause() {
     assert!(exits[0].status.to_string().contains("SIGABRT"), "{}", exits[0].status);
     assert_eq!(*seen.lock(), ["+n1", "+n2", "-n1"]);
     assert_eq!(nodes.state("n2"), ProcessState::Running);
+}
+
+#[tokio::test]
+async fn a_slow_restart_is_reported_and_left_running() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut command = shell("n1", folder.path(), "exec sleep 1000");
+    command.start_timeout = Duration::from_secs(1);
+    let address = command.ready;
+    let (nodes, _) = processes(vec![command]);
+
+    let listener = TcpListener::bind(address).unwrap();
+    nodes.start("n1").await.unwrap();
+    nodes.kill("n1").await.unwrap();
+    drop(listener);
+    // A concurrent fork may hold a copy of the socket.
+    until("the port is closed", || std::net::TcpStream::connect(address).is_err()).await;
+
+    assert!(start_sparing_restarts(&nodes, "n1").await.unwrap_err().timed_out);
+    let slow = nodes.pid("n1").unwrap();
+
+    let _listener = TcpListener::bind(address).unwrap();
+    start_sparing_restarts(&nodes, "n1").await.unwrap();
+    assert_eq!(nodes.pid("n1"), Some(slow));
 }
 
 #[tokio::test]

@@ -38,6 +38,7 @@ struct State {
     /// The exit of the latest process, set once its callbacks have run.
     latest: Option<Ended>,
     closed: bool,
+    has_listened: bool,
 }
 
 #[derive(Debug)]
@@ -119,9 +120,16 @@ impl Slot {
 
     /// Marks the process as listening. From now on its exit is a crash.
     pub(super) fn mark_listening(&self) {
-        if let Some(running) = &mut self.life.lock().running {
+        let mut life = self.life.lock();
+        life.has_listened = true;
+        if let Some(running) = &mut life.running {
             running.up = true;
         }
+    }
+
+    /// Whether any process of this node has.
+    pub(super) fn has_listened(&self) -> bool {
+        self.life.lock().has_listened
     }
 
     /// The future exit of the process, and whether it has listened. `None` if it is dead.

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use async_trait::async_trait;
 use growler_nemesis::cluster::{ClusterError, DiskEvent, ProcessState, Processes, Shutdown};
+use growler_nemesis::internal::start_sparing_restarts;
 use growler_results::internal::nodes::Action;
 
 use super::agents::Agents;
@@ -69,7 +70,9 @@ impl Processes for Nodes {
         match self.lifecycle(node) {
             Some(Lifecycle::Process(_)) => {
                 self.runner.starts(self.place(node)?);
-                self.processes.try_start(node).await.map_err(|e| self.runner.shortage.note_local(e))?;
+                start_sparing_restarts(&self.processes, node)
+                    .await
+                    .map_err(|e| self.runner.shortage.note_local(e))?;
             }
             _ => {
                 self.runner
