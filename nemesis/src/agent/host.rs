@@ -1,5 +1,6 @@
 //! A node on this host, and the faults on it. Each is journaled before it is injected, and forgotten after its heal.
 
+mod claims;
 mod clock;
 mod firewall;
 pub(super) mod journal;
@@ -58,6 +59,7 @@ impl Host {
         Status {
             process: self.service.main(),
             companions: self.service.companions(),
+            roots: self.service.roots(),
             boot_id: self.boot_id.clone(),
             is_down: self.service.is_down(),
             is_held_down: entries.restart.is_some(),
@@ -96,7 +98,10 @@ impl Host {
                 return sockets::list(main, &self.service.processes()?).map(Response::Sockets);
             }
             Request::Look => _ = self.service.find_unpaused().await?,
-            Request::Check(Facility::Signals) => self.service.check_signals()?,
+            Request::Check(Facility::Signals) => {
+                self.service.check_no_stranger()?;
+                self.service.check_signals()?;
+            }
             Request::Check(Facility::Firewall) => self.firewall.check().await?,
             Request::Check(Facility::Clocks) => self.clock.check().await?,
             Request::Retire => self.journal.update(|entries| entries.restart = None)?,

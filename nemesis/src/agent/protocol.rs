@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -13,6 +13,7 @@ use crate::cluster::{ClockSetting, NodeName};
 
 /// Both sides must have the same. Raise the protocol's number when a message changes.
 pub(super) const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (protocol 6)");
+const CGROUP_ROOT: &str = "/sys/fs/cgroup";
 
 /// A node, as its agent knows it. The commands are rendered, and run on the host.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -41,13 +42,32 @@ pub struct NodeSpec {
     pub deadline: Duration,
 }
 
+#[cfg(target_os = "linux")]
+impl NodeSpec {
+    pub(super) fn is_oldest_main(&self) -> bool {
+        self.cgroup.as_ref().is_some_and(|cgroup| cgroup.is_oldest_main)
+    }
+}
+
 /// A cgroup whose processes, with those of the cgroups below it, all belong to one node.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Cgroup {
-    /// Its directory on the host.
+    /// Its directory on the host, or its name in the hierarchy.
     pub path: PathBuf,
     /// Whether its oldest process is the main one. The agent then does not run `pid`.
     pub is_oldest_main: bool,
+}
+
+impl Cgroup {
+    /// Where it may be. systemd prints a name with a leading slash, which looks like a directory.
+    #[must_use]
+    pub fn directories(&self) -> Vec<PathBuf> {
+        let root = Path::new(CGROUP_ROOT);
+        match self.path.strip_prefix("/") {
+            Ok(name) if !self.path.starts_with(root) => vec![self.path.clone(), root.join(name)],
+            _ => vec![root.join(&self.path)],
+        }
+    }
 }
 
 /// What faults can leave on a host, in the order in which it is healed: the quick ones first.
@@ -165,6 +185,8 @@ pub struct Status {
     pub(super) process: Option<Process>,
     /// Those that are alive.
     pub(super) companions: Vec<Companion>,
+    /// The program and id of each process that `pid` names, without their descendants.
+    pub roots: Vec<String>,
     /// After a reboot, a process may have both the id and the start time of an earlier one.
     pub(super) boot_id: Option<String>,
     /// Whether the node is known to be down. With neither this nor a process, its state is unknown.

@@ -26,11 +26,18 @@ impl Mark {
     /// The id of the oldest live process with this mark.
     #[must_use]
     pub fn oldest_process(self) -> Option<u32> {
-        let marked = all_processes().into_iter().filter(|process| self.is_on(process.pid));
-        marked.min_by_key(|process| process.started).map(|process| process.pid.as_raw().cast_unsigned())
+        self.processes().first().copied()
     }
 
-    pub(crate) fn is_on(self, pid: Pid) -> bool {
+    /// The oldest first.
+    pub(crate) fn processes(self) -> Vec<u32> {
+        let mut marked = all_processes();
+        marked.retain(|process| self.is_on(process.pid));
+        marked.sort_by_key(|process| process.started);
+        marked.iter().map(|process| process.pid.as_raw().cast_unsigned()).collect()
+    }
+
+    fn is_on(self, pid: Pid) -> bool {
         String::from_utf8_lossy(&environment(pid)).contains(&self.variable())
     }
 

@@ -18,6 +18,8 @@ pub struct ProcStat {
     pub is_exiting: bool,
     /// It has executed no program since it was forked.
     pub is_fork: bool,
+    /// The device number of its controlling terminal, or 0.
+    pub terminal: u64,
     /// The CPU time that it has used.
     pub own_ticks: u64,
     /// The CPU time of the children that it has waited for.
@@ -47,6 +49,7 @@ impl ProcStat {
             is_zombie: fields[0] == "Z" && threads == 1,
             is_exiting: memory_bytes == 0 && threads <= 1,
             is_fork: field(9)? & FORKED_WITHOUT_EXEC != 0,
+            terminal: field(7).unwrap_or(0),
             own_ticks: field(14)? + field(15)?,
             reaped_ticks: field(16)? + field(17)?,
             started_ticks: field(22)?,

@@ -7,7 +7,7 @@ mod network;
 mod processes;
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -30,7 +30,6 @@ use crate::spec::{ClusterFile, Variables};
 
 /// Enough for a connected agent to show that it has outlived its node.
 pub(super) const CONFIRMATION_TIME: Duration = Duration::from_secs(10);
-const CGROUP_ROOT: &str = "/sys/fs/cgroup";
 
 pub(super) struct Agents {
     file: Arc<ClusterFile>,
@@ -149,8 +148,8 @@ fn config(file: &ClusterFile, place: &Variables) -> anyhow::Result<AgentConfig> 
     let keys = node.agent().context("the node has no `agent`")?;
     let fill = |template: &Option<String>| template.as_ref().map(|template| place.fill(template)).transpose();
 
-    let cgroup = fill(&keys.cgroup)?
-        .map(|path| Cgroup { path: Path::new(CGROUP_ROOT).join(path), is_oldest_main: keys.pid.is_none() });
+    let cgroup =
+        fill(&keys.cgroup)?.map(|path| Cgroup { path: path.into(), is_oldest_main: keys.pid.is_none() });
     let pid = fill(&keys.pid)?.or_else(|| cgroup.as_ref().map(listing_command));
 
     let spec = NodeSpec {
@@ -177,8 +176,9 @@ fn config(file: &ClusterFile, place: &Variables) -> anyhow::Result<AgentConfig> 
 
 /// How a user lists the processes of a cgroup.
 fn listing_command(cgroup: &Cgroup) -> String {
-    let path = cgroup.path.to_string_lossy().replace('\'', r"'\''");
-    format!("find '{path}' -name cgroup.procs -exec cat {{}} +")
+    let paths: Vec<_> =
+        cgroup.directories().iter().map(|path| path.to_string_lossy().replace('\'', r"'\''")).collect();
+    format!("find '{}' -name cgroup.procs -exec cat {{}} +", paths.join("' '"))
 }
 
 impl Agents {
@@ -225,7 +225,7 @@ impl Agents {
         }
 
         if lacking.is_empty() && !Facility::needed_by(kind).is_empty() {
-            for (name, why) in self.wrong_pids.get_or_init(|| self.find_wrong_pids()).await {
+            for (name, why) in self.wrong_pids.get_or_init(|| self.check_pids()).await {
                 lacking.entry(why.clone()).or_default().push(name);
             }
         }
@@ -233,6 +233,22 @@ impl Agents {
         let sentences: Vec<_> =
             lacking.iter().map(|(why, nodes)| format!("{}: {why}", nodes.join(", "))).collect();
         (!sentences.is_empty()).then(|| self.redact(&sentences.join("; ")))
+    }
+
+    /// Finds the wrong ones. Only the user can tell whether unrelated processes are one node, so this lists them.
+    async fn check_pids(&self) -> BTreeMap<NodeName, String> {
+        let wrong = self.find_wrong_pids().await;
+
+        for (name, node) in &self.nodes {
+            let roots = node.remote.status().roots;
+            if roots.len() > 1 {
+                tracing::warn!(
+                    "faults on {name} will hit all that `pid` names: {}",
+                    self.redact(&roots.join(", "))
+                );
+            }
+        }
+        wrong
     }
 
     fn node(&self, name: &str) -> Result<&AgentNode, ClusterError> {

@@ -1,7 +1,8 @@
 //! Nodes of several processes.
 
 use std::fs;
-use std::time::Instant;
+use std::process::Command;
+use std::time::{Duration, Instant};
 
 use growler_nemesis::internal::{Cgroup, Effect, RemoteNode};
 use nix::sys::signal::{Signal, kill};
@@ -38,6 +39,7 @@ async fn faults_reach_a_restarted_server_whose_end_is_no_exit() {
     let node = RemoteNode::connect(config).await.unwrap();
     node.start().await.unwrap();
     host.pause_with(&node, "server").await;
+    assert_eq!(node.status().roots.len(), 2);
 
     kill(read_pid(&host.path("server")).unwrap(), Signal::SIGKILL).unwrap();
     fs::remove_file(host.path("server")).unwrap();
@@ -67,11 +69,66 @@ async fn faults_reach_a_cgroup_and_those_below_it() {
     config.spec.start = format!(
         "mkdir -p group/inner; sleep 600 & echo $! >pid; cp pid group/cgroup.procs; sleep 600 & echo $! >{inner}"
     );
+    let start = config.spec.start.clone();
     let node = RemoteNode::connect(config).await.unwrap();
     assert_eq!(node.is_down().await, Ok(true));
 
     node.start().await.unwrap();
     host.pause_with(&node, inner).await;
+
+    // A stop hook is not the restarted node.
+    node.stop(false, start).await.unwrap();
+    let mut hook = Command::new("sleep").arg("0.5").spawn().unwrap();
+    fs::write(host.path(inner), hook.id().to_string()).unwrap();
+    assert_eq!(node.is_down().await, Ok(true));
+    node.heal(Effect::Down).await.unwrap();
+    hook.wait().unwrap();
+    assert!(host.state_of("pid").is_some());
+
     node.remove().await.unwrap();
     assert_eq!([host.state_of("pid"), host.state_of(inner)], [None; 2]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_bystander_or_a_process_of_another_node_is_refused_and_spared() {
+    let other = Host::new();
+    let _other_node = other.start(PATIENCE).await;
+    let host = Host::new();
+    let mut config = host.config(PATIENCE);
+    config.spec.pid = "cat pid stranger 2>/dev/null".to_owned();
+    let node = RemoteNode::connect(config).await.unwrap();
+    node.start().await.unwrap();
+
+    fs::copy(other.path("pid"), host.path("stranger")).unwrap();
+    assert!(node.pause().await.unwrap_err().contains("belongs to another node"));
+    node.remove().await.unwrap();
+    assert!(other.state_of("pid").is_some());
+
+    fs::remove_file(host.path("stranger")).unwrap();
+    node.start().await.unwrap();
+    fs::copy(other.path("pid"), host.path("stranger")).unwrap();
+    assert!(node.stop(false, String::new()).await.unwrap_err().contains("ran beside the node"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
+async fn a_server_that_comes_back_without_its_manager_hides_no_crash() {
+    let start = "tail -f /dev/null & echo $! >server; rm pid || { sleep 600 & echo $! >pid; }";
+    let host = Host::new();
+    let mut config = host.config(PATIENCE);
+    config.spec.pid = "cat pid server 2>/dev/null".to_owned();
+    config.spec.start = start.to_owned();
+    config.spec.deadline = Duration::from_secs(4);
+    let node = RemoteNode::connect(config).await.unwrap();
+    node.start().await.unwrap();
+    // Younger processes have no lasting roles.
+    tokio::time::sleep(Duration::from_secs(2)).await;
+
+    node.stop(false, start.to_owned()).await.unwrap();
+    node.heal(Effect::Down).await.unwrap();
+    assert_eq!(node.is_down().await, Ok(true));
+    assert_eq!(node.take_exits(Instant::now()).len(), 1);
+
+    node.remove().await.unwrap();
+    assert_eq!(host.state_of("server"), None);
 }

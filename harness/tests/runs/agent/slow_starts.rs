@@ -44,10 +44,30 @@ async fn heal_slowly(start: &str) {
     for _ in 0..2 {
         assert!(node.heal(Effect::Down).await.unwrap_err().contains("raise `deadline`"));
     }
+    assert!(node.remove().await.unwrap_err().contains("may still be starting"));
 
     host.finish_start();
     node.heal(Effect::Down).await.unwrap();
     assert_eq!(host.starts(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_upgrade_that_comes_up_during_its_rollback_is_still_rolled_back() {
+    let host = Host::new();
+    let mut config = host.config(PATIENCE);
+    config.spec.pid = "rm hidden-once 2>/dev/null || cat pid 2>/dev/null".to_owned();
+    let node = RemoteNode::connect(config).await.unwrap();
+    node.start().await.unwrap();
+
+    node.stop(false, super::START.to_owned()).await.unwrap();
+    node.select_start(format!("{}; touch hidden-once; false", super::START), true);
+    node.start().await.unwrap_err();
+
+    if let Err(why) = node.heal(Effect::Upgraded).await {
+        assert!(why.contains("during the rollback"), "{why}");
+        node.heal(Effect::Upgraded).await.unwrap();
+    }
+    assert!(!node.status().is_upgraded);
 }
 
 #[test]

@@ -35,6 +35,7 @@ impl Clock {
 
     pub(super) async fn check(&self) -> Result<(), String> {
         probe().await.map_err(|e| e.to_string())?;
+        self.service.check_no_stranger()?;
 
         for process in self.service.targets()? {
             let pid = process.pid;
@@ -53,6 +54,7 @@ impl Clock {
         // Not for each step of a strobe: polls find the later processes.
         if !self.journal.entries().is_skewed && self.service.main().is_some() {
             self.service.find_all().await?;
+            self.service.check_no_stranger()?;
         }
         self.service.targets()?;
         let clocks = self.clocks()?;

@@ -10,6 +10,7 @@ use nix::time::ClockId;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
+use super::members::Programs;
 use crate::agent::protocol::{ConnectError, Effect, NodeSpec, Process, encode};
 use crate::platform::mark::Mark;
 
@@ -39,6 +40,10 @@ pub(crate) struct Entries {
     pub(super) starting: Option<Process>,
     /// Marks what a heal has started, until `pid` names the node.
     pub(super) start_mark: Option<Mark>,
+    /// The detached companions. The next agent must not take one for the main process.
+    pub(super) detached: Vec<Process>,
+    /// What the node ran before its stop, until it has a main process again.
+    pub(super) programs: Programs,
     /// When the host last healed by itself, on its monotonic clock.
     healed_at: Option<Duration>,
 }

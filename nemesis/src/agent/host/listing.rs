@@ -2,7 +2,7 @@
 
 use std::path::Path;
 use std::time::Duration;
-use std::{fs, io};
+use std::{fmt, fs, io};
 
 use nix::time::ClockId;
 
@@ -38,6 +38,12 @@ pub(super) struct Named {
     pub(super) is_settled: bool,
 }
 
+impl fmt::Display for Named {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} ({})", self.program, self.process.pid)
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Listing {
     /// Those that `pid` printed, in that order, and then the cgroup's by age.
@@ -50,7 +56,7 @@ pub(super) struct Listing {
 impl Listing {
     /// `directory` takes the command's output.
     pub(super) async fn read(spec: &NodeSpec, directory: &Path) -> Result<Self, String> {
-        let is_oldest_main = spec.cgroup.as_ref().is_some_and(|cgroup| cgroup.is_oldest_main);
+        let is_oldest_main = spec.is_oldest_main();
         let printed = match is_oldest_main {
             true => Vec::new(),
             false => parse_pids(&spec.pid, &shell::run(&spec.pid, directory, spec.deadline).await?)?,
@@ -65,6 +71,11 @@ impl Listing {
 
         let named = all.iter().filter_map(|pid| describe(*pid, &printed, &all)).collect();
         Ok(Self { named, first: printed.first().copied(), is_oldest_main })
+    }
+
+    /// Those that `pid` printed, and that descend from no other.
+    pub(super) fn printed_roots(&self) -> impl Iterator<Item = &Named> {
+        self.named.iter().filter(|named| named.is_printed && named.descent == Descent::Root)
     }
 
     pub(super) fn get(&self, process: Process) -> Option<&Named> {
@@ -86,10 +97,13 @@ fn describe(pid: u32, printed: &[u32], all: &[u32]) -> Option<Named> {
         true => Descent::Child,
     };
 
-    let settles = Duration::from_millis(stat.started_ticks * TICK_MS) + SETTLED_AGE;
-    let is_settled = ClockId::CLOCK_BOOTTIME.now().is_ok_and(|uptime| Duration::from(uptime) >= settles);
     let process = Process { pid, started: stat.started_ticks };
-    Some(Named { process, program: stat.name, descent, is_printed, is_settled })
+    Some(Named { process, program: stat.name, descent, is_printed, is_settled: is_settled(process) })
+}
+
+pub(super) fn is_settled(process: Process) -> bool {
+    let settles = Duration::from_millis(process.started * TICK_MS) + SETTLED_AGE;
+    ClockId::CLOCK_BOOTTIME.now().is_ok_and(|uptime| Duration::from(uptime) >= settles)
 }
 
 fn parse_pids(command: &str, output: &Output) -> Result<Vec<u32>, String> {
@@ -120,8 +134,10 @@ fn check_visible(pids: &[u32]) -> Result<(), String> {
 pub(super) fn in_cgroup(spec: &NodeSpec) -> Result<Vec<Process>, String> {
     let Some(cgroup) = &spec.cgroup else { return Ok(Vec::new()) };
     let mut pids = Vec::new();
-    add_cgroup(&cgroup.path, &mut pids)
-        .map_err(|e| format!("cannot read the cgroup {}: {e}", cgroup.path.display()))?;
+    for path in cgroup.directories() {
+        add_cgroup(&path, &mut pids)
+            .map_err(|e| format!("cannot read the cgroup {}: {e}", path.display()))?;
+    }
     check_visible(&pids)?;
 
     let mut processes: Vec<_> = pids.into_iter().filter_map(Process::find).collect();
@@ -153,6 +169,7 @@ mod tests {
     use std::process::ExitStatus;
 
     use super::*;
+    use crate::agent::protocol::Cgroup;
 
     fn lookup(code: i32, stdout: &str, stderr: &str) -> Result<Vec<u32>, String> {
         let status = ExitStatus::from_raw(code << 8);
@@ -166,6 +183,14 @@ mod tests {
         assert!(lookup(137, "", "").is_err());
         assert!(lookup(0, "MainPID=7", "").is_err());
         assert!(lookup(0, "-1", "").is_err());
+    }
+
+    #[test]
+    fn a_cgroup_is_found_in_each_notation() {
+        for path in ["a.slice/b", "/a.slice/b", "/sys/fs/cgroup/a.slice/b"] {
+            let cgroup = Cgroup { path: path.into(), is_oldest_main: true };
+            assert_eq!(cgroup.directories().pop(), Some("/sys/fs/cgroup/a.slice/b".into()), "{path}");
+        }
     }
 
     #[test]

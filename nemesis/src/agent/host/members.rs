@@ -1,7 +1,25 @@
 //! Decides, from one listing after another, which of a node's processes is the main one, and whose ends are recorded.
 
+use serde::{Deserialize, Serialize};
+
 use super::listing::{Descent, Listing, Named};
 use crate::agent::protocol::{Companion, Process};
+
+/// What a node runs. After a restart, this tells its manager from a server that has come back alone.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Programs {
+    main: String,
+    /// The other programs of detached companions. A child may be the node itself, under a wrapper that `start` lacks.
+    others: Vec<String>,
+}
+
+impl Programs {
+    fn may_be_main(&self, named: &Named) -> bool {
+        // A young process may have yet to execute its program.
+        let is_new_program = named.is_settled && !self.others.contains(&named.program);
+        self.others.is_empty() || named.program == self.main || is_new_program
+    }
+}
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Members {
@@ -15,9 +33,17 @@ pub(super) struct Members {
     subordinates: Vec<Process>,
     /// Whether the node has ever had a companion.
     pub(super) has_several: bool,
+    /// The lasting companions that descend from no other member.
+    pub(super) detached: Vec<Process>,
+    pub(super) programs: Programs,
 }
 
 impl Members {
+    /// Continues from what an earlier agent knew.
+    pub(super) fn with_subordinates(subordinates: Vec<Process>) -> Self {
+        Self { subordinates, ..Self::default() }
+    }
+
     pub(super) fn retain(&mut self, is_alive: impl Fn(Process) -> bool) {
         self.main = self.main.filter(|main| is_alive(*main));
         self.companions.retain(|companion| is_alive(companion.process));
@@ -26,9 +52,14 @@ impl Members {
         }
     }
 
-    /// The dead must have been removed.
-    pub(super) fn update(&mut self, listing: &Listing) {
-        let Some(main) = self.choose_main(listing) else { return };
+    /// The dead must have been removed. `former` is what the node ran, if it has been stopped.
+    pub(super) fn update(&mut self, listing: &Listing, former: &Programs) {
+        let Some(main) = self.choose_main(listing, former) else {
+            for named in listing.named.iter().filter(|named| former.others.contains(&named.program)) {
+                insert(&mut self.named, named.process);
+            }
+            return;
+        };
         self.main = Some(main.process);
 
         let mut companions = Vec::new();
@@ -54,13 +85,28 @@ impl Members {
         }
         self.has_several |= !companions.is_empty();
         self.companions = companions;
+        self.note_detached(main, listing);
+    }
+
+    fn note_detached(&mut self, main: &Named, listing: &Listing) {
+        self.detached.clear();
+        self.programs = Programs { main: main.program.clone(), others: Vec::new() };
+
+        for named in self.companions.iter().filter_map(|companion| listing.get(companion.process)) {
+            if named.descent == Descent::Root && self.subordinates.contains(&named.process) {
+                self.detached.push(named.process);
+                self.programs.others.extend((named.program != main.program).then(|| named.program.clone()));
+            }
+        }
     }
 
     /// None if the node is down, or the listing lacks the live main process and so may be of strangers.
-    fn choose_main<'a>(&self, listing: &'a Listing) -> Option<&'a Named> {
+    pub(super) fn choose_main<'a>(&self, listing: &'a Listing, former: &Programs) -> Option<&'a Named> {
         let mut roots = listing.named.iter().filter(|named| named.descent == Descent::Root);
         let first = roots.find(|named| {
-            (named.is_printed || listing.is_oldest_main) && !self.subordinates.contains(&named.process)
+            (named.is_printed || listing.is_oldest_main)
+                && !self.subordinates.contains(&named.process)
+                && former.may_be_main(named)
         });
         let Some(main) = self.main else { return first };
         let main = listing.get(main)?;
@@ -121,6 +167,25 @@ mod tests {
         char::from_u32(process.pid).unwrap()
     }
 
+    fn replay(listings: &str) -> Members {
+        let is_oldest_main = listings.starts_with("Mg");
+        let mut members = Members::default();
+        let mut former = Programs::default();
+
+        for step in listings.split(", ") {
+            match step {
+                "stop" => former = std::mem::take(&mut members).programs,
+                "reconnect" => members = Members::with_subordinates(members.detached),
+                words => {
+                    members.retain(|process| words.split(' ').any(|word| named(word).process == process));
+                    let named = words.split(' ').filter(|word| !word.ends_with('u')).map(named).collect();
+                    members.update(&Listing { named, first: None, is_oldest_main }, &former);
+                }
+            }
+        }
+        members
+    }
+
     #[test]
     fn each_process_has_its_role() {
         // The main process, and then the companions, with `?` unless they are required.
@@ -143,14 +208,16 @@ mod tests {
             ("Mg Sg Bwg Jcg Xgy", "MSJ?"),
             ("Mg Bwg, Bg", "-"),
             ("M, Xg", "-"),
+            ("M S, stop, s", "-"),
+            ("M S, stop, Ly", "-"),
+            ("M S, stop, s, my s", "ms"),
+            ("M S, stop, N s", "Ns"),
+            ("M m, stop, my", "m"),
+            ("M Sc, stop, sy", "s"),
+            ("Ly Dy, stop, dy", "d"),
+            ("M S, reconnect, S", "-"),
         ] {
-            let mut members = Members::default();
-            for words in listings.split(", ") {
-                members.retain(|process| words.split(' ').any(|word| named(word).process == process));
-                let named = words.split(' ').filter(|word| !word.ends_with('u')).map(named).collect();
-                members.update(&Listing { named, first: None, is_oldest_main: listings.starts_with("Mg") });
-            }
-
+            let members = replay(listings);
             let mut found = String::from(members.main.map_or('-', letter));
             for companion in &members.companions {
                 found.push(letter(companion.process));

@@ -3,7 +3,6 @@
 mod start;
 
 use std::collections::BTreeSet;
-use std::fs::{File, TryLockError};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,9 +11,10 @@ use nix::sys::signal::Signal;
 use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 
-use super::journal::Journal;
+use super::claims::Claims;
+use super::journal::{Entries, Journal};
 use super::listing::{Listing, in_cgroup};
-use super::members::Members;
+use super::members::{Members, Programs};
 use super::namespace::Namespace;
 use super::process::{await_condition, await_exit, lineage, signal_all, with_descendants};
 use super::shell::{self, Output};
@@ -34,6 +34,8 @@ enum Lookup {
     Alive(Process),
     /// It names a process that has ended.
     Stale(u32),
+    /// It names live processes, of which none is the main one.
+    Partial,
     Absent,
 }
 
@@ -48,10 +50,10 @@ struct Seen {
     /// These two outlast the process.
     addresses: BTreeSet<IpAddr>,
     shares_network: bool,
-    /// A lock on the process's directory in `/proc`. It excludes a run whose file describes this node in other words.
-    claim: Option<File>,
-    /// The host's other processes at the latest stop. None of them can be the restarted node.
-    bystanders: Vec<Process>,
+    claims: Claims,
+    /// Why a process that `pid` names is not the node's.
+    stranger: Option<String>,
+    roots: Vec<String>,
     /// Whether `start` has been seen to work. Until then, a node that stays down may only show a wrong command.
     has_started: bool,
 }
@@ -59,18 +61,7 @@ struct Seen {
 impl Seen {
     /// Accepts a new main process.
     fn claim(&mut self, main: Process) -> Result<(), ConnectError> {
-        if self.bystanders.contains(&main) {
-            return Err(ConnectError::Failed(format!(
-                "`pid` now names process {}, which ran beside the node; correct `pid`",
-                main.pid
-            )));
-        }
-
-        let path = format!("/proc/{}", main.pid);
-        self.claim = File::open(&path).ok();
-        if let Some(Err(TryLockError::WouldBlock)) = self.claim.as_ref().map(File::try_lock) {
-            return Err(ConnectError::Locked(path));
-        }
+        self.claims.claim_main(main)?;
 
         if let Ok(namespace) = Namespace::of(main.pid) {
             self.shares_network = matches!(namespace, Namespace::Own);
@@ -88,7 +79,8 @@ pub(crate) struct Service {
 
 impl Service {
     pub(super) fn new(spec: NodeSpec, journal: Arc<Journal>) -> Self {
-        Self { spec, journal, seen: Mutex::default() }
+        let members = Members::with_subordinates(journal.entries().detached);
+        Self { spec, journal, seen: Mutex::new(Seen { members, ..Seen::default() }) }
     }
 
     /// The main process of the latest lookup, if it is still alive.
@@ -104,6 +96,10 @@ impl Service {
         let mut companions = self.seen.lock().members.companions.clone();
         companions.retain(|companion| companion.process.is_alive());
         companions
+    }
+
+    pub(super) fn roots(&self) -> Vec<String> {
+        self.seen.lock().roots.clone()
     }
 
     fn companion_processes(&self) -> Vec<Process> {
@@ -170,7 +166,7 @@ impl Service {
     pub(super) async fn find(&self) -> Result<Option<Process>, String> {
         Ok(match self.look_up().await? {
             Lookup::Alive(main) => Some(main),
-            Lookup::Stale(_) | Lookup::Absent => None,
+            Lookup::Stale(_) | Lookup::Partial | Lookup::Absent => None,
         })
     }
 
@@ -214,16 +210,26 @@ impl Service {
 
     async fn list(&self) -> Result<Lookup, ConnectError> {
         let began = Instant::now();
-        let listing =
+        let mut listing =
             Listing::read(&self.spec, &self.journal.directory).await.map_err(ConnectError::Failed)?;
-        let is_stopping = self.journal.entries().stopping.iter().any(|process| process.is_alive());
 
         let mut seen = self.seen.lock();
+        let entries = self.journal.entries();
+        let is_stopping = entries.stopping.iter().any(|process| process.is_alive());
+
         let mut members = seen.members.clone();
         members.retain(Process::is_alive);
+        if members.main.is_none() && self.may_run_stop_hook(&entries) {
+            listing.named.retain(|named| named.is_settled);
+        }
+
         // A concurrent lookup may have seen a later state. And what is left during a stop is no new node.
         if seen.began <= Some(began) && (members.main.is_some() || !is_stopping) {
-            members.update(&listing);
+            let main =
+                members.main.or_else(|| Some(members.choose_main(&listing, &entries.programs)?.process));
+            seen.stranger = seen.claims.remove_strangers(&mut listing, main);
+            seen.roots = listing.printed_roots().map(ToString::to_string).collect();
+            members.update(&listing, &entries.programs);
             seen.began = Some(began);
         }
 
@@ -231,16 +237,37 @@ impl Service {
         if let Some(main) = main.filter(|main| seen.members.main != Some(*main)) {
             seen.claim(main)?;
         }
+        self.journal_roles(&members).map_err(ConnectError::Failed)?;
         seen.members = members;
         seen.is_down = main.is_none();
         seen.rests_until = Some(Instant::now() + (began.elapsed() * REST_FACTOR).min(REST_MAX));
 
         let dead = listing.first.filter(|pid| Process::find(*pid).is_none());
-        Ok(main.map(Lookup::Alive).or(dead.map(Lookup::Stale)).unwrap_or(Lookup::Absent))
+        let otherwise = if listing.named.is_empty() { Lookup::Absent } else { Lookup::Partial };
+        Ok(main.map(Lookup::Alive).or(dead.map(Lookup::Stale)).unwrap_or(otherwise))
+    }
+
+    fn journal_roles(&self, members: &Members) -> Result<(), String> {
+        self.journal.update(|entries| {
+            if members.main.is_some() && members.main != entries.stopped {
+                entries.detached.clone_from(&members.detached);
+                entries.programs = Programs::default();
+            }
+        })
+    }
+
+    /// Whether a young process in the cgroup may be a hook, such as `ExecStopPost`, which would pass for the node.
+    fn may_run_stop_hook(&self, entries: &Entries) -> bool {
+        self.spec.is_oldest_main() && entries.restart.is_some() && entries.start_mark.is_none()
     }
 
     async fn run(&self, command: &str) -> Result<Output, String> {
         shell::run(command, &self.journal.directory, self.spec.deadline).await
+    }
+
+    /// Only for faults: heals and the final stop just spare a stranger.
+    pub(super) fn check_no_stranger(&self) -> Result<(), String> {
+        self.seen.lock().stranger.clone().map_or(Ok(()), Err)
     }
 
     pub(super) fn check_signals(&self) -> Result<(), String> {
@@ -276,6 +303,7 @@ impl Service {
     pub(super) async fn pause(&self) -> Result<(), String> {
         self.find_all().await?;
         let main = self.find_unpaused().await?.ok_or("it is down")?;
+        self.check_no_stranger()?;
         self.check_signals()?;
 
         self.freeze().await?;
@@ -325,6 +353,8 @@ impl Service {
             if restart.is_none() {
                 // Others may have outlived their manager.
                 self.kill(&with_descendants(self.targets()?)).await?;
+                self.check_not_starting()?;
+                self.journal.update(|entries| entries.programs = Programs::default())?;
             }
             if self.journal.entries().restart.is_none() {
                 return Ok(Response::Unchanged);
@@ -333,15 +363,22 @@ impl Service {
             self.journal.update(|entries| entries.restart = restart)?;
             return Ok(Response::Stopped { was_killed: None });
         };
+
+        let mut programs = Programs::default();
+        if restart.is_some() {
+            self.check_no_stranger()?;
+            programs.clone_from(&self.seen.lock().members.programs);
+        }
         self.check_signals()?;
 
         let mut bystanders = Process::all();
         let tree = self.processes()?;
         bystanders.retain(|process| !tree.contains(process));
-        self.seen.lock().bystanders = bystanders;
+        self.seen.lock().claims.bystanders = bystanders;
 
         self.journal.update(|entries| {
             entries.restart = restart;
+            entries.programs = programs;
             entries.stopped = Some(main);
             entries.starting = None;
             entries.start_mark = None;

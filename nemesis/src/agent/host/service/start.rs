@@ -5,7 +5,8 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{LAG, Lookup, Service};
-use crate::agent::host::process::await_exit;
+use crate::agent::host::listing::{in_cgroup, is_settled};
+use crate::agent::host::process::{await_condition, await_exit, with_descendants};
 use crate::agent::host::shell::Job;
 use crate::agent::protocol::{Process, Response};
 use crate::platform::mark::Mark;
@@ -21,6 +22,9 @@ impl Service {
         is_heal: bool,
     ) -> Result<Response, String> {
         self.complete_interrupted().await?;
+        if self.may_run_stop_hook(&self.journal.entries()) {
+            await_condition(self.spec.deadline, || !self.is_oldest_young()).await;
+        }
 
         let before = match self.look_up().await {
             // `pid` may fail just because the node is dead, which is no reason to skip its heal.
@@ -51,6 +55,10 @@ impl Service {
         Ok(response)
     }
 
+    fn is_oldest_young(&self) -> bool {
+        in_cgroup(&self.spec).unwrap_or_default().first().is_some_and(|oldest| !is_settled(*oldest))
+    }
+
     /// Completes a stop or a start that has outlasted its lease or its `deadline`.
     async fn complete_interrupted(&self) -> Result<(), String> {
         let entries = self.journal.entries();
@@ -72,16 +80,25 @@ impl Service {
     }
 
     /// Fails while a process of the latest start lives. It may be a node that has yet to write its pid file.
-    fn check_not_starting(&self) -> Result<(), String> {
+    pub(super) fn check_not_starting(&self) -> Result<(), String> {
         let entries = self.journal.entries();
         let shell = entries.starting.filter(|shell| shell.is_alive()).map(|shell| shell.pid);
-        match shell.or_else(|| entries.start_mark?.oldest_process()) {
+        match shell.or_else(|| self.unknown_process(entries.start_mark?)) {
             Some(pid) => Err(format!(
-                "it may still be starting: `pid` names no live process, but process {pid} of its `start` runs on the \
+                "it may still be starting: `pid` names no main process, but process {pid} of its `start` runs on the \
                  host; raise `deadline`, correct `pid`, or end that process"
             )),
             None => Ok(()),
         }
+    }
+
+    /// The oldest process with this mark, apart from companions: those will not become the main one.
+    fn unknown_process(&self, mark: Mark) -> Option<u32> {
+        let marked = mark.processes();
+        let members = self.seen.lock().members.clone();
+        // A concurrent lookup may just have found the node.
+        let known = if members.main.is_none() { with_descendants(members.named) } else { Vec::new() };
+        marked.into_iter().find(|pid| !known.iter().any(|process| process.pid == *pid))
     }
 
     async fn launch(&self, command: &str, is_heal: bool) -> Result<(), String> {
@@ -152,6 +169,11 @@ impl Service {
 
         self.complete_interrupted().await?;
         self.stop(false, Some(self.spec.start.clone())).await?;
-        self.start(&self.spec.start, false, true).await?.into_started().map(drop)
+        self.start(&self.spec.start, false, true).await?.into_started()?;
+
+        if self.journal.entries().is_upgraded {
+            return Err("the other version came up during the rollback".to_owned());
+        }
+        Ok(())
     }
 }
