@@ -95,11 +95,11 @@ impl DoctorCommand {
         let runtime = || tokio::runtime::Builder::new_current_thread().enable_all().build().environment();
         if let Some(path) = &self.cluster {
             let file = Arc::new(ClusterFile::read(path, &self.var).usage()?.without_spares());
-            if file.has_user_client() {
-                self.access.check_for_client(file.urls())?;
-            } else {
-                self.access.check(file.urls())?;
+            if !file.has_user_client() {
+                self.access.check(file.client_urls())?;
             }
+            // Probes connect to the nodes' own endpoints, in any protocol.
+            self.access.check_for_client(file.urls())?;
             let kinds = growler_nemesis::faults().iter().map(|kind| kind.name);
             let possible =
                 kinds.filter(|kind| file.lacks(kind).is_none() && file.unavailable(kind).is_none());

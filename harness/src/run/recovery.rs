@@ -213,12 +213,17 @@ impl Probes {
 
     async fn await_health(&self, node: usize, attempts: &Mutex<Attempts>) {
         let Some(health) = &self.health else { return };
+        let node = &self.nodes[node];
+        let mut ready_obstacle = None;
         loop {
-            let outcome = health.probe(&self.nodes[node]).await;
-            attempts.lock().obstacle = match &outcome {
-                Err(Unhealthy::Unknown(why)) => Some(why.clone()),
-                _ => None,
-            };
+            let mut outcome = health.probe_process(node).await;
+            if outcome.is_ok() {
+                // A `ready` that never returns is waiting for the node, which excuses nothing.
+                attempts.lock().obstacle = ready_obstacle;
+                outcome = health.probe_ready(node).await;
+                ready_obstacle = obstacle(&outcome);
+            }
+            attempts.lock().obstacle = obstacle(&outcome);
 
             if self.note(outcome.map_err(health_error), attempts) {
                 return;
@@ -295,6 +300,13 @@ fn subjects(
         subjects.extend(node.filter(|node| has_health(*node)).map(|node| Subject::Health { node }));
     }
     subjects
+}
+
+fn obstacle(outcome: &Result<(), Unhealthy>) -> Option<String> {
+    match outcome {
+        Err(Unhealthy::Unknown(why)) => Some(why.clone()),
+        _ => None,
+    }
 }
 
 /// As with a refused connection, a node may be unhealthy only because a busy machine slows its start.

@@ -89,6 +89,7 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
     let (kinds, skipped) = possible(wanted, options, &target, has_client)?;
     warnings.extend(skipped);
     check_combination(&kinds)?;
+    target.cluster().map_or(Ok(()), |file| file.check_route(workload, !kinds.is_empty()))?;
     plan.iter().try_for_each(|plan| check_details(plan, &kinds, &target))?;
     let target = match target {
         Target::Cluster(file) if !Property::UsesSpares.holds_for_any(&kinds) => {

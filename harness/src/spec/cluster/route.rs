@@ -5,6 +5,8 @@ use std::net::SocketAddr;
 
 use anyhow::{Context, ensure};
 use growler_nemesis::network::switch::SwitchNetwork;
+use growler_workloads::internal::{TableKind, table_kind};
+use growler_workloads::workload::Description;
 use serde::Deserialize;
 
 use super::template_context::names_node;
@@ -72,8 +74,9 @@ impl ClusterFile {
             }
 
             let has_port = matches!(node.lifecycle, Lifecycle::Process(_)) && node.ports.contains_key(CLIENT);
+            // Its protocol is unknown, so probes only connect.
             node.endpoint =
-                if has_port { format!("http://{{{{ address.{CLIENT} }}}}") } else { template.clone() };
+                if has_port { format!("tcp://{{{{ address.{CLIENT} }}}}") } else { template.clone() };
         }
         Ok(())
     }
@@ -110,6 +113,24 @@ impl ClusterFile {
         places
     }
 
+    /// Rejects a workload that would blame the system for what the route does.
+    pub(crate) fn check_route(&self, workload: &Description, has_faults: bool) -> anyhow::Result<()> {
+        let name = workload.name;
+        let is_shared = self.shared_endpoint.as_ref().is_some_and(|shared| shared.is_declared);
+        ensure!(
+            !(is_shared && workload.model == "cart" && table_kind(workload).is_some()),
+            "the {name} workload reads each replica, which it cannot through the cluster's `endpoint`"
+        );
+
+        let judges_errors = matches!(table_kind(workload), Some(TableKind::Generated { .. }));
+        ensure!(
+            !(judges_errors && has_faults && self.leader_only.is_some()),
+            "the {name} workload would take a deposed leader's rejection for a wrong response; \
+             with `leader-only`, use --faults none"
+        );
+        Ok(())
+    }
+
     /// Whether it has `leader-only` or a top-level `endpoint`.
     pub(crate) fn declares_route(&self) -> bool {
         self.leader_only.is_some() || self.shared_endpoint.as_ref().is_some_and(|shared| shared.is_declared)
@@ -119,6 +140,14 @@ impl ClusterFile {
     pub(crate) fn own_endpoint(&self, node: &str) -> Option<&str> {
         let endpoint = &self.nodes.get(node)?.endpoint;
         self.shared_endpoint.as_ref().is_none_or(|shared| shared.template != *endpoint).then_some(endpoint)
+    }
+
+    /// The template of the endpoint that the file gives to each node as its own, if that is the same for all.
+    pub(crate) fn repeated_endpoint(&self) -> Option<&str> {
+        self.shared_endpoint
+            .as_ref()
+            .filter(|shared| !shared.is_declared)
+            .map(|shared| shared.template.as_str())
     }
 
     /// The template of the endpoint that this node's share of the clients uses.

@@ -100,7 +100,9 @@ impl ClusterFile {
         match &self.nodes[node].lifecycle {
             Lifecycle::Process(_) | Lifecycle::Agent(_) => true,
             Lifecycle::Commands(commands) if commands.status.is_some() => true,
-            Lifecycle::Commands(_) | Lifecycle::Attached => self.own_endpoint(node).is_some(),
+            Lifecycle::Commands(_) | Lifecycle::Attached => {
+                self.own_endpoint(node).or(self.repeated_endpoint()).is_some()
+            }
         }
     }
 

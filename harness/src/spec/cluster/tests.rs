@@ -140,6 +140,31 @@ fn only_an_endpoint_that_leads_to_one_node_is_its_own() {
 }
 
 #[test]
+fn a_port_behind_the_clusters_endpoint_is_not_assumed_to_speak_http() {
+    let file = parse("endpoint = 'http://b'\n[nodes.a]\nrun = 'x'\nports = ['client']").unwrap();
+    assert!(file.own_endpoint("a").unwrap().starts_with("tcp://"));
+}
+
+#[test]
+fn a_workload_must_suit_the_route() {
+    const LED: &str = "leader-only = 'writes'\nnode.endpoint = 'http://{{ node }}'";
+    let cases = [
+        ("endpoint = 'http://b'", "cart", false, false),
+        ("endpoint = 'http://b'", "api", true, true),
+        ("node.endpoint = 'http://b'", "cart", true, true),
+        (LED, "api", true, false),
+        (LED, "api", false, true),
+        (LED, "set", true, true),
+    ];
+
+    for (top, name, has_faults, is_accepted) in cases {
+        let file = parse(&format!("{top}\n[nodes.a]\n[nodes.b]")).unwrap();
+        let workload = growler_workloads::workloads().iter().find(|workload| workload.name == name).unwrap();
+        assert_eq!(file.check_route(workload, has_faults).is_ok(), is_accepted, "{top}: {name}");
+    }
+}
+
+#[test]
 fn a_route_that_cannot_work_is_rejected() {
     assert!(wrong("endpoint = 'http://{{ node }}'\n[nodes.a]").contains("belongs under [node]"));
     assert!(

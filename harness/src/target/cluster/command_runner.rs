@@ -33,6 +33,8 @@ const LOOK_EVERY: Duration = Duration::from_millis(200);
 /// How often a probe runs before growler acts on anything but a sign of life.
 const FIRST_OBSERVATIONS: u32 = 3;
 
+const SET_READY: &str = " (if the node is no longer paused, set `ready` so that growler can see that)";
+
 /// A way to take a node away.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Outage {
@@ -190,10 +192,21 @@ impl CommandRunner {
         turn.lock_owned().await
     }
 
+    /// Whether nothing can show that some node responds.
+    fn has_unprobed_node(&self) -> bool {
+        let file = &self.file;
+        file.repeated_endpoint().is_none()
+            && file
+                .nodes
+                .iter()
+                .any(|(name, node)| file.own_endpoint(name).is_none() && node.live_ready().is_none())
+    }
+
     /// Runs the rendered command of the key `what`.
     async fn execute(&self, what: &str, command: &str) -> Result<Output, Failure> {
         self.transport.execute(command, None).await.map_err(|failure| {
-            let reason = format!("{what}: {}", failure.reason);
+            let advice = if what == "resume" && self.has_unprobed_node() { SET_READY } else { "" };
+            let reason = format!("{what}: {}{advice}", failure.reason);
             self.shortage.note(failure.shortage.filter(|_| what == "start"), &reason);
             Failure { reason, ..failure }
         })
@@ -304,8 +317,13 @@ impl CommandRunner {
         match self.file.own_endpoint(node) {
             Some(endpoint) => self.contact_at(node, endpoint).await,
             None if self.observe_ready(node).await.is_available() => Contact::Responds,
-            None => Contact::Accepts,
+            None => self.contact_repeated(node).await.unwrap_or(Contact::Accepts),
         }
+    }
+
+    /// A file that repeats one endpoint calls it the node's own, so it counts where nothing shows more.
+    async fn contact_repeated(&self, node: &str) -> Option<Contact> {
+        Some(self.contact_at(node, self.file.repeated_endpoint()?).await)
     }
 
     async fn contact_at(&self, node: &str, endpoint: &str) -> Contact {
@@ -323,11 +341,41 @@ impl CommandRunner {
             return Observation::Endpoint(self.contact_at(node, endpoint).await);
         }
 
-        let Some(is_down) = self.record(node).is_down else { return self.observe_ready(node).await };
-        Observation::Agent { is_down }
+        if let Some(is_down) = self.record(node).is_down {
+            return Observation::Agent { is_down };
+        }
+
+        match self.contact_repeated(node).await {
+            Some(contact) => Observation::Endpoint(contact),
+            None => self.observe_ready(node).await,
+        }
     }
 
+    /// What confirms or refutes a failed `status`. A repeated endpoint may respond for another node.
+    async fn corroborate(&self, node: &str) -> Option<Contact> {
+        match self.file.own_endpoint(node) {
+            Some(endpoint) => Some(self.contact_at(node, endpoint).await),
+            None => match self.contact_repeated(node).await {
+                Some(closed @ (Contact::Refuses | Contact::Unreachable)) => Some(closed),
+                _ => self.observe_ready(node).await.is_available().then_some(Contact::Responds),
+            },
+        }
+    }
+
+    /// One failed command that nothing confirms is no evidence, so it is repeated.
     pub(super) async fn observe(&self, node: &str) -> Observation {
+        for _ in 1..FIRST_OBSERVATIONS {
+            match self.observe_once(node).await {
+                Observation::StatusFailedAlone(failure) if failure.kind == FailureKind::Negative => {
+                    tokio::time::sleep(LOOK_EVERY).await;
+                }
+                seen => return seen,
+            }
+        }
+        self.observe_once(node).await
+    }
+
+    async fn observe_once(&self, node: &str) -> Observation {
         let status = self.commands(node).ok().and_then(|commands| commands.status.as_ref());
         let Some(status) = status.and_then(|status| self.places[node].fill(status).ok()) else {
             return self.observe_without_status(node).await;
@@ -335,7 +383,10 @@ impl CommandRunner {
 
         match self.execute("status", &status).await {
             Ok(output) => Observation::Status(output),
-            Err(failure) => Observation::StatusFailed(failure, self.contact(node).await),
+            Err(failure) => match self.corroborate(node).await {
+                Some(contact) => Observation::StatusFailed(failure, contact),
+                None => Observation::StatusFailedAlone(failure),
+            },
         }
     }
 
@@ -350,8 +401,12 @@ impl CommandRunner {
             }
             if began.elapsed() >= deadline {
                 let command = self.redact(command);
+                let is_hidden =
+                    matches!(seen, Observation::Endpoint(_)) && self.file.own_endpoint(node).is_none();
+                let advice =
+                    if is_hidden { "; all nodes have the same endpoint, so set `status`" } else { "" };
                 return Err(format!(
-                    "`{command}` succeeded, but {node} is {} {deadline:?} later",
+                    "`{command}` succeeded, but {node} is {} {deadline:?} later{advice}",
                     seen.state()
                 ));
             }

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use growler_nemesis::cluster::{ProcessState, Processes};
+use growler_results::visible::without_secrets;
 
 use super::node_state::{NodeState, Unhealthy};
 use super::transport::{Contact, FailureKind};
@@ -15,22 +16,21 @@ use crate::target::endpoints::await_connection;
 /// How long a node may take to respond to the URL of `ready`.
 const RESPONDS_WITHIN: Duration = Duration::from_secs(3);
 
-/// What shows a node's health. All that a node has must succeed.
-enum HealthCheck<'a> {
+/// What shows a node's health, besides `ready`. All that a node has must succeed.
+#[derive(Clone, Copy)]
+enum HealthCheck {
     Agent,
     Status,
     Endpoint,
-    Ready(&'a Condition),
 }
 
-fn checks<'a>(file: &'a ClusterFile, node: &str) -> Vec<HealthCheck<'a>> {
+fn checks(file: &ClusterFile, node: &str) -> Vec<HealthCheck> {
     let mut checks = match file.nodes[node].lifecycle {
         Lifecycle::Agent(_) => vec![HealthCheck::Agent],
         Lifecycle::Commands(Commands { status: Some(_), .. }) => vec![HealthCheck::Status],
         _ => Vec::new(),
     };
     checks.extend(file.own_endpoint(node).map(|_| HealthCheck::Endpoint));
-    checks.extend(file.nodes[node].live_ready().map(HealthCheck::Ready));
     checks
 }
 
@@ -52,11 +52,17 @@ impl HealthProbes {
 
     /// False if nothing shows this node's health.
     pub(crate) fn covers(&self, node: &str) -> bool {
-        !checks(&self.0.file, node).is_empty()
+        !checks(&self.0.file, node).is_empty() || self.0.file.nodes[node].live_ready().is_some()
     }
 
     /// Probes a node once. The error is redacted.
     pub(crate) async fn probe(&self, node: &str) -> Result<(), Unhealthy> {
+        self.probe_process(node).await?;
+        self.probe_ready(node).await
+    }
+
+    /// The first part of a probe: everything but `ready`.
+    pub(crate) async fn probe_process(&self, node: &str) -> Result<(), Unhealthy> {
         // The kernel accepts connections for a stopped process.
         if self.0.is_ours(node) && self.0.state(node) != ProcessState::Running {
             return Err(Unhealthy::Failed("its process is not running".to_owned()));
@@ -66,6 +72,31 @@ impl HealthProbes {
             self.run(node, check).await?;
         }
         Ok(())
+    }
+
+    /// The second part, once the first has succeeded.
+    pub(crate) async fn probe_ready(&self, node: &str) -> Result<(), Unhealthy> {
+        let Nodes { file, runner, places, .. } = &*self.0;
+        let Some(ready) = file.nodes[node].live_ready() else { return Ok(()) };
+        let is_http = matches!(ready, Condition::Http(_));
+        let limit = if is_http { RESPONDS_WITHIN } else { Duration::MAX };
+
+        let began = Instant::now();
+        let Ok(outcome) = tokio::time::timeout(limit, runner.holds("ready", &places[node], ready)).await
+        else {
+            return Err(Unhealthy::Silent("ready: no response".to_owned()));
+        };
+        let Err(failure) = outcome else { return Ok(()) };
+
+        // Otherwise the command may have lost its way to the host.
+        let is_host_reached = self.0.is_ours(node) || !checks(file, node).is_empty();
+        let is_silent = is_http || is_host_reached || began.elapsed() >= file.deadline;
+        let reason = without_secrets(&failure.reason);
+        Err(match failure.kind {
+            FailureKind::Negative => Unhealthy::Failed(reason),
+            FailureKind::Indeterminate if is_silent => Unhealthy::Silent(reason),
+            FailureKind::Indeterminate | FailureKind::NotRun => Unhealthy::Unknown(reason),
+        })
     }
 
     async fn await_health(&self, node: &str) -> NodeHealth {
@@ -89,8 +120,8 @@ impl HealthProbes {
         NodeHealth { node: node.to_owned(), works, reason }
     }
 
-    async fn run(&self, node: &str, check: HealthCheck<'_>) -> Result<(), Unhealthy> {
-        let Nodes { runner, agents, places, .. } = &*self.0;
+    async fn run(&self, node: &str, check: HealthCheck) -> Result<(), Unhealthy> {
+        let Nodes { runner, agents, .. } = &*self.0;
         match check {
             HealthCheck::Agent => match agents.get() {
                 Some(agents) => agents.check_health(node).await,
@@ -99,7 +130,7 @@ impl HealthProbes {
             HealthCheck::Status => match runner.observe(node).await {
                 seen if seen.is_available() => Ok(()),
                 seen => Err(match seen.state() {
-                    NodeState::Unknown(why) => Unhealthy::Unknown(why),
+                    NodeState::Unknown(why) => Unhealthy::Unknown(without_secrets(&why)),
                     known @ NodeState::Known(_) => {
                         Unhealthy::Failed(format!("`status` shows that it is {known}"))
                     }
@@ -112,21 +143,6 @@ impl HealthProbes {
                 Contact::Refuses => Err(Unhealthy::Failed("its endpoint refuses connections".to_owned())),
                 Contact::Unreachable => Err(Unhealthy::Failed("its endpoint is unreachable".to_owned())),
             },
-            HealthCheck::Ready(ready) => {
-                let limit = if matches!(ready, Condition::Http(_)) { RESPONDS_WITHIN } else { Duration::MAX };
-                let Ok(outcome) =
-                    tokio::time::timeout(limit, runner.holds("ready", &places[node], ready)).await
-                else {
-                    return Err(Unhealthy::Silent("ready: no response".to_owned()));
-                };
-
-                let Err(failure) = outcome else { return Ok(()) };
-                Err(match (failure.kind, ready) {
-                    (FailureKind::Negative, _) => Unhealthy::Failed(failure.reason),
-                    (FailureKind::Indeterminate, Condition::Http(_)) => Unhealthy::Silent(failure.reason),
-                    _ => Unhealthy::Unknown(failure.reason),
-                })
-            }
         }
     }
 }

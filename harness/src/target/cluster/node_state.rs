@@ -40,6 +40,8 @@ pub(super) enum Observation {
     Status(Output),
     /// `status` fails for a dead node, but also if it cannot ask. So the endpoint was tried too.
     StatusFailed(Failure, Contact),
+    /// `status` failed, and no endpoint can confirm or refute that.
+    StatusFailedAlone(Failure),
     /// The node has no `status`.
     Endpoint(Contact),
     /// It has no endpoint of its own either, so this is from its agent.
@@ -55,7 +57,10 @@ impl Observation {
         NodeState::Known(match self {
             Self::Status(output) => parse_state(output),
             Self::StatusFailed(failure, contact) if confirms_death(failure, *contact) => ProcessState::Dead,
-            Self::StatusFailed(failure, _) => return NodeState::Unknown(failure.reason.clone()),
+            Self::StatusFailedAlone(failure) if failure.kind == FailureKind::Negative => ProcessState::Dead,
+            Self::StatusFailed(failure, _) | Self::StatusFailedAlone(failure) => {
+                return NodeState::Unknown(failure.reason.clone());
+            }
             Self::Endpoint(Contact::Responds | Contact::Accepts)
             | Self::Agent { is_down: false }
             | Self::Ready(Ok(())) => ProcessState::Running,
@@ -80,7 +85,7 @@ impl Observation {
     /// Whether nothing shows that it exists. `status` may know a stopped node, and a silent one may be paused.
     pub(super) fn is_absent(&self) -> bool {
         match self {
-            Self::Status(_) | Self::Ready(_) | Self::Nothing => false,
+            Self::Status(_) | Self::StatusFailedAlone(_) | Self::Ready(_) | Self::Nothing => false,
             Self::Agent { is_down } => *is_down,
             // An unreachable host may not exist yet.
             Self::StatusFailed(_, contact) | Self::Endpoint(contact) => {
@@ -89,10 +94,17 @@ impl Observation {
         }
     }
 
+    /// Whether a node that runs later is growler's to stop. A `status` that has never succeeded may just be wrong.
+    pub(super) fn permits_ownership(&self) -> bool {
+        self.is_surely_down() && !matches!(self, Self::StatusFailedAlone(_))
+    }
+
     /// Whether it is dead, and a broken path to its host cannot explain that.
     pub(super) fn is_surely_down(&self) -> bool {
         match self {
-            Self::Status(_) | Self::Agent { .. } => self.shows(ProcessState::Dead),
+            Self::Status(_) | Self::StatusFailedAlone(_) | Self::Agent { .. } => {
+                self.shows(ProcessState::Dead)
+            }
             Self::Ready(_) | Self::Nothing => false,
             Self::StatusFailed(failure, contact) => {
                 failure.kind == FailureKind::Negative && *contact == Contact::Refuses

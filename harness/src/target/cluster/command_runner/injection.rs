@@ -32,7 +32,7 @@ impl CommandRunner {
 
         let mut in_flight = self.turn(node).await;
         // Its death would pass for evidence, and the heal would hide its crash.
-        if !self.is_leaving(node) && self.is_already_down(node).await {
+        if !self.is_leaving(node) && self.observe(node).await.is_surely_down() {
             return Err("it is already down".to_owned());
         }
 
@@ -44,12 +44,6 @@ impl CommandRunner {
 
         self.record(node).faulted = Some(wanted);
         Ok(())
-    }
-
-    /// Without an endpoint to confirm it, a failed `status` is all the evidence that a kill would get.
-    async fn is_already_down(&self, node: &str) -> bool {
-        let seen = self.observe(node).await;
-        seen.is_surely_down() || (self.file.own_endpoint(node).is_none() && seen.shows(ProcessState::Dead))
     }
 
     pub(super) fn write_ahead(&self, entry: &str, undo: &str) -> Result<(), String> {

@@ -14,13 +14,13 @@ impl CommandRunner {
     /// Observes a node that growler has not touched. One failed command must not decide whose it is.
     async fn observe_untouched(&self, node: &str) -> Observation {
         for _ in 1..FIRST_OBSERVATIONS {
-            let seen = self.observe(node).await;
+            let seen = self.observe_once(node).await;
             if seen.is_available() || matches!(seen, Observation::Status(_)) {
                 return seen;
             }
             tokio::time::sleep(LOOK_EVERY).await;
         }
-        self.observe(node).await
+        self.observe_once(node).await
     }
 
     /// Runs `set-up`, after noting which external nodes are already there.
@@ -38,7 +38,7 @@ impl CommandRunner {
         for (node, seen) in &observations {
             if seen.is_available() {
                 self.record(node).origin = Origin::Found;
-            } else if !seen.is_surely_down() {
+            } else if !seen.permits_ownership() {
                 self.record(node).origin = Origin::PossiblyFound;
             }
         }
@@ -81,7 +81,7 @@ impl CommandRunner {
             self.start_unobserved(node, &command, &mut in_flight).await?;
         } else if !seen.is_available() {
             let started = self.send("start", &command, &mut in_flight.start).await;
-            self.note_start(node, started.is_ok() && seen.is_surely_down());
+            self.note_start(node, started.is_ok() && seen.permits_ownership());
             started?;
 
             if self.record(node).origin == Origin::Started {

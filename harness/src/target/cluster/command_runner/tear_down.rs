@@ -5,7 +5,7 @@ use growler_nemesis::cluster::NodeName;
 use super::{CommandRunner, Existence, FIRST_OBSERVATIONS, LOOK_EVERY};
 use crate::spec::{Condition, Variables};
 use crate::target::cluster::node_state::Observation;
-use crate::target::cluster::transport::FailureKind;
+use crate::target::cluster::transport::{Contact, FailureKind};
 
 const SET_EXISTS: &str = "set `exists` to a command that succeeds if the nodes' data is already there";
 
@@ -17,8 +17,14 @@ impl CommandRunner {
 
     /// Call it before `set-up`, with what the external nodes show.
     pub(super) async fn note_existence(&self, observations: &[(&NodeName, Observation)]) {
-        if let Some((node, _)) = observations.iter().find(|(_, seen)| seen.is_available()) {
-            self.note_running(node);
+        for (node, seen) in observations {
+            let is_in_doubt = matches!(seen, Observation::StatusFailedAlone(_));
+            if seen.is_available()
+                || (is_in_doubt && self.contact_repeated(node).await == Some(Contact::Responds))
+            {
+                self.note_running(node);
+                break;
+            }
         }
         if matches!(*self.existence.lock(), Existence::Present(_)) {
             return;
