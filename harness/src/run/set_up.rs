@@ -8,7 +8,7 @@ use std::sync::Arc;
 use anyhow::Context;
 use growler_nemesis::Roster;
 use growler_results::internal::PhaseKind;
-use growler_results::internal::nodes::{NodeEvent, Period, Time};
+use growler_results::internal::nodes::{NodeEvent, Period, ProbeRequest, Time};
 
 use super::Run;
 use super::custom::Custom;
@@ -187,7 +187,9 @@ impl Run {
         self.notes.environment.extend(driver.lapse());
 
         for round in self.node_log.missed_rounds() {
-            let mut nodes: Vec<_> = round.missed().map(|probe| probe.node.clone()).collect();
+            // No client takes part in a probe of health.
+            let requests = round.missed().filter(|probe| probe.request != ProbeRequest::Health);
+            let mut nodes: Vec<_> = requests.map(|probe| probe.node.clone()).collect();
             nodes.dedup();
             for node in nodes {
                 let Some(reason) = driver.hindrance(node.as_deref(), &round) else { continue };

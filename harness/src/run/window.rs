@@ -142,7 +142,10 @@ impl Session {
                 continue;
             }
             let (sent, gone) = (Instant::now(), self.system.gone().await);
-            for (node, _) in nodes.iter().enumerate().filter(|(_, name)| gone.contains(name)) {
+            let route = self.system.route(&self.spec);
+            for node in
+                (0..nodes.len()).filter(|&node| gone.contains(&nodes[node]) && route.entry(node) == node)
+            {
                 Access::ALL
                     .into_iter()
                     .for_each(|access| health.failed(node, access, sent, "cannot connect"));

@@ -42,6 +42,22 @@ mod tests {
     }
 
     #[test]
+    fn an_expected_rejection_takes_its_invocation_along() {
+        let kinds = [EventType::Invoke, EventType::Fail, EventType::Invoke, EventType::Fail];
+        let event = |(index, kind)| Event {
+            index,
+            time: index,
+            ..Event::new(Process::Client(0), kind, "write", Value::Null)
+        };
+        let events: Vec<_> = (0..).zip(kinds).map(event).collect();
+        let operations = pair(&events).unwrap();
+
+        let expected = ExpectedRejections { failovers: vec![(1, 2)], ..ExpectedRejections::default() };
+        let left: Vec<_> = expected.others(&events, &operations).flatten().map(|event| event.index).collect();
+        assert_eq!(left, [2, 3]);
+    }
+
+    #[test]
     fn a_worker_expects_a_rejection_only_during_a_failover() {
         let plan =
             from_value(json!({"faults": [{"fault": "kill", "actual": [10, 20], "outcome": "installed"}]}))

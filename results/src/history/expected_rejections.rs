@@ -1,6 +1,7 @@
 //! With `leader-only`: the operations whose failures say nothing about the service that clients get.
 
 use std::borrow::Cow;
+use std::collections::HashSet;
 
 use growler_checker::history::{Event, EventType, Operation};
 
@@ -20,6 +21,17 @@ impl ExpectedRejections {
         self.clients.is_deliberate(event)
             || (matches!(event.kind, EventType::Fail | EventType::Info)
                 && self.failovers.iter().any(|(from, to)| (from..=to).contains(&&event.time)))
+    }
+
+    /// The stretches of events between those that it covers. Their invocations go too, or they would dilute the rest.
+    pub(crate) fn others<'e>(
+        &self,
+        events: &'e [Event],
+        operations: &[Operation<'_>],
+    ) -> impl Iterator<Item = &'e [Event]> {
+        let covered = operations.iter().filter(|op| op.completion.is_some_and(|event| self.covers(event)));
+        let invocations: HashSet<_> = covered.map(|op| op.invocation.index).collect();
+        events.split(move |event| self.covers(event) || invocations.contains(&event.index))
     }
 
     pub(crate) fn without_deliberate<'o, 'h>(

@@ -58,9 +58,7 @@ impl LoadCoverage {
                 covered.invoked += invoked_during(events, &self.plan, kind, earlier_ns);
             }
             earlier_ns = earlier_ns.max(operations.last().map(Operation::start_ns));
-            events
-                .split(|event| self.expected.covers(event))
-                .for_each(|rest| outcomes.add(rest, self.is_refusal));
+            self.expected.others(events, operations).for_each(|rest| outcomes.add(rest, self.is_refusal));
             contention.add(operations, &[]);
             final_reads.iter_mut().for_each(|reads| reads.add(operations));
         };

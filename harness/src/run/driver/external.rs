@@ -7,6 +7,7 @@
 mod binding;
 mod client;
 pub(super) mod handshake;
+mod hindrances;
 mod linked;
 mod log;
 mod pool;
@@ -14,7 +15,7 @@ mod process;
 mod request_faults;
 mod session;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -38,6 +39,7 @@ use tokio::time::Instant;
 
 use self::binding::CustomWorkload;
 use self::client::{Client, ClientError, Launcher, Trouble};
+use self::hindrances::Hindrances;
 use self::pool::{Pool, Shared, Worker, nodes_in_use};
 use self::request_faults::RequestFaults;
 use super::fault_target::WithClients;
@@ -74,8 +76,7 @@ pub(crate) struct External {
     /// Whether the client may have something to tear down.
     is_set_up: bool,
     probes: AtomicU64,
-    /// The seconds of the run in which a probe failed by its client's fault, each with its node.
-    hindered: Mutex<BTreeSet<(u64, usize)>>,
+    hindrances: Mutex<Hindrances>,
     clock: RunClock,
 }
 
@@ -122,7 +123,7 @@ impl External {
             started: Mutex::default(),
             is_set_up: false,
             probes: AtomicU64::new(0),
-            hindered: Mutex::default(),
+            hindrances: Mutex::default(),
             clock: run.clock,
         })
     }
@@ -296,12 +297,19 @@ impl Driver for External {
     async fn probe(&self, node: usize, key: &str, service: Service) -> Result<(), RequestError> {
         let mut client = Arc::clone(&self.pool.probers[node]).lock_owned().await;
         let (call, deadline) = (self.probe_call(key, service), self.pool.launcher.deadline());
-        let hindered = || self.hindered.lock().insert((self.clock.now_ns() / SECOND_NS, node));
+        let second = || self.clock.now_ns() / SECOND_NS;
+        let is_entry = self.route.entry(node) == node;
+        let hindered = || self.hindrances.lock().note_failure(node, second(), is_entry);
         if !client.is_running() {
             hindered();
         }
         // The next fault cancels a probe, which must not cost the client its process.
-        match tokio::spawn(async move { client.call(&call, deadline).await }).await {
+        let outcome = tokio::spawn(async move { client.call(&call, deadline).await }).await;
+        if matches!(outcome, Ok(Ok(_))) {
+            self.hindrances.lock().note_reply(node, second());
+        }
+
+        match outcome {
             Ok(Ok(Reply::Ok(_))) => Ok(()),
             Ok(Ok(Reply::Fail(error) | Reply::Info(error))) => {
                 Err(RequestError::new(&error_name(&error), &error, false))
@@ -347,9 +355,12 @@ impl Driver for External {
 
     fn hindrance(&self, node: Option<&str>, round: &Round) -> Option<String> {
         let seconds = round.began.ns() / SECOND_NS..=round.deadline.ns() / SECOND_NS;
-        let is_hindered = self.hindered.lock().iter().any(|(second, index)| {
-            seconds.contains(second) && node.is_none_or(|node| self.endpoints[*index].name == node)
-        });
+        let hindrances = self.hindrances.lock();
+        let is_hindered = match node {
+            Some(node) => hindrances
+                .affect_node(self.endpoints.iter().position(|endpoint| endpoint.name == node)?, &seconds),
+            None => hindrances.affect_cluster(&seconds),
+        };
         is_hindered
             .then(|| "the client failed during recovery probes, so recovery was not measured".to_owned())
     }

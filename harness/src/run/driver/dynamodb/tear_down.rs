@@ -8,6 +8,7 @@ use growler_workloads::workload::Workload;
 use super::DynamoDb;
 use crate::clean;
 use crate::run::NOTABLE_WAIT;
+use crate::spec::Endpoints;
 
 /// How long the removal may take beyond `--table-wait`: longer than any request is retried.
 pub(super) const TEAR_DOWN: Duration = Duration::from_secs(45);
@@ -41,7 +42,11 @@ impl DynamoDb {
                 }),
             };
             if let Some(left) = left {
-                let command = clean::command(&endpoints.value_per_region(), table, prefix);
+                let command = clean::command(
+                    &to_clean(endpoints, self.route.leader().map(|leader| leader.current())),
+                    table,
+                    prefix,
+                );
                 // With `--json` the note does not reach the terminal.
                 self.progress.say(&format!("tear-down is incomplete; to finish it: {command}"));
                 notes.push(Note::new(NoteKind::LeftBehind, format!("{left}; to clean up: {command}")));
@@ -53,6 +58,12 @@ impl DynamoDb {
         }
         notes
     }
+}
+
+/// The values of `--endpoint` for `growler clean`. A follower would reject its requests.
+pub(super) fn to_clean(endpoints: &Endpoints, leader: Option<usize>) -> Vec<String> {
+    let of_leader = leader.and_then(|leader| endpoints.urls.get(leader));
+    of_leader.map_or_else(|| endpoints.value_per_region(), |url| vec![url.clone()])
 }
 
 /// Names the tables that remain, each with whether it is known to exist, and why they do. None if there are none.
@@ -74,6 +85,14 @@ fn tables_left(remaining: &[(String, bool)], errors: &[String]) -> Option<String
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn clean_is_sent_to_the_leader() {
+        let endpoints =
+            Endpoints { urls: vec!["http://a".into(), "http://b".into()], ..Endpoints::default() };
+        assert_eq!(to_clean(&endpoints, None), ["http://a"]);
+        assert_eq!(to_clean(&endpoints, Some(1)), ["http://b"]);
+    }
 
     #[test]
     fn only_a_table_that_was_created_is_left_behind() {

@@ -19,7 +19,7 @@ use tokio::task::JoinSet;
 
 use super::leader_search::LeaderSearch;
 use super::prober::{Prober, RETRY};
-use super::tear_down::TEAR_DOWN;
+use super::tear_down::{TEAR_DOWN, to_clean};
 use crate::clean::{self, keep_marking, table_prefix};
 use crate::interrupt::Interrupt;
 use crate::run::driver::carried_registers::Carried;
@@ -278,7 +278,8 @@ impl Tenancy {
             () = tokio::time::sleep(limit) => format!("no response within {limit:?}"),
         };
         let prefix = &self.tables.prefix;
-        let command = clean::command(&endpoints.value_per_region(), existing, prefix);
+        let leader = self.leader.as_deref().map(Leader::current);
+        let command = clean::command(&to_clean(&endpoints, leader), existing, prefix);
         Some(format!("LEFT BEHIND: what begins with {prefix}: {why}; to clean up: {command}"))
     }
 }
