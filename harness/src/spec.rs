@@ -143,11 +143,11 @@ pub(crate) struct Load {
 }
 
 impl TestSpec {
-    /// Whether it is unknown which node gets a request. Where a file merely repeats one endpoint, a user's client may
-    /// choose its node by the name that it is given.
+    /// Whether it is unknown which node gets a request. A file that merely repeats one endpoint keeps its nodes' names:
+    /// a user's client may route by them, and `--min-availability` counts by them.
     pub(crate) fn hides_nodes(&self) -> bool {
         let shared = self.target.cluster().and_then(|file| file.shared_endpoint.as_ref());
-        shared.is_some_and(|shared| shared.is_declared || self.client.is_none())
+        shared.is_some_and(|shared| shared.is_declared)
     }
 
     pub(crate) fn is_leader_only(&self) -> bool {

@@ -24,7 +24,7 @@ pub(crate) use connector::Connector;
 pub(crate) use disk_faults::DiskFaults;
 pub(crate) use endpoints::{Endpoints, refusing, with_advice_to_wait};
 pub(crate) use leader_probe::{Claims, LeaderProbe};
-pub(crate) use route::{Leader, Route, WHOLE_CLUSTER, destinations};
+pub(crate) use route::{Leader, Route, destinations};
 pub(crate) use scratch::{Scratch, remove_abandoned_scratch, scratch_directories};
 pub(crate) use shortage::shortage_event;
 

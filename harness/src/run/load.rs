@@ -100,6 +100,8 @@ pub struct Load {
     clock: RunClock,
     nodes: Vec<Name>,
     route: Route,
+    /// The read-only functions of a custom model.
+    custom_reads: Option<&'static [&'static str]>,
     /// What the history records for each node's index.
     destinations: Vec<Name>,
     concurrency: u64,
@@ -140,6 +142,7 @@ impl Load {
             recorder,
             clock,
             route: Route::EachNode,
+            custom_reads: None,
             destinations: nodes.iter().cloned().map(Name::from).collect(),
             nodes: nodes.into_iter().map(Name::from).collect(),
             concurrency: concurrency as u64,

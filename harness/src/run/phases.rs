@@ -260,6 +260,7 @@ impl Run {
     fn note_pacing(&mut self, mut pacing: Pacing, scene: &Scene<'_>) {
         (pacing.first_reader, pacing.session_step) = self.numbering(scene);
         pacing.deliberate_clients = burst::deliberate_clients(&self.spec);
+        pacing.has_shared_endpoint = self.spec.hides_nodes();
         self.test.pacing = Some(pacing);
     }
 
@@ -288,7 +289,7 @@ impl Run {
             scene.before.iter().for_each(|event| feed.send(event.clone()));
         }
         let load = load
-            .along(scene.system.route(&self.spec))
+            .along(scene.system.route(&self.spec), self.spec.custom_model().map(|model| model.reads))
             .watched_by(feed)
             .numbering_sessions(self.numbering(scene).1);
         if self.spec.client.is_some() { load } else { load.logging_to(self.exchanges.clone()) }

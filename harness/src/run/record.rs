@@ -40,6 +40,7 @@ pub(super) struct LoadRecord {
     /// Whether clients contended for keys on purpose.
     pub(super) races: bool,
     pub(super) has_rate: bool,
+    /// Whether each node had a reader.
     pub(super) has_readers: bool,
     /// Whether only the system can be to blame for final reads that fail.
     pub(super) must_serve_final_reads: bool,
@@ -115,7 +116,7 @@ impl Run {
             min_ok: spec.min_ok(),
             races: spec.load.concurrency > 1 && self.driver.as_ref().is_some_and(|driver| driver.races()),
             has_rate: spec.load.rate.is_some(),
-            has_readers: readers::clients(spec) > 0,
+            has_readers: readers::clients(spec) > 0 && !spec.hides_nodes(),
             must_serve_final_reads: nodes.must_serve_final_reads && spec.client.is_none() && had_time,
             cut: self.cut(),
             alarm: self.notes.alarm.clone(),

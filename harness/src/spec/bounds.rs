@@ -33,11 +33,12 @@ pub(super) const NEEDS_SERVING_NODES: &str =
     "--min-availability needs nodes that each serve clients; use --slo with `availability` instead";
 
 impl Bounds {
-    /// A recorded run's deliberate attempts at followers would count against a floor.
+    /// A recorded run's deliberate attempts at followers would count against a floor, and a shared endpoint is on no side.
     pub(crate) fn check_route(self, test: Option<&TestFile>) -> anyhow::Result<()> {
         let pacing = test.and_then(|test| test.pacing.as_ref());
-        let is_leader_only = pacing.is_some_and(|pacing| !pacing.deliberate_clients.is_empty());
-        anyhow::ensure!(!is_leader_only || self.min_availability.is_none(), NEEDS_SERVING_NODES);
+        let has_route =
+            pacing.is_some_and(|pacing| pacing.has_shared_endpoint || !pacing.deliberate_clients.is_empty());
+        anyhow::ensure!(!has_route || self.min_availability.is_none(), NEEDS_SERVING_NODES);
         Ok(())
     }
 

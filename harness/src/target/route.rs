@@ -9,9 +9,6 @@ use growler_workloads::workload::Service;
 pub(crate) use self::leader::Leader;
 use crate::spec::LeaderOnly;
 
-/// The recorded destination of a request to the cluster's one endpoint. No node can have this name.
-pub(crate) const WHOLE_CLUSTER: &str = "the cluster";
-
 #[derive(Debug, Clone, Default)]
 pub(crate) enum Route {
     /// Every node serves every request.
@@ -51,6 +48,9 @@ impl Route {
 }
 
 /// As [`Route::destinations`], after the system has stopped.
+///
+/// The checks compare the last final read of each destination. One name for all links would hide a disagreement, and
+/// without names a client's outdated read would stand although a later round agreed.
 pub(crate) fn destinations(is_shared: bool, nodes: Vec<String>) -> Vec<String> {
-    if is_shared { vec![WHOLE_CLUSTER.to_owned(); nodes.len()] } else { nodes }
+    if is_shared { (1..=nodes.len()).map(|number| format!("link {number}")).collect() } else { nodes }
 }

@@ -85,5 +85,6 @@ fn a_node_behind_the_clusters_endpoint_must_recover_by_its_own_probe() {
     for part in ["test ! -e broken", "the health of n2 was not checked"] {
         assert!(ran.said.contains(part), "{part}: {}", ran.said);
     }
-    assert!(ran.completions().iter().all(|event| event["node"] == "the cluster"));
+    assert!(ran.completions().iter().all(|event| event["node"] == "link 1" || event["node"] == "link 2"));
+    assert_eq!(json(&ran.file("test.json"))["pacing"]["has_shared_endpoint"], true);
 }

@@ -189,6 +189,9 @@ pub struct Pacing {
     /// With `leader-only`, the clients that keep to one node whether or not it leads. They are in no figure.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub deliberate_clients: Vec<std::ops::Range<u64>>,
+    /// Whether clients used a cluster's top-level `endpoint`. Operations then name their link to it, not a node.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_shared_endpoint: bool,
     /// What each new session adds to a client's number, if the client reports sessions.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub session_step: Option<u64>,

@@ -330,7 +330,7 @@ impl Binding for Registers {
     async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         self.table.create(client).await?;
         if self.is_eventual() {
-            self.through = replicas::probe(client, self.name, &self.table).await?;
+            self.through = replicas::choose_reads(client, self.name, &self.table).await?;
             self.images = OldImages::UNASKED;
         }
         Ok(())

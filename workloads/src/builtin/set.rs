@@ -148,7 +148,7 @@ impl Binding for Sets {
 
     async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         self.table.create(client).await?;
-        self.through = replicas::probe(client, SET.name(), &self.table).await?;
+        self.through = replicas::choose_reads(client, SET.name(), &self.table).await?;
         Ok(())
     }
 

@@ -24,6 +24,19 @@ pub(crate) const LOCAL: Ask<'static> = Ask { r: None, w: None, context: None, si
 /// Tokens of contexts that are kept: more than the sessions of a run can have seen last.
 const KEPT: usize = 1 << 17;
 
+/// As [`probe`], but nodes behind one URL cannot be read one by one.
+pub(crate) async fn choose_reads(
+    client: &Client,
+    workload: &'static str,
+    table: &Table,
+) -> Result<Through, PrepareError> {
+    let first = &client.endpoint(0).url;
+    if client.nodes() > 1 && (1..client.nodes()).all(|node| client.endpoint(node).url == *first) {
+        return Ok(Through::Reads);
+    }
+    probe(client, workload, table).await
+}
+
 /// Finds out how replicas can be read, by a replica read of an absent item.
 pub(crate) async fn probe(
     client: &Client,

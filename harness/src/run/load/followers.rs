@@ -9,11 +9,12 @@ use std::time::{Duration, Instant};
 use growler_checker::history::EventType;
 use growler_workloads::dynamodb::exchange;
 use growler_workloads::internal::{TableKind, table_kind};
-use growler_workloads::workload::{Executor, Invocation, Next};
+use growler_workloads::workload::{Executor, Invocation, Next, Service};
 use tokio::task::JoinSet;
 
 use super::process_ids::Processes;
-use super::readers::{is_main, only_reads, source_for};
+use super::readers::{is_main, source_for};
+use super::routing::service_of;
 use super::{Invoked, Load, Member, Mode, NextRequest};
 use crate::spec::TestSpec;
 
@@ -78,7 +79,7 @@ impl Client {
                 && Instant::now() >= due
                 && let Some(begun) = self.begin().await
             {
-                let is_write = !only_reads(&begun.0);
+                let is_write = service_of(&begun.0, self.load.custom_reads) == Service::Write;
                 let outcome = self.complete(begun).await;
                 self.release().await;
                 due = Instant::now() + back_off.after(is_write, outcome);

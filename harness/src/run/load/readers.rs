@@ -26,7 +26,6 @@ use tokio::task::JoinSet;
 use super::process_ids::Processes;
 use super::{Invoked, Load, Member, Mode, Source};
 use crate::spec::{TestSpec, needs};
-use crate::target::WHOLE_CLUSTER;
 
 /// A reader's pause after each read.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -53,7 +52,8 @@ const UNSENT: [&str; 8] = [
 pub(crate) fn clients(spec: &TestSpec) -> usize {
     let has_readers =
         spec.target.cluster().is_some() && spec.faults.kinds.iter().any(|kind| hits_nodes(kind));
-    if has_readers { spec.target.nodes().len() } else { 0 }
+    let endpoints = if spec.hides_nodes() { 1 } else { spec.target.nodes().len() };
+    if has_readers { endpoints } else { 0 }
 }
 
 fn hits_nodes(kind: &str) -> bool {
@@ -162,8 +162,7 @@ pub(crate) fn unread_nodes(plan: &Plan, written: &PlanFile, operations: Operatio
     operations.each_chunk(&mut |chunk| {
         end_ns = chunk.last().map_or(0, Operation::start_ns).max(end_ns);
         let Some(reads) = sent_reads(chunk) else { return };
-        // Behind one endpoint, nobody knows which nodes they reached.
-        has_reads |= !reads.contains_key(WHOLE_CLUSTER);
+        has_reads = true;
         for (number, fault) in written.faults.iter().enumerate() {
             let Some((from, to)) = fault.window(end_ns) else { continue };
             let is_read = |node: &&String| {

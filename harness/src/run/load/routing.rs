@@ -8,9 +8,14 @@ use crate::target::Route;
 
 impl Load {
     #[must_use]
-    pub(crate) fn along(self, route: Route) -> Self {
+    pub(crate) fn along(self, route: Route, custom_reads: Option<&'static [&'static str]>) -> Self {
         let nodes = self.nodes.iter().map(ToString::to_string).collect();
-        Self { destinations: route.destinations(nodes).into_iter().map(Name::from).collect(), route, ..self }
+        Self {
+            destinations: route.destinations(nodes).into_iter().map(Name::from).collect(),
+            route,
+            custom_reads,
+            ..self
+        }
     }
 
     /// Whether it matters which node a generator chooses.
@@ -18,9 +23,9 @@ impl Load {
         self.route.is_owed_by_each_node(Service::StrongRead)
     }
 
-    /// What a generator sees: one node, if it has no choice.
+    /// What a generator sees: one node, if only the leader serves. The links to a shared endpoint count as nodes.
     pub(super) fn context(&self, client: u64) -> Context {
-        let nodes = if self.has_choice() { self.nodes.len() } else { 1 };
+        let nodes = if self.has_choice() || self.route.leader().is_none() { self.nodes.len() } else { 1 };
         Context { time: self.clock.elapsed(), client, nodes }
     }
 
@@ -36,6 +41,8 @@ impl Load {
             op.node = Some(match (self.session_step, self.route.leader()) {
                 (Some(_), Some(leader)) if !source.is_ending => leader.current(),
                 (Some(_), None) if self.has_choice() => op.node.unwrap_or(home),
+                // Each link to a shared endpoint may reach another replica.
+                (_, None) if !self.has_choice() && source.is_ending => op.node.unwrap_or(home),
                 _ => self.node_for(source, op, context.client, home),
             });
         }
@@ -43,10 +50,33 @@ impl Load {
     }
 
     pub(super) fn node_for(&self, source: &Source, op: &Invocation, client: u64, home: usize) -> usize {
-        let service = if readers::only_reads(op) { Service::StrongRead } else { Service::Write };
-        if !self.route.is_owed_by_each_node(service) {
+        if !self.route.is_owed_by_each_node(service_of(op, self.custom_reads)) {
             return self.route.entry(home);
         }
         source.outages.route(client as usize, op.node.unwrap_or(home), self.nodes.len())
+    }
+}
+
+/// A custom model declares its reads, whatever their names.
+pub(super) fn service_of(op: &Invocation, custom_reads: Option<&[&str]>) -> Service {
+    let is_read =
+        custom_reads.map_or_else(|| readers::only_reads(op), |reads| reads.contains(&op.f.as_str()));
+    if is_read { Service::StrongRead } else { Service::Write }
+}
+
+#[cfg(test)]
+mod tests {
+    use growler_workloads::generator::invocation;
+    use serde_json::Value;
+
+    use super::*;
+
+    #[test]
+    fn a_custom_model_is_routed_by_its_declared_reads() {
+        let service = |f: &str, reads| service_of(&invocation(f, Value::Null), reads);
+
+        assert_eq!(service("get", Some(&["get"])), Service::StrongRead);
+        assert_eq!(service("mark-read", Some(&["get"])), Service::Write);
+        assert_eq!(service("replica-read", None), Service::StrongRead);
     }
 }

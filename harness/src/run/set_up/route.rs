@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use growler_nemesis::Roster;
 use growler_results::internal::nodes::NodeEvent;
+use growler_workloads::workload::Mode;
 use tokio::task::JoinSet;
 
 use crate::run::Run;
@@ -11,7 +12,7 @@ use crate::run::driver::leadership::{self, Survey};
 use crate::run::driver::{Driver, Prepared, SetUpFailure};
 use crate::run::load::members;
 use crate::run::phases::Scene;
-use crate::target::{Route, System};
+use crate::target::System;
 
 /// How long nodes may reject writes before a long run, unless `deadline` is longer.
 const START_PATIENCE: Duration = Duration::from_secs(60);
@@ -101,11 +102,10 @@ impl Run {
                     .to_owned(),
             );
         }
-        if matches!(scene.probes.route, Route::Shared) && self.spec.options.bounds.min_availability.is_some()
-        {
-            self.notes
-                .warnings
-                .push("--min-availability was not checked: all nodes have the same endpoint".to_owned());
+        if file.shared_endpoint.is_some() && Mode::of(&self.spec.promise) == Mode::Eventual {
+            self.notes.warnings.push(
+                "convergence was checked only for the replicas that the cluster's endpoint chose".to_owned(),
+            );
         }
     }
 }

@@ -9,7 +9,7 @@ use growler_workloads::probe::Canary;
 use growler_workloads::workload::{BACK_OFF, SetUpError};
 
 use crate::run::driver::PROBE_KEY;
-use crate::target::{Leader, WHOLE_CLUSTER};
+use crate::target::Leader;
 
 pub(super) struct LeaderSearch {
     /// It keeps to one node at a time.
@@ -58,6 +58,6 @@ impl LeaderSearch {
 }
 
 fn not_found(leader: &Leader, operation: &'static str, reason: String) -> PrepareError {
-    SetUpError::NotReady { endpoint: WHOLE_CLUSTER.to_owned(), operation, patience: leader.patience, reason }
+    SetUpError::NotReady { endpoint: "the cluster".to_owned(), operation, patience: leader.patience, reason }
         .into()
 }
