@@ -8,8 +8,10 @@ use super::protocol::{Companion, Process, Status};
 const EXIT_GRACE: Duration = Duration::from_secs(5);
 
 /// An end of a process other than the main one that no agent caused, or its absence after a restart of its node.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProcessEnd {
+    /// The name of its program.
+    pub program: String,
     /// When growler learned of it.
     pub noticed: Instant,
     /// When another process took its place, under the same manager.
@@ -19,8 +21,8 @@ pub struct ProcessEnd {
 }
 
 impl ProcessEnd {
-    fn at(noticed: Instant) -> Self {
-        Self { noticed, replaced: None, node_down: None }
+    fn of(program: &str, noticed: Instant) -> Self {
+        Self { program: program.to_owned(), noticed, replaced: None, node_down: None }
     }
 
     fn is_open(&self) -> bool {
@@ -54,8 +56,10 @@ pub(super) struct CompanionLog {
     running: Vec<Companion>,
     /// The companions that may still turn out to replace another.
     newcomers: Vec<Arrival>,
-    /// How many required processes have yet to return since the node was down.
-    awaited: usize,
+    /// The programs of the required processes that have yet to return since the node was down.
+    awaited: Vec<String>,
+    /// The ends before this time have been taken.
+    taken: Option<Instant>,
 }
 
 impl CompanionLog {
@@ -72,7 +76,8 @@ impl CompanionLog {
 
         let before = std::mem::replace(&mut self.running, status.companions.clone());
         for companion in before.iter().filter(|companion| !status.runs(companion.process)) {
-            self.entries.push(Entry { companion: companion.clone(), end: ProcessEnd::at(now) });
+            self.entries
+                .push(Entry { companion: companion.clone(), end: ProcessEnd::of(&companion.program, now) });
         }
         for companion in &status.companions {
             if !before.iter().any(|known| known.process == companion.process) {
@@ -89,7 +94,8 @@ impl CompanionLog {
 
     fn note_node_down(&mut self, is_stopped: bool, now: Instant) {
         self.manager = None;
-        self.awaited += self.running.drain(..).filter(|companion| companion.is_required).count();
+        let required = self.running.drain(..).filter(|companion| companion.is_required);
+        self.awaited.extend(required.map(|companion| companion.program));
 
         if !is_stopped {
             self.entries.retain(|entry| !entry.end.is_open() || now - entry.end.noticed > EXIT_GRACE);
@@ -107,22 +113,37 @@ impl CompanionLog {
             .filter(|entry| entry.end.noticed <= arrival.since && entry.awaits(companion));
         match open.max_by_key(|entry| entry.companion.program == companion.program) {
             Some(entry) => entry.end.replaced = Some(arrival.since),
-            None if companion.is_required => self.awaited = self.awaited.saturating_sub(1),
-            None => self.newcomers.push(arrival),
+            None if !companion.is_required => self.newcomers.push(arrival),
+            None => match self.awaited.iter().position(|program| *program == companion.program) {
+                Some(place) => drop(self.awaited.remove(place)),
+                None => drop(self.awaited.pop()),
+            },
         }
     }
 
-    /// Takes the ends before `end`, and keeps the open ones. A restarted node has `deadline` to become complete.
-    pub(super) fn take(&mut self, end: Instant, deadline: Duration) -> Vec<ProcessEnd> {
+    fn ends_before(&self, end: Instant) -> Vec<ProcessEnd> {
         let counted =
             self.entries.iter().filter(|entry| entry.companion.is_required || entry.end.replaced.is_some());
-        let mut taken: Vec<_> = counted.map(|entry| entry.end).filter(|one| one.noticed < end).collect();
-        if let Some(manager) = self.manager
-            && end.saturating_duration_since(manager.since) > deadline
-        {
-            taken.extend(std::iter::repeat_n(ProcessEnd::at(manager.since), self.awaited));
+        let mut ends: Vec<_> = counted.map(|entry| entry.end.clone()).collect();
+        if let Some(manager) = self.manager {
+            ends.extend(self.awaited.iter().map(|program| ProcessEnd::of(program, manager.since)));
         }
 
+        ends.retain(|one| one.noticed < end);
+        ends
+    }
+
+    /// Whether a process is missing since before `end`, and has not been reported yet.
+    pub(super) fn awaits_any(&self, end: Instant) -> bool {
+        self.ends_before(end)
+            .iter()
+            .any(|one| one.is_open() && self.taken.is_none_or(|taken| taken <= one.noticed))
+    }
+
+    /// Takes the ends before `end`, and keeps the open ones.
+    pub(super) fn take(&mut self, end: Instant) -> Vec<ProcessEnd> {
+        let taken = self.ends_before(end);
+        self.taken = Some(end);
         self.entries.retain(|entry| entry.end.noticed >= end || entry.end.is_open());
         taken
     }
@@ -131,8 +152,6 @@ impl CompanionLog {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    const DEADLINE: Duration = Duration::from_secs(3);
 
     fn process(letter: char) -> Process {
         Process { pid: letter.into(), started: 0 }
@@ -174,8 +193,7 @@ mod tests {
             ("Ma M M1", vec![(1, None, None)]),
             ("Ma M -! Nb!", vec![(1, None, Some(2))]),
             ("Ma M M M M M M -", vec![(1, None, Some(7))]),
-            ("Ma -! N! N!", vec![]),
-            ("Ma -! N! N! N! N!", vec![(2, None, None)]),
+            ("Ma -! N!", vec![(2, None, None)]),
         ] {
             let start = Instant::now();
             let mut now = start;
@@ -186,14 +204,16 @@ mod tests {
             }
 
             let second = |time: Instant| (time - start).as_secs();
-            let mut ends = log.take(now, DEADLINE);
+            let was_awaiting = log.awaits_any(now);
+            let mut ends = log.take(now);
             let found = ends
                 .iter()
                 .map(|end| (second(end.noticed), end.replaced.map(second), end.node_down.map(second)));
             assert_eq!(found.collect::<Vec<_>>(), expected, "{statuses}");
 
             ends.retain(ProcessEnd::is_open);
-            assert_eq!(log.take(now, DEADLINE), ends, "{statuses}");
+            assert_eq!((was_awaiting, log.awaits_any(now)), (!ends.is_empty(), false), "{statuses}");
+            assert_eq!(log.take(now), ends, "{statuses}");
         }
     }
 }

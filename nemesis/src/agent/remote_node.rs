@@ -144,10 +144,19 @@ impl RemoteNode {
         self.shared.exits.lock().take(end)
     }
 
+    /// Gives its manager until `deadline` after `end` to replace the processes that were missing then.
+    pub async fn await_processes(&self, end: Instant) {
+        while self.shared.exits.lock().companions.awaits_any(end)
+            && end.elapsed() < self.shared.config.spec.deadline
+        {
+            sleep(CONFIRMATION_POLL).await;
+        }
+    }
+
     /// Takes the ends of its other processes before `end`. One is repeated while its process is missing.
     #[must_use]
     pub fn take_process_ends(&self, end: Instant) -> Vec<ProcessEnd> {
-        self.shared.exits.lock().companions.take(end, self.shared.config.spec.deadline)
+        self.shared.exits.lock().companions.take(end)
     }
 
     /// The effects whose heal has not been verified.

@@ -65,6 +65,10 @@ pub enum NodeEvent {
     HealthUnchecked {
         node: String,
     },
+    /// Its health probe shows only that it runs or listens.
+    ReadinessUnchecked {
+        node: String,
+    },
     /// The partitions that the node claims to lead from now on.
     Leads {
         node: String,
@@ -84,6 +88,11 @@ pub enum NodeEvent {
     FoundDown {
         node: String,
         at: Time,
+        reason: String,
+    },
+    /// A restarted node was not ready within `deadline`, and still runs.
+    SlowStart {
+        node: String,
         reason: String,
     },
     /// The node did not start while its disk had a fault.
@@ -220,7 +229,10 @@ impl Exit {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct ProcessEnd {
     pub node: String,
+    pub program: String,
     pub noticed: Time,
+    /// Until when growler looked for a successor.
+    pub waited_until: Time,
     /// When another process took its place.
     pub replaced: Option<Time>,
     /// When the whole node went down instead.

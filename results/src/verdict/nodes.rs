@@ -72,6 +72,7 @@ pub fn judge_nodes(events: &[NodeEvent]) -> NodeVerdict {
             NodeEvent::FinalReads { from, until } => {
                 verdict.service.has_busy_final_reads = log.busy.dominates(&(from.ns()..until.ns()));
             }
+            NodeEvent::SlowStart { node, reason } => verdict.add_slow_start(node, reason),
             NodeEvent::FinalReadsSkipped => verdict.service.lacks_final_reads = true,
             _ => (),
         }
@@ -178,6 +179,18 @@ impl NodeVerdict {
         }
     }
 
+    /// It is no crash. The probes decide whether the node recovered, but later faults have spared it.
+    fn add_slow_start(&mut self, node: &str, reason: &str) {
+        let text = format!(
+            "{node} was not back within `deadline`, and was left running; raise that if it is only slow: {reason}"
+        );
+        if self.service.misses.iter().any(|miss| miss.node.as_deref() == Some(node)) {
+            self.add_note(Note::remark(text));
+        } else {
+            self.add_environment(text);
+        }
+    }
+
     /// An excused failure is still reported, and lets no run pass.
     fn add_excused(&mut self, excuse: &Excuse, failure: &str) {
         if let Some(reason) = &excuse.reason {
@@ -238,12 +251,25 @@ fn unwatched(setting: &Setting) -> Option<Note> {
     (!setting.are_watched).then(|| Note::new(NoteKind::NodesNotWatched, text))
 }
 
-fn unchecked_health(events: &[NodeEvent]) -> Option<Note> {
-    let nodes = events.iter().filter_map(|event| match event {
-        NodeEvent::HealthUnchecked { node } => Some(node.as_str()),
-        _ => None,
-    });
-    let nodes = Vec::from_iter(nodes).join(", ");
-    let text = format!("the health of {nodes} was not checked: that needs a `ready` probe or an agent");
-    (!nodes.is_empty()).then(|| Note::remark(text))
+fn unchecked_health(events: &[NodeEvent]) -> Vec<Note> {
+    let mut unchecked = Vec::new();
+    let mut without_ready = Vec::new();
+    for event in events {
+        match event {
+            NodeEvent::HealthUnchecked { node } => unchecked.push(node.as_str()),
+            NodeEvent::ReadinessUnchecked { node } => without_ready.push(node.as_str()),
+            _ => (),
+        }
+    }
+
+    let mut notes = Vec::new();
+    for (nodes, gap) in [
+        (unchecked, "was not checked: that needs a `ready` probe or an agent"),
+        (without_ready, "was checked only by process or port: a `ready` probe would also show errors"),
+    ] {
+        if !nodes.is_empty() {
+            notes.push(Note::remark(format!("the health of {} {gap}", nodes.join(", "))));
+        }
+    }
+    notes
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use growler_nemesis::cluster::ClusterError;
+use growler_nemesis::cluster::{ClusterError, ProcessState};
 use growler_nemesis::{NOT_REACHED, NemesisReport, Outcome, Plan};
 use growler_results::internal::nodes::{NodeEvent, Period, Time};
 use growler_results::visible::without_secrets;
@@ -58,7 +58,13 @@ impl Run {
             // This nemesis does not know that a fault of an earlier window still holds the node.
             let is_held =
                 self.test.heal_failed && system.own_cluster().is_some_and(|all| all.holds_down(&node));
-            if !is_held {
+            let is_alive = system
+                .cluster()
+                .processes()
+                .is_some_and(|all| all.is_ours(&node) && all.state(&node) != ProcessState::Dead);
+            if is_alive {
+                self.node_log.append(NodeEvent::SlowStart { node, reason });
+            } else if !is_held {
                 self.node_log.append(NodeEvent::FoundDown { node, at: self.clock.now(), reason });
             }
         }

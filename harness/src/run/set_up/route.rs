@@ -92,8 +92,14 @@ impl Run {
         let Some((file, health)) = self.spec.target.cluster().zip(scene.probes.health.as_ref()) else {
             return;
         };
-        for node in file.nodes.keys().filter(|node| !health.covers(node)) {
-            self.node_log.append(NodeEvent::HealthUnchecked { node: node.clone() });
+        let serves_reads =
+            scene.probes.services.iter().any(|service| scene.probes.route.is_owed_by_each_node(*service));
+        for (name, node) in &file.nodes {
+            if !health.covers(name) {
+                self.node_log.append(NodeEvent::HealthUnchecked { node: name.clone() });
+            } else if node.live_ready().is_none() && !serves_reads {
+                self.node_log.append(NodeEvent::ReadinessUnchecked { node: name.clone() });
+            }
         }
 
         if file.shared_endpoint.is_some() && file.has_agents() && !self.spec.faults.kinds.is_empty() {

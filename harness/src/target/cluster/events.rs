@@ -70,6 +70,8 @@ impl OwnCluster {
         {
             events.push(NodeEvent::ProcessEnd(ProcessEnd {
                 node,
+                program: ended.program,
+                waited_until: clock.now(),
                 noticed: clock.time_of(ended.noticed),
                 replaced: ended.replaced.map(|time| clock.time_of(time)),
                 node_down: ended.node_down.map(|time| clock.time_of(time)),

@@ -57,7 +57,7 @@ async fn faults_reach_a_restarted_server_whose_end_is_no_exit() {
     assert_eq!(host.state_of("server"), None);
 
     let ends = node.take_process_ends(Instant::now());
-    assert!(matches!(ends[..], [end] if end.replaced.is_some()), "{ends:?}");
+    assert!(matches!(&ends[..], [end] if end.replaced.is_some()), "{ends:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

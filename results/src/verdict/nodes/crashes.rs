@@ -11,7 +11,7 @@ use crate::verdict::node_events::{
     Action, Controller, Exit, ExitKind, Intervention, NodeEvent, Period, ProcessEnd, Time,
 };
 
-/// How long after a command or a restart its new process may be found.
+/// How long after a command its new process may be found.
 const RETURN_LAG: Duration = Duration::from_secs(5);
 
 /// A child's exit is timed by the thread that reaps it, which may be this late. If a restarted process dies so soon, the
@@ -179,17 +179,18 @@ fn judge_process_end(end: &ProcessEnd, interventions: &[&Intervention], log: &Lo
         return Judgement::Expected;
     }
 
-    let what = format!("has lacked one of its processes since {}", seconds(end.noticed.ns()));
-    let until = log.end().unwrap_or(end.noticed);
+    let program = &end.program;
     let last_heal = log.faults().filter_map(|period| period.until).max().unwrap_or(end.noticed);
+    let is_overdue = end.waited_until.since(end.noticed.max(last_heal)) >= log.setting.deadline;
     if end.node_down.is_some() {
-        Judgement::Note("lacked one of its processes when it went down".to_owned())
-    } else if until.since(end.noticed) < RETURN_LAG {
-        Judgement::Note(what)
-    } else if log.setting.are_watched && until.since(end.noticed.max(last_heal)) >= log.setting.deadline {
-        Judgement::Crash("it lost one of its processes, and none replaced it within `deadline`".to_owned())
+        Judgement::Note(format!("lacked its process `{program}` when it went down"))
+    } else if log.setting.are_watched && is_overdue {
+        Judgement::Crash(format!("it lost its process `{program}`, and none replaced it within `deadline`"))
     } else {
-        Judgement::StillDown(what)
+        Judgement::StillDown(format!(
+            "has lacked its process `{program}` since {}; somebody may have stopped that",
+            seconds(end.noticed.ns())
+        ))
     }
 }
 

@@ -110,13 +110,14 @@ fn a_manager_may_restart_a_process_but_not_lose_it() {
     for (noticed, replaced, node_down, outcome, words) in [
         (10, Some(90), None, "pass", "n1 had 1 restart"),
         (10, None, Some(20), "pass", "when it went down"),
-        (108, None, None, "pass", "has lacked"),
-        (90, None, None, OUTSIDE, "has lacked"),
-        (10, None, None, CRASH, "none replaced it"),
+        (108, None, None, OUTSIDE, "has lacked"),
+        (10, None, None, CRASH, "`server`, and none replaced it"),
     ] {
         let end = ProcessEnd {
             node: "n1".to_owned(),
+            program: "server".to_owned(),
             noticed: at(noticed),
+            waited_until: at(110),
             replaced: replaced.map(at),
             node_down: node_down.map(at),
         };
@@ -126,6 +127,18 @@ fn a_manager_may_restart_a_process_but_not_lose_it() {
         let results = story.results();
         assert!([results.reasons, results.notes].concat().concat().contains(words), "{words}");
     }
+}
+
+#[test]
+fn a_slow_start_is_neither_a_crash_nor_a_pass() {
+    let slow = Story::new(Local)
+        .fault(40, Reach::Cluster)
+        .with(NodeEvent::SlowStart { node: "n1".to_owned(), reason: String::new() });
+    assert_eq!(slow.outcome(), OUTSIDE);
+
+    let silent = slow.fails("n1", Hangs);
+    assert_eq!(silent.outcome(), LATE);
+    assert_eq!(silent.with(busy(0, 110)).outcome(), "vacuous");
 }
 
 #[test]

@@ -263,10 +263,11 @@ impl Agents {
         join_all(nodes.map(|(_, node)| node.remote.refresh())).await;
     }
 
-    /// Waits for each agent's confirmation, and for a lost agent as long as a heal would.
+    /// Waits for each agent's confirmation, for a lost agent as long as a heal would, and for missing processes.
     pub(in crate::target::cluster) async fn confirm_exits(&self, end: Instant) {
         let confirmations = self.nodes.values().map(|node| node.remote.confirm_exits(end));
         let _ = timeout(self.patience().saturating_add(CONFIRMATION_TIME), join_all(confirmations)).await;
+        join_all(self.nodes.values().map(|node| node.remote.await_processes(end))).await;
     }
 
     pub(in crate::target::cluster) fn take_exits(&self, end: Instant) -> Vec<(String, RemoteExit)> {
