@@ -1,8 +1,8 @@
 #!/bin/sh
 # The `set-up` and `tear-down` of clusters/patroni.toml. Nothing asks for a password, so use a private network.
 #
-#   patroni.sh up DIRECTORY true|false   configures Patroni, synchronous or not, starts etcd on n1 to n3, and haproxy here
-#   patroni.sh down DIRECTORY            stops them, and deletes the data
+#   patroni.sh up DIRECTORY SYNCHRONOUS DCS   configures Patroni, starts etcd on n1 to n3, and haproxy here
+#   patroni.sh down DIRECTORY                 stops them, and deletes the data
 #
 # DIRECTORY is for haproxy's files. Each host keeps everything in /srv/growler-patroni.
 set -eu
@@ -19,7 +19,7 @@ configure_patroni() {
 scope: growler
 name: $host
 restapi: { listen: "0.0.0.0:8008", connect_address: "$host:8008" }
-etcd3: { host: "127.0.0.1:2379" }
+$dcs: { host: "127.0.0.1:2379" }
 watchdog: { mode: "off" }
 bootstrap:
   initdb: [data-checksums, no-locale, encoding: UTF8]
@@ -27,8 +27,8 @@ bootstrap:
     ttl: 20
     loop_wait: 2
     retry_timeout: 6
-    synchronous_mode: $1
-    synchronous_mode_strict: $1
+    synchronous_mode: $synchronous
+    synchronous_mode_strict: $synchronous
     postgresql: { use_pg_rewind: true }
 postgresql:
   listen: 0.0.0.0:5432
@@ -45,7 +45,7 @@ END
 }
 
 start_etcd() {
-  on_host "setsid etcd --data-dir $home/etcd --name $host --pre-vote \
+  on_host "setsid etcd --data-dir $home/etcd --name $host --pre-vote --enable-v2 \
     --listen-peer-urls http://0.0.0.0:2380 --initial-advertise-peer-urls http://$host:2380 \
     --initial-cluster n1=http://n1:2380,n2=http://n2:2380,n3=http://n3:2380 >$home/etcd.log 2>&1 &
     echo \$! >$home/etcd.pid"
@@ -58,7 +58,7 @@ listen primary
   timeout connect 2s
   timeout client 10m
   timeout server 10m
-  option httpchk GET /primary
+  option httpchk OPTIONS /primary
   # Without shutdown-sessions, clients would keep reading from a replaced primary.
   default-server check port 8008 inter 1s fall 3 rise 2 on-marked-down shutdown-sessions
   server n1 n1:5432
@@ -70,8 +70,10 @@ END
 
 case $1 in
   up)
+    synchronous=$3
+    dcs=$4
     for host in n1 n2 n3; do
-      configure_patroni "$3"
+      configure_patroni
       start_etcd
     done
     start_haproxy
