@@ -407,6 +407,9 @@ impl Drop for LocalProcesses {
     }
 }
 
+/// How often the wait for a slow node checks that it is still wanted.
+const LATE_START_POLL: Duration = Duration::from_millis(500);
+
 /// What becomes of a process that does not listen in time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum AtTimeout {
@@ -414,10 +417,30 @@ enum AtTimeout {
     Leave,
 }
 
-/// [`LocalProcesses::try_start`], but a restarted node that is too slow is left running. The next start waits for it again.
-pub async fn start_sparing_restarts(processes: &LocalProcesses, node: &str) -> Result<(), StartError> {
-    let is_restart = processes.slot(node, "start")?.has_listened();
-    processes.start_with(node, if is_restart { AtTimeout::Leave } else { AtTimeout::Kill }).await
+/// [`LocalProcesses::try_start`], but a restarted node that is too slow is left running. Its links open once it listens.
+pub async fn start_sparing_restarts(processes: &Arc<LocalProcesses>, node: &str) -> Result<(), StartError> {
+    let slot = processes.slot(node, "start")?;
+    let started = processes
+        .start_with(node, if slot.has_listened() { AtTimeout::Leave } else { AtTimeout::Kill })
+        .await;
+
+    if let Some((ended, false)) = slot.living() {
+        // Weak, so that a drop still kills the nodes.
+        let processes = Arc::downgrade(processes);
+        let slot = Arc::clone(slot);
+        let node = node.to_owned();
+        tokio::spawn(async move {
+            while let Some(processes) = processes.upgrade().filter(|_| ended.borrow().is_none()) {
+                if timeout(LATE_START_POLL, processes.listens(slot.command.ready)).await.is_ok()
+                    && ended.borrow().is_none()
+                {
+                    slot.mark_listening();
+                    return (processes.on_up)(&node);
+                }
+            }
+        });
+    }
+    started
 }
 
 fn build(node: &NodeCommand) -> io::Result<Command> {

@@ -178,7 +178,9 @@ async fn a_slow_restart_is_reported_and_left_running() {
     let mut command = shell("n1", folder.path(), "exec sleep 1000");
     command.start_timeout = Duration::from_secs(1);
     let address = command.ready;
-    let (nodes, _) = processes(vec![command]);
+    let (up, ups) = tokio::sync::watch::channel(0);
+    let on_up = Arc::new(move |_: &str| up.send_modify(|count| *count += 1));
+    let nodes = Arc::new(LocalProcesses::new(vec![command], on_up, Arc::new(|_| ())).unwrap());
 
     let listener = TcpListener::bind(address).unwrap();
     nodes.start("n1").await.unwrap();
@@ -191,7 +193,7 @@ async fn a_slow_restart_is_reported_and_left_running() {
     let slow = nodes.pid("n1").unwrap();
 
     let _listener = TcpListener::bind(address).unwrap();
-    start_sparing_restarts(&nodes, "n1").await.unwrap();
+    until("its links open", || *ups.borrow() == 2).await;
     assert_eq!(nodes.pid("n1"), Some(slow));
 }
 

@@ -7,6 +7,9 @@ use super::protocol::{Companion, Process, Status};
 /// A process that ends this soon before its manager exits has gone down with it.
 const EXIT_GRACE: Duration = Duration::from_secs(5);
 
+/// A process that started this many clock ticks after another of its program is no sibling, and may succeed it.
+const SUCCESSOR_TICKS: u64 = 200;
+
 /// An end of a process other than the main one that no agent caused, or its absence after a restart of its node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProcessEnd {
@@ -43,6 +46,12 @@ impl Entry {
     }
 }
 
+fn succeeds(new: &Companion, old: &Companion) -> bool {
+    old.is_required
+        && new.program == old.program
+        && new.process.started >= old.process.started + SUCCESSOR_TICKS
+}
+
 #[derive(Debug, Clone, Copy)]
 struct Arrival {
     process: Process,
@@ -75,9 +84,16 @@ impl CompanionLog {
         self.manager.get_or_insert(Arrival { process, since: now }).process = process;
 
         let before = std::mem::replace(&mut self.running, status.companions.clone());
+        for companion in &mut self.running {
+            companion.is_required |=
+                before.iter().any(|known| known.process == companion.process && known.is_required);
+        }
         for companion in before.iter().filter(|companion| !status.runs(companion.process)) {
-            self.entries
-                .push(Entry { companion: companion.clone(), end: ProcessEnd::of(&companion.program, now) });
+            // A manager may start the new server before it stops the old one.
+            let mut survivors = before.iter().filter(|other| status.runs(other.process));
+            let replaced = survivors.any(|other| succeeds(other, companion)).then_some(now);
+            let end = ProcessEnd { replaced, ..ProcessEnd::of(&companion.program, now) };
+            self.entries.push(Entry { companion: companion.clone(), end });
         }
         for companion in &status.companions {
             if !before.iter().any(|known| known.process == companion.process) {
@@ -102,6 +118,7 @@ impl CompanionLog {
         }
         for entry in self.entries.iter_mut().filter(|entry| entry.end.is_open()) {
             entry.end.node_down = Some(now);
+            self.awaited.extend(entry.companion.is_required.then(|| entry.end.program.clone()));
         }
     }
 
@@ -112,7 +129,13 @@ impl CompanionLog {
             .iter_mut()
             .filter(|entry| entry.end.noticed <= arrival.since && entry.awaits(companion));
         match open.max_by_key(|entry| entry.companion.program == companion.program) {
-            Some(entry) => entry.end.replaced = Some(arrival.since),
+            Some(entry) => {
+                entry.end.replaced = Some(arrival.since);
+                // Otherwise a successor that dies young would not be missed.
+                for successor in self.running.iter_mut().filter(|one| one.process == companion.process) {
+                    successor.is_required |= entry.companion.is_required;
+                }
+            }
             None if !companion.is_required => self.newcomers.push(arrival),
             None => match self.awaited.iter().position(|program| *program == companion.program) {
                 Some(place) => drop(self.awaited.remove(place)),
@@ -154,17 +177,17 @@ mod tests {
     use super::*;
 
     fn process(letter: char) -> Process {
-        Process { pid: letter.into(), started: 0 }
+        Process { pid: letter.into(), started: u64::from(letter.is_uppercase()) * SUCCESSOR_TICKS }
     }
 
-    /// The main process or `-`, and then its companions, of which digits are jobs. With `!`, an agent has stopped M.
+    /// The main process or `-`, and then its companions, of which digits are jobs, and Y is young. With `!`, an agent has stopped M.
     fn status(word: &str) -> Status {
         let mut letters = word.trim_end_matches('!').chars();
         let main = letters.next().filter(|letter| *letter != '-');
         let companions = letters.map(|letter| Companion {
             process: process(letter),
             program: if letter.is_numeric() { "job".to_owned() } else { letter.to_lowercase().to_string() },
-            is_required: !letter.is_numeric(),
+            is_required: !letter.is_numeric() && letter != 'Y',
         });
 
         Status {
@@ -190,6 +213,9 @@ mod tests {
             ("Ma Mb", vec![(1, Some(1), None)]),
             ("Ma M Mb M", vec![(1, Some(2), None), (3, None, None)]),
             ("Mab Mb M MA", vec![(1, Some(3), None), (2, None, None)]),
+            ("Ma MaA MA", vec![(2, Some(2), None)]),
+            ("My MY M", vec![(1, Some(1), None), (2, None, None)]),
+            ("Ma M -! N!", vec![(1, None, Some(2)), (3, None, None)]),
             ("Ma M M1", vec![(1, None, None)]),
             ("Ma M -! Nb!", vec![(1, None, Some(2))]),
             ("Ma M M M M M M -", vec![(1, None, Some(7))]),

@@ -124,7 +124,7 @@ pub enum NodeEvent {
         at: Time,
         reason: String,
     },
-    /// Growler's client, or the user's, kept probes from being sent.
+    /// Growler's client, or the user's, kept the probes of this node, or of the cluster's route, from being sent.
     ClientFailure {
         node: Option<String>,
         period: Period,

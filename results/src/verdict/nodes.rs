@@ -138,7 +138,15 @@ struct Excuse {
     period: Period,
     /// What the verdict says if the excuse is used. None if it says so in any case.
     reason: Option<String>,
-    covers_crashes: bool,
+    covers: Cover,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Cover {
+    /// The probes of one destination, which without a node is the cluster's route. The nodes themselves were not disturbed.
+    Probes,
+    Outages,
+    OutagesAndCrashes,
 }
 
 impl Excuse {
@@ -151,12 +159,16 @@ impl Excuse {
             NodeEvent::ClientFailure { node, period, reason } => (node, *period, Some(reason)),
             _ => return None,
         };
-        let covers_crashes = matches!(event, NodeEvent::Shortage { .. });
-        Some(Self { node: node.clone(), period, reason: reason.cloned(), covers_crashes })
+        let covers = match event {
+            NodeEvent::ClientFailure { .. } => Cover::Probes,
+            NodeEvent::Shortage { .. } => Cover::OutagesAndCrashes,
+            _ => Cover::Outages,
+        };
+        Some(Self { node: node.clone(), period, reason: reason.cloned(), covers })
     }
 
     fn is_for(&self, node: Option<&str>) -> bool {
-        self.node.is_none() || self.node.as_deref() == node
+        (self.node.is_none() && self.covers != Cover::Probes) || self.node.as_deref() == node
     }
 }
 

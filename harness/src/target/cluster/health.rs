@@ -13,9 +13,6 @@ use super::{Nodes, OwnCluster};
 use crate::spec::{ClusterFile, Commands, Condition, Lifecycle};
 use crate::target::endpoints::await_connection;
 
-/// How long a node may take to respond to the URL of `ready`.
-const RESPONDS_WITHIN: Duration = Duration::from_secs(3);
-
 /// What shows a node's health, besides `ready`. All that a node has must succeed.
 #[derive(Clone, Copy)]
 enum HealthCheck {
@@ -79,7 +76,7 @@ impl HealthProbes {
         let Nodes { file, runner, places, .. } = &*self.0;
         let Some(ready) = file.nodes[node].live_ready() else { return Ok(()) };
         let is_http = matches!(ready, Condition::Http(_));
-        let limit = if is_http { RESPONDS_WITHIN } else { Duration::MAX };
+        let limit = if is_http { file.deadline } else { Duration::MAX };
 
         let began = Instant::now();
         let Ok(outcome) = tokio::time::timeout(limit, runner.holds("ready", &places[node], ready)).await

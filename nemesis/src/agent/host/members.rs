@@ -125,7 +125,8 @@ impl Members {
         (self.is_companion(named.process) || (is_lasting && !is_worker)).then(|| Companion {
             process: named.process,
             program: named.program.clone(),
-            is_required: named.is_settled && (named.is_printed || is_root),
+            // A cgroup also has visitors, such as `docker exec`.
+            is_required: named.is_settled && named.is_printed,
         })
     }
 
@@ -205,7 +206,7 @@ mod tests {
             ("M, Mu X", "M"),
             ("M S, M Su", "MS"),
             ("M S, M Su T", "MT"),
-            ("Mg Sg Bwg Jcg Xgy", "MSJ?"),
+            ("Mg Sg Bwg Jcg Xgy", "MS?J?"),
             ("Mg Bwg, Bg", "-"),
             ("M, Xg", "-"),
             ("M S, stop, s", "-"),

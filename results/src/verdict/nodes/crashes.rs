@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use growler_checker::finding::{Note, NoteKind};
 
-use super::{Downtime, Excuse, Log, NodeVerdict};
+use super::{Cover, Downtime, Excuse, Log, NodeVerdict};
 use crate::text::words::{counted, seconds};
 use crate::verdict::Crash;
 use crate::verdict::node_events::{
@@ -74,7 +74,7 @@ pub(super) fn judge<'a>(
                         node,
                         period,
                         reason: None,
-                        covers_crashes: false,
+                        covers: Cover::Outages,
                     }));
                 }
                 Judgement::StillDown(what) => add_possible_crash(verdict, node, &what),
@@ -106,7 +106,7 @@ fn failure(event: &NodeEvent, name: &str, interventions: &[&Intervention], log: 
         }
         NodeEvent::ProcessEnd(end) if end.node == name => Some(Failure {
             at: end.noticed,
-            down: None,
+            down: Some(Period { from: end.noticed, until: end.replaced.or(end.node_down) }),
             judgement: judge_process_end(end, interventions, log),
         }),
         // An agent reports the exit itself, with its circumstances.
@@ -133,7 +133,7 @@ fn failure(event: &NodeEvent, name: &str, interventions: &[&Intervention], log: 
 }
 
 fn covers_crash(excuse: &Excuse, node: &str, at: Time) -> bool {
-    excuse.covers_crashes && excuse.is_for(Some(node)) && excuse.period.overlaps(at, at)
+    excuse.covers == Cover::OutagesAndCrashes && excuse.is_for(Some(node)) && excuse.period.overlaps(at, at)
 }
 
 /// Whether the disk had a fault at that time, or up to `lag` earlier.
@@ -180,9 +180,13 @@ fn judge_process_end(end: &ProcessEnd, interventions: &[&Intervention], log: &Lo
     }
 
     let program = &end.program;
-    let last_heal = log.faults().filter_map(|period| period.until).max().unwrap_or(end.noticed);
-    let is_overdue = end.waited_until.since(end.noticed.max(last_heal)) >= log.setting.deadline;
-    if end.node_down.is_some() {
+    let until = end.node_down.unwrap_or(end.waited_until);
+    // The kill that took the node down is no obstacle, but a fault that had long been active is.
+    let obstacles =
+        log.faults().filter(|period| end.node_down.is_none() || until.since(period.from) > RETURN_LAG);
+    let last_heal = obstacles.filter_map(|period| period.until).max().unwrap_or(end.noticed);
+    let is_overdue = until.since(end.noticed.max(last_heal)) >= log.setting.deadline;
+    if end.node_down.is_some() && !is_overdue {
         Judgement::Note(format!("lacked its process `{program}` when it went down"))
     } else if log.setting.are_watched && is_overdue {
         Judgement::Crash(format!("it lost its process `{program}`, and none replaced it within `deadline`"))

@@ -6,7 +6,7 @@ use growler_checker::finding::Note;
 use growler_checker::internal::CollectTree;
 use growler_checker::internal::ErrorClass::{MissingTable, ServerError, Throttled, TimedOut};
 
-use super::{Downtime, Excuse, Log, NodeVerdict, Readability};
+use super::{Cover, Downtime, Excuse, Log, NodeVerdict, Readability};
 use crate::verdict::errors::ErrorCounts;
 use crate::verdict::node_events::{NodeEvent, Occasion, Probe, Reach, Round, Time, destination};
 use crate::verdict::service::{Doubt, Miss};
@@ -62,7 +62,8 @@ pub(super) fn judge(
         let active: Vec<_> =
             excuses.iter().filter(|one| one.period.overlaps(round.began, round.deadline)).collect();
         let causes: Vec<_> = outages.iter().map(|outage| cause(outage, &active, downtimes, log)).collect();
-        let excused_peer = active.first().map(|excuse| Cause::Excused(excuse));
+        let excused_peer =
+            active.iter().find(|excuse| excuse.covers != Cover::Probes).map(|excuse| Cause::Excused(excuse));
         let has_stopped_peer = outages.iter().zip(&causes).any(|(outage, cause)| is_stopped(outage, *cause));
         let lost_peer = excused_peer.or(has_stopped_peer.then_some(Cause::Outside));
 

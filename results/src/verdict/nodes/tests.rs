@@ -110,6 +110,7 @@ fn a_manager_may_restart_a_process_but_not_lose_it() {
     for (noticed, replaced, node_down, outcome, words) in [
         (10, Some(90), None, "pass", "n1 had 1 restart"),
         (10, None, Some(20), "pass", "when it went down"),
+        (10, None, Some(90), CRASH, "none replaced it"),
         (108, None, None, OUTSIDE, "has lacked"),
         (10, None, None, CRASH, "`server`, and none replaced it"),
     ] {
@@ -182,6 +183,15 @@ fn nodes_are_not_blamed_if_all_may_need_an_excused_one() {
     let blamed: Vec<_> = two.judged().service.not_recovered().into_iter().map(|miss| miss.node).collect();
     assert_eq!(blamed, ["n2"]);
     assert_eq!(two.fails("n3", Hangs).outcome(), OUTSIDE);
+}
+
+#[test]
+fn a_failed_client_excuses_no_other_probes() {
+    let all = Story::new(Local).fails("n1", Hangs).fails("n2", Hangs).fails("n3", Hangs);
+    for node in [None, Some("n1".to_owned())] {
+        let failure = NodeEvent::ClientFailure { node, period: period(0, None), reason: String::new() };
+        assert_eq!(all.clone().with(failure).outcome(), LATE);
+    }
 }
 
 #[test]
