@@ -8,6 +8,7 @@ mod listing;
 mod logs;
 mod members;
 mod namespace;
+mod private_file;
 mod process;
 mod ruleset;
 mod service;

@@ -1,8 +1,8 @@
 //! A node's files in the state directory: its lock, and the journal of what must be healed.
 
-use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
+use std::fs::{self, DirBuilder, File, TryLockError};
 use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::members::Programs;
+use super::private_file::private_file;
 use crate::agent::protocol::{ConnectError, Effect, NodeSpec, Process, encode};
 use crate::platform::mark::Mark;
 
@@ -145,12 +146,6 @@ fn create_private(directory: &Path) -> io::Result<()> {
         return Err(io::Error::other("another user owns it or can write to it"));
     }
     Ok(())
-}
-
-pub(super) fn private_file() -> OpenOptions {
-    let mut options = OpenOptions::new();
-    options.read(true).write(true).create(true).truncate(false).mode(0o600);
-    options
 }
 
 /// Names a node's files and table. Two clusters on one host may both have an `n1`, and two Compose projects even the same

@@ -12,7 +12,7 @@ use nix::unistd::Pid;
 use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, Command};
 
-use super::journal::private_file;
+use super::private_file::private_file;
 use crate::platform::Tripwire;
 use crate::platform::mark::Mark;
 
