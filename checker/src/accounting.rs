@@ -38,7 +38,7 @@ pub fn understand(model: &str, history: &History<'_>) -> Result<(), VocabularyEr
     let Some(model) = built_in(model) else { return Ok(()) };
     let operations = history.operations();
     if history.understood.get() != Some(&model.name) {
-        operations.iter().try_for_each(|operation| check_shape(model, operation, &operations[0]))?;
+        operations.iter().try_for_each(|operation| check_shape(model, operation))?;
         history.understood.get_or_init(|| model.name);
     }
     Ok(())
@@ -86,7 +86,11 @@ pub(crate) fn account_for(name: &str, model: &str, history: &History<'_>, result
     let nothing = (examined == 0).then_some("no response in this history could fail it");
     match (check.why_unchecked)(&pass).or(nothing) {
         Some(why) => result.unchecked = Some(why.to_owned()),
-        None => result.notes.extend(blind_spots(name, model, history, result)),
+        None => {
+            let mut spots = blind_spots(name, model, history, result);
+            spots.retain(|spot| !result.notes.contains(spot));
+            result.notes.append(&mut spots);
+        }
     }
 }
 
@@ -120,13 +124,9 @@ fn count(
     (usage, ignored)
 }
 
-/// Checks an operation against its model's functions and values. `first` is the history's first operation. The steps of
-/// transactions are left to their checks, which parse all of them under every consistency model.
-fn check_shape(
-    model: &Descriptor,
-    operation: &Operation<'_>,
-    first: &Operation<'_>,
-) -> Result<(), VocabularyError> {
+/// Checks an operation against its model's functions and values. The steps of transactions are left to their checks, which
+/// parse all of them under every consistency model.
+fn check_shape(model: &Descriptor, operation: &Operation<'_>) -> Result<(), VocabularyError> {
     let (name, f, outcome) = (model.name, operation.f(), operation.outcome());
     let has_only_transactions = matches!(model.functions, [Function { name: TRANSACTION, .. }]);
     if has_only_transactions || (outcome == Outcome::Fail && !operation.condition_failed()) {
@@ -143,9 +143,6 @@ fn check_shape(
         let found = clipped(&found.to_string());
         Err(VocabularyError::Shape { index, f: f.to_owned(), model: name, expected, found })
     };
-    if let Some(expected) = model.single_key.filter(|_| operation.key() != first.key()) {
-        return wrong(operation.index, expected, &serde_json::to_value(operation.key()).unwrap_or_default());
-    }
     // Its checks parse the requests, and report one that they do not understand.
     if model.kind.is_api() {
         return Ok(());

@@ -39,7 +39,7 @@ pub use moment::Moment;
 pub use operation::{
     CONDITION_FAILED, FINAL, INDEX_READ, INDEX_STATUS, Operation, Outcome, POLL, REPLICA_READ, by_key,
 };
-pub(crate) use operation::{INITIAL_NODE, KeyId, Objects, OpId};
+pub(crate) use operation::{INITIAL_NODE, KeyId, OPEN_ACCOUNT, Objects, OpId};
 #[doc(hidden)]
 pub use overlaps::Overlaps;
 pub use paired::History;

@@ -72,7 +72,7 @@ impl Begun {
         }
         let mut calls = Vec::new();
         for (&key, of_key) in objects.into_keys().iter().zip(of_objects) {
-            let of_key = initial_calls(model, initial, key, &of_key, events)?;
+            let of_key = initial_calls(model, initial, key, &of_key)?;
             calls.extend(of_key.into_iter().map(|(f, value)| (key.cloned(), f, value)));
         }
         let processes = events.iter().filter_map(|event| match event.process {
@@ -157,13 +157,12 @@ fn rule_of(model: &str) -> &'static Initial {
     &descriptor_of(model).initial
 }
 
-/// The operations that establish the initial value of one object. `own` are its events, and `all` the history's.
+/// The operations that establish the initial value of one object. `own` are its events.
 fn initial_calls(
     model: &str,
     initial: &Value,
     key: Option<&Key>,
     own: &[&Event],
-    all: &[Event],
 ) -> Result<Calls, InitialError> {
     let value = match (initial, key) {
         (Value::Object(by_key), Some(key)) => by_key.get(&key.to_string()).unwrap_or(&Value::Null),
@@ -179,9 +178,7 @@ fn initial_calls(
         Initial::Empty | Initial::Written { .. } if value.is_null() => Ok(Vec::new()),
         Initial::Empty | Initial::Unsupported => Err(InitialError::Model { model: model.to_owned() }),
         Initial::Written { calls, .. } => calls(value, own).map_err(|wanted| rejected(value, wanted)),
-        Initial::Snapshot(result) => {
-            Ok(vec![("read", result(initial, all).map_err(|wanted| rejected(initial, wanted))?)])
-        }
+        Initial::Snapshot(calls) => calls(initial, own).map_err(|wanted| rejected(initial, wanted)),
     }
 }
 

@@ -1,4 +1,5 @@
 //! Invariants that every response must satisfy, whatever the order of the operations.
 
 pub mod bank;
+pub(crate) mod banks;
 pub mod transfers;

@@ -24,7 +24,7 @@ use crate::history::{History, Rules};
 use crate::linearizability::HistoryError;
 use crate::model::descriptor::{self, Descriptor, Replicated};
 use crate::model::{built_in, descriptor_of};
-use crate::provenance::Provenance;
+use crate::provenance::{ObjectKind, Provenance};
 use crate::transactions::{self, Within};
 use crate::verdict::Check;
 
@@ -285,7 +285,10 @@ pub fn checks_on_terms(
         return Ok(weak_checks(model, promise, terms));
     }
     let mut checks = (model.checks)(promise);
-    checks.extend(provenance(model));
+    // A bank's own checks include it, since it needs the opening balances.
+    if model.provenance != Some(ObjectKind::Bank) {
+        checks.extend(provenance(model));
+    }
     if terms.max_staleness.is_some() && model.staleness == descriptor::Staleness::Checked {
         checks.push(Box::new(WithIndexEntries(Staleness::new(terms.rules, terms.max_staleness))));
     }

@@ -2,7 +2,7 @@
 
 pub(crate) mod api;
 mod append;
-mod bank;
+pub(crate) mod bank;
 mod cart;
 mod counter;
 mod global_table;

@@ -179,8 +179,7 @@ pub(crate) enum Object {
     Register,
     Set,
     Counter,
-    /// Accounts, with their initial balances.
-    Accounts(fn(&Shape) -> Vec<(String, i64)>),
+    Accounts,
     /// Lists or registers in transactions.
     Transactions {
         lists: bool,

@@ -14,6 +14,7 @@ use growler_checker::internal::IndexSort;
 use growler_checker::verdict::Check;
 use serde_json::{Value, json};
 
+use crate::builtin::bank::{Accounts, OPEN};
 use crate::builtin::{EXTERNAL_ONLY, WORKLOADS};
 use crate::descriptor::{Descriptor, External, Object, Scenario};
 use crate::registry::{UnknownWorkload, descriptor};
@@ -107,13 +108,10 @@ impl ExternalWorkload {
         }
     }
 
-    /// The idempotent writes that must succeed before the load.
+    /// The idempotent writes that must succeed before the load. No workload has any: `bank` opens its accounts in the load.
     #[must_use]
     pub fn initial_writes(&self) -> Vec<Call> {
-        let Object::Accounts(initial) = self.object else { return Vec::new() };
-        let open =
-            |(account, balance)| Call::new("write", Some(account), Value::from(balance), Returns::Nothing);
-        initial(&self.shape).into_iter().map(open).collect()
+        Vec::new()
     }
 
     /// A recovery probe of `key`, which the load must not use.
@@ -135,10 +133,10 @@ impl ExternalWorkload {
             (Object::Log, _) => Call::new("poll", Some(key), json!(0), Returns::Records),
             (Object::Set, Service::Write) => write("add", key),
             (Object::Counter, Service::Write) => write("increment", key),
-            (Object::Register | Object::Accounts(_), Service::Write) => write("write", key),
+            (Object::Register | Object::Accounts, Service::Write) => write("write", key),
             (Object::Transactions { .. }, _) => self.transaction(json!([["r", key, null]])),
             (Object::Set, _) => read("members", key, Returns::Members),
-            (Object::Accounts(_), _) => Call::new("balances", None, json!([key]), Returns::Balances),
+            (Object::Accounts, _) => Call::new("balances", None, json!([key]), Returns::Balances),
             (Object::Register | Object::Counter, _) => read("read", key, Returns::Integer),
         }
     }
@@ -162,14 +160,17 @@ impl ExternalWorkload {
             (Object::Set, "read") => call("members", Returns::Members),
             (Object::Set, "add") => call("add", Returns::Nothing),
             (Object::Counter, "add") => call("increment", Returns::Nothing),
-            (Object::Accounts(initial), "read") => {
-                let accounts = initial(&self.shape).into_iter().map(|(account, _)| account).collect();
-                Call::new("balances", None, accounts, Returns::Balances)
+            (Object::Accounts, "read") => {
+                Call::new("balances", None, Accounts::new(&self.shape).of(op).into(), Returns::Balances)
+            }
+            (Object::Accounts, OPEN) => {
+                let account = op.value["account"].as_str().map(str::to_owned);
+                Call::new("write", account, op.value["balance"].clone(), Returns::Nothing)
             }
             (_, "read") => call("read", Returns::Integer),
             (_, "write") if op.value.is_i64() => call("write", Returns::Nothing),
             (_, "cas") if op.value[1].is_i64() => call("cas", Returns::Nothing),
-            (_, "transfer") => call("transfer", Returns::Nothing),
+            (_, "transfer") => Call::new("transfer", None, op.value.clone(), Returns::Nothing),
             (_, "txn") => self.transaction(op.value.clone()),
             _ => return None,
         };

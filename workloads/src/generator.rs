@@ -5,6 +5,7 @@
 
 mod catch_up;
 mod elements;
+mod epochs;
 mod final_phase;
 mod final_reads;
 mod keys;
@@ -21,6 +22,7 @@ pub use crate::workload::NOT_A_REPLICA;
 pub(crate) use catch_up::PAUSE;
 pub use catch_up::{CatchUp, Turn};
 pub use elements::{ElementsGenerator, Share};
+pub(crate) use epochs::{Epochs, KeyLog, Life};
 pub(crate) use final_phase::FinalPhase;
 pub use final_phase::{Ending, OpenWrites, final_reads};
 pub use final_reads::FinalReads;

@@ -43,7 +43,7 @@ pub(crate) enum OnPrefix {
 /// Whether a check of this model treats keys independently.
 pub(crate) fn is_per_key(check: &dyn Check, model: &str) -> bool {
     let model = descriptor_of(model);
-    model.single_key.is_none() && !model.kind.is_api() && (find(check.name()).is_per_key)(check, model)
+    !model.kind.is_api() && (find(check.name()).is_per_key)(check, model)
 }
 
 pub(crate) fn on_prefix(check: &str) -> OnPrefix {
@@ -123,7 +123,7 @@ static CHECKS: &[Descriptor] = &[
         role: roles::of_clients,
         blind_spots: summary::no_snapshots,
         on_prefix: OnPrefix::Sound,
-        ..ORDINARY
+        ..PER_KEY
     },
     Descriptor { name: "bounds", on_prefix: OnPrefix::Sound, ..PER_KEY },
     Descriptor { name: "causal", role: roles::of_clients, on_prefix: OnPrefix::WithLaterWrites, ..ORDINARY },
@@ -278,8 +278,9 @@ static CHECKS: &[Descriptor] = &[
         name: "transfers",
         role: roles::strong,
         why_unchecked: summary::no_balances,
+        blind_spots: summary::unseen_transfers,
         on_prefix: OnPrefix::InRealTime,
-        ..ORDINARY
+        ..PER_KEY
     },
     Descriptor {
         name: "ttl",

@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use crate::history::{History, Operation, Outcome, TRANSACTION, objects_of};
+use crate::invariants::transfers;
 use crate::model::descriptor::{Descriptor, Replicated};
 use crate::verdict::Report;
 
@@ -126,6 +127,10 @@ pub(super) fn indeterminate_drain(pass: &Pass<'_, '_>) -> Vec<String> {
 
 pub(super) fn removed_elements(pass: &Pass<'_, '_>) -> Vec<String> {
     Vec::from_iter(pass.counted("removed", "elements that a `remove` names are not checked for loss"))
+}
+
+pub(super) fn unseen_transfers(pass: &Pass<'_, '_>) -> Vec<String> {
+    transfers::blind_spots(pass.report)
 }
 
 pub(super) fn no_snapshots(pass: &Pass<'_, '_>) -> Vec<String> {

@@ -6,7 +6,7 @@ use super::op::Op;
 use crate::api::Recorded;
 use crate::finding::wording::{self, clipped, shown};
 use crate::history::payload::{CustomCall, is_request};
-use crate::history::{Operation, Outcome};
+use crate::history::{OPEN_ACCOUNT, Operation, Outcome};
 
 const INITIAL: &str = "the initial state";
 
@@ -131,6 +131,7 @@ fn action(operation: &Operation<'_>) -> (&'static str, &'static str, String) {
         ("acquire", _) => ("acquire", "acquired", "the lock".to_owned()),
         ("release", _) => ("release", "released", "the lock".to_owned()),
         ("transfer", _) => ("transfer", "transferred", transfer(argument)),
+        (OPEN_ACCOUNT, _) if let Some(opening) = opening(argument) => ("open", "opened", opening),
         ("txn", _) => ("commit", "committed", quoted_steps(operation)),
         (f, Value::Null) => ("call", "called", format!("`{f}`")),
         (f, _) => ("call", "called", format!("`{f}` with {}", value())),
@@ -150,6 +151,12 @@ fn transfer(argument: &Value) -> String {
     let name = |value: Option<&Value>| value.and_then(Value::as_str).map_or_else(|| shown(value), clipped);
     let [amount, from, to] = ["amount", "from", "to"].map(|field| name(argument.get(field)));
     format!("{amount} from account {from} to account {to}")
+}
+
+fn opening(argument: &Value) -> Option<String> {
+    let account = argument.get("account")?;
+    let name = account.as_str().map_or_else(|| shown(Some(account)), clipped);
+    Some(format!("account {name} with {}", argument.get("balance")?.as_i64()?))
 }
 
 fn is_read(operation: &Operation<'_>) -> bool {

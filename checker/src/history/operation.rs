@@ -47,6 +47,9 @@ pub const REPLICA_READ: &str = "replica-read";
 #[doc(hidden)]
 pub const FINAL: &str = "final";
 
+/// The function that creates an account of a bank, with its first balance.
+pub(crate) const OPEN_ACCOUNT: &str = "open";
+
 /// The function that reads a secondary index. Its result lists the pages.
 pub const INDEX_READ: &str = "index-read";
 

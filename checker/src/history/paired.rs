@@ -33,6 +33,15 @@ impl<'h> History<'h> {
         Ok(Self { events, operations: pair(events)?.into(), ..Self::default() })
     }
 
+    /// Some operations of a history, which keep their positions among its `events`.
+    pub(crate) fn of_operations(
+        events: &'h [Event],
+        operations: Vec<Operation<'h>>,
+        initial_process: Option<u64>,
+    ) -> Self {
+        Self { events, operations: operations.into(), initial_process, ..Self::default() }
+    }
+
     /// The events, including those of the nemesis.
     #[must_use]
     pub fn events(&self) -> &'h [Event] {

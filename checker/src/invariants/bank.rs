@@ -216,7 +216,7 @@ impl Check for Bank {
         }
         findings.stat("transfers", ledger.transfers.len());
         let mut report = findings.report();
-        for finding in &mut report.findings {
+        for finding in report.findings.iter_mut().chain(&mut report.unlisted) {
             finding.details.initial_balances.clone_from(&self.initial);
         }
         report.findings.index_sort_by_key(|found| {

@@ -10,6 +10,7 @@
 //!
 //! Eventual reads and reads of a global index guarantee none of this.
 
+mod blind_spots;
 mod bounds;
 mod causes;
 mod lag;
@@ -29,6 +30,7 @@ use std::borrow::Cow;
 use std::cell::Cell;
 use std::collections::BTreeSet;
 
+pub(crate) use blind_spots::{blind_spots, note_blind_spots, remove_blind_spots};
 use bounds::Bounds;
 use causes::{Causes, is_same_read, plain, quoted, reading};
 use problem::Problem;
@@ -68,9 +70,10 @@ impl Check for Transfers {
 
     fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
         let mut report = self.examine_operations(history.operations(), budget, interim).0.report();
-        for finding in &mut report.findings {
+        for finding in report.findings.iter_mut().chain(&mut report.unlisted) {
             finding.details.initial_balances = self.given().cloned();
         }
+        note_blind_spots(&mut report);
         report
     }
 }
@@ -252,10 +255,6 @@ fn note_indeterminate(late: usize, unseen: usize, findings: &mut Findings) {
     if late + unseen > 0 {
         findings.stat("indeterminate_late", late);
         findings.stat("indeterminate_unseen", unseen);
-        findings.blind_spot(&format!(
-            "an indeterminate transfer may take effect at any time, and so can hide a lost one; in the order that explains \
-             the snapshots, {late} take effect after a later read and {unseen} never"
-        ));
     }
 }
 
@@ -263,7 +262,7 @@ fn note_indeterminate(late: usize, unseen: usize, findings: &mut Findings) {
 fn note_unread(transfers: &[Transfer<'_>], last: Option<usize>, findings: &mut Findings) {
     let unread = transfers.iter().filter(|transfer| transfer.ended() > last).count();
     if unread > 0 {
-        findings.blind_spot(&format!("acknowledged transfers that no read follows could be lost: {unread}"));
+        findings.stat("transfers_unread", unread);
     }
 }
 
@@ -321,12 +320,7 @@ fn sweep_each<'a, 'h>(
         let swept = searches.explain(&problem, &mut budget);
         let end = swept.end;
         if swept.faults.is_empty() && swept.refuted.is_none() && matches!(end, End::Stopped(_)) {
-            return findings.blind_spot(&format!(
-                "in {} of {} accounts, reads that are not snapshots were checked only against bounds, because the search \
-                 ran out of its budget",
-                accounts.len() - done,
-                accounts.len()
-            ));
+            return findings.stat("accounts_only_bounded", accounts.len() - done);
         }
         causes.add(&problem, Some(account), swept);
         if !matches!(end, End::Explained { .. }) {

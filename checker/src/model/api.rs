@@ -40,7 +40,6 @@ pub(super) const SEQUENTIAL: Descriptor = Descriptor {
     kind: ModelKind::SequentialApi,
     about: "DynamoDB's tables, each used by one client: `CreateTable`, `PutItem`, `Query` and the other operations",
     functions: &FUNCTIONS,
-    single_key: None,
     is_inferred: |used| used.contains("Scan"),
     initial: Initial::Unsupported,
     validate: |history| Ok(history.operations().iter().try_for_each(|one| request(one, "api").map(drop))?),

@@ -1,41 +1,46 @@
-//! The model `bank`: accounts with a constant total.
+//! The model `bank`: accounts with a constant total. Each key is a bank.
 
 use serde_json::{Map, Value};
 
 use super::descriptor::{
-    ANY, Access, Descriptor, FinalState, Function, Initial, ModelKind, READS_AND_WRITES, Shape, Staleness,
-    one, replica_read,
+    ANY, Access, Calls, Descriptor, FinalState, Function, Initial, ModelKind, READS_AND_WRITES, Shape,
+    Staleness, replica_read,
 };
-use crate::history::{Event, EventType, History, Process, key_name};
-use crate::invariants::bank::{Balances, Bank, Transfer, malformed};
-use crate::invariants::transfers::serial::{BANK_PROMISES, check_of_transfers};
+use crate::history::{Event, EventType, History, OPEN_ACCOUNT, Operation, key_name};
+use crate::invariants::bank::{Transfer, malformed};
+use crate::invariants::banks::{Opening, bank_checks};
+use crate::invariants::transfers::serial::BANK_PROMISES;
 use crate::linearizability::HistoryError;
 use crate::linearizability::modelled::VocabularyError;
 use crate::provenance::ObjectKind;
-use crate::verdict::Check;
 
 const TRANSFER: Shape = Shape {
     expected: "{from, to, amount} with an integer amount",
     fits: |transfer, _| Transfer::attempted(transfer).is_some(),
+};
+const OPENING: Shape = Shape {
+    expected: "{account, balance} with an integer balance",
+    fits: |open, _| Opening::of(open).is_some(),
 };
 const BALANCES: Shape = Shape { expected: "an object of balances", fits: |_, value| value.is_object() };
 
 pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     name: "bank",
     kind: ModelKind::Objects,
-    about: "accounts with a constant total: `transfer` {from, to, amount}, `read` {account: balance}",
+    about: "accounts with a constant total: `transfer` {from, to, amount}, `read` {account: balance}, and optionally \
+            `open` {account, balance}",
     functions: &[
         Function { name: "transfer", access: Access::Write, argument: TRANSFER, result: ANY },
         Function { name: "read", access: Access::Read, argument: ANY, result: BALANCES },
+        Function { name: OPEN_ACCOUNT, access: Access::Write, argument: OPENING, result: ANY },
         replica_read(ANY),
     ],
-    single_key: Some("the same `key` as all other operations, since a history has one bank"),
     is_inferred: |_| true,
-    initial: Initial::Snapshot(initial_balances),
+    initial: Initial::Snapshot(initial_read),
     validate,
     promises: BANK_PROMISES,
     default_promise: "dynamodb-region",
-    checks,
+    checks: |promise| bank_checks(promise, None),
     replicated: None,
     provenance: Some(ObjectKind::Bank),
     staleness: Staleness::Checked,
@@ -45,14 +50,10 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     test_needs: READS_AND_WRITES,
 };
 
-fn checks(promise: &str) -> Vec<Box<dyn Check>> {
-    let mut checks = one(Bank::from_history());
-    checks.extend(check_of_transfers(promise, Balances::new()));
-    checks
-}
-
 fn validate(history: &History<'_>) -> Result<(), HistoryError> {
-    let Some(operation) = malformed(history.operations()) else { return Ok(()) };
+    let Some(operation) = history.operations().iter().find(|operation| is_malformed(operation)) else {
+        return Ok(());
+    };
     let (index, f, model) = (operation.index, operation.f().to_owned(), DESCRIPTOR.name);
     if f != "transfer" {
         return Err(VocabularyError::UnknownFunction { index, f, model }.into());
@@ -61,10 +62,23 @@ fn validate(history: &History<'_>) -> Result<(), HistoryError> {
     Err(VocabularyError::Shape { index, f, model, expected: TRANSFER.expected, found }.into())
 }
 
+/// The shape of an opening is checked with those of all functions.
+fn is_malformed(operation: &Operation<'_>) -> bool {
+    operation.f() != OPEN_ACCOUNT && malformed(std::slice::from_ref(operation)).is_some()
+}
+
+/// A read of the initial balances, unless the bank opens its accounts itself.
+fn initial_read(initial: &Value, events: &[&Event]) -> Result<Calls, &'static str> {
+    if events.iter().any(|event| event.f == OPEN_ACCOUNT) {
+        return Ok(Vec::new());
+    }
+    Ok(vec![("read", initial_balances(initial, events)?)])
+}
+
 /// The balance of each account, from one integer for all accounts or an object with one for each.
-fn initial_balances(initial: &Value, events: &[Event]) -> Result<Value, &'static str> {
+fn initial_balances(initial: &Value, events: &[&Event]) -> Result<Value, &'static str> {
     let mut accounts = Map::new();
-    for event in events.iter().filter(|event| event.process != Process::Nemesis) {
+    for event in events {
         let names: Vec<String> = match (event.f.as_str(), event.kind) {
             ("read", EventType::Ok) if initial.is_number() => {
                 event.value.as_object().into_iter().flat_map(Map::keys).cloned().collect()

@@ -11,7 +11,6 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     kind: ModelKind::Objects,
     about: "a set whose siblings are merged on read: `add` e, `remove` e, `read` [e, …]",
     functions: set::FUNCTIONS,
-    single_key: None,
     // It has the functions of a set, so it must be named.
     is_inferred: |_| false,
     initial: Initial::Written { calls: |list, _| for_each_element("add", list), values: None },

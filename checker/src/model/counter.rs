@@ -47,7 +47,6 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
         Function { name: "read", access: Access::Read, argument: ANY, result: SUM },
         replica_read(SUM),
     ],
-    single_key: None,
     is_inferred: |_| true,
     initial: Initial::Written {
         calls: |value, _| whole(value).map(|_| vec![("add", value.clone())]).ok_or(WHOLE),

@@ -20,8 +20,6 @@ pub(crate) struct Descriptor {
     pub(crate) about: &'static str,
     /// The functions in its histories (`docs/reference/interface.md#functions-and-values`).
     pub(crate) functions: &'static [Function],
-    /// If a history has only one object, what an operation on another key is told to use.
-    pub(crate) single_key: Option<&'static str>,
     /// Whether it may be inferred for a history that uses just these of its functions.
     pub(crate) is_inferred: fn(&BTreeSet<&str>) -> bool,
     pub(crate) initial: Initial,
@@ -97,7 +95,6 @@ pub(super) static CUSTOM: Descriptor = Descriptor {
     kind: ModelKind::Custom,
     about: "a user's own objects",
     functions: &[],
-    single_key: None,
     is_inferred: |_| false,
     initial: Initial::Empty,
     validate: |_| Ok(()),
@@ -159,8 +156,8 @@ pub(crate) enum Initial {
         /// The values in an event, if initial values can be inferred from them.
         values: Option<fn(&Event) -> Vec<Mention<'_>>>,
     },
-    /// A read before the history returns it. The function derives that result.
-    Snapshot(fn(&Value, &[Event]) -> Result<Value, &'static str>),
+    /// A read before the history returns it. The function derives that read from an object's events.
+    Snapshot(fn(&Value, &[&Event]) -> Result<Calls, &'static str>),
     /// It is swapped with null throughout the history.
     SwappedWithNull,
 }

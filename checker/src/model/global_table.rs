@@ -20,7 +20,6 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
         Function { name: FINAL_READ, access: Access::Read, argument: IN_REGION, result: ANY },
         Function { name: REPLICA_READ, access: Access::Read, argument: IN_REGION, result: ANY },
     ],
-    single_key: None,
     is_inferred: |used| used.contains(FINAL_READ),
     initial: Initial::Empty,
     validate: |_| Ok(()),

@@ -42,7 +42,6 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
         Function { name: "append", access: Access::BlindWrite, argument: PIECE, result: ANY },
         replica_read(TEXT),
     ],
-    single_key: None,
     is_inferred: |_| true,
     initial: Initial::Written {
         calls: |value, _| value.is_string().then(|| vec![("put", value.clone())]).ok_or(PIECE.expected),

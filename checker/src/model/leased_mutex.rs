@@ -56,7 +56,6 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
         Function { name: "acquire", access: Access::Conditional, argument: LEASE, result: TOKEN },
         Function { name: "release", access: Access::Conditional, argument: TOKEN, result: ANY },
     ],
-    single_key: None,
     // It has the functions of `mutex`. The argument of `acquire` tells them apart.
     is_inferred: |_| false,
     initial: Initial::Unsupported,

@@ -46,7 +46,6 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
         Function { name: APPEND, access: Access::Write, argument: VALUE, result: ACKNOWLEDGEMENT },
         Function { name: POLL, access: Access::Read, argument: OFFSET, result: RECORDS },
     ],
-    single_key: None,
     is_inferred: |used| used.contains(APPEND) && used.contains(POLL),
     initial: Initial::Empty,
     validate: |_| Ok(()),

@@ -35,7 +35,6 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     kind: ModelKind::Objects,
     about: "several registers in one object: `txn` of `[\"r\", k, v]` and `[\"w\", k, v]`",
     functions: &[TXN],
-    single_key: None,
     is_inferred: |_| true,
     initial: Initial::Written { calls: initial_writes, values: Some(mentions) },
     validate: |history| Modelled::new(MultiRegister).validate(history),

@@ -43,7 +43,6 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
         Function { name: "release", access: Access::Conditional, argument: ANY, result: ANY },
         replica_read(ANY),
     ],
-    single_key: None,
     is_inferred: |_| true,
     initial: Initial::Unsupported,
     validate: |history| Modelled::new(TryLock).validate(history),

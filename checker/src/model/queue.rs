@@ -81,7 +81,6 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     kind: ModelKind::Objects,
     about: "a FIFO queue: `enqueue` e, `dequeue` (null if empty), `drain` [e, …] (dequeue until empty)",
     functions: FUNCTIONS,
-    single_key: None,
     // A queue is taken to be FIFO unless the history drains it.
     is_inferred: |used| !used.contains("drain"),
     initial: Initial::Written { calls: |list, _| for_each_element("enqueue", list), values: None },

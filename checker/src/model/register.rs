@@ -36,7 +36,6 @@ pub(super) const REGISTER: Descriptor = Descriptor {
     kind: ModelKind::Objects,
     about: "one item per key: `write` v (null deletes), `read`",
     functions: &[READ, WRITE, replica_read(ANY), READ_INDEX, DESCRIBE_INDEX],
-    single_key: None,
     is_inferred: |_| true,
     initial: Initial::Written {
         calls: |value, _| Ok(vec![("write", value.clone())]),
@@ -60,7 +59,6 @@ pub(super) const CAS_REGISTER: Descriptor = Descriptor {
     kind: ModelKind::Objects,
     about: "a register with conditional writes: `cas` [old, new]",
     functions: &[READ, WRITE, CAS, replica_read(ANY), READ_INDEX, DESCRIBE_INDEX],
-    single_key: None,
     is_inferred: |used| used.contains("cas"),
     initial: Initial::Written {
         calls: |value, _| Ok(vec![("write", value.clone())]),

@@ -34,7 +34,6 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
         Function { name: RESTORE_STEP, access: Access::Write, argument: ANY, result: ANY },
         replica_read(ANY),
     ],
-    single_key: None,
     is_inferred: |used| used.contains(RESTORE),
     initial: Initial::Empty,
     validate: |_| Ok(()),

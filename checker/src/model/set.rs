@@ -61,7 +61,6 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     kind: ModelKind::Objects,
     about: "a set of elements: `add` e, `remove` e, `read` [e, …]",
     functions: FUNCTIONS,
-    single_key: None,
     is_inferred: |_| true,
     initial: Initial::Written { calls: |list, _| for_each_element("add", list), values: None },
     validate: |history| Modelled::new(Set).validate(history),

@@ -28,7 +28,6 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
         Function { name: POLL, access: Access::Read, argument: ANY, result: RECORDS },
         replica_read(ANY),
     ],
-    single_key: None,
     is_inferred: |used| used.contains(POLL),
     initial: Initial::Empty,
     validate: |_| Ok(()),

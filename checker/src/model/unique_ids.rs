@@ -22,7 +22,6 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     kind: ModelKind::Objects,
     about: "a source of ids: `generate` never returns the same value twice",
     functions: &[Function { name: "generate", access: Access::Conditional, argument: ANY, result: ID }],
-    single_key: None,
     is_inferred: |_| true,
     initial: Initial::Empty,
     validate: |_| Ok(()),

@@ -40,7 +40,6 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     about: "a queue that may return any element next: `enqueue` e, `dequeue` (null if empty), `drain` \
              [e, …] (dequeue until empty)",
     functions: queue::FUNCTIONS,
-    single_key: None,
     is_inferred: |used| used.contains("drain"),
     initial: Initial::Written { calls: |list, _| for_each_element("enqueue", list), values: None },
     validate: |history| Modelled::new(UnorderedQueue).validate(history),

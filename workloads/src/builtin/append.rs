@@ -9,6 +9,7 @@
 //! change. One that is applied twice leaves a duplicate element. Some tokens are reused for another transaction, which the
 //! server must reject: if it treats that as a retry, it acknowledges an append that it did not apply.
 
+mod active_lists;
 mod list_storage;
 mod transactions;
 
@@ -23,7 +24,7 @@ use crate::descriptor::promised::ISOLATION;
 use crate::dynamodb::request::{
     TransactGetItem, TransactGetItems, TransactGetOutput, TransactWriteItems, WriteOutput, request,
 };
-use crate::generator::TransactionGenerator;
+use crate::generator::{Life, TransactionGenerator};
 use crate::operations::request_tokens::RequestTokens;
 use list_storage::{Action, Operand, Storage};
 use transactions::AppendGenerator;
@@ -89,7 +90,9 @@ pub(crate) static RING: Descriptor = Descriptor {
 };
 
 fn cost(load: &Load) -> Cost {
-    Cost::new(spending(1.12, 1.8, 0.2, 1.9), 8.0 + 8.0 * load.keys.max(4.0), load.final_read(0.05, 2.0))
+    let lists = 8.0 + 8.0 * load.keys.max(4.0);
+    let all_lists = lists * load.epochs(Life::of_keys(lists as usize));
+    Cost::new(spending(1.12, 1.8, 0.2, 1.9), all_lists, load.final_read(0.05, 2.0))
 }
 
 /// The `via` of a transaction that is sent twice concurrently.

@@ -3,14 +3,15 @@
 //! A transfer is a transaction of two conditional updates. A total is read by TransactGetItems, which is a snapshot, or by
 //! a paginated Query, which is not; `via` records which.
 //!
-//! Accounts are spread over a few partition keys, the branches, so most transfers span two partitions. The Query of a
-//! branch has small pages, so that it needs several.
+//! Each epoch is a bank, whose accounts are spread over a few partition keys of its own, the branches. So most transfers span
+//! two partitions. The Query of a branch has small pages, so that it needs several.
 
+mod accounts;
+mod openings;
 mod transfers;
 
-use growler_checker::internal::{BANK_PROMISES, CollectTree, check_of_transfers};
-use growler_checker::invariants::bank::{Balances, Bank as Conservation};
-use growler_checker::provenance::Provenance;
+use growler_checker::history::EventType;
+use growler_checker::internal::{BANK_PROMISES, CollectTree, bank_checks};
 use growler_checker::verdict::Check;
 use serde::Serialize;
 use serde_json::Map;
@@ -22,7 +23,10 @@ use crate::dynamodb::request::{
 };
 use crate::operations::request_tokens::RequestTokens;
 use crate::pages;
-use transfers::BankGenerator;
+pub(crate) use accounts::{Accounts, OPEN};
+use accounts::{INITIAL_BALANCE, MOST_ACCOUNTS, bank_of};
+use openings::{Openings, SPARE_BANKS};
+use transfers::{BankGenerator, LIFE, OPENING};
 
 pub(crate) static BANK: Descriptor = Descriptor {
     description: Description {
@@ -50,19 +54,18 @@ pub(crate) static BANK: Descriptor = Descriptor {
     }),
     external: Some(External {
         position: 4,
-        object: Object::Accounts(initial_balances),
+        object: Object::Accounts,
         needs: &["write", "transfer", "balances"],
         promises: BANK_PROMISES,
-        generator: |shape| Box::new(BankGenerator::new(accounts(shape), shape.seed)),
+        generator: |shape| Box::new(BankGenerator::new(Openings::new(Accounts::new(shape)), shape.seed)),
     }),
 };
 
+/// The runs of earlier releases have one bank, whose openings are not recorded.
 fn checks(_: &Description, shape: &Shape, promise: &str) -> Vec<Box<dyn Check>> {
-    let initial: Balances = initial_balances(shape).into_iter().collect_tree();
-    let mut checks: Vec<Box<dyn Check>> =
-        vec![Box::new(Conservation::new(initial.clone())), Box::new(Provenance::of_bank(initial.clone()))];
-    checks.extend(check_of_transfers(promise, initial));
-    checks
+    let accounts = Accounts::new(shape).of_bank(0);
+    let initial = accounts.into_iter().map(|name| (name, INITIAL_BALANCE)).collect_tree();
+    bank_checks(promise, Some(&initial))
 }
 
 /// Two thirds of the time, transfers are sent one by one, with pauses. In the rest they conflict.
@@ -73,19 +76,20 @@ fn cost(load: &Load) -> Cost {
     let (served, totals) = (quiet + busy / (1.0 + open / 2.0), (1.0 - busy - quiet) / 2.0);
     let (failed, reads) = (busy + quiet - served, totals * (2.0 * accounts + 6.0));
     let each = spending(1.0 + 5.0 * totals, 4.0 * served, 4.0 * failed, reads);
-    Cost::new(each, accounts, spending(1.3, 1.0, 0.0, 4.3))
+    let banks = load.epochs(LIFE) + spare_banks(load.operations, accounts);
+    Cost::new(each, banks * accounts, spending(1.3, 1.0, 0.0, 4.3))
+}
+
+/// The banks that are opened in advance.
+fn spare_banks(operations: f64, accounts: f64) -> f64 {
+    (operations / f64::from(OPENING) / accounts).min(SPARE_BANKS as f64)
 }
 
 /// The latency that is assumed for a transfer: slower ones conflict more, and fewer are sent.
 const TRANSFER_SECONDS: f64 = 0.008;
 
-/// The partition keys, which accounts get in turn.
-const BRANCHES: [&str; 3] = ["branch0", "branch1", "branch2"];
-
-const INITIAL_BALANCE: i64 = 100;
-
-/// A total is one transaction, whose size DynamoDB limits.
-const MOST_ACCOUNTS: usize = 25;
+/// The partition keys of a bank, which its accounts get in turn.
+const BRANCHES: usize = 3;
 
 /// The `via` of a total that is a snapshot.
 const BY_TRANSACTION: &str = "txn";
@@ -98,9 +102,9 @@ const PAGES: usize = 2;
 
 pub(crate) struct Bank {
     table: Table,
-    /// The partition keys of the branches.
-    branches: Vec<String>,
-    accounts: Vec<String>,
+    accounts: Accounts,
+    /// As the probes have left them.
+    openings: Openings,
     tokens: RequestTokens,
 }
 
@@ -117,55 +121,77 @@ enum Part<'a> {
     Update(UpdateItem<'a, ItemKey<'a>>),
 }
 
+/// The key of an account's item.
+struct Account {
+    branch: String,
+    name: String,
+}
+
+impl Account {
+    fn key(&self) -> ItemKey<'_> {
+        ItemKey::sorted(&self.branch, &self.name)
+    }
+
+    fn with(&self, balance: i64) -> Balance<'_> {
+        Balance { key: self.key(), balance: Number(balance) }
+    }
+}
+
 impl Bank {
-    /// The bank, with as many accounts as the shape has keys, between 2 and 25.
-    #[must_use]
     pub(crate) fn new(shape: &Shape) -> Self {
         let table = shape.tables.table(BANK.name(), true, Some(Layout::Account));
-        Self {
-            branches: BRANCHES.iter().map(|branch| table.partition(branch).into_owned()).collect(),
-            tokens: RequestTokens::new(&table),
-            table,
-            accounts: accounts(shape),
-        }
+        let accounts = Accounts::new(shape);
+        Self { tokens: RequestTokens::new(&table), table, accounts, openings: Openings::new(accounts) }
     }
 
-    fn account<'a>(&'a self, name: &'a str) -> ItemKey<'a> {
-        let number = self.accounts.iter().position(|account| account == name).unwrap_or_default();
-        ItemKey::sorted(&self.branches[number % BRANCHES.len()], name)
+    fn branch(&self, bank: usize, branch: usize) -> String {
+        self.table.partition(&format!("branch{}", bank * BRANCHES + branch)).into_owned()
     }
 
-    async fn transfer(&self, client: &Client, node: usize, from: &str, to: &str, amount: i64) -> Answer<()> {
+    fn account(&self, name: &str) -> Account {
+        let (bank, place) = self.accounts.locate(name);
+        Account { branch: self.branch(bank, place % BRANCHES), name: name.to_owned() }
+    }
+
+    async fn transfer(
+        &self,
+        client: &Client,
+        node: usize,
+        [from, to]: &[Account; 2],
+        amount: i64,
+    ) -> Answer<()> {
         let values = [(":a", Number(amount))];
-        let change = |name, update_expression, condition| {
-            let (table_name, key) = (self.table.name(), self.account(name));
+        let change = |key, update_expression, condition| {
+            let table_name = self.table.name();
             let expressions = Expressions::new(condition, &values);
             Part::Update(UpdateItem { table_name, key, update_expression, expressions, return_values: None })
         };
         let token = self.tokens.next();
         let request = TransactWriteItems {
             transact_items: &[
-                change(from, "SET balance = balance - :a", Some("balance >= :a")),
-                change(to, "SET balance = balance + :a", Some("attribute_exists(balance)")),
+                change(from.key(), "SET balance = balance - :a", Some("balance >= :a")),
+                change(to.key(), "SET balance = balance + :a", Some("attribute_exists(balance)")),
             ],
             client_request_token: &token,
         };
         client.send(node, &request).await.map(|_| ())
     }
 
-    async fn total_by_transaction(&self, client: &Client, node: usize) -> Answer<Vec<Item>> {
-        let get = |name| TransactGetItem::new(self.table.name(), self.account(name));
-        let gets: Vec<_> = self.accounts.iter().map(|name| get(name.as_str())).collect();
+    async fn total_by_transaction(&self, client: &Client, node: usize, bank: usize) -> Answer<Vec<Item>> {
+        let accounts: Vec<_> = self.accounts.of_bank(bank).iter().map(|name| self.account(name)).collect();
+        let gets: Vec<_> =
+            accounts.iter().map(|account| TransactGetItem::new(self.table.name(), account.key())).collect();
         let answer = client.send(node, &TransactGetItems { transact_items: &gets }).await;
         let items = |read: TransactGetOutput| read.responses.into_iter().filter_map(|got| got.item).collect();
         answer.map(items)
     }
 
-    async fn total_by_query(&self, client: &Client, node: usize) -> Answer<Vec<Item>> {
-        let limit = u32::try_from(self.accounts.len().div_ceil(BRANCHES.len() * PAGES)).unwrap_or(u32::MAX);
+    async fn total_by_query(&self, client: &Client, node: usize, bank: usize) -> Answer<Vec<Item>> {
+        let limit = u32::try_from(self.accounts.per_bank.div_ceil(BRANCHES * PAGES)).unwrap_or(u32::MAX);
         let mut total = Vec::new();
-        for branch in &self.branches {
-            let values = [(":pk", Text(branch))];
+        for branch in 0..BRANCHES {
+            let branch = self.branch(bank, branch);
+            let values = [(":pk", Text(&branch))];
             let query = Query::partition(self.table.name(), Pairs(&values), limit);
             let mut answer = pages::whole(client, node, query).await;
             let Outcome::Ok(accounts) = &mut answer.outcome else { return answer };
@@ -173,14 +199,6 @@ impl Bank {
         }
         Outcome::Ok(total).into()
     }
-}
-
-fn accounts(shape: &Shape) -> Vec<String> {
-    (0..shape.keys.clamp(2, MOST_ACCOUNTS)).map(|n| format!("a{n}")).collect()
-}
-
-fn initial_balances(shape: &Shape) -> Vec<(String, i64)> {
-    accounts(shape).into_iter().map(|name| (name, INITIAL_BALANCE)).collect()
 }
 
 /// `{account: balance}`, as the history records a total.
@@ -201,38 +219,62 @@ impl Binding for Bank {
         &self.table
     }
 
-    /// Opens every account, and tries both kinds of transaction.
+    /// Tries both kinds of transaction, on accounts that belong to no bank.
     async fn set_up(&mut self, client: &Client) -> Result<(), PrepareError> {
         self.table.create(client).await?;
         let retrier = Retrier::new(client, BANK.name());
-        for name in &self.accounts {
-            let account = Balance { key: self.account(name), balance: Number(INITIAL_BALANCE) };
-            retrier.ask(&self.table.put(account)).await?;
+        let accounts = ["probe0", "probe1"]
+            .map(|name| Account { branch: self.table.partition(name).into_owned(), name: name.to_owned() });
+        for account in &accounts {
+            retrier.ask(&self.table.put(account.with(INITIAL_BALANCE))).await?;
         }
-        let (from, to, node) = (&self.accounts[0], &self.accounts[1], client.home());
-        let get = TransactGetItem::new(self.table.name(), self.account(from));
+
+        let get = TransactGetItem::new(self.table.name(), accounts[0].key());
         retrier.ask(&TransactGetItems { transact_items: &[get] }).await?;
-        while let Err(failure) = self.transfer(client, node, from, to, 0).await.outcome.into_result() {
+        let node = client.home();
+        while let Err(failure) = self.transfer(client, node, &accounts, 0).await.outcome.into_result() {
             retrier.give_up_or_wait(node, "TransactWriteItems", failure).await?;
         }
         Ok(())
     }
 
+    /// Opens the first bank, so that even a short load begins with transfers. If that fails, the load opens another.
+    async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
+        for _ in 0..self.accounts.per_bank {
+            let Some(opening) = self.openings.next() else { break };
+            journal.begin(&opening);
+            let completion = self.invoke(client, client.home(), &opening).await;
+            journal.end(&completion);
+
+            self.openings.complete(bank_of(opening.key.as_ref()), completion.kind);
+            if completion.kind != EventType::Ok {
+                break;
+            }
+        }
+        Ok(Vec::new())
+    }
+
     fn generator(&self, shape: &Shape, _deadline: Deadline) -> Box<dyn Generator> {
-        Box::new(BankGenerator::new(self.accounts.clone(), shape.seed))
+        Box::new(BankGenerator::new(self.openings.clone(), shape.seed))
     }
 
     async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
-        let text = |field: &str| op.value.get(field).and_then(Value::as_str).unwrap_or_default();
-        let total = match (op.f.as_str(), op.via.as_deref()) {
-            ("read", Some(BY_QUERY)) => self.total_by_query(client, node).await,
-            ("read", _) => self.total_by_transaction(client, node).await,
+        let account = |field: &str| self.account(op.value[field].as_str().unwrap_or_default());
+        let number = |field: &str| op.value[field].as_i64().unwrap_or_default();
+        let bank = bank_of(op.key.as_ref());
+        let answer = match (op.f.as_str(), op.via.as_deref()) {
+            ("read", Some(BY_QUERY)) => self.total_by_query(client, node, bank).await.map(balances),
+            ("read", _) => self.total_by_transaction(client, node, bank).await.map(balances),
+            (OPEN, _) => {
+                let account = account("account");
+                let put = self.table.put(account.with(number("balance")));
+                client.send(node, &put).await.map(|_| op.value.clone())
+            }
             _ => {
-                let amount = op.value.get("amount").and_then(Value::as_i64).unwrap_or_default();
-                let answer = self.transfer(client, node, text("from"), text("to"), amount).await;
-                return answer.map(|()| op.value.clone()).completion(op);
+                let accounts = [account("from"), account("to")];
+                self.transfer(client, node, &accounts, number("amount")).await.map(|()| op.value.clone())
             }
         };
-        total.map(balances).completion(op)
+        answer.completion(op)
     }
 }

@@ -50,7 +50,7 @@ pub(crate) static INDEX: Descriptor = Descriptor {
     tables: TableKind::Indexed,
     actions: &["Scan"],
     cost: |load| {
-        let items = 32.0 + (load.operations / 6.0).min(COLD as f64);
+        let items = MIX.items_in(load) + (load.operations / 6.0).min(COLD as f64);
         // The third index is added after three seconds, and a Scan of an index grows with the items.
         let added = if adds_index(load.is_remote, load.seconds) { 1.0 - 3.5 / load.seconds } else { 0.0 };
         let indexes = 2.0 + added.max(0.0);

@@ -32,7 +32,7 @@ pub(crate) static SCAN_PAGES: Descriptor = Descriptor {
     actions: &["Scan", "UpdateItem"],
     cost: |load| Cost {
         per_operation: spending(2.0, 0.82, 0.0, 1.42),
-        items: 32.0,
+        items: MIX.items_in(load),
         per_item: load.final_read(2.0, 2.0),
         // The items of 300 KB that it writes, reads and deletes before its load.
         probes: spending(16.0, 2930.0, 0.0, 1100.0),

@@ -3,7 +3,7 @@
 //! The figures in the descriptors are averages of each workload's mix of operations, on a healthy server.
 //! `tools/aws/spending.py` compares them with metered runs: repeat it when a mix changes.
 
-use crate::generator::final_reads;
+use crate::generator::{Life, final_reads};
 use crate::workload::Mode;
 
 /// Requests to tables, and their capacity units.
@@ -105,6 +105,11 @@ impl Load {
     /// The keys of a pool in which they retire after `life` operations, or after `--ops-per-key`.
     pub(crate) fn pool(&self, life: f64) -> f64 {
         self.keys + self.operations / life.min(self.ops_per_key)
+    }
+
+    /// The epochs that it begins, if no write is indeterminate.
+    pub(crate) fn epochs(&self, life: Life) -> f64 {
+        1.0 + (self.operations / life.operations as f64).round()
     }
 
     /// A read of the final phase, which repeats each on several nodes.

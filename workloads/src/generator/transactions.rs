@@ -15,7 +15,7 @@ use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
 use serde_json::{Value, json};
 
-use super::{FinalPhase, Recent, Sampler, invocation};
+use super::{Epochs, FinalPhase, KeyLog, Life, Recent, Sampler, invocation};
 use crate::workload::{Context, Generator, Invocation, Next, Shape, Witness};
 use style::{LONG_LIFE, Style};
 
@@ -31,32 +31,44 @@ const WRITES_PER_KEY: usize = 16;
 /// Keys in one final read.
 const PAGE: usize = 10;
 
+/// The active keys of an epoch, each with its number of writes.
+struct ActiveKeys {
+    epoch: usize,
+    slots: Vec<(usize, u64)>,
+}
+
+impl ActiveKeys {
+    fn new(count: usize, keys: &mut KeyLog) -> Self {
+        let epoch = keys.fresh_epoch();
+        Self { epoch, slots: (0..count).map(|_| (keys.fresh_key(epoch), 0)).collect() }
+    }
+}
+
 /// The generator of `list-append` and `rw-register` for external clients.
 pub(crate) struct TransactionGenerator {
     rng: ChaCha8Rng,
     sampler: Sampler,
     lists: bool,
-    /// The active keys, each with its number of writes.
-    active: Vec<(usize, u64)>,
+    epochs: Epochs<ActiveKeys>,
     ops_per_key: u64,
     style: Style,
     /// Transactions until the next style.
     left_in_spell: usize,
-    /// How many keys there have been.
-    keys: usize,
+    keys: KeyLog,
     last_value: i64,
-    written: Recent<Value>,
+    written: Recent<usize>,
     final_phase: FinalPhase,
 }
 
 impl TransactionGenerator {
     pub(crate) fn new(shape: &Shape, lists: bool) -> Self {
-        let keys = shape.keys.max(1);
+        let count = shape.keys.max(1);
+        let mut keys = KeyLog::default();
         Self {
             rng: ChaCha8Rng::seed_from_u64(shape.seed),
-            sampler: Sampler::new(shape.popularity, keys),
+            sampler: Sampler::new(shape.popularity, count),
             lists,
-            active: (0..keys).map(|key| (key, 0)).collect(),
+            epochs: Epochs::new(Life::of_keys(count), ActiveKeys::new(count, &mut keys)),
             ops_per_key: shape.ops_per_key,
             style: Style::PLAIN,
             left_in_spell: SPELL,
@@ -68,7 +80,7 @@ impl TransactionGenerator {
     }
 
     fn can_afford_short_lives(&self) -> bool {
-        let retired = self.keys - self.active.len();
+        let retired = self.keys.len() - self.epochs.current().slots.len();
         retired < SPARE_KEYS + self.last_value as usize / WRITES_PER_KEY
     }
 
@@ -81,10 +93,10 @@ impl TransactionGenerator {
     }
 
     fn pick(&mut self, to_write: bool) -> usize {
-        let (key, writes) = &mut self.active[self.sampler.sample(&mut self.rng)];
+        let active = self.epochs.current_mut();
+        let (key, writes) = &mut active.slots[self.sampler.sample(&mut self.rng)];
         if *writes >= self.style.life.min(self.ops_per_key) {
-            (*key, *writes) = (self.keys, 0);
-            self.keys += 1;
+            (*key, *writes) = (self.keys.fresh_key(active.epoch), 0);
         }
         *writes += u64::from(to_write);
         *key
@@ -95,6 +107,10 @@ impl TransactionGenerator {
             self.begin_spell();
         }
         self.left_in_spell -= 1;
+        if self.epochs.wants_another() {
+            self.epochs.begin(ActiveKeys::new(self.epochs.current().slots.len(), &mut self.keys));
+        }
+        self.epochs.advance();
 
         let is_write = self.style.steps(&mut self.rng);
         let mut written: Vec<usize> =
@@ -121,6 +137,16 @@ fn name(key: usize) -> String {
     format!("k{key}")
 }
 
+/// The keys that a transaction writes.
+fn written_keys(steps: &Value) -> impl Iterator<Item = usize> {
+    let writes = steps.as_array().into_iter().flatten().filter(|step| step[0] != "r");
+    writes.filter_map(|step| step[1].as_str()?.strip_prefix('k')?.parse().ok())
+}
+
+fn reads(keys: Vec<usize>) -> Invocation {
+    invocation("txn", keys.into_iter().map(read).collect())
+}
+
 fn read(key: usize) -> Value {
     json!(["r", name(key), null])
 }
@@ -133,22 +159,23 @@ impl Generator for TransactionGenerator {
     }
 
     fn update(&mut self, event: &Event) {
+        let mut written = written_keys(&event.value);
         if event.kind == EventType::Ok {
-            let steps = event.value.as_array().into_iter().flatten();
-            steps.filter(|step| step[0] != "r").for_each(|step| self.written.note(&step[1]));
+            written.for_each(|key| self.written.note(&key));
+        } else if event.kind == EventType::Info {
+            let epoch = written.next().and_then(|key| self.keys.epoch_of(key));
+            self.epochs.count_indeterminate(|active| Some(active.epoch) == epoch);
         }
         self.final_phase.update(event);
     }
 
     fn burst(&mut self, seed: u64) -> Option<Invocation> {
-        let reads: Vec<_> =
-            self.written.starting_at(seed).take(2).map(|key| json!(["r", key, null])).collect();
-        (!reads.is_empty()).then(|| invocation("txn", reads.into()))
+        let keys = self.keys.two_of_one_epoch(self.written.starting_at(seed).copied());
+        (!keys.is_empty()).then(|| reads(keys))
     }
 
     fn witness(&mut self) -> Option<Witness> {
-        let key = self.keys;
-        self.keys += 1;
+        let key = self.keys.fresh_key(self.epochs.current().epoch);
         self.last_value += 1;
 
         let steps = match self.lists {
@@ -163,7 +190,6 @@ impl Generator for TransactionGenerator {
     }
 
     fn finish(&mut self) {
-        let reads: Vec<Value> = (0..self.keys).map(read).collect();
-        self.final_phase.begin(reads.chunks(PAGE).map(|page| invocation("txn", page.into())));
+        self.final_phase.begin(self.keys.pages(PAGE).into_iter().map(reads));
     }
 }

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::accounts::Comparison;
-use super::case::{Case, precedes};
+use super::case::{Case, Setting, precedes};
 use super::series::{Base, Observation, Series, Sum};
 use crate::finding::Facts;
 use crate::finding::details::{Accounts, Bounds, Details, Expected, Range, Totals};
@@ -20,6 +20,9 @@ struct Bank<'a, 'h> {
 }
 
 pub(super) fn expected<'h>(case: Case<'_, 'h>, read: &Operation<'h>, details: &Details) -> Option<Expected> {
+    let operations: Vec<_> =
+        case.setting.operations.iter().filter(|op| op.key() == read.key()).copied().collect();
+    let case = Case { setting: Setting { operations: &operations, ..case.setting }, ..case };
     let bank = Bank { case, details };
     let facts = match case.facts {
         Facts::Bank(facts) => facts,
@@ -51,6 +54,7 @@ pub(super) fn expected<'h>(case: Case<'_, 'h>, read: &Operation<'h>, details: &D
             bank.total(stated.as_ref().unwrap_or(first), *expected, None, case.cited(*last))
         }
         BankFacts::MissingBalance { .. }
+        | BankFacts::UnopenedAccount { .. }
         | BankFacts::UnknownAccount { .. }
         | BankFacts::BalanceOverTotal { .. }
         | BankFacts::UnreachableBalance { .. } => None,

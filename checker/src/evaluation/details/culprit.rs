@@ -92,6 +92,7 @@ fn of_bank(facts: &BankFacts) -> Culprit {
         | F::UnreachableBalance { read, .. }
         | F::FinalTotal { first: read, .. } => (*read, None),
         F::WrongTotal { read, source, .. } | F::BalanceOverTotal { read, source, .. } => (*read, *source),
+        F::UnopenedAccount { open, read, .. } => (*read, Some(*open)),
         F::TornTransfer { read, transfer, .. } => (*read, Some(*transfer)),
         F::RepeatedTransfer { transfer, reading } | F::FailedTransferApplied { transfer, reading } => {
             (reading.read, Some(*transfer))

@@ -92,9 +92,10 @@ impl<'h> Series<'h> {
     #[must_use]
     pub fn of_account(operations: &[Operation<'h>], account: &str, until: &Operation<'_>) -> Self {
         let operations = &operations[..operations.partition_point(|op| Some(op.call) < until.ret)];
-        let strong = reads(operations).filter(|read| is_strong(read));
+        let operations: Vec<_> = operations.iter().filter(|op| op.key() == until.key()).copied().collect();
+        let strong = reads(&operations).filter(|read| is_strong(read));
         Self {
-            changes: changes_by_account(operations).remove(account).unwrap_or_default(),
+            changes: changes_by_account(&operations).remove(account).unwrap_or_default(),
             observations: strong.filter_map(|read| Observation::of_account(read, account)).collect(),
         }
     }

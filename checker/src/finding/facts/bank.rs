@@ -14,6 +14,8 @@ use crate::history::Outcome;
 facts! {
     enum BankFacts {
         MissingBalance { read: Op, account: String, observed: Value },
+        /// The read is from before the acknowledged opening of an account, which a later read shows.
+        UnopenedAccount { open: Op, read: Op, account: String },
         NegativeBalance { read: Op, account: String, observed: i64 },
         UnknownAccount { read: Op, account: String, observed: Value },
         /// `source` is the snapshot that gave the expected total, if the initial balances are unknown.
@@ -161,6 +163,11 @@ impl BankFacts {
             Self::MissingBalance { read, account, observed } => format!(
                 "{}. That account exists, so it must have an integer balance.",
                 read_in(read, &shown(Some(observed)), account)
+            ),
+            Self::UnopenedAccount { open, read, account } => format!(
+                "{}. Later, {}, but a strongly consistent read must include every write that was acknowledged before it began.",
+                text.clause(*open),
+                text.did(*read, &format!("found no account {}", clipped(account)))
             ),
             Self::NegativeBalance { read, account, observed } => format!(
                 "{}. Every transfer requires sufficient funds, so no balance can be negative.",

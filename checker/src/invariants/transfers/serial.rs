@@ -9,11 +9,11 @@
 
 use std::collections::BTreeSet;
 
-use super::Transfers;
 use super::lag::lagging_reads;
 use super::problem::Problem;
 use super::search::finds_strict_order;
 use super::serial_search::{Answer, search};
+use super::{Transfers, note_blind_spots};
 use crate::anomaly::{NONLINEARIZABLE, NONSEQUENTIAL, NONSERIALIZABLE};
 use crate::collections::runs::{Runs, remove_runs};
 use crate::finding::cause::{Evidence, causes};
@@ -41,8 +41,7 @@ pub const BANK_PROMISES: &[&str] = &[
 const MINIMISING_STEPS: (u64, u64) = (2_000_000, 2);
 
 /// The check of a bank's transfers under one of [`BANK_PROMISES`], if that has one. `initial` is empty if it is unknown.
-#[must_use]
-pub fn check_of_transfers(promise: &str, initial: Balances) -> Option<Box<dyn Check>> {
+pub(crate) fn check_of_transfers(promise: &str, initial: Balances) -> Option<Box<dyn Check>> {
     let transfers = Transfers::new(initial);
     if promise == "dynamodb-region" {
         return Some(Box::new(transfers));
@@ -91,7 +90,9 @@ impl Check for SerialOrder {
             {
                 orders.gave_up();
             }
-            return orders.findings.report();
+            let mut report = orders.findings.report();
+            note_blind_spots(&mut report);
+            return report;
         }
 
         let totals = Bank::wrong_totals(self.transfers.given(), operations);
@@ -117,7 +118,9 @@ impl Check for SerialOrder {
         }
         findings.stat("steps", budget.steps - left.steps);
         let usage = Usage { examined: problem.reads.len() as u64, context: problem.moves.len() as u64 };
-        Report { usage: Some(usage), ..findings.report() }
+        let mut report = Report { usage: Some(usage), ..findings.report() };
+        note_blind_spots(&mut report);
+        report
     }
 }
 

@@ -249,9 +249,6 @@ impl Driver for External {
         let entry = self.route.entry(nodes[0]);
         let from_entry: Vec<_> =
             [entry].into_iter().chain(nodes.iter().copied().filter(|node| *node != entry)).collect();
-        for write in pool.workload.initial_writes() {
-            self.insist(&from_entry, deadline, || write.clone()).await?;
-        }
         let services = pool.workload.services();
         for &node in &nodes {
             for &service in services {

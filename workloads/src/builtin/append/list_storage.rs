@@ -1,7 +1,7 @@
 //! How an item stores a list: whole, or only its length and its last elements.
 //!
 //! A whole list grows with every append, so it must soon retire. In the other form an append shifts the last elements by
-//! one attribute and increments the length, in one blind update. The item stays small, so a run can use the same few items
+//! one attribute and increments the length, in one blind update. The item stays small, so an epoch can use the same few items
 //! throughout.
 
 use serde::Serialize;

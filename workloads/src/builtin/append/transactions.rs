@@ -3,17 +3,14 @@
 //! One in four uses a few hot lists, so that transactions conflict; the others seldom do, so that most commit. One
 //! appending transaction in three also checks that another list is unchanged. One transaction in six is on a *pair*: it
 //! appends to one list if the other is unchanged, while another client does the reverse. Only one of them may commit.
-//!
-//! If only the end of a list can be read, it gets no more appends than the next read will show, since the position of an
-//! unobserved element is unknown ([`Unseen`]).
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::list_storage::{LAST, Storage};
+use super::active_lists::{ActiveLists, list_of};
+use super::list_storage::Storage;
 use super::{AGAIN, AT_ONCE, LATER, PAUSE, USED_TOKEN};
-use crate::generator::Seen;
 use crate::generator::prelude::*;
+use crate::generator::{Epochs, KeyLog, Life};
 
 /// The first lists form so many pairs.
 const PAIRS: usize = 4;
@@ -24,33 +21,17 @@ const HOT: usize = 4;
 /// Lists in use per key. Transactions hold their locks for a while.
 const LISTS_A_KEY: usize = 8;
 
-/// A list retires at this length, because each read returns all of it.
-const LIFE: i64 = 40;
-
 /// The most lists of one transaction.
 const MOST: usize = 3;
 
 /// Lists in one final read.
 const PAGE: usize = 20;
 
-/// The appends that no read has shown yet, for a list of which only the end can be read.
-#[derive(Debug, Default)]
-struct Unseen {
-    elements: BTreeSet<i64>,
-    /// Indeterminate appends, which may still be applied.
-    lost: usize,
-}
-
 pub(super) struct AppendGenerator {
     rng: ChaCha8Rng,
-    /// The lists in use, each with its next element.
-    lists: Vec<(usize, i64)>,
-    /// How many lists there have been.
-    count: usize,
-    /// What was seen of the lists in use.
-    seen: Seen<usize>,
+    epochs: Epochs<ActiveLists>,
+    keys: KeyLog,
     written: Recent<usize>,
-    unseen: BTreeMap<usize, Unseen>,
     kept: Storage,
     /// Whether a single append also reads its list.
     reads_back: bool,
@@ -64,14 +45,12 @@ pub(super) struct AppendGenerator {
 impl AppendGenerator {
     pub(super) fn new(shape: &Shape, kept: Storage, reads_back: bool) -> Self {
         let count = 2 * PAIRS + shape.keys.max(HOT) * LISTS_A_KEY;
-        let lists = (0..count).map(|list| (list, 1)).collect();
+        let mut keys = KeyLog::default();
         Self {
             rng: ChaCha8Rng::seed_from_u64(shape.seed),
-            lists,
-            count,
-            seen: Seen::default(),
+            epochs: Epochs::new(Life::of_keys(count), ActiveLists::new(count, kept, &mut keys)),
+            keys,
             written: Recent::default(),
-            unseen: BTreeMap::new(),
             kept,
             reads_back,
             pause_from: Duration::ZERO,
@@ -82,7 +61,8 @@ impl AppendGenerator {
 
     /// The indexes of one to three distinct lists.
     fn choose(&mut self) -> Vec<usize> {
-        let among = if self.rng.random_range(0..4) == 0 { 2 * PAIRS + HOT } else { self.lists.len() };
+        let among =
+            if self.rng.random_range(0..4) == 0 { 2 * PAIRS + HOT } else { self.epochs.current().len() };
         let wanted = self.rng.random_range(1..=MOST);
         let mut chosen: Vec<usize> = Vec::with_capacity(wanted);
         while chosen.len() < wanted {
@@ -95,58 +75,20 @@ impl AppendGenerator {
     }
 
     fn append(&mut self, place: usize) -> Value {
-        let (list, element) = self.lists[place];
-        self.lists[place].1 += 1;
-        match self.kept {
-            Storage::Whole if element == LIFE => self.replace(place),
-            Storage::Whole => {}
-            Storage::End => {
-                self.unseen.entry(list).or_default().elements.insert(element);
-            }
-        }
-        json!(["append", list, element])
+        self.epochs.current_mut().append(place, &mut self.keys)
     }
 
-    /// Retires a list that is too long, or has too many indeterminate appends.
-    fn replace(&mut self, place: usize) {
-        let (list, _) = self.lists[place];
-        self.seen.forget(&list);
-        self.unseen.remove(&list);
-        self.lists[place] = (self.count, 1);
-        self.count += 1;
+    fn list(&self, place: usize) -> usize {
+        self.epochs.current().list(place)
     }
 
-    /// Whether a list has to be read before more is appended.
     fn is_full(&self, place: usize) -> bool {
-        self.unseen.get(&self.lists[place].0).is_some_and(|unseen| unseen.elements.len() >= LAST)
+        self.epochs.current().is_full(place)
     }
 
-    /// Updates [`Unseen`] from one step of a completion.
-    fn note_unseen(&mut self, event: &Event, step: &Value) {
-        let Some(list) = step[1].as_u64().and_then(|list| usize::try_from(list).ok()) else { return };
-        let Some(unseen) = self.unseen.get_mut(&list) else { return };
-        match (event.kind, step[2].as_i64()) {
-            (EventType::Fail, Some(element)) => {
-                unseen.elements.remove(&element);
-            }
-            (EventType::Info, Some(_)) => unseen.lost += 1,
-            (EventType::Ok, None) => {
-                let shown = step[2]["last"].as_array().into_iter().flatten();
-                // Only another transaction's read confirms the position of an append.
-                let steps = event.value.as_array().map(Vec::as_slice).unwrap_or_default();
-                let is_own =
-                    |element: &&Value| steps.iter().any(|own| own[1] == step[1] && own[2] == **element);
-                for element in shown.filter(|element| !is_own(element)).filter_map(Value::as_i64) {
-                    unseen.elements.remove(&element);
-                }
-            }
-            _ => {}
-        }
-        if unseen.lost >= LAST / 2
-            && let Some(place) = self.lists.iter().position(|(one, _)| *one == list)
-        {
-            self.replace(place);
-        }
+    /// The value for a condition on a list.
+    fn condition(&mut self, list: usize) -> Value {
+        self.epochs.current().seen.to_check(&list, &mut self.rng)
     }
 
     /// An append to a single list, which also reads it if the server returns it.
@@ -159,9 +101,9 @@ impl AppendGenerator {
     fn on_a_pair(&mut self) -> Invocation {
         let (pair, side) = (2 * self.rng.random_range(0..PAIRS), self.rng.random_range(0..2));
         let (one, other) = (pair + side, pair + 1 - side);
-        let checked = self.lists[other].0;
-        match self.seen.to_check(&checked, &mut self.rng) {
-            _ if self.is_full(one) || self.is_full(other) => reads([self.lists[one].0, checked].into_iter()),
+        let checked = self.list(other);
+        match self.condition(checked) {
+            _ if self.is_full(one) || self.is_full(other) => reads([self.list(one), checked].into_iter()),
             seen if !seen.is_null() && self.rng.random_range(0..3) > 0 => {
                 let append = self.append(one);
                 // The check comes first, so that it is evaluated before any lock is taken.
@@ -172,20 +114,25 @@ impl AppendGenerator {
                 let append = self.append(other);
                 self.single(append)
             }
-            _ => reads([self.lists[one].0, checked].into_iter()),
+            _ => reads([self.list(one), checked].into_iter()),
         }
     }
 
     fn transaction(&mut self, now: Duration) -> Invocation {
+        if self.epochs.wants_another() {
+            self.epochs.begin(ActiveLists::new(self.epochs.current().len(), self.kept, &mut self.keys));
+        }
+        self.epochs.advance();
+
         if self.rng.random_range(0..6) == 0 {
             return self.on_a_pair();
         }
         let chosen = self.choose();
         if self.rng.random() || chosen.iter().any(|&place| self.is_full(place)) {
-            return reads(chosen.into_iter().map(|place| self.lists[place].0));
+            return reads(chosen.into_iter().map(|place| self.list(place)));
         }
-        let checked = (self.rng.random_range(0..3) == 0).then(|| self.lists[chosen[0]].0);
-        let checked = checked.map(|list| (list, self.seen.to_check(&list, &mut self.rng)));
+        let checked = (self.rng.random_range(0..3) == 0).then(|| self.list(chosen[0]));
+        let checked = checked.map(|list| (list, self.condition(list)));
         let checked = checked.filter(|(_, seen)| !seen.is_null());
         let appended = &chosen[usize::from(checked.is_some() && chosen.len() > 1)..];
         let mut steps: Vec<Value> = appended.iter().map(|place| self.append(*place)).collect();
@@ -204,7 +151,7 @@ impl AppendGenerator {
             }
             10..16 => {
                 // Lists that nobody else of this request appends to.
-                let place = self.rng.random_range(2 * PAIRS + HOT..self.lists.len());
+                let place = self.rng.random_range(2 * PAIRS + HOT..self.epochs.current().len());
                 if self.is_full(place) {
                     return invocation("txn", Value::Array(steps));
                 }
@@ -228,40 +175,30 @@ impl Generator for AppendGenerator {
     }
 
     fn update(&mut self, event: &Event) {
-        if event.kind != EventType::Invoke && !self.unseen.is_empty() {
-            for step in event.value.as_array().into_iter().flatten() {
-                self.note_unseen(event, step);
-            }
+        let steps = event.value.as_array().map(Vec::as_slice).unwrap_or_default();
+        let epoch = steps.first().and_then(list_of).and_then(|list| self.keys.epoch_of(list));
+        let is_its_epoch = |lists: &ActiveLists| Some(lists.epoch) == epoch;
+        if let Some(lists) = self.epochs.find(is_its_epoch) {
+            lists.update(event, &mut self.keys);
         }
+
+        let mut appended = steps.iter().filter(|step| step[0] == "append").filter_map(list_of);
         if event.kind == EventType::Ok {
-            let appends = event.value.as_array().into_iter().flatten().filter(|step| step[0] == "append");
-            for list in appends.filter_map(|step| usize::try_from(step[1].as_u64()?).ok()) {
-                self.written.note(&list);
-            }
-            for step in event.value.as_array().into_iter().flatten().filter(|step| step[0] == "r") {
-                let list = step[1].as_u64().and_then(|list| usize::try_from(list).ok());
-                // An empty list has no item that a condition could check.
-                let is_there =
-                    step[2].is_object() || step[2].as_array().is_some_and(|elements| !elements.is_empty());
-                if let Some(list) =
-                    list.filter(|list| is_there && self.lists.iter().any(|(one, _)| one == list))
-                {
-                    self.seen.note(list, &step[2]);
-                }
-            }
+            appended.for_each(|list| self.written.note(&list));
+        } else if event.kind == EventType::Info && appended.next().is_some() {
+            self.epochs.count_indeterminate(is_its_epoch);
         }
         self.final_phase.update(event);
     }
 
     fn burst(&mut self, seed: u64) -> Option<Invocation> {
         // Two lists, since one stale list alone is serializable.
-        let lists: Vec<_> = self.written.starting_at(seed).take(2).copied().collect();
+        let lists = self.keys.two_of_one_epoch(self.written.starting_at(seed).copied());
         (!lists.is_empty()).then(|| reads(lists.into_iter()))
     }
 
     fn witness(&mut self) -> Option<Witness> {
-        let list = self.count;
-        self.count += 1;
+        let list = self.keys.fresh_key(self.epochs.current().epoch);
         Some(Witness {
             write: self.single(json!(["append", list, 1])),
             delete: None,
@@ -270,17 +207,16 @@ impl Generator for AppendGenerator {
     }
 
     fn finish(&mut self) {
-        let pages = (0..self.count).step_by(PAGE);
-        self.final_phase.begin(pages.map(|first| reads(first..(first + PAGE).min(self.count))));
+        self.final_phase.begin(self.keys.pages(PAGE).into_iter().map(|page| reads(page.into_iter())));
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
+    use std::collections::{BTreeMap, BTreeSet};
 
-    use growler_checker::history::Process;
-
+    use super::super::active_lists::LIFE;
+    use super::super::list_storage::LAST;
     use super::*;
     use crate::registry::tests::shape;
 
@@ -320,20 +256,6 @@ mod tests {
         assert_eq!(within_a_pause.filter(|op| op.via.as_deref() == Some(LATER)).count(), 6);
     }
 
-    #[test]
-    fn who_appended_an_element_has_not_shown_it_to_anybody() {
-        let mut generator = AppendGenerator::new(&shape(), Storage::End, true);
-        let (list, _) = generator.lists[0];
-        let append = generator.append(0);
-        let mut told = |steps| {
-            generator.update(&Event::new(Process::Client(0), EventType::Ok, "txn", steps));
-            generator.unseen[&list].elements.len()
-        };
-        let seen = json!(["r", list, {"length": 1, "last": [1]}]);
-        assert_eq!(told(json!([append, seen])), 1);
-        assert_eq!(told(json!([seen])), 0);
-    }
-
     /// Nobody answers before more is appended than the next read shows.
     #[test]
     fn what_is_appended_to_a_list_whose_end_alone_is_read_is_seen_or_waits() {
@@ -362,6 +284,6 @@ mod tests {
             let Next::Op(op) = generator.next(&Context { client, ..context }) else { break };
             read.extend(op.value.as_array().unwrap().iter().map(|step| step[1].as_u64().unwrap()));
         }
-        assert_eq!(read.len(), generator.count);
+        assert_eq!(read.len(), generator.keys.len());
     }
 }

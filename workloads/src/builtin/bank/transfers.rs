@@ -3,12 +3,24 @@
 //! Every other transfer is between the same two accounts, so that transactions conflict. A transaction cannot read accounts
 //! during a transfer, so busy periods alternate with quiet ones, in which transfers are sent one at a time with pauses. At
 //! the end the total is read twice, with a pause: if both are wrong, the error is permanent.
+//!
+//! Each epoch is a bank. Transfers cannot be told apart, so it ends after only a few indeterminate ones.
 
 use std::time::Duration;
 
+use super::accounts::{Accounts, bank_of, key};
+use super::openings::Openings;
 use super::{BY_QUERY, BY_TRANSACTION};
-use crate::generator::FinalReads;
 use crate::generator::prelude::*;
+use crate::generator::{Epochs, FinalReads, Life};
+
+pub(super) const LIFE: Life = Life { operations: 4_000, indeterminate: 4 };
+
+/// While there is a bank for transfers, one operation in so many may open an account of a spare one.
+pub(super) const OPENING: u32 = 16;
+
+/// A burst reads so many of the banks that had transfers last.
+const BURST_BANKS: usize = 3;
 
 /// The largest amount of one transfer.
 const MOST: i64 = 5;
@@ -24,7 +36,11 @@ const LONGEST: Duration = Duration::from_millis(500);
 
 pub(super) struct BankGenerator {
     rng: ChaCha8Rng,
-    accounts: Vec<String>,
+    accounts: Accounts,
+    openings: Openings,
+    /// None until the first bank is open.
+    banks: Option<Epochs<usize>>,
+    written: Recent<usize>,
     /// How many transfers are open.
     open: usize,
     /// When the last one began, and when the pause after it ends.
@@ -36,11 +52,13 @@ pub(super) struct BankGenerator {
 }
 
 impl BankGenerator {
-    /// For at least two accounts.
-    pub(super) fn new(accounts: Vec<String>, seed: u64) -> Self {
+    pub(super) fn new(openings: Openings, seed: u64) -> Self {
         Self {
             rng: ChaCha8Rng::seed_from_u64(seed),
-            accounts,
+            accounts: openings.accounts,
+            openings,
+            banks: None,
+            written: Recent::default(),
             open: 0,
             began: Duration::ZERO,
             rests_until: Duration::ZERO,
@@ -55,20 +73,75 @@ impl BankGenerator {
         is_busy || (self.open == 0 && now >= self.rests_until)
     }
 
-    fn transfer(&mut self) -> Invocation {
-        let among = if self.rng.random() { 2 } else { self.accounts.len() };
+    /// The bank of the next operation, and whether it takes transfers.
+    fn next_bank(&mut self) -> Option<(usize, bool)> {
+        if self.banks.as_ref().is_none_or(Epochs::wants_another)
+            && let Some(bank) = self.openings.take_spare()
+        {
+            match &mut self.banks {
+                Some(banks) => banks.begin(bank),
+                None => self.banks = Some(Epochs::new(LIFE, bank)),
+            }
+        }
+
+        let banks = self.banks.as_mut()?;
+        let is_live = banks.advance();
+        Some((*banks.current(), is_live))
+    }
+
+    fn operation(&mut self, context: &Context) -> Option<Invocation> {
+        let Some((bank, is_live)) = self.next_bank() else { return self.openings.next() };
+
+        let may_open = !is_live || self.rng.random_ratio(1, OPENING);
+        if may_open
+            && self.openings.was_served(context.client)
+            && let Some(opening) = self.openings.next()
+        {
+            return Some(opening);
+        }
+
+        Some(match self.rng.random_range(0..4) {
+            0 | 1 if is_live && self.is_open(context.time) => self.transfer(bank),
+            0 | 2 => total(bank, BY_TRANSACTION),
+            _ => total(bank, BY_QUERY),
+        })
+    }
+
+    fn transfer(&mut self, bank: usize) -> Invocation {
+        let among = if self.rng.random() { 2 } else { self.accounts.per_bank };
         let from = self.rng.random_range(0..among);
         let to = (from + self.rng.random_range(1..among)) % among;
         let amount = self.rng.random_range(1..=MOST);
-        invocation(
-            "transfer",
-            json!({"from": self.accounts[from], "to": self.accounts[to], "amount": amount}),
-        )
+        let [from, to] = [from, to].map(|place| self.accounts.name(bank, place));
+        invocation("transfer", json!({"from": from, "to": to, "amount": amount})).on(key(bank))
+    }
+
+    fn update_transfers(&mut self, event: &Event) {
+        let now = Duration::from_nanos(event.time);
+        if event.kind == EventType::Invoke {
+            (self.open, self.began) = (self.open + 1, now);
+            return;
+        }
+        self.open = self.open.saturating_sub(1);
+        self.rests_until = now + (2 * now.saturating_sub(self.began)).min(LONGEST);
+
+        let bank = bank_of(event.key.as_ref());
+        match (event.kind, &mut self.banks) {
+            (EventType::Ok, _) => self.written.note(&bank),
+            (EventType::Info, Some(banks)) => banks.count_indeterminate(|live| *live == bank),
+            _ => {}
+        }
+    }
+
+    /// Totals of every bank, in each of these ways.
+    fn totals(&self, ways: &[&str]) -> FinalReads {
+        let banks = self.openings.written().into_iter();
+        FinalReads::new(banks.flat_map(|bank| ways.iter().map(move |via| total(bank, via))).collect())
     }
 }
 
-fn total(via: &str) -> Invocation {
-    invocation("read", Value::Null).by(via)
+fn total(bank: usize, via: &str) -> Invocation {
+    invocation("read", Value::Null).on(key(bank)).by(via)
 }
 
 impl Generator for BankGenerator {
@@ -84,38 +157,31 @@ impl Generator for BankGenerator {
                 return next;
             }
             self.last_count = Some(context.time + PAUSE);
-            *reads = FinalReads::new(vec![total(BY_TRANSACTION)]);
+            self.final_reads = Some(self.totals(&[BY_TRANSACTION]));
             return Next::Wait(PAUSE);
         }
-        Next::Op(match self.rng.random_range(0..4) {
-            0 | 1 if self.is_open(context.time) => self.transfer(),
-            0 | 2 => total(BY_TRANSACTION),
-            _ => total(BY_QUERY),
-        })
+        self.operation(context).map_or(Next::Wait(IDLE), Next::Op)
     }
 
     fn update(&mut self, event: &Event) {
-        let now = Duration::from_nanos(event.time);
-        match event.kind {
-            _ if event.f != "transfer" => {}
-            EventType::Invoke => (self.open, self.began) = (self.open + 1, now),
-            _ => {
-                self.open = self.open.saturating_sub(1);
-                self.rests_until = now + (2 * now.saturating_sub(self.began)).min(LONGEST);
-            }
+        self.openings.update(event);
+        if event.f == "transfer" {
+            self.update_transfers(event);
         }
         if let Some(reads) = &mut self.final_reads {
             reads.update(event);
         }
     }
 
-    fn burst(&mut self, _seed: u64) -> Option<Invocation> {
-        Some(total(BY_TRANSACTION))
+    fn burst(&mut self, seed: u64) -> Option<Invocation> {
+        let latest: Vec<_> = self.written.starting_at(0).take(BURST_BANKS).collect();
+        let bank = latest.get(seed as usize % latest.len().max(1)).copied();
+        Some(total(*bank.or(self.banks.as_ref().map(Epochs::current))?, BY_TRANSACTION))
     }
 
     fn finish(&mut self) {
         if self.final_reads.is_none() {
-            self.final_reads = Some(FinalReads::new(vec![total(BY_TRANSACTION), total(BY_QUERY)]));
+            self.final_reads = Some(self.totals(&[BY_TRANSACTION, BY_QUERY]));
         }
     }
 }
@@ -125,9 +191,69 @@ mod tests {
     use super::*;
     use growler_checker::history::{Number, Process};
 
+    /// A generator whose first bank is open.
+    fn generator(per_bank: usize, seed: u64) -> BankGenerator {
+        let mut openings = Openings::new(Accounts { per_bank });
+        for _ in 0..per_bank {
+            openings.next();
+            openings.complete(0, EventType::Ok);
+        }
+        BankGenerator::new(openings, seed)
+    }
+
+    /// Sends operations one at a time. `outcome` decides how each ends.
+    fn run(
+        generator: &mut BankGenerator,
+        count: usize,
+        mut outcome: impl FnMut(&Invocation) -> EventType,
+    ) -> Vec<Invocation> {
+        let mut sent = Vec::new();
+        for _ in 0..count {
+            let Next::Op(op) = generator.next(&Context { time: Duration::ZERO, client: 0, nodes: 1 }) else {
+                break;
+            };
+            for kind in [EventType::Invoke, outcome(&op)] {
+                let event = Event::new(Process::Client(0), kind, op.f.clone(), op.value.clone());
+                generator.update(&Event { key: op.key.clone(), ..event });
+            }
+            sent.push(op);
+        }
+        sent
+    }
+
+    fn count(ops: &[Invocation], f: &str, bank: usize) -> usize {
+        ops.iter().filter(|op| op.f == f && op.key == Some(key(bank))).count()
+    }
+
+    #[test]
+    fn a_bank_takes_no_more_transfers_after_a_few_indeterminate_ones() {
+        let outcome = |op: &Invocation| if op.f == "transfer" { EventType::Info } else { EventType::Ok };
+        let ops = run(&mut generator(3, 1), 400, outcome);
+        for bank in 0..10 {
+            assert_eq!(count(&ops, "transfer", bank), LIFE.indeterminate as usize, "{bank}");
+        }
+    }
+
+    #[test]
+    fn a_bank_is_abandoned_unless_all_its_openings_succeed_and_none_is_repeated() {
+        let mut generator = BankGenerator::new(Openings::new(Accounts { per_bank: 3 }), 1);
+        let outcome = |op: &Invocation| match op.value["account"].as_str() {
+            Some("a1") => EventType::Info,
+            Some("a3") => EventType::Fail,
+            _ => EventType::Ok,
+        };
+        let ops = run(&mut generator, 100, outcome);
+        let opened: Vec<_> = ops.iter().filter_map(|op| op.value["account"].as_str()).collect();
+        assert_eq!(opened[..6], ["a0", "a1", "a3", "a6", "a7", "a8"]);
+        assert_eq!([0, 1, 2].map(|bank| count(&ops, "transfer", bank) > 0), [false, false, true]);
+
+        generator.finish();
+        let final_reads = run(&mut generator, 100, |_| EventType::Ok);
+        assert_eq!([0, 1, 2].map(|bank| count(&final_reads, "read", bank)), [2, 0, 2]);
+    }
+
     fn operations(seed: u64) -> Vec<Invocation> {
-        let accounts = (0..3).map(|n| format!("a{n}")).collect();
-        let mut generator = BankGenerator::new(accounts, seed);
+        let mut generator = generator(3, seed);
         let context = Context { time: Duration::ZERO, client: 0, nodes: 2 };
         let mut next = || match generator.next(&context) {
             Next::Op(op) => op,
@@ -144,7 +270,7 @@ mod tests {
 
     #[test]
     fn the_money_is_counted_twice_in_the_end() {
-        let mut generator = BankGenerator::new(vec!["a".to_owned(), "b".to_owned()], 1);
+        let mut generator = generator(2, 1);
         generator.finish();
         let mut time = Duration::ZERO;
         let mut counted = Vec::new();
@@ -171,7 +297,7 @@ mod tests {
 
     #[test]
     fn in_quiet_hours_transfers_do_not_meet() {
-        let mut generator = BankGenerator::new((0..3).map(|n| format!("a{n}")).collect(), 1);
+        let mut generator = generator(3, 1);
         let transfers = |generator: &mut BankGenerator, time| {
             let context = Context { time, client: 0, nodes: 1 };
             let next = (0..50).map(|_| generator.next(&context));

@@ -9,13 +9,28 @@ const HOT: usize = 2;
 /// A counter retires after so many operations, which bounds the cost of checking it.
 const LIFE: u32 = 150;
 
+/// It also retires after so many indeterminate increments, since each can hide a lost one.
+const INDETERMINATE_MAX: u32 = 4;
+
 /// The largest increment.
 const MOST: i64 = 5;
 
+/// A counter in use.
+struct Counter {
+    number: usize,
+    operations: u32,
+    indeterminate: u32,
+}
+
+impl Counter {
+    fn new(number: usize) -> Self {
+        Self { number, operations: 0, indeterminate: 0 }
+    }
+}
+
 pub(super) struct CounterGenerator {
     rng: ChaCha8Rng,
-    /// The counters in use, each with the operations that it has had.
-    counters: Vec<(usize, u32)>,
+    counters: Vec<Counter>,
     /// How many counters there have been.
     count: usize,
     written: Recent<Key>,
@@ -25,7 +40,7 @@ pub(super) struct CounterGenerator {
 impl CounterGenerator {
     pub(super) fn new(shape: &Shape) -> Self {
         let count = shape.keys.max(HOT);
-        let counters = (0..count).map(|counter| (counter, 0)).collect();
+        let counters = (0..count).map(Counter::new).collect();
         Self {
             rng: ChaCha8Rng::seed_from_u64(shape.seed),
             counters,
@@ -37,19 +52,34 @@ impl CounterGenerator {
 
     /// The counter in this slot. The operation counts against its life.
     fn take(&mut self, place: usize) -> Key {
-        let (counter, operations) = &mut self.counters[place];
-        let key = key(*counter);
-        *operations += 1;
-        if *operations == LIFE {
-            (*counter, *operations) = (self.count, 0);
+        let counter = &mut self.counters[place];
+        let key = key(counter.number);
+        counter.operations += 1;
+        self.replace_if_over(place);
+        key
+    }
+
+    fn replace_if_over(&mut self, place: usize) {
+        let counter = &mut self.counters[place];
+        if counter.operations >= LIFE || counter.indeterminate >= INDETERMINATE_MAX {
+            *counter = Counter::new(self.count);
             self.count += 1;
         }
-        key
+    }
+
+    fn complete_increment(&mut self, key: &Key, outcome: EventType) {
+        let Some(place) = self.place(key) else { return };
+        if outcome == EventType::Ok {
+            self.written.note(key);
+        } else if outcome == EventType::Info {
+            self.counters[place].indeterminate += 1;
+            self.replace_if_over(place);
+        }
     }
 
     /// The slot of a counter that is in use.
     fn place(&self, wanted: &Key) -> Option<usize> {
-        self.counters.iter().position(|(counter, _)| key(*counter) == *wanted)
+        self.counters.iter().position(|counter| key(counter.number) == *wanted)
     }
 
     fn operation(&mut self) -> Invocation {
@@ -77,10 +107,9 @@ impl Generator for CounterGenerator {
     }
 
     fn update(&mut self, event: &Event) {
-        if let Some(key) = event.key.as_ref().filter(|_| event.kind == EventType::Ok && event.f == "add")
-            && self.place(key).is_some()
+        if let Some(key) = event.key.as_ref().filter(|_| event.kind != EventType::Invoke && event.f == "add")
         {
-            self.written.note(key);
+            self.complete_increment(key, event.kind);
         }
         self.final_phase.update(event);
     }

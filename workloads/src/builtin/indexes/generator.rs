@@ -10,6 +10,7 @@ use growler_checker::history::{Consistency, INDEX_READ, INDEX_STATUS};
 use growler_checker::internal::features::REJECTED;
 
 use super::{ADDED, GLOBAL, LOCAL, MIX};
+use crate::builtin::items::Mix;
 use crate::generator::prelude::*;
 use crate::generator::{CatchUp, Turn};
 use crate::set_up::features::{Feature, Features};
@@ -45,6 +46,9 @@ pub(super) struct IndexGenerator {
     table: Box<dyn Generator>,
     rng: ChaCha8Rng,
     has_local: bool,
+    /// The epoch of the table's latest write, and how many there have been.
+    epoch: usize,
+    epochs: usize,
     /// The global indexes that can be read, each with the wait for its convergence.
     globals: Vec<(&'static str, CatchUp)>,
     backfill: Backfill,
@@ -78,6 +82,8 @@ impl IndexGenerator {
             table,
             rng: ChaCha8Rng::seed_from_u64(!shape.seed),
             has_local: features.has(Feature::LocalIndex),
+            epoch: 0,
+            epochs: 1,
             globals: Vec::from_iter(has_global.then(|| (GLOBAL.name, CatchUp::new(deadline.wait, false)))),
             backfill: if adds_index { Backfill::Unscheduled } else { Backfill::Over },
             rejections: 0,
@@ -101,12 +107,14 @@ impl IndexGenerator {
         let partition = |group: usize| format!("g{group}");
         match self.rng.random_range(0..20) {
             0..4 if self.has_local => {
-                let group = if self.rng.random() { 0 } else { self.rng.random_range(0..MIX.groups) };
+                let groups = MIX.groups_of(self.epoch);
+                let group = if self.rng.random() { groups.start } else { self.rng.random_range(groups) };
                 Some(on_index(INDEX_READ, LOCAL.name, json!([partition(group)])))
             }
-            4 if !self.globals.is_empty() => {
+            // A global index has the items of all epochs, so its reads become rarer as they grow.
+            4 if !self.globals.is_empty() && self.rng.random_range(0..self.epochs) == 0 => {
                 let index = self.globals[self.rng.random_range(0..self.globals.len())].0;
-                let groups = if self.rng.random_ratio(1, WHOLE) { 0 } else { MIX.groups };
+                let groups = if self.rng.random_ratio(1, WHOLE) { 0 } else { self.epochs * MIX.groups };
                 Some(eventual(on_index(INDEX_READ, index, (0..groups).map(partition).collect())))
             }
             _ => None,
@@ -126,6 +134,13 @@ impl IndexGenerator {
             }
         }
         next
+    }
+
+    fn follow_epoch(&mut self, write: &Event) {
+        if let Some(group) = write.key.as_ref().and_then(|key| Mix::group_of(&key.to_string())) {
+            self.epoch = group / MIX.groups;
+            self.epochs = self.epochs.max(self.epoch + 1);
+        }
     }
 
     fn update_backfill(&mut self, event: &Event) {
@@ -172,6 +187,9 @@ impl Generator for IndexGenerator {
         let is_invocation = event.kind == EventType::Invoke;
         self.open = if is_invocation { self.open + 1 } else { self.open.saturating_sub(1) };
         let is_final = self.phase == Phase::FinalReads;
+        if is_invocation && event.f == "write" {
+            self.follow_epoch(event);
+        }
         match event.f.as_str() {
             INDEX_STATUS if !is_invocation => self.update_backfill(event),
             INDEX_READ if is_final => self.update_convergence(event),

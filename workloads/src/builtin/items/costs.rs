@@ -57,7 +57,7 @@ const SMALL: i64 = -20_000;
 impl Items {
     /// A sentence for each difference from DynamoDB.
     pub(super) async fn odd_costs(&self, client: &Client, journal: &dyn Journal) -> Vec<String> {
-        let key = self.mix.keys().next();
+        let key = self.mix.keys(self.mix.groups_of(0)).next();
         let op = Invocation { key, ..write(PUT, SMALL.into()) };
         let steps = self.steps(&op);
         let step = &steps[0];

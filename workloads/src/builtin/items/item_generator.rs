@@ -1,16 +1,25 @@
-//! Generates reads and writes of a fixed set of items. At the end it reads all items by every call.
+//! Generates reads and writes of the items of an epoch. At the end it reads those of the last epochs by every call, and all
+//! others by one.
 //!
-//! Half of the operations on single items and groups go to the first group, so that they overlap. The others are mostly
+//! A Scan cannot be confined to an epoch, so it reads the items of all. Scans become rarer as the table grows, so that their
+//! share of the requests stays the same.
+//!
+//! Half of the operations on single items and groups go to the epoch's first group, so that they overlap. The others are mostly
 //! uncontended, and show lost writes.
 //!
 //! The next write of an item would hide a lost index entry, or a write that a batch dropped. So one write in three to an
 //! indexed table, and every other batch, goes to *cold* items, which are not written again for a long time. A batch returns
 //! no old images, so cold items are read before they are reused.
 
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use growler_checker::internal::CollectTree;
+
 use super::COLD;
-use super::{BATCH, GET, Mix, NEVER_WRITTEN, Offered, QUERY, SCAN, TXN, read, write};
+use super::{BATCH, GET, Mix, NEVER_WRITTEN, Offered, PUT, QUERY, SCAN, TXN, read, write};
 use crate::generator::prelude::*;
-use crate::generator::together;
+use crate::generator::{Epochs, together};
 
 /// DynamoDB's limit on the writes of a batch.
 const MOST_WRITES: usize = 25;
@@ -30,10 +39,22 @@ const COLD_GROUP: usize = 64;
 /// How the partition keys of cold items begin: they sort after all others.
 pub(crate) const COLD_PREFIX: &str = "h";
 
+/// The latest epochs, whose items the final phase reads by every call.
+const LAST_EPOCHS: usize = 2;
+
+struct ActiveItems {
+    epoch: usize,
+    /// The items that need a PutItem before they can be updated.
+    uncreated: BTreeSet<Key>,
+}
+
 pub(super) struct ItemsGenerator {
     rng: ChaCha8Rng,
     mix: &'static Mix,
     offered: Offered,
+    epochs: Epochs<ActiveItems>,
+    /// How many epochs there have been.
+    count: usize,
     /// The value that was written last.
     written: i64,
     /// Writes of cold items so far.
@@ -48,6 +69,9 @@ impl ItemsGenerator {
             rng: ChaCha8Rng::seed_from_u64(shape.seed),
             mix,
             offered: offered.clone(),
+            // The probes have created the first items.
+            epochs: Epochs::new(mix.life(), ActiveItems { epoch: 0, uncreated: BTreeSet::new() }),
+            count: 1,
             written: 0,
             cold: 0,
             overwritten: Recent::default(),
@@ -55,7 +79,27 @@ impl ItemsGenerator {
         }
     }
 
+    fn begin_epoch(&mut self) {
+        let epoch = self.count;
+        self.count += 1;
+        let uncreated = self.mix.keys(self.mix.groups_of(epoch)).filter(|_| !self.mix.removes).collect_tree();
+        self.epochs.begin(ActiveItems { epoch, uncreated });
+    }
+
+    fn groups(&self) -> Range<usize> {
+        self.mix.groups_of(self.epochs.current().epoch)
+    }
+
+    fn all_items(&self) -> Vec<Key> {
+        self.mix.keys(0..self.count * self.mix.groups).collect()
+    }
+
     fn operation(&mut self) -> Invocation {
+        if self.epochs.wants_another() {
+            self.begin_epoch();
+        }
+        self.epochs.advance();
+
         let writes = self.offered.writes.iter().map(|(way, share)| (true, *way, *share));
         let ways: Vec<_> =
             writes.chain(self.offered.reads.iter().map(|(way, share)| (false, *way, *share))).collect();
@@ -67,13 +111,17 @@ impl ItemsGenerator {
         });
         match chosen {
             Some((true, way, _)) => self.write(way),
+            Some((false, SCAN, _)) if self.count > 1 && self.rng.random_range(0..self.count) > 0 => {
+                self.read(GET)
+            }
             Some((false, way, _)) => self.read(way),
             None => self.read(GET),
         }
     }
 
     fn group(&mut self) -> usize {
-        if self.rng.random() { 0 } else { self.rng.random_range(0..self.mix.groups) }
+        let groups = self.groups();
+        if self.rng.random() { groups.start } else { self.rng.random_range(groups) }
     }
 
     fn item(&mut self) -> Key {
@@ -99,7 +147,7 @@ impl ItemsGenerator {
 
     /// Between one and `most` different items, mostly few.
     fn some(&mut self, most: usize) -> Vec<Key> {
-        let mut items: Vec<_> = self.mix.keys().collect();
+        let mut items: Vec<_> = self.mix.keys(self.groups()).collect();
         let at_most = self.rng.random_range(1..=most.min(items.len()));
         let wanted = self.rng.random_range(1..=at_most);
         (0..wanted).map(|_| items.swap_remove(self.rng.random_range(0..items.len()))).collect()
@@ -127,8 +175,10 @@ impl ItemsGenerator {
             }
             _ => vec![self.item()],
         };
+        let is_uncreated = items.iter().any(|item| self.epochs.current().uncreated.contains(item));
+        let way = if is_uncreated { PUT } else { way };
         // A cold item may be absent already, so a dropped delete would not show.
-        let may_remove = matches!(way, super::PUT | BATCH | TXN) && !are_cold;
+        let may_remove = matches!(way, PUT | BATCH | TXN) && !are_cold;
         let mut all: Vec<_> =
             items.into_iter().map(|item| write(way, self.value(may_remove)).on(item)).collect();
         if way == TXN {
@@ -142,7 +192,7 @@ impl ItemsGenerator {
     fn read(&mut self, way: &'static str) -> Invocation {
         let items = match way {
             QUERY => of_group(self.mix, self.group()),
-            SCAN => self.mix.keys().collect(),
+            SCAN => self.all_items(),
             BATCH if self.cold > 0 && self.rng.random() => self.oldest_cold(),
             BATCH => self.some(MOST_READS),
             TXN => self.some(MOST_TOGETHER),
@@ -151,21 +201,51 @@ impl ItemsGenerator {
         read_all(way, items)
     }
 
-    /// Reads of every item, by each call of the mix.
+    fn complete_write(&mut self, key: &Key, outcome: EventType) {
+        let epoch = Mix::group_of(&key.to_string()).map(|group| group / self.mix.groups);
+        let is_its_epoch = |items: &ActiveItems| Some(items.epoch) == epoch;
+        if outcome == EventType::Info {
+            self.epochs.count_indeterminate(is_its_epoch);
+        }
+        if outcome == EventType::Ok {
+            self.overwritten.note(key);
+            if let Some(items) = self.epochs.find(is_its_epoch) {
+                items.uncreated.remove(key);
+            }
+        }
+    }
+
+    fn offers(&self, way: &str) -> bool {
+        self.offered.reads.iter().any(|(offered, _)| *offered == way)
+    }
+
+    /// The fewest reads that cover a group.
+    fn reads_of_group(&self, group: usize) -> Vec<Invocation> {
+        let items = of_group(self.mix, group);
+        match [QUERY, BATCH].into_iter().find(|way| self.offers(way)) {
+            Some(way) => vec![read_all(way, items)],
+            None => items.into_iter().map(|item| read(GET).on(item)).collect(),
+        }
+    }
+
+    /// Reads of every item.
     fn last_reads(&self) -> Vec<Invocation> {
-        let mut reads: Vec<_> = self.mix.keys().map(|item| read_all(GET, vec![item])).collect();
-        let in_batches = self.offered.reads.iter().any(|(way, _)| *way == BATCH);
-        let way = if in_batches { BATCH } else { QUERY };
+        let last_groups =
+            self.count.saturating_sub(LAST_EPOCHS) * self.mix.groups..self.count * self.mix.groups;
+        let mut reads: Vec<_> = self.mix.keys(last_groups.clone()).map(|item| read(GET).on(item)).collect();
+        reads.extend((0..last_groups.start).flat_map(|group| self.reads_of_group(group)));
+
+        let way = if self.offers(BATCH) { BATCH } else { QUERY };
         for group in 0..self.cold.min(COLD).div_ceil(COLD_GROUP) {
             let items = 0..COLD_GROUP.min(self.cold - group * COLD_GROUP);
             let items = items.map(|item| Self::cold_key(group * COLD_GROUP + item));
             reads.push(read_all(way, items.collect()));
         }
         for (way, _) in &self.offered.reads {
-            let groups = 0..self.mix.groups;
+            let groups = last_groups.clone();
             match *way {
                 QUERY => reads.extend(groups.map(|group| read_all(QUERY, of_group(self.mix, group)))),
-                SCAN => reads.push(read_all(SCAN, self.mix.keys().collect())),
+                SCAN => reads.push(read_all(SCAN, self.all_items())),
                 _ => {}
             }
         }
@@ -187,8 +267,9 @@ impl Generator for ItemsGenerator {
     }
 
     fn update(&mut self, event: &Event) {
-        if let Some(key) = event.key.as_ref().filter(|_| event.kind == EventType::Ok && event.f != "read") {
-            self.overwritten.note(key);
+        if let Some(key) = event.key.as_ref().filter(|_| event.kind != EventType::Invoke && event.f != "read")
+        {
+            self.complete_write(key, event.kind);
         }
         self.final_phase.update(event);
     }
@@ -205,7 +286,6 @@ impl Generator for ItemsGenerator {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
     use std::time::Duration;
 
     use super::*;

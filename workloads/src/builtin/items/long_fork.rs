@@ -2,7 +2,7 @@
 //!
 //! All readers must see two concurrent writes in the same order; if they disagree, that is a *long fork*. Each item is
 //! written once, so its version order is known, and has its own partition key. A read covers the last items written and the
-//! next ones, so that some change while it runs. At the end all items are read.
+//! next ones, so that some change while it runs, but stays within their epoch. At the end all items are read.
 
 use rand::seq::SliceRandom;
 
@@ -17,6 +17,9 @@ const AHEAD: usize = 12;
 
 /// Items in one final read. DynamoDB allows 100, but some emulators keep its old limit of 25.
 const PAGE: usize = 25;
+
+/// Consecutive items that form an epoch: whole pages. Each is written once, so indeterminate writes need not end it.
+const EPOCH: usize = 40 * PAGE;
 
 pub(super) struct ForkGenerator {
     rng: ChaCha8Rng,
@@ -45,7 +48,10 @@ impl ForkGenerator {
             let write = invocation("txn", json!([["w", item(self.items - 1), self.items]]));
             return write.by(PUT);
         }
-        let mut items: Vec<usize> = (self.items.saturating_sub(BEHIND)..self.items + AHEAD).collect();
+        let first_of_epoch = self.items - self.items % EPOCH;
+        let first = self.items.saturating_sub(BEHIND).max(first_of_epoch);
+        let end = (self.items + AHEAD).min(first_of_epoch + EPOCH);
+        let mut items: Vec<usize> = (first..end).collect();
         items.shuffle(&mut self.rng);
         // Long reads are the ones that tear. Short ones seldom conflict, and show the order.
         items.truncate(self.rng.random_range(2..=items.len()));

@@ -1,14 +1,17 @@
 //! The workloads of single items, and the mix of operations that describes each load on items.
 
+use std::ops::Range;
+
 use growler_checker::history::Key;
 
 use super::{BATCH, COLD, GET, Items, NESTED, PUT, QUERY, SCAN, TXN, UPDATE};
 use crate::descriptor::prelude::*;
+use crate::generator::Life;
 
 /// Which generator makes a load.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Pattern {
-    /// Reads and writes of a fixed set of items.
+    /// Reads and writes of the items of an epoch.
     Mixed,
     /// Races to create an item.
     Creation,
@@ -21,14 +24,14 @@ pub(crate) enum Pattern {
 /// The mix of operations of one workload.
 pub(crate) struct Mix {
     pub(crate) pattern: Pattern,
-    /// Groups of items, and the items of each.
+    /// The groups of an epoch, and the items of each.
     pub(crate) groups: usize,
     pub(crate) items: usize,
     /// The weight of each `via` among the writes.
     pub(crate) writes: &'static [(&'static str, u32)],
     /// The same for reads. The server must support the first.
     pub(crate) reads: &'static [(&'static str, u32)],
-    /// Whether items are deleted too. If not, the set-up creates them all.
+    /// Whether items are deleted too. If not, each is created before it is updated.
     pub(crate) removes: bool,
     pub(crate) layout: Layout,
     /// The fraction of single writes that go to cold items.
@@ -50,7 +53,9 @@ pub(crate) static ITEM: Descriptor = Descriptor {
     dynamodb: |shape, _| Box::new(Items::new(&ITEM.description, &ITEM_MIX, shape)),
     tables: TableKind::Plain { carries_keys: false },
     actions: &["BatchGetItem", "Query", "Scan"],
-    cost: |_| Cost::new(spending(1.45, 0.58, 0.0, 1.5), 16.0, spending(4.0, 1.5, 0.0, 3.0)),
+    cost: |load| {
+        Cost::new(spending(1.45, 0.58, 0.0, 1.5), ITEM_MIX.items_in(load), spending(4.0, 1.5, 0.0, 3.0))
+    },
     contribution: Contribution { ok: 2.5, contended: 0.007 },
     footprint: Footprint { disk_bytes: 380, memory_bytes: 700, has_checks_across_keys: true },
     audit: Some(Audited {
@@ -87,7 +92,7 @@ pub(crate) static BATCHES: Descriptor = Descriptor {
     tables: TableKind::Plain { carries_keys: false },
     actions: &["DeleteItem"],
     cost: |load| {
-        let items = 100.0 + (0.58 * load.operations).min(COLD as f64);
+        let items = BATCH_MIX.items_in(load) + (0.58 * load.operations).min(COLD as f64);
         Cost::new(spending(1.0, 2.1, 0.0, 4.2), items, load.final_read(0.1, 1.0))
     },
     contribution: Contribution { ok: 5.0, contended: 0.004 },
@@ -124,7 +129,9 @@ pub(crate) static CANCEL: Descriptor = Descriptor {
     dynamodb: |shape, _| Box::new(Items::new(&CANCEL.description, &CANCEL_MIX, shape)),
     tables: TableKind::Plain { carries_keys: false },
     actions: &["Query"],
-    cost: |load| Cost::new(spending(1.33, 0.4, 0.68, 0.9), 32.0, load.final_read(1.4, 1.4)),
+    cost: |load| {
+        Cost::new(spending(1.33, 0.4, 0.68, 0.9), CANCEL_MIX.items_in(load), load.final_read(1.4, 1.4))
+    },
     contribution: Contribution { ok: 1.7, contended: 0.005 },
     footprint: Footprint { disk_bytes: 370, memory_bytes: 700, has_checks_across_keys: true },
     audit: Some(Audited {
@@ -196,9 +203,27 @@ impl Mix {
         Key::from(format!("g{group}/{item:02}"))
     }
 
-    /// All items, group by group.
-    pub(super) fn keys(&self) -> impl Iterator<Item = Key> {
-        let (groups, items) = (self.groups, self.items);
-        (0..groups).flat_map(move |group| (0..items).map(move |item| Self::key(group, item)))
+    /// The group of a key. Groups are numbered through all epochs.
+    pub(crate) fn group_of(key: &str) -> Option<usize> {
+        key.strip_prefix('g')?.split_once('/')?.0.parse().ok()
+    }
+
+    pub(crate) fn groups_of(&self, epoch: usize) -> Range<usize> {
+        epoch * self.groups..(epoch + 1) * self.groups
+    }
+
+    /// The items of these groups, in order.
+    pub(super) fn keys(&self, groups: Range<usize>) -> impl Iterator<Item = Key> {
+        let items = self.items;
+        groups.flat_map(move |group| (0..items).map(move |item| Self::key(group, item)))
+    }
+
+    pub(super) fn life(&self) -> Life {
+        Life::of_keys(self.groups * self.items)
+    }
+
+    /// The items of all epochs of a load.
+    pub(crate) fn items_in(&self, load: &Load) -> f64 {
+        (self.groups * self.items) as f64 * load.epochs(self.life())
     }
 }

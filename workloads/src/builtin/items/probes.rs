@@ -57,7 +57,7 @@ impl Items {
         let mix = self.mix;
         let mut key = Key::from(PROBE);
         // Updates need an item to change.
-        for item in mix.keys().filter(|_| !mix.removes).collect::<Vec<_>>() {
+        for item in mix.keys(mix.groups_of(0)).filter(|_| !mix.removes).collect::<Vec<_>>() {
             key = item;
             self.accepts(client, journal, &key, write(PUT, 0.into()), true).await?;
         }

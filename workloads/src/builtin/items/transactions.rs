@@ -31,7 +31,7 @@ pub(crate) static RW_REGISTER: Descriptor = Descriptor {
     dynamodb: |shape, _| Box::new(Transactions(Items::new(&RW_REGISTER.description, &RW_MIX, shape))),
     tables: TableKind::Plain { carries_keys: false },
     actions: &["BatchGetItem", "ConditionCheckItem", "Query"],
-    cost: |load| Cost::new(spending(1.17, 2.0, 0.5, 1.8), 48.0, load.final_read(0.17, 2.0)),
+    cost: |load| Cost::new(spending(1.17, 2.0, 0.5, 1.8), RW_MIX.items_in(load), load.final_read(0.17, 2.0)),
     contribution: Contribution { ok: 1.1, contended: 0.01 },
     footprint: Footprint { disk_bytes: 410, memory_bytes: 1_400, has_checks_across_keys: false },
     audit: Some(Audited {

@@ -6,20 +6,29 @@
 
 use super::{BATCH, GET, Mix, Offered, PUT, QUERY, TXN};
 use crate::generator::prelude::*;
-use crate::generator::{Seen, together};
+use crate::generator::{Epochs, Life, Seen, together};
 
 /// The most items of one transaction.
 const MOST: usize = 3;
 
+/// The groups of one epoch, and what was seen of their items.
+struct ActiveGroups {
+    epoch: usize,
+    seen: Seen<String>,
+}
+
 pub(super) struct VersionsGenerator {
     rng: ChaCha8Rng,
+    /// Per epoch.
     groups: usize,
     items: usize,
     offered: Offered,
     written: i64,
     /// Whether a PutItem returns what it replaced.
     returns_images: bool,
-    seen: Seen<String>,
+    epochs: Epochs<ActiveGroups>,
+    /// How many epochs there have been.
+    count: usize,
     overwritten: Recent<String>,
     final_phase: FinalPhase,
 }
@@ -47,15 +56,28 @@ impl VersionsGenerator {
             offered: offered.clone(),
             written: 0,
             returns_images,
-            seen: Seen::default(),
+            epochs: Epochs::new(
+                Life::of_keys(groups * items),
+                ActiveGroups { epoch: 0, seen: Seen::default() },
+            ),
+            count: 1,
             overwritten: Recent::default(),
             final_phase: FinalPhase::default(),
         }
     }
 
+    /// An item of the current epoch.
+    fn key(&self, group: usize, item: usize) -> String {
+        Mix::key(self.epochs.current().epoch * self.groups + group, item).to_string()
+    }
+
+    fn epoch_of(&self, item: &str) -> Option<usize> {
+        Mix::group_of(item).map(|group| group / self.groups)
+    }
+
     fn item(&mut self) -> String {
         let (group, item) = (self.rng.random_range(0..self.groups), self.rng.random_range(0..self.items));
-        Mix::key(group, item).to_string()
+        self.key(group, item)
     }
 
     /// Between one and `most` distinct items.
@@ -83,9 +105,9 @@ impl VersionsGenerator {
         let mut steps = Vec::new();
         for (place, item) in items.iter().enumerate() {
             if checks && place + 1 == items.len() {
-                steps.push(json!(["r", item, self.seen.to_check(item, &mut self.rng)]));
+                steps.push(json!(["r", item, self.epochs.current().seen.to_check(item, &mut self.rng)]));
             } else {
-                let old = self.seen.last(item);
+                let old = self.epochs.current().seen.last(item);
                 steps.extend(self.write(item, &old));
             }
         }
@@ -96,11 +118,14 @@ impl VersionsGenerator {
     fn on_a_pair(&mut self) -> Invocation {
         // The first items of two groups, which mostly lie in different partitions.
         let (pair, side) = (2 * self.rng.random_range(0..self.groups / 2), self.rng.random_range(0..2));
-        let [one, other] = [pair + side, pair + 1 - side].map(|group| Mix::key(group, 0).to_string());
+        let [one, other] = [pair + side, pair + 1 - side].map(|group| self.key(group, 0));
         if self.rng.random_range(0..3) == 0 {
             return transaction(TXN, vec![read(&one), read(&other)]);
         }
-        let (old, checked) = (self.seen.last(&one), self.seen.to_check(&other, &mut self.rng));
+        let (old, checked) = (
+            self.epochs.current().seen.last(&one),
+            self.epochs.current().seen.to_check(&other, &mut self.rng),
+        );
         // The check comes first, so that it is evaluated before any lock is taken.
         let mut steps = vec![json!(["r", other, checked])];
         steps.extend(self.write(&one, &old));
@@ -108,6 +133,12 @@ impl VersionsGenerator {
     }
 
     fn operation(&mut self) -> Invocation {
+        if self.epochs.wants_another() {
+            self.epochs.begin(ActiveGroups { epoch: self.count, seen: Seen::default() });
+            self.count += 1;
+        }
+        self.epochs.advance();
+
         if self.rng.random_range(0..8) == 0 {
             return self.on_a_pair();
         }
@@ -125,7 +156,7 @@ impl VersionsGenerator {
             }
             5 if offers(QUERY) => {
                 let group = self.rng.random_range(0..self.groups);
-                by_itself(QUERY, (0..self.items).map(|item| Mix::key(group, item).to_string()).collect())
+                by_itself(QUERY, (0..self.items).map(|item| self.key(group, item)).collect())
             }
             6 if offers(BATCH) => by_itself(BATCH, self.some(2 * MOST)),
             7 => by_itself(GET, vec![self.item()]),
@@ -140,28 +171,35 @@ impl Generator for VersionsGenerator {
     }
 
     fn update(&mut self, event: &Event) {
-        if event.kind == EventType::Ok {
-            for step in event.value.as_array().into_iter().flatten() {
-                if let Some(item) = step[1].as_str() {
-                    let item = item.to_owned();
-                    if step[0] == "w" {
-                        self.overwritten.note(&item);
-                    }
-                    self.seen.note(item, &step[2]);
-                }
+        let steps = event.value.as_array().map(Vec::as_slice).unwrap_or_default();
+        let epoch = steps.first().and_then(|step| self.epoch_of(step[1].as_str()?));
+        let is_its_epoch = |groups: &ActiveGroups| Some(groups.epoch) == epoch;
+        if event.kind == EventType::Info && steps.iter().any(|step| step[0] == "w") {
+            self.epochs.count_indeterminate(is_its_epoch);
+        }
+
+        for step in steps.iter().filter(|_| event.kind == EventType::Ok) {
+            let Some(item) = step[1].as_str().map(str::to_owned) else { continue };
+            if step[0] == "w" {
+                self.overwritten.note(&item);
+            }
+            if let Some(groups) = self.epochs.find(is_its_epoch) {
+                groups.seen.note(item, &step[2]);
             }
         }
         self.final_phase.update(event);
     }
 
     fn burst(&mut self, seed: u64) -> Option<Invocation> {
-        let reads: Vec<_> = self.overwritten.starting_at(seed).take(2).map(|item| read(item)).collect();
-        (!reads.is_empty()).then(|| transaction(TXN, reads))
+        let epoch = self.epoch_of(self.overwritten.starting_at(seed).next()?);
+        let items = self.overwritten.starting_at(seed).filter(|item| self.epoch_of(item) == epoch);
+        Some(transaction(TXN, items.take(2).map(|item| read(item)).collect()))
     }
 
     fn finish(&mut self) {
         let reads = |group| (0..self.items).map(move |item| read(&Mix::key(group, item).to_string()));
-        self.final_phase.begin((0..self.groups).map(|group| transaction(TXN, reads(group).collect())));
+        self.final_phase
+            .begin((0..self.count * self.groups).map(|group| transaction(TXN, reads(group).collect())));
     }
 }
 

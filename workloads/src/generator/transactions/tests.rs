@@ -83,7 +83,7 @@ fn every_style_writes_in_key_order_and_reads_a_register_first() {
 #[test]
 fn lives_are_long_once_the_spare_keys_are_used() {
     let mut generator = TransactionGenerator::new(&shape(), true);
-    generator.keys += SPARE_KEYS;
+    (0..SPARE_KEYS).for_each(|_| _ = generator.keys.fresh_key(0));
     let transactions: Vec<Steps> = (0..100 * SPELL).map(|_| generator.transaction()).collect();
     let writes = writes_by_key(&transactions);
     let mean_life = writes.values().sum::<u64>() / writes.len() as u64;

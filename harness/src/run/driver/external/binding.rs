@@ -17,7 +17,6 @@ use crate::run::driver::Criteria;
 pub(super) trait Binding: Criteria {
     fn generator(&self) -> Box<dyn Generator>;
     fn services(&self) -> &'static [Service];
-    fn initial_writes(&self) -> Vec<Call>;
     fn probe(&self, service: Service, key: String) -> Call;
     fn call(&self, op: &Invocation) -> Option<Call>;
     fn completion(&self, op: &Invocation, reply: Reply) -> Completion;
@@ -30,10 +29,6 @@ impl Binding for ExternalWorkload {
 
     fn services(&self) -> &'static [Service] {
         Self::services(self)
-    }
-
-    fn initial_writes(&self) -> Vec<Call> {
-        Self::initial_writes(self)
     }
 
     fn probe(&self, service: Service, key: String) -> Call {
@@ -82,10 +77,6 @@ impl Binding for CustomWorkload {
 
     fn services(&self) -> &'static [Service] {
         if self.model.reads.is_empty() { &[Service::Write] } else { &[Service::Write, Service::StrongRead] }
-    }
-
-    fn initial_writes(&self) -> Vec<Call> {
-        Vec::new()
     }
 
     fn probe(&self, service: Service, key: String) -> Call {

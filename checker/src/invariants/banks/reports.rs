@@ -1,0 +1,68 @@
+//! Adds up what a check found in several banks.
+
+use crate::finding::Finding;
+use crate::invariants::transfers::{note_blind_spots, remove_blind_spots};
+use crate::sensitivity::Sensitivity;
+use crate::verdict::collector::{KEPT, LISTED, REASONS};
+use crate::verdict::{Report, Usage};
+
+/// Every stat of a bank's checks is a count.
+pub(super) fn add(sum: &mut Report, mut other: Report) {
+    remove_blind_spots(sum);
+    remove_blind_spots(&mut other);
+
+    sum.valid = sum.valid.max(other.valid);
+    for finding in other.findings.into_iter().chain(other.unlisted) {
+        if count_like(&sum.findings, &finding) < LISTED {
+            sum.findings.push(finding);
+        } else if count_like(&sum.unlisted, &finding) < KEPT {
+            sum.unlisted.push(finding);
+        }
+    }
+    for (name, count) in other.undiagnosed {
+        *sum.undiagnosed.entry(name).or_default() += count;
+    }
+    for (name, count) in other.stats {
+        let total = sum.stats.entry(name).or_default();
+        *total = (total.as_u64().unwrap_or(0) + count.as_u64().unwrap_or(0)).into();
+    }
+    if let Some(Usage { examined, context }) = other.usage {
+        let usage = sum.usage.get_or_insert_default();
+        usage.examined += examined;
+        usage.context += context;
+    }
+
+    sum.unknown.extend(other.unknown);
+    sum.unknown.dedup();
+    sum.unknown.truncate(REASONS);
+    other.notes.retain(|note| !sum.notes.contains(note));
+    sum.notes.append(&mut other.notes);
+    note_blind_spots(sum);
+}
+
+/// `--allow` matches general names too, so each combination of names is counted apart.
+fn count_like(findings: &[Finding], finding: &Finding) -> u64 {
+    findings.iter().filter(|other| other.names().eq(finding.names())).count() as u64
+}
+
+/// The sensitivity of a history that is `scale` times the size of the measured banks.
+pub(super) fn add_sensitivities(measured: Vec<Sensitivity>, scale: f64) -> Option<Sensitivity> {
+    let mut sum = measured.into_iter().reduce(add_tallies)?;
+    for tally in sum.kinds.values_mut() {
+        tally.places = (tally.places as f64 * scale) as u64;
+    }
+    Some(sum)
+}
+
+fn add_tallies(mut sum: Sensitivity, other: Sensitivity) -> Sensitivity {
+    for (kind, tally) in other.kinds {
+        let total = sum.kinds.entry(kind).or_default();
+        total.places += tally.places;
+        total.injected += tally.injected;
+        total.refuted += tally.refuted;
+        for (reason, count) in tally.rest {
+            *total.rest.entry(reason).or_default() += count;
+        }
+    }
+    sum
+}
