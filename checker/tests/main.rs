@@ -3,6 +3,7 @@
 
 mod api;
 mod bank;
+mod banks;
 mod causes;
 mod copies;
 mod dynamodb;

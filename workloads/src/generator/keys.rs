@@ -173,6 +173,13 @@ impl KeyPool {
         if self.take(slot).key == *key { Some(&self.slots[slot]) } else { None }
     }
 
+    /// Replaces a key at its next pick.
+    pub(crate) fn retire(&mut self, key: &Key) {
+        if let Some(&slot) = self.slot_of.get(key) {
+            self.slots[slot].operations = self.operations_per_key;
+        }
+    }
+
     /// The keys in use.
     pub(crate) fn states(&self) -> &[KeyState] {
         &self.slots

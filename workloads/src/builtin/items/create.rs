@@ -79,6 +79,10 @@ impl Generator for CreateGenerator {
 
     fn update(&mut self, event: &Event) {
         self.keys.update(event);
+        // An indeterminate delete would excuse a second winner of a later race, and a write a race without any.
+        if let Some(key) = event.key.as_ref().filter(|_| event.f != "read" && event.kind == EventType::Info) {
+            self.keys.retire(key);
+        }
         self.final_phase.update(event);
     }
 
