@@ -10,6 +10,13 @@
 //! ```
 //!
 //! The modules above the replica add methods to one [`node::QuorumNode`], which [`member`] constructs.
+//!
+//! Conditions, `UpdateItem` and old images use a strong read under a lock that is local to the coordinator. Partial writes
+//! are never rolled back, and they spread. Queries and scans return one version per item, and are not snapshots. Once writes
+//! stop and all nodes are reachable, replicas agree, and every acknowledged write is present or superseded.
+//!
+//! `GET /growler/status` returns the node's clocks, `style`, `members` (each `up` or `down`), `owned` ring partitions,
+//! `tables`, and counts of `hints` and `keys` (including tombstones).
 
 #[doc(hidden)]
 pub mod catalogue;

@@ -4,7 +4,11 @@
 //! response reports the versions read or written. These are headers so that any DynamoDB client can add them with a hook.
 //!
 //! The backend interprets them, and one without versions ignores them. This module rejects a header that is malformed or
-//! does not belong to the operation, since ignoring a misspelt quorum would be worse. See `docs/store/quorum-mode.md`.
+//! does not belong to the operation, since ignoring a misspelt quorum would be worse.
+//! Batches and PartiQL reject them all. See `docs/reference/store.md#headers`.
+//!
+//! Histories record a response's headers as `version`, `context` (the clock), `timestamp` and, if above one, `siblings`. An
+//! invocation's `context` is the clock that was sent.
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 

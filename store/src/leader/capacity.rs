@@ -3,6 +3,15 @@
 //! With `--set capacity=table`, a request first needs units in this node's [`buckets`]. Nodes report their use to the
 //! [`allocator`] and get new rates in return; [`scaling`] works from the same reports. With any setting, a request then needs a
 //! slot from the [`queue`].
+//!
+//! A transaction is admitted as a whole. A write needs capacity in its table and in every global index. Failed conditions
+//! consume capacity; rejections do not. Transactional writes are priced by their request: an update or deletion costs two
+//! units of the table. A transaction that is repeated with its `ClientRequestToken` is priced as a read of the same size, so
+//! the node first asks the partition of its first item whether it has committed.
+//!
+//! The limit is an average: an overdraft of a second or two is repaid afterwards. A table starts with one second's worth of
+//! burst capacity, also when the catalogue's leader changes. A node without a recent grant admits an equal part of each
+//! partition's share.
 
 mod allocator;
 mod buckets;

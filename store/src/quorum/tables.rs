@@ -2,6 +2,10 @@
 //!
 //! Each node stores the catalogue ([`super::replica`]). A change is sent to all nodes at once. Periodic exchanges with a
 //! random peer bring it to those that were away.
+//!
+//! Until then they return `ResourceNotFoundException` for a new table. If `w` nodes have all missed a deletion, they still
+//! acknowledge writes to the deleted table, even if a new table has its name. Those writes go with the deleted table. A
+//! joining node responds with status 503 until it has learned which tables exist.
 
 use std::io;
 use std::sync::atomic::Ordering;

@@ -2,6 +2,9 @@
 //!
 //! The table is closed first: a new version makes its partitions reject writes. Then its backups are completed, and its
 //! continuous series gets a last cut. Only then is it dropped. Any node may repeat a step.
+//!
+//! If the archive cannot be written when the request arrives, the response is a 503, and the table stays as it is. A replica
+//! that another region deletes stays `DELETING` until its own archive can be written.
 
 use std::time::Duration;
 

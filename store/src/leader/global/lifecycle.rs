@@ -4,6 +4,12 @@
 //! announces each version of the table to the other regions, which merge it and respond with theirs. A region that is announced
 //! as new creates its table. Each region advances its own replica: to active once all others have backfilled it and its indexes
 //! have those items, and to deleted once it has sent them its last writes.
+//!
+//! A replica that is being created or deleted responds to requests on its items and its stream with
+//! `ResourceNotFoundException`. It expires no items, and rejects backups and changes of its settings. The last replica
+//! becomes an ordinary table, and so does one that gets deletion protection while its deletion is on the way. If regions
+//! delete each other's replicas at the same time, at least one request gets `ResourceInUseException`, so a replica remains.
+//! If two regions change the settings at once, those of one region win; they are not merged.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;

@@ -1,6 +1,10 @@
 //! Keeps a founder that starts with an empty directory out of elections and quorums until it is known to be new.
 //!
 //! It may instead have lost its disk, and with it votes and writes that it acknowledged. Only its peers can tell.
+//!
+//! It votes once all founders say that it has not run before, or a majority does after a grace period. So if most founders
+//! lose their disks and reach no other node, they start a new, empty cluster. A founder that learns only after its start
+//! that it ran before exits.
 
 use std::io;
 use std::time::Duration;

@@ -3,6 +3,10 @@
 //! Every move lowers the first of these that it changes, so moves cannot go in circles: replicas that are missing or on
 //! nodes that should have none; pairs of a group's replicas in one zone; the imbalance of the nodes' numbers of replicas.
 //! The catalogue and closed partitions are small, and never move for balance.
+//!
+//! Balance counts partitions, not bytes. With P partitions of R replicas, the Nth node takes at most P × R / N replicas,
+//! rounded down. So with few partitions a node may get none. Zones come first: a node in a new or small zone takes what that
+//! zone must hold.
 
 use std::collections::{BTreeMap, BTreeSet};
 

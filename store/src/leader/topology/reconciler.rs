@@ -7,6 +7,10 @@
 //! step only if that version was still current *after* the membership was reported, and the step is a compare-and-set on that
 //! membership. A move is abandoned in the map first, and ends once a later report shows the old membership: the only step that
 //! can still arrive then adds a learner, which the next round removes.
+//!
+//! A move starts only if a majority of the future replicas is reachable; a move for zones or balance needs all of them. If a
+//! partition takes more than half of `snapshot-entries` writes, or more than its log may keep, while its snapshot is sent,
+//! the new replica may need another one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

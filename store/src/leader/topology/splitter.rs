@@ -8,6 +8,14 @@
 //! The partition's leader takes each step from what the map and its log say, so a new leader carries on. The map never goes
 //! back. A drain that takes too long is undone in the log only, and tried again later; a deposed leader therefore cannot seal a
 //! partition that has begun to move. [`crate::leader::state_machine::seal`] applies the steps, and [`crate::leader::state_machine::seeding`] makes the children.
+//!
+//! A large partition splits at its median by bytes, and a busy one at the median of its recent requests. Items with one
+//! partition key stay together. A partition does not split by itself unless each side would get a fifth of the size or load,
+//! so a single hot key causes no split. Nor does it split during a backfill.
+//!
+//! From the seal until the children serve, requests wait, and fail without effect if that takes too long. The parent deletes
+//! its items once both children serve. It leaves the map when it has sent all index updates and its stream records have
+//! expired. Pagination cursors and idempotency tokens stay valid.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -17,7 +17,7 @@
 //! A transaction within one partition is a single entry of its log.
 //!
 //! The client gets a success only after every participant has applied its changes, so no later read sees an old item.
-//! `docs/store/dynamodb-features.md#transactions` has the full argument.
+//! [`crate::leader::transactions`] has the full argument.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -5,6 +5,10 @@
 //!
 //! The voters change with the ring. A node votes only for a proposer with the same shape of the roster, a move needs a
 //! majority of both the old and the new members, and it copies all votes before it ends.
+//!
+//! Without a majority, a call fails after three request timeouts, with 503 or 500. After a 500, the table may still appear,
+//! at the latest when `CreateTable` is next called with its name. A founder with an empty directory cannot tell a new
+//! cluster from a lost disk, so it votes only after it has once reached all its peers.
 
 use std::collections::BTreeSet;
 use std::io;
