@@ -1,7 +1,13 @@
-//! The differences between two runs, suites or audits (`docs/checks/performance.md#comparing-results`).
+//! The differences between two runs, suites or audits (`docs/guides/performance.md#comparing-results`).
 //!
 //! `input` reads each side as rows of runs; a single run is a suite of one. `anomalies`, `figures` and `settings` compare
 //! them, `interval` holds the statistics, and this module decides the verdict.
+//!
+//! Too little could be compared in these cases:
+//!
+//! - No figure could be compared, or one that `--figure` names could not be compared in any row.
+//! - B is unfinished, or has a vacuous run with many failed requests.
+//! - A row has different workloads in A and B, or B has no usable result for a row or guarantee that A tested.
 
 mod anomalies;
 mod figures;

@@ -145,7 +145,7 @@ fn schemas_are_those_of_the_types_that_are_written() {
         ("runs", derived::<Listing>("growler runs --json", "docs/reference/interface.md#commands")),
         (
             "comparison",
-            derived::<Comparison>("growler compare --json", "docs/checks/performance.md#comparing-results"),
+            derived::<Comparison>("growler compare --json", "docs/guides/performance.md#comparing-results"),
         ),
     ];
     for (name, schema) in files {

@@ -2,6 +2,9 @@
 //!
 //! A missed objective is the anomaly [`SLO_MISSED`] of the check [`CHECK`]. One that the run cannot decide makes it vacuous,
 //! unless the run is a window of a watch.
+//!
+//! An objective is undecided with too few samples, unless those already prove a miss. A `p99` needs 300 requests and allows
+//! three slow ones among them, so four slow requests miss it in a shorter run too.
 
 mod goodput;
 mod observations;

@@ -1,4 +1,4 @@
-//! Latency, throughput, availability and recovery time: the one definition of each (`docs/checks/performance.md#objectives`).
+//! Latency, throughput, availability and recovery time: the one definition of each (`docs/guides/performance.md#objectives`).
 //!
 //! `requests` says what counts as a request, and `measure` computes the figures. They depend only on the history,
 //! `test.json` and `plan.json`.

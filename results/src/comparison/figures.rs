@@ -1,4 +1,21 @@
 //! Compares the performance figures of each row. Times and rates are compared as logarithms, availability directly.
+//!
+//! Runs under faults are paired if their seeds match. A single run's interval rests on six slices of it and the noise floor.
+//! Starved, vacuous and interrupted runs, figures with too few samples, and percentiles that fall on unserved requests in
+//! only some runs are not comparable. A vacuous run of B in which many requests failed is compared all the same.
+//!
+//! An infinite value has no interval, failures in bursts give a wide one, and so do two runs or a large suite. These rules
+//! cover such cases:
+//!
+//! | change | outcome |
+//! |---|---|
+//! | A percentile or recovery time is infinite, or a throughput is zero, in every run of B and in none of A. | regression; inconclusive for one or two runs under faults, which often differ so by chance |
+//! | The same in most runs of B, outside faults. | inconclusive |
+//! | B's best availability is below A's worst by more than `--availability-threshold`, and by more than the noise floor and the number of requests can explain. | regression |
+//! | B's best run is worse than A's worst, by more than both the threshold and what the noise floor can explain. | inconclusive |
+//!
+//! For example, with three runs on each side and no faults, the last rule needs a gap of 29 % in `p50`. If a side has fewer
+//! than three runs, it needs a larger gap and applies only outside faults. It does not apply to a single run on each side.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! The CPU that processes outside a run took: `outside_cpu` in `test.json` (`docs/checks/performance.md#busy-machines`).
+//! The CPU that processes outside a run took: `outside_cpu` in `test.json` (`docs/guides/performance.md#busy-machines`).
 
 use serde::{Deserialize, Serialize};
 

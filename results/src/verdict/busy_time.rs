@@ -1,4 +1,11 @@
-//! The time in which processes outside a run took much of the CPU (`docs/checks/performance.md#busy-machines`).
+//! The time in which processes outside a run took much of the CPU (`docs/guides/performance.md#busy-machines`).
+//!
+//! The machine is *busy* while they take at least a quarter of the CPU that growler may use, and less than half of it (and
+//! less than two cores) is idle. This applies to the cores, and to the quota of growler's container. Time that a hypervisor
+//! takes counts too. `test.json` stores the busy periods, so `growler check` comes to the same verdict.
+//!
+//! Only timeouts and retryable errors come from slowness: failed connections, 5xx, throttling and conflicts. If requests
+//! keep failing with another error, the verdict is `unknown`, and quotes it.
 
 use std::ops::Range;
 

@@ -1,4 +1,8 @@
 //! The load's side of the fault `surge`.
+//!
+//! It multiplies the rate with `--rate`, and otherwise the clients. There are at most 512 extra clients (or nine times
+//! `--concurrency`, if that is more), and 72 external ones. Their operations are recorded, checked, capped and estimated
+//! like all others. When many are open, they prefer reads of recently written keys, which are cheap to check.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

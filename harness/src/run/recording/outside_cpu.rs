@@ -1,5 +1,5 @@
 //! Samples the CPU that processes outside the run take, to tell a busy machine from a slow system
-//! (`docs/checks/performance.md#busy-machines`).
+//! (`docs/guides/performance.md#busy-machines`).
 
 mod cpu_times;
 mod processes;

@@ -5,6 +5,14 @@
 //! improbable if the system were exactly at the limit. The probability is at most e^-x, where x is the Kullback-Leibler
 //! divergence of the count (Chernoff's bound). Every suffix of the windows is tried, as in a CUSUM chart, so that a long
 //! past hides neither a miss nor the recovery from it.
+//!
+//! For a `p99`, 16 slow requests of 300 or 68 of 3,300 prove a miss, and 0 of 700 or 1 of 1,100 meet it. Unless it is
+//! currently missed, so do as many samples as a single run needs, if none is slow. With 300 requests a window, a `p99` is
+//! missed in one window if 10 % are slow, in about 12 if 2 % are, and in about 40 if 1.5 % are. One request or heal beyond
+//! the limit misses `max`, `recovery` or an availability of 100 %.
+//!
+//! Three things never prove a miss: a window with an outage, requests that a shortage of CPU can explain, and a throughput
+//! that `--rate` limits. They can turn a met objective into an undecided one.
 
 use crate::verdict::figures::{Metric, Status, WindowCounts};
 

@@ -1,4 +1,10 @@
 //! The requests that failed although no fault was active.
+//!
+//! Over 5 % are many, unless they are fewer than five. The run is vacuous if over half failed, or if an external client
+//! broke the protocol at over 5 %. That does not apply with `--expect`, or after a `metastable-failure` or `not-recovered`.
+//!
+//! Failed conditions, conflicts and busy locks are not failures, nor is the throttling that `--set capacity=` asks for. A
+//! node's failures after a corruption that took effect are left out, since it may refuse to serve.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

@@ -1,6 +1,16 @@
-//! Which misses the CPU use of processes outside the run can explain (`docs/checks/performance.md#busy-machines`).
+//! Which misses the CPU use of processes outside the run can explain (`docs/guides/performance.md#busy-machines`).
 //!
 //! Only a miss is ever changed, and only into an undecided result.
+//!
+//! | miss | undecided if |
+//! |---|---|
+//! | `metastable-failure` | the machine was busy near the deadline, and the failures are not mostly throttling. With `--recovery 10s`, at least half of the last 5 s must be affected; other deadlines scale accordingly |
+//! | `not-recovered` | half of the time allowed was affected, or half of the final reads' time if those failed |
+//! | latency, `availability` | it would be met had every affected request been served at once, except the throttled ones |
+//! | `throughput`, `recovery` | it would be met without the affected time |
+//! | `quiet.*`, `noisy.*` | as for latency |
+//! | `survivor.availability` | any of the time under faults was affected |
+//! | `baseline.*`, either table's throughput, `quiet.goodput` without `--rate` | any of the main phase was affected |
 
 use super::requests::{Load, Origin, Request};
 use super::{measure, neighbours};

@@ -1,4 +1,8 @@
 //! How the noisy table, or the loss of a cell, affected the other table of `noisy-neighbour`.
+//!
+//! The noisy table gets half its capacity, and ten times its capacity from 40 % to 90 % of the main phase. Its keys begin
+//! with `noisy`, and its requests count in no ordinary figure. The two ratios need 100 requests in each period. An objective
+//! on `quiet` is not met, but undecided, if growler sent less than half of the noise.
 
 use std::ops::Range;
 

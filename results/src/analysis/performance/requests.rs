@@ -1,4 +1,12 @@
 //! The requests of a load, with its period and its faults.
+//!
+//! Only requests sent in the main phase count. A batch or transaction is one request, of its first operation's kind, and is
+//! served if any item is. An operation that takes several API calls, such as a paginated read, is also one. Bursts aimed at
+//! a returning node, and what a surge adds, count only towards throughput. Injected duplicates, expiries, the nodes' readers
+//! and requests stopped by a cost cap do not count.
+//!
+//! A fault's window begins at its planned start. A history without its run directory has no such windows. With `--rate`, a
+//! latency includes up to 2 ms of timer resolution. Percentiles are by nearest rank.
 
 use std::ops::Range;
 use std::sync::Arc;

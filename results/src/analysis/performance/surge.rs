@@ -1,7 +1,16 @@
-//! Whether goodput returned after each surge (`docs/checks/performance.md#overload`).
+//! Whether goodput returned after each surge (`docs/guides/performance.md#overload`).
 //!
 //! Goodput is the workers' served requests per second, counted when they end. The wait for a free client plays no part, so
 //! growler's own backlog cannot fail the check.
+//!
+//! The baseline is the time without faults before the first surge, and is taken anew after a fault of another kind. A surge
+//! cannot be checked if growler delivered too little of it, if the baseline is too small, if the next surge comes too early,
+//! or if another fault may be what keeps goodput low. Nor is low goodput blamed on the system in these cases:
+//!
+//! - Growler was short of CPU outside the surges, or the machine was busy.
+//! - Most failures are throttling, and each kind of operation is still served at times. A client cannot tell whether the
+//!   baseline ran on burst capacity that the surge used up.
+//! - Fewer than 10 % of the requests fail, and their latency has not doubled.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
