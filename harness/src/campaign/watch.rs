@@ -6,6 +6,10 @@
 //! ```
 //!
 //! If checks are slower than windows, the load waits for them.
+//!
+//! The watch continues after outages, violations (unless `--fail-fast`) and a full disk. It creates its tables again if they
+//! vanish, and reports the loss. It ends if the first set-up fails, which needs every endpoint. While a fault is unhealed,
+//! each window tries to heal it again, and injects no other.
 
 pub(crate) mod alarm;
 mod budget;

@@ -11,7 +11,7 @@ const EXAMPLES: &str = "Examples:
   growler watch --endpoint http://127.0.0.1:8000 --on-alarm ./page.sh   a canary
   growler watch --cluster cluster.toml --time 8h                        a soak test with faults
 
-See docs/guides/watching-staging.md.";
+See docs/guides/watch.md.";
 
 /// Options of `growler watch`.
 #[derive(Debug, Args)]

@@ -1,4 +1,8 @@
 //! Which alarms are firing, and when each is sent: once, again at an interval, and when it resolves.
+//!
+//! An online monitor ends a window as soon as a violation is certain. Its alarm waits briefly for the window's check, so
+//! that it can include the finding. A finding that comes later, or has another type, is sent at once as a repeat. To prevent
+//! flapping, an alarm that fires for the fourth time in an hour resolves only after ten quiet minutes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
