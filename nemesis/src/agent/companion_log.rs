@@ -1,4 +1,14 @@
 //! Derives the ends of a node's other processes from the statuses of its agents. The harness decides what they mean.
+//!
+//! | what ends | meaning |
+//! |---|---|
+//! | the manager | the node is down, even if others remain |
+//! | another process that `pid` prints | a restart if a new one follows, which the summary counts. Otherwise it is reported as missing |
+//! | another program in the cgroup | a restart if the same program follows. Otherwise a note names it, and the run may pass: it may have been a job |
+//! | a forked worker, such as a backend of PostgreSQL | nothing |
+//!
+//! The manager is the first process that `pid` prints. Only `pid` says which processes a node needs, since a cgroup also
+//! holds hooks and jobs. A process that does not return with its restarted node is missing too.
 
 mod census;
 

@@ -1,4 +1,8 @@
 //! The agent's lease, on the host's monotonic clock. Once it is over, nothing renews it.
+//!
+//! The agent sends five heartbeats a second, and the driver echoes them. The lease runs from when the last echoed heartbeat
+//! was sent. When it ends, the agent heals everything and exits, so a delayed command cannot bring a fault back. A heal also
+//! rolls an upgrade back, and a graceful stop that is under way gets its `shutdown-timeout` before the restart.
 
 use std::time::Duration;
 

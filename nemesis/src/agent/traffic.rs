@@ -2,6 +2,9 @@
 //!
 //! The receiver's agent sees the ports of what it drops, but only the sender's knows whose the source port is. So both report,
 //! and the driver joins their reports.
+//!
+//! The agents list their nodes' ports four times a second, and so may miss a socket that lives for one datagram. A
+//! translation that changes source ports leaves no evidence.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};

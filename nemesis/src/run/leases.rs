@@ -1,4 +1,8 @@
 //! Faults that end early, because the lease of a node that applied them has expired.
+//!
+//! The faults that depended on that lease end on the other nodes too. The heal's event is written after an agent has
+//! confirmed it, so checks never assume too early an end. If none does within `deadline` plus the lease, the run gives
+//! `environment`.
 
 use std::time::Instant;
 

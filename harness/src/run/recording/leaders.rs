@@ -2,6 +2,9 @@
 //!
 //! Each node has its own task, so a slow node delays no other. Each reports only on itself, so two leaders of one partition
 //! show. A dead or paused node claims nothing.
+//!
+//! A cluster file's `leads` is sampled every 250 ms if it is a URL and every second if it is a command, or every 1 s and 5 s
+//! on externally managed nodes (1 s under scenarios). Log probes are not sampled.
 
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -2,6 +2,12 @@
 //!
 //! An open port does not show that a node works. So one without `ready` must also keep doing what all nodes did before the
 //! load, since that cannot depend on its role.
+//!
+//! | before the load | if a node no longer does so |
+//! |---|---|
+//! | each node's own `endpoint`, or its `leads` URL, responded to a GET with success | it is unhealthy |
+//! | behind the cluster's endpoint, each served growler's own client a read at its own `endpoint` or port `client` | it is unhealthy |
+//! | there or with `leader-only`, each served a read or rejected it with the same error name | its health is unknown, which gives `environment` (4) |
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,12 @@
 //! `[faults.NAME]` in a cluster file: a custom fault.
+//!
+//! Without `still-active`, a heal is verified when `proof` fails, except in these cases:
+//!
+//! - It is a log probe, or reads `{{ log }}`.
+//! - It succeeded before `begin`. Growler tries it then, for up to half the fault's length or one second. Such a proof does
+//!   not show the injection either: the fault counts because `begin` succeeded, and the verdict has a note.
+//! - `end` is absent, or is just `:` or `true`. If `begin` uses `duration` or an external target is unavailable, as in a
+//!   reboot, growler still waits up to `deadline` for `proof` to fail.
 
 use anyhow::ensure;
 use serde::Deserialize;

@@ -1,4 +1,12 @@
 //! How clients reach a cluster: the top-level keys `endpoint` and `leader-only`.
+//!
+//! With one `endpoint`, clients have as many links to it as there are nodes. The history names an operation's link, since
+//! its node is unknown, and a proxy's fault on a node's client link hits a share of the connections. `cart` must read each
+//! replica, and is rejected.
+//!
+//! A file that gives all nodes the same `endpoint` gets the same final reads and health checks. But its operations keep
+//! their nodes' names, `--min-availability` and `convergence` count by those, and the endpoint shows the state of a node
+//! without `status` or an agent.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;

@@ -1,4 +1,7 @@
 //! Runs the faults under `[faults.NAME]`: for each target, or once if their commands name no node.
+//!
+//! A random plan draws one node. A plan file may give `targets` or a `role`, and otherwise gets the first node. A fault that
+//! runs once is recorded without targets, because growler cannot tell which nodes it hits.
 
 use std::time::{Duration, Instant};
 

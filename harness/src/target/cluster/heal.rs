@@ -1,4 +1,9 @@
 //! The heal loop of runs, watches and `clean`. It retries each fault by itself, until the heal is verified or time is over.
+//!
+//! If a heal fails, the load ends and the loop tries again. That excuses the later outages of its nodes, and availability
+//! and convergence, so final reads are made only under strong consistency. It does not excuse a node that ran after its
+//! restart and then crashed, nor one that stays down after `start` succeeds, if that command has started it earlier in the
+//! run.
 
 use std::time::Duration;
 

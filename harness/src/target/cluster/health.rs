@@ -1,4 +1,16 @@
 //! A node's own health, where the clients' requests do not show it: behind one endpoint, or as a follower.
+//!
+//! It must pass all of these that it has:
+//!
+//! | the node has | it is healthy if |
+//! |---|---|
+//! | its own `endpoint`, or `run` and the port `client` | that accepts a connection; an HTTP `endpoint` must not stay silent |
+//! | `ready`, unless it is a log probe | the probe succeeds; one that hangs counts against the node |
+//! | `status` | it shows a running node |
+//! | `agent` | its process runs, and listens on `listen-port` |
+//!
+//! Without `listen-port` or its own `endpoint`, an agent's node must listen as it did before the first fault: on the ports
+//! that all nodes had, and on as many as the node with the fewest.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -1,4 +1,16 @@
 //! What an external node's own probes show about it.
+//!
+//! If `status` fails, the endpoint is tried too:
+//!
+//! | endpoint | `status` failed | `status` could not ask |
+//! |---|---|---|
+//! | refuses connections | down | down |
+//! | responds | unknown | unknown |
+//! | anything else | down | unknown |
+//!
+//! A probe could not ask if it timed out, or exited with 124, 126, 127 or above 128, as ssh does with 255. An unknown state
+//! is evidence of neither a fault nor a heal. Without an endpoint of its own, a node is down if `status` fails three times
+//! in a row, unless `ready` succeeds.
 
 use std::fmt;
 

@@ -3,6 +3,10 @@
 //! The leader is the node that most recently began to acknowledge probe writes. Nothing else is reliable: a deposed leader
 //! may still claim to lead and even accept writes, a follower may serve some of the load's operations, and errors are not
 //! interpreted.
+//!
+//! Each follower gets a probe write every 200 ms, and the leader one a second. These use their own keys, and are not in the
+//! history. Clients with sessions also read at the leader, until the final reads. A watch reports only the leader's outages
+//! as they happen, and probes the followers at the end of each window.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;

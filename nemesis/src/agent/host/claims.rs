@@ -1,4 +1,7 @@
 //! Keeps faults off the processes that `pid` names, but that are clearly not the node.
+//!
+//! Kills, pauses and skew are refused while one of them ran beside the node at its last stop, belongs to another node, is in
+//! another network namespace than the manager, or has a terminal although the manager has none.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, TryLockError};

@@ -1,4 +1,8 @@
 //! Drops the packets of peers, with a table of its own in the node's network namespace. No other table is touched.
+//!
+//! The table, `inet growler_NODE_HASH`, exists only during the fault. TCP port 22 and the ports of the agents' SSH servers
+//! are spared. A container that starts during a fault may run without the cut until `start` has returned and the agent has
+//! found its process.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

@@ -1,4 +1,8 @@
 //! A node's files in the state directory: its lock, and the journal of what must be healed.
+//!
+//! They are `NODE-HASH.lock`, with the agent's process id, and `NODE-HASH.json`, which includes the `start` command while
+//! the node is down. The hash comes from the node's name, its `pid` command and the agent's working directory. A second run
+//! waits one lease for the lock, and then exits with 4.
 
 use std::fs::{self, DirBuilder, File, TryLockError};
 use std::io::{self, Write};

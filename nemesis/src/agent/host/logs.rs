@@ -1,4 +1,8 @@
 //! Streams the output of a node's `logs` command.
+//!
+//! The first second of the output is its *first message*, which may be the command's own error. The command fails if it ends
+//! within ten seconds, twice in a row, while the node runs. One that ends with an error may have hung, so its ten seconds
+//! begin only once it has printed more than a first message, or has run for three minutes.
 
 use std::io;
 use std::process::{ExitStatus, Stdio};

@@ -1,4 +1,8 @@
 //! Decides, from one listing after another, which of a node's processes is the main one, and whose ends are recorded.
+//!
+//! A descendant, or a process that only the cgroup names, counts once it is two seconds old. A younger process is missed
+//! only if it replaced another. After a restart, the program of a detached server cannot become the manager. If the server
+//! is the manager's child or has the same program name, it can, and a manager that dies at once is only reported as missing.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,8 @@
 //! Stops processes gracefully, and restarts them at the heal. Evidence: how each one ended, and how long that took.
+//!
+//! A paused node is resumed first. The evidence has each node's `signal`, `exit_code` and `duration_ms`, and `killed` if
+//! SIGKILL was needed; that is null after a user's command. If every target needed it, the fault is `indeterminate`. No exit
+//! status counts as a crash here, but `alarms` do.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,25 @@
 //! Decides which exits, failed starts and alarms are crashes. An undecided exit blames no node, and lets no run pass.
+//!
+//! If the process of a node with an agent ends although growler did not stop it, the first matching row applies.
+//!
+//! | the process ended | result |
+//! |---|---|
+//! | before the node was first ready, during a `replace` that finished, or after `leave` began | none |
+//! | during a `replace` or a custom fault that did not finish | `environment` (4) |
+//! | during a custom fault on that node, and was seen back within `deadline` of the fault's end | a note |
+//! | while its agent was lost, or up to five seconds before that, as in a reboot | `environment` |
+//! | during its restart, `after-start`, a membership command or the last attempt to heal a fault, and was seen back within five seconds of their end | a note, since a launcher looks like a crash under a supervisor |
+//! | within `shutdown-timeout` of the heal of a stop that failed | `environment` |
+//! | during a custom fault that ended less than `deadline` before the run did, and is still down | `environment` |
+//! | after growler had started or restarted the node, even if a supervisor brought it back | `node-crashed` (1) |
+//! | otherwise | a note if the node came back, and `environment` if not, since somebody else may have stopped it |
+//!
+//! A start by growler does not count as being back, and one that a later custom fault may have caused gives `environment`. A
+//! restart that leaves no process counts as an end, and so does a reboot during a kill that leaves the node down. A node
+//! that stays down after `start` has crashed if that agent has started it before; otherwise the command may be wrong.
+//!
+//! If another of its processes is missing for `deadline`, the result is `node-crashed` if growler started all nodes, and
+//! otherwise `environment`.
 
 use std::time::Duration;
 

@@ -1,6 +1,11 @@
 //! Checks that `pid` names the server behind a node's endpoint. Otherwise faults would hit a stranger, and the node would pass.
 //!
 //! Growler opens idle connections to the endpoint, and the agent must see them arrive. That works for any protocol over TCP.
+//!
+//! Behind a forwarded port, it counts them instead. It then opens over three times as many as other clients do, up to 64,
+//! and refuses a server that is too busy for that. With `listen-port` it only checks that the processes listen there, and
+//! the verdict notes the assumption. The run also gives `environment` if an HTTP endpoint responds right after its node's
+//! kill or pause, or if after a restart `pid` names a process that ran beside the node.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;

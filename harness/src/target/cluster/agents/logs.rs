@@ -1,4 +1,7 @@
 //! Whether the nodes' logs arrive. Without its log, a node's `alarms` cannot fire.
+//!
+//! If `logs` fails, a node with `alarms` gives `environment`, and any other a note. A node with `alarms` gives a note if
+//! `logs` was interrupted, or if the output ends in the middle of a line or is at most a first message.
 
 use std::collections::BTreeMap;
 

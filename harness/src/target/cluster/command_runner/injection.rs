@@ -1,4 +1,8 @@
 //! Begins faults by the user's commands: within `max-unavailable`, and only once the journal says how to heal them.
+//!
+//! Before an external node is killed or paused, the others are probed, and those that are down by themselves count too. A
+//! fault that would exceed the limit is not injected, and is `indeterminate`. Partitions count only in scenarios on external
+//! nodes.
 
 use futures_util::future::join_all;
 use growler_nemesis::cluster::{ClusterError, ProcessState};

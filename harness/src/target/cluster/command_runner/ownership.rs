@@ -1,4 +1,8 @@
 //! Leaves a cluster as it was found: growler stops only what it knows it started.
+//!
+//! A node that it restored after an earlier run keeps running. So does one whose state was uncertain, or whose first `start`
+//! failed, and one that a killed run started if another run comes before `clean`. Growler prints the commands that stop
+//! those.
 
 use std::time::Instant;
 

@@ -1,4 +1,8 @@
 //! Runs `tear-down` only if `set-up` has created the cluster. `exists` shows that; without it, no node may have existed.
+//!
+//! No node may have run before `set-up`. Besides, `exists` must have failed three times, where a probe that could not ask
+//! does not count. Without `exists`, every endpoint must have refused connections or been unreachable, and no `status`
+//! succeeded. A Compose `down` with `-v` or `--volumes` never runs without it.
 
 use growler_nemesis::cluster::NodeName;
 

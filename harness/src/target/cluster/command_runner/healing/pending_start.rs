@@ -1,6 +1,9 @@
 //! A heal's start of a node, until it is verified. It is never killed, and not repeated while one of its processes lives.
 //!
 //! Its mark is kept beside the journal, so that this also holds for `clean` and the next run.
+//!
+//! The mark is a variable in the environment, so processes behind `sudo`, `env -i` or a new process title are missed. A node
+//! that stays down while one of them lives gives `environment`, which names the process.
 
 use std::fs::{self, File};
 use std::path::PathBuf;
