@@ -6,6 +6,10 @@
 //!
 //! [`volume`] is the durability model. Threads of this process serve the mounts, so only other processes should use them: a thread that
 //! is killed while it waits for its own process's reply can never exit.
+//!
+//! A kill may cut a `write` short at a page boundary. A process may read the bytes of a failed write back from the kernel's
+//! cache, until the file is opened again. A program that preallocates its files may need more load before `disk-full`
+//! touches it. `examples/clusters/mmap.toml` is a small server that loses writes without `msync`, and passes with it.
 
 mod backing;
 mod corruption;

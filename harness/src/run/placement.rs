@@ -1,4 +1,7 @@
 //! Waits for the placement to settle after faults that change a cluster's shape, and records it for the check.
+//!
+//! A replica is misplaced if it is on a node that left, or shares a zone needlessly. Ranges with a gap or an overlap, and a
+//! placement that is still changing, get the same name.
 
 use std::time::Duration;
 

@@ -3,6 +3,9 @@
 //!
 //! Changes run one at a time. Each is a sequence of steps, and a step is repeated while other faults block it. The heal
 //! undoes nothing: it waits until the change is complete.
+//!
+//! `replace` begins only while the cluster is fully replicated. A change that no longer applies, such as a leave without its
+//! join, is skipped.
 
 use std::collections::VecDeque;
 use std::time::Duration;

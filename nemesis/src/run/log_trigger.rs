@@ -1,4 +1,7 @@
 //! `after_log` in a fault's detail: the fault begins when a node logs a given text.
+//!
+//! `node` beside `text` watches only that node. Without the role `logger`, the fault hits its usual targets. `plan.json`
+//! records the node as `logged_by`, and the fault is skipped if the text does not appear. Logs are searched every 2 ms.
 
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};

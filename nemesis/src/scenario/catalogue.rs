@@ -1,4 +1,7 @@
 //! The built-in scenarios, the most fruitful first.
+//!
+//! A scenario makes a node lead by leaving it as the only one of a majority with the latest writes. If `power-loss` is
+//! enabled, it replaces half of the kills. The bundled store gets the last three only with a `--time` above 30 s.
 
 use std::time::Duration;
 

@@ -2,6 +2,9 @@
 //!
 //! A crash aims at the least-tried site that recurs. It also strikes at any rare or new site that has had no crash, since
 //! waiting for one of those would take too long.
+//!
+//! A site's path has `*` for numbers and random parts, and a rename has its new name. Up to 512 sites are learned as the
+//! nodes run.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

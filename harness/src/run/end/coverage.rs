@@ -1,4 +1,7 @@
 //! What a run covered, against what it had to.
+//!
+//! A kind of fault is not covered if it never took effect, or if no operation was invoked while it was active. A fault that
+//! restarts a node or changes the cluster's shape has a lasting effect, so an operation after it is enough.
 
 use growler_checker::Evaluation;
 use growler_results::internal::{LoadCoverage, PhaseKind};

@@ -4,6 +4,11 @@
 //! clients, idle until then. Half of them send an operation just before a resume or heal, which waits at the node. The other half
 //! follow in the next milliseconds: a lease may be renewed by an old message that the node reads only after the waiting requests.
 //! An unreachable node gets all after its return. The operations come from the generator and are recorded like all others.
+//!
+//! There are 32 such clients, but at most twice `--concurrency` and one second's worth of `--rate`. Bursts are reads, in
+//! `cas-register` also conditional writes, and count towards `--rate` and the caps. `upsert`, `index`, `stream`, `ttl`,
+//! `mutex`, `long-fork` and registers with eventual reads have none. `burst_waiting` in the fault's evidence counts the
+//! operations that were open at the heal.
 
 use std::ops::Range;
 use std::sync::Arc;

@@ -1,6 +1,9 @@
 //! Which nodes the active faults have taken out, and where their clients go meanwhile.
 //!
 //! A client that waits for a paused node writes nothing, and a stale node shows only if the others have moved on.
+//!
+//! So while a node is paused or down, all but one of its clients use the healthy nodes. A node that is cut off from its
+//! peers keeps most of its clients, to show what it serves alone.
 
 use std::collections::BTreeMap;
 

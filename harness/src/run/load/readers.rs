@@ -2,6 +2,9 @@
 //!
 //! The few workers of an isolated node soon all wait for writes, so nobody would see its stale reads. Readers also read
 //! between faults, because an isolated node may accept no new session. They take no arrivals of `--rate`.
+//!
+//! They read recently written keys up to 20 times a second, under any fault other than `request` or `surge`, in the
+//! workloads that have bursts. Their reads count towards the caps and `--min-ok`, but not towards the objectives.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -3,6 +3,9 @@
 //! The ordinary load overwrites a lost write within seconds, or hides it behind a timeout on the same key. A witness has one
 //! write, and perhaps one delete. Its clients are idle otherwise, so they also notice a failover while the workers still wait for
 //! the old leader. A job that finds no idle client is dropped.
+//!
+//! The workloads of registers, sets, carts, counters and lists have witnesses, and so do `upsert` and an external client's
+//! `rw-register`.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -1,4 +1,14 @@
 //! Decides whether a run has scenarios or a timed plan, and how long it lasts.
+//!
+//! Besides the gates, a random plan is the default in these cases:
+//!
+//! - No built-in scenario applies, as on an endpoint or with `--faults delay`.
+//! - `membership`, `replace` or `split` is enabled, and `--time` leaves less than 20 s for each kind of fault.
+//! - The faults must be known in advance: with `surge`, in `noisy-neighbour`, and in `restore` with clock faults.
+//!
+//! Without `--time`, externally managed nodes get more than 30 s if their `failover` leaves no room for one fault of each
+//! kind. A plan file with scenarios ends after the last one, once the run has met `--min-ok` and `--min-exposure`, or after
+//! five minutes.
 
 use std::path::Path;
 use std::sync::Arc;

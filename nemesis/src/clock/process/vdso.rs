@@ -2,6 +2,9 @@
 //!
 //! The first write gives the process a private copy of the page, so no other process is affected. Nothing is remembered about a
 //! process: its memory says whether it is patched and which skew it has, which also holds after a fork or an exec.
+//!
+//! The first patch can crash a process, if at that moment a thread is in a signal handler that interrupted the first five
+//! bytes of one of these functions.
 
 use std::fs::{self, File};
 use std::io;

@@ -1,5 +1,8 @@
 //! Kills nodes and discards their unsynced writes. Evidence: a process died after writing to its disk, or writes were lost. A
 //! program that syncs everything loses 0 bytes.
+//!
+//! With `tear`, some overwritten sectors and a prefix of the appends survive. A power loss during a sync may keep all, part
+//! or none of its writes.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,12 @@
 //! What the nodes' own traffic shows about each link that a partition cuts, on any kind of network.
+//!
+//! `evidence.links` in `plan.json` has a state for each pair of nodes:
+//!
+//! | state | meaning |
+//! |---|---|
+//! | `confirmed` | the cut stopped traffic between the two nodes |
+//! | `unseen` | it stopped none: they were silent, like two followers, or took another route, such as a relay |
+//! | `bypassed` | their agents saw a TCP connection between them from an address that was not cut |
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -2,6 +2,10 @@
 //!
 //! The fault waits until a target reaches its crash point. That node's disk is then held, and the process runs on for a moment,
 //! so that a response which did not wait for the disk still reaches its client. If no target gets there, the clock decides.
+//!
+//! Without `nodes`, a step hits the first node that gets there. Directly after a `heal`, it can strike the restart.
+//! `wait_ms` is 15 s by default, and a timed fault is skipped at the end of its window. A plan that reaches none of its
+//! crash points is `vacuous`.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

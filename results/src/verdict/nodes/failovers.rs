@@ -1,4 +1,7 @@
 //! What a run's faults provoked: changes of leader, and restarts of all nodes.
+//!
+//! A failover is a change of the node that `leads` shows; with several partitions, the count is that of the one with the
+//! most. In a full restart, all nodes were dead at once.
 
 use std::collections::BTreeMap;
 
