@@ -1,4 +1,4 @@
-"""A growler client for DynamoDB, for registers, sets, counters, accounts and transactions (docs/guides/custom-clients.md).
+"""A growler client for DynamoDB, for registers, sets, counters, accounts and transactions (docs/guides/other-systems.md).
 
 Replace `perform` with your own data-access code.
 """

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A client of fenced_log_server.py, for --workload custom (docs/guides/custom-clients.md#custom-models)."""
+"""A client of fenced_log_server.py, for --workload custom (docs/guides/other-systems.md#custom-models)."""
 import json
 import socket
 import sys

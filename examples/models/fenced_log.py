@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A log that rejects writers from before its latest fence, as a model for --model-command (docs/guides/custom-clients.md#custom-models).
+"""A log that rejects writers from before its latest fence, as a model for --model-command (docs/guides/other-systems.md#custom-models).
 
 The state holds only what a later operation can observe: a small state keeps the search fast.
 """

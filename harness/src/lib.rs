@@ -29,7 +29,65 @@
 //! ```
 //!
 //! Start at [`Test`]. A [`Model`] describes objects other than the built-in ones. The manual's page is
-//! `docs/guides/custom-clients.md#tests-in-rust`.
+//! `docs/guides/other-systems.md#tests-in-rust`.
+//!
+//! # The client
+//!
+//! Implement [`Client`]: `connect` opens one worker's connection to a node, and `invoke` sends one [`Request`]. The methods
+//! must not block; use `tokio::task::spawn_blocking` for a blocking driver. Keep all data under `node.namespace` if the
+//! server outlives the run.
+//!
+//! | what happens | the operation is |
+//! |---|---|
+//! | `invoke` returns `Response::Ok(result)` | `ok` |
+//! | `invoke` returns `Response::Fail(reason)` | `fail`: it had no effect, and never will |
+//! | `connect` returns an error, or exceeds `--timeout` | `fail` |
+//! | `invoke` returns an error, or exceeds `--timeout` | `info`: unknown. The connection is dropped |
+//! | either panics, or a result has the wrong type for a built-in workload | `info`, and the verdict has a note |
+//!
+//! A panic elsewhere, such as in a model or in a task that the client spawned, makes the verdict `internal`.
+//!
+//! **Never retry a write.** Without a model, the client serves the workloads, functions and values of external clients
+//! (`docs/reference/protocols.md`), whose limits apply too.
+//!
+//! # A model
+//!
+//! Implement [`Model`] to test other objects. `apply` changes the state and returns the result that the client must get.
+//! Histories, findings, recovery probes and limits are those of a model in another program
+//! (`docs/reference/protocols.md#limits-of-models`).
+//!
+//! - A model is deterministic. Results are compared as JSON, so sort a set in both the client and the model, and avoid
+//!   floats: `1` is not `1.0`.
+//! - A rejection that depends on the state, such as a full queue, is a result: return it in `Response::Ok`. Built-in
+//!   workloads differ: a `cas` whose condition is false is `Response::Fail("condition-failed")`.
+//! - The model's name must differ from the built-in ones. It is the default `--workload`; any other workload ignores the
+//!   model.
+//!
+//! # Running
+//!
+//! [`Test::run`] takes the options of `growler test`, except `--dry-run`, `--quiet` and `--verbose`, with an endpoint or a
+//! cluster file. It returns an [`Outcome`] with the results and the report's path.
+//!
+//! In a cluster file, `{{ growler }}` then means the `growler` on the `PATH`. `run` leaves signals to your program. If that
+//! is killed, the nodes that growler started end with it; heal an externally managed cluster with
+//! `growler clean --cluster FILE`. Each run's history stays in memory until the process ends.
+//!
+//! [`Test::main`] instead makes your program a `growler` command whose tests use your client and model. Return
+//! `Test::new(client).model(model).main()` from `main`, before any thread or runtime starts.
+//!
+//! ```sh
+//! cargo run -- test --cluster cluster.toml --faults kill,partition
+//! cargo run -- shrink runs/latest
+//! ```
+//!
+//! Only `Test::main` handles Ctrl-C, and offers the bundled store and the namespace, clock and disk faults. `suite`,
+//! `replay`, `shrink` and `check` work too; `audit` and `watch` do not. Any `growler` can list, compare, export and report
+//! such runs.
+//!
+//! # The other crates
+//!
+//! `growler-checker` checks histories that you recorded yourself, also against nondeterministic models, and
+//! `growler-results` reads run directories.
 
 mod campaign;
 mod clean;

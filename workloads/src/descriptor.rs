@@ -152,7 +152,7 @@ impl Audited {
     pub(crate) const TRANSACTIONS: &str = "Developer Guide, DynamoDB transactions: how it works";
 }
 
-/// A workload's binding to the protocol of external clients (`docs/guides/custom-clients.md#external-clients`).
+/// A workload's binding to the protocol of external clients (`docs/guides/other-systems.md#external-clients`).
 pub(crate) struct External {
     /// Its place in [`crate::external::workloads`].
     pub(crate) position: usize,

@@ -1,4 +1,4 @@
-//! The workloads that an external client serves (`docs/guides/custom-clients.md#external-clients`): generators and
+//! The workloads that an external client serves (`docs/guides/other-systems.md#external-clients`): generators and
 //! checks, without DynamoDB's requests.
 //!
 //! Nothing here does I/O. An [`ExternalWorkload`] turns an operation into a [`Call`] of the [`protocol`], and the

@@ -61,7 +61,7 @@ pub(crate) struct CheckCommand {
     #[arg(long, value_name = "NAME")]
     model: Option<String>,
 
-    /// Check against the data model that this program defines: see docs/guides/custom-clients.md#custom-models
+    /// Check against the data model that this program defines: see docs/guides/other-systems.md#custom-models
     #[arg(long, value_name = "COMMAND", conflicts_with_all = ["model", "initial"], value_parser = parsers::command)]
     model_command: Option<ModelCommand>,
 

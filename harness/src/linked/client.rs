@@ -58,7 +58,7 @@ pub struct Node {
     pub namespace: String,
 }
 
-/// One operation. `docs/guides/custom-clients.md#external-clients` lists the functions of the built-in workloads.
+/// One operation. `docs/guides/other-systems.md#external-clients` lists the functions of the built-in workloads.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct Request {

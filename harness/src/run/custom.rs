@@ -1,8 +1,11 @@
 //! `--workload custom`: the client names the functions and proposes their arguments, and `--model-command` judges the results
-//! (`docs/guides/custom-clients.md#proposing-operations`).
+//! (`docs/reference/protocols.md#proposing-operations`).
 //!
 //! Together they make a [`CustomModel`], which runs as that of a Rust program does. One more process of the client serves
 //! only proposals, so that none waits for the system under test.
+//!
+//! Recovery probes send the first function that changes the state, and the first read, to unused keys. At the end, each read
+//! goes to every key.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;

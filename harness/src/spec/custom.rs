@@ -36,7 +36,7 @@ pub(super) fn workload(
         );
     }
     if options.model_command.as_deref().is_none_or(|command| command.trim().is_empty()) {
-        bail!("the custom workload needs --model-command: see docs/guides/custom-clients.md#custom-models");
+        bail!("the custom workload needs --model-command: see docs/guides/other-systems.md#custom-models");
     }
     if client.and_then(UserClient::command).is_none() {
         bail!("the custom workload needs an external client: give --client, or `client` in a cluster file");

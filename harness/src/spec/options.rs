@@ -72,7 +72,7 @@ pub(crate) struct TestOptions {
     #[serde(serialize_with = "as_table")]
     pub(crate) var: Vec<(String, String)>,
 
-    /// Send operations through this external client: see docs/guides/custom-clients.md#external-clients
+    /// Send operations through this external client: see docs/guides/other-systems.md#external-clients
     ///
     /// `sh -c` runs the command once for each concurrent client, which exchanges JSON lines with growler. An
     /// endpoint may then have any scheme. Overrides `client` in a cluster file.
@@ -163,7 +163,7 @@ pub(crate) struct TestOptions {
     #[arg(help_heading = LOAD, hide_short_help = true)]
     pub(crate) case: Option<String>,
 
-    /// The program that defines the data model of `--workload custom`: see docs/guides/custom-clients.md#custom-models
+    /// The program that defines the data model of `--workload custom`: see docs/guides/other-systems.md#custom-models
     #[arg(long, value_name = "COMMAND")]
     #[arg(help_heading = LOAD, hide_short_help = true)]
     pub(crate) model_command: Option<String>,

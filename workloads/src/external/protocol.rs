@@ -1,4 +1,4 @@
-//! The lines that growler and an external client exchange (`docs/guides/custom-clients.md#external-clients`). Whatever
+//! The lines that growler and an external client exchange (`docs/guides/other-systems.md#external-clients`). Whatever
 //! a client sends is validated here. A value of the wrong type may be the system's, so it is left to the checks.
 
 use serde_json::{Map, Value, json};

@@ -1,5 +1,5 @@
-//! The driver of the user's own clients: processes (`docs/guides/custom-clients.md#external-clients`), or Rust code in
-//! this one (`docs/guides/custom-clients.md#tests-in-rust`).
+//! The driver of the user's own clients: processes (`docs/guides/other-systems.md#external-clients`), or Rust code in
+//! this one (`docs/guides/other-systems.md#tests-in-rust`).
 //!
 //! Each worker has a [`client`] from the [`pool`], and each node one more for set-up and recovery probes. All are started
 //! before the load, so that no operation waits for an interpreter.

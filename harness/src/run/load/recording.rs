@@ -3,6 +3,10 @@
 //! If the client reports sessions, only a response tells which session, and so which `process` and `client`, an operation
 //! belongs to. The recorder then holds each invocation until its completion. The generator knows only workers: it sees the
 //! events at once, and with their worker's number.
+//!
+//! An invocation that is still open after 250 ms is written with a `process` of its own and no `client`, and its line is
+//! corrected when it completes. So a `kill -9` of growler loses about the last 250 ms of the history. A reader of a live run
+//! must stop at the length that the file had when it was opened, as `growler check` does.
 
 use std::time::Duration;
 

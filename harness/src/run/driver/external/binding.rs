@@ -1,4 +1,8 @@
 //! What the clients carry out: a built-in workload, or that of the program's own model.
+//!
+//! Some built-in workloads have an end phase. In `mutex`, each of the four locks is acquired and released again, and the run
+//! is vacuous if one stays busy for 10 s. In `log`, each log is polled from 0 through up to three nodes, until `--recovery`
+//! has passed without a new record if any are missing. In `unique-ids`, up to three nodes are asked for 50 IDs each.
 
 use growler_checker::history::{Event, EventType, Key};
 use growler_checker::internal::CustomCall;

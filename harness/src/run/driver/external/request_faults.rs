@@ -1,4 +1,7 @@
 //! Puts a proxy that injects `request` faults between external clients and each node.
+//!
+//! Only DynamoDB's requests on items are affected. With another HTTP API, the fault has no evidence and the run is vacuous.
+//! A protocol that is not HTTP cannot pass the proxies, so the set-up fails with the client's errors.
 
 use std::sync::Arc;
 

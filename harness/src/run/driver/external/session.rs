@@ -1,4 +1,9 @@
 //! The sessions that clients report in the field `session` of their responses.
+//!
+//! When a worker's session changes, its operations get a new `process` and a new `client` in the history. That also happens
+//! when the client is restarted or another node's client serves the operation, even if the ID is the same, and without IDs
+//! under `--promise sequential`. A `fail` or `info` may omit `session` if it is unchanged. The last digits of `client` still
+//! name the worker: 2003 is the third session of worker 3. Workers with sessions stay at their node during its faults.
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
