@@ -1,4 +1,4 @@
-//! Released names that growler itself no longer uses, re-exported at their old paths. See docs/reference/upgrading.md.
+//! Released names that growler itself no longer uses, re-exported at their old paths. See CHANGELOG.md.
 
 use serde_json::Value;
 

@@ -1,4 +1,13 @@
 //! Reads the runs of earlier releases, which recorded less than today's.
+//!
+//! These signatures of 6af20ac cannot coexist with later ones, which use the same names:
+//!
+//! - `Load::new` and `Load::work` take other arguments.
+//! - In the checker: implement `Check::judge`. `Check::sensitivity` and `validate` take a `History`.
+//! - In the checker: `Event::{value, observed, client, intended}`, `Extra::version`, and indexes in `linearizability` and
+//!   `evidence` have their own types.
+//! - In all crates: struct literals and exhaustive matches need the added fields and variants, for example of `Invocation`,
+//!   `Completion`, `Shape`, `TableSchema` and `Command`.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader};

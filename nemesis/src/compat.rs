@@ -1,4 +1,9 @@
-//! Released names that growler no longer uses, re-exported at their old paths. See docs/reference/upgrading.md.
+//! Released names that growler no longer uses, re-exported at their old paths. See CHANGELOG.md.
+//!
+//! These signatures of 6af20ac cannot coexist with later ones, which use the same names:
+//!
+//! - `Fault::{name, heal_name, requirements}` are the fields `name`, `heal` and `needs` of `FaultKind`; `needs` holds
+//!   `Capability` values. `fault::build` also returns the kind.
 
 use std::sync::Arc;
 

@@ -1,6 +1,11 @@
-//! Released names that growler itself no longer uses, re-exported at their old paths. See docs/reference/upgrading.md.
+//! Released names that growler itself no longer uses, re-exported at their old paths. See CHANGELOG.md.
 //!
 //! [`old_runs`] recovers what earlier releases did not store in a run directory.
+//!
+//! These signatures of 6af20ac cannot coexist with later ones, which use the same names:
+//!
+//! - `Operation::{invoke, complete}` are `invocation` and `completion`. `Judgement`, `Coverage` and `Results::new` take
+//!   other fields.
 #![allow(deprecated, reason = "these items refer to each other")]
 
 pub(crate) mod old_runs;

@@ -2,6 +2,16 @@
 //!
 //! Released types cannot gain fields or variants. Where stored data or openraft's interface is defined in terms of one, the
 //! encoding of what it lacks is here, and no other module knows it.
+//!
+//! These signatures of 6af20ac cannot coexist with later ones, which use the same names:
+//!
+//! - `NodeConfig` needs `secret`, and `bugs` for `bug`. Most `NodeError` variants are in `MemberError`.
+//! - `Link::new` and `peer::serve` take an `Identity`, which replaces `Hello`. Members started from `MemberPlan` or
+//!   `QuorumPlan` reach only peers in the same process; use `Plan`.
+//! - Import `member::Member` to use a `QuorumMember`, and start it with `plan.into()`. `LeaderMember::start` replaces
+//!   `LeaderStore::new` and answers peers.
+//! - `Engine::{read, snapshot}`, `applied` and `set_applied` cannot fail. `api::serve`, `Service::new`, `NodeContext::new`,
+//!   `Placeholders::new` and `Listener` have other signatures.
 
 pub(crate) mod deprecated;
 pub mod error;

@@ -3,6 +3,10 @@
 //! To change what is stored: raise the format in `engine/folder.rs`, copy the types that change into the module of the
 //! last step so that it still writes its own target format, and append a step to [`STEPS`].
 //!
+//! The release 6af20ac wrote format 1, b6563cb format 3, 32d22bc format 4, and later ones format 5. Newer or damaged data,
+//! and the unreleased format 2, are rejected with the reason. A backup archive needs no migration: 32d22bc wrote its format
+//! 1, and later releases add files of format 2.
+//!
 //! # Format 4
 //!
 //! Every byte of format 3 keeps its meaning, so the step only raises the version. That keeps out older releases, which would

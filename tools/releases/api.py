@@ -5,7 +5,7 @@
     tools/releases/api.py [COMMIT]
 
 COMMIT is any release. By default all are compared, except for the items of 6af20ac that conflict with a later release
-(docs/reference/upgrading.md). The releases are the commits that have fixtures.
+(CHANGELOG.md). The releases are the commits that have fixtures.
 Items that are hidden from the docs count too, except those in the `internal` modules.
 A break is a removed or changed item, a new required trait item, or a new field or variant in an exhaustive type.
 The catalogues and returned records in may-grow.txt may gain fields and variants.

@@ -30,7 +30,7 @@ ROOT = Path(__file__).resolve().parents[2]
 DIRECTORIES = {files.parent.name: files for files in sorted(ROOT.glob("harness/tests/releases/fixtures/*/files"))}
 UNSHARE = ["unshare", "--user", "--map-root-user", "--net", "--pid", "--kill-child", "--mount-proc"]
 TIMEOUT_SECONDS = 900
-# The cases that docs/reference/upgrading.md lists as broken, with their exit codes now.
+# The cases that CHANGELOG.md lists as broken, with their exit codes now.
 # A proof that stays true after a real `end` looks like a heal that failed.
 KNOWN_BREAKS = {"7994766/lasting-proof": 4}
 PRELUDE = """
@@ -95,7 +95,7 @@ def run_case(binary: Path, name: str, case: SectionProxy) -> tuple[str, str]:
         except subprocess.CalledProcessError as error:
             output = error.output.decode(errors="replace")
             if name in KNOWN_BREAKS and output.endswith(f"got {KNOWN_BREAKS[name]}\n"):
-                return "broken", "known: see docs/reference/upgrading.md"
+                return "broken", "known: see CHANGELOG.md"
             return "failed", f"\n{output}"
 
     return ("validated", case["only-validates"]) if "only-validates" in case else ("passed", "")

@@ -1,5 +1,10 @@
 //! Released names, re-exported at their old paths, and conversions to released types.
-//! See docs/reference/upgrading.md.
+//! See CHANGELOG.md.
+//!
+//! These signatures of 6af20ac cannot coexist with later ones, which use the same names:
+//!
+//! - `Shape::table_prefix` and the argument of `Canary::new` are `Tables`. `Invocation::{f, via}`, `Failure::reasons` and
+//!   some request fields have other types. `Workload::functions` returns a `Vec`.
 
 use crate::dynamodb::Client;
 use crate::dynamodb::request::RequestKind;

@@ -44,7 +44,7 @@ pub(crate) fn read_back(mode: &str, directory: &Path) -> Store {
     let store = Store::start(&["--store", mode, "--nodes", "3", "--data", directory.to_str().unwrap()]);
     assert_eq!(store.urls().len(), 3, "the store did not start on {}", directory.display());
     let mut reads = json(&directory.join("reads.json"));
-    // These two are not stored, and the releases derive them differently: docs/reference/upgrading.md.
+    // These two are not stored, and the releases derive them differently: CHANGELOG.md.
     for table in reads.as_array_mut().unwrap().iter_mut().filter_map(|read| read["value"].as_object_mut()) {
         if table.get("TableArn").is_some_and(|arn| arn.to_string().contains(":000000000000:")) {
             table.retain(|field, _| field != "TableArn" && field != "TableId");

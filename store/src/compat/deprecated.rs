@@ -1,4 +1,4 @@
-//! Names from earlier releases, re-exported at their old paths. See docs/reference/upgrading.md.
+//! Names from earlier releases, re-exported at their old paths. See CHANGELOG.md.
 #![allow(deprecated, reason = "these items refer to each other")]
 
 use std::collections::BTreeMap;
