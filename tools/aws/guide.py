@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the commands of docs/guides/testing-a-server.md for DynamoDB and Alternator against the bundled store behind the test proxy.
+"""Runs the commands of docs/guides/aws-and-alternator.md against the bundled store behind the test proxy.
 
 Each `growler` command runs as written, with only its addresses replaced, against a store and proxies of its own. For Amazon
 DynamoDB the proxies allow only the actions that the command's `--dry-run` prints; `clean` gets those of a default test. The
@@ -29,7 +29,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-GUIDE = ROOT / "docs/guides/testing-a-server.md"
+GUIDE = ROOT / "docs/guides/aws-and-alternator.md"
 AWS_MODES = "latency,slow-table,slow-index=900,slow-recovery,slow-replica,conflicts,throttle,describe-limit,empty-pages"
 AWS_URL = re.compile(r"https://dynamodb\.([a-z0-9-]+)\.amazonaws\.com")
 URL = re.compile(r"https?://[^\s\"]+")
