@@ -3,7 +3,7 @@
 //! A seccomp filter on this process, which its children inherit, holds either call until every disk has been synced, and then lets it
 //! proceed. It affects no other call.
 //!
-//! Before Linux 5.7 they cannot be observed, and growler warns of that.
+//! Before Linux 5.7 the two calls cannot be observed, and growler warns of that.
 
 use std::io;
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};

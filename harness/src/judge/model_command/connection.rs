@@ -1,4 +1,5 @@
-//! The protocol of a model's program (`docs/reference/protocols.md#the-models-protocol`): pipelined questions, and their answers.
+//! The protocol of a model's program (`docs/reference/protocols.md#the-models-protocol`): pipelined questions, and their
+//! answers.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;

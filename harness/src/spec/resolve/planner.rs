@@ -1,6 +1,7 @@
 //! Decides whether a run has scenarios or a timed plan, and how long it lasts.
 //!
-//! Besides the gates, a random plan is the default in these cases:
+//! Audits, watches and runs with objectives, a baseline or a cap default to a random plan. It is also the default in these
+//! cases:
 //!
 //! - No built-in scenario applies, as on an endpoint or with `--faults delay`.
 //! - `membership`, `replace` or `split` is enabled, and `--time` leaves less than 20 s for each kind of fault.

@@ -1,6 +1,6 @@
 //! A node's own health, where the clients' requests do not show it: behind one endpoint, or as a follower.
 //!
-//! It must pass all of these that it has:
+//! A node must pass all of these that it has:
 //!
 //! | the node has | it is healthy if |
 //! |---|---|

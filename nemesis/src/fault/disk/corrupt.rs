@@ -1,8 +1,8 @@
 //! Kills nodes and damages their files before they restart. A run corrupts only one fixed minority: more could destroy every copy
 //! of a write, which no system survives. Evidence: the changes to the files.
 //!
-//! It prefers the files that were written last. In `corrupt-files`, `*` matches any text, including `/`. An outage while a
-//! corrupted node leads gives `environment`.
+//! The fault prefers the files that were written last. In `corrupt-files`, `*` matches any text, including `/`. An outage
+//! while a corrupted node leads gives `environment`.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -11,8 +11,8 @@
 //!
 //! Marks do not order what different partitions send. So the children of a split wait until their parent has sent everything.
 //!
-//! Until then, every entry was true at some time, and an item whose index key changes may appear twice or not at all. A
-//! backfill skips items with invalid index keys; later writes with such keys are rejected.
+//! Until an index has converged, every entry was true at some time, and an item whose index key changes may appear twice or
+//! not at all. A backfill skips items with invalid index keys; later writes with such keys are rejected.
 //!
 //! On a partition's leader, `GET /growler/status` reports the lag under `indexes`: `behind_ms` is the age of the oldest
 //! pending change, or 0, and `last_took_ms` is the last change's latency. `unindexed_since_ms` is the Unix time of the
