@@ -72,7 +72,7 @@ pub(crate) struct TestOptions {
     #[serde(serialize_with = "as_table")]
     pub(crate) var: Vec<(String, String)>,
 
-    /// Send operations through this external client: see docs/guides/custom-clients.md#external-clients
+    /// Send operations through this external client: see docs/guides/other-systems.md#external-clients
     ///
     /// `sh -c` runs the command once for each concurrent client, which exchanges JSON lines with growler. An
     /// endpoint may then have any scheme. Overrides `client` in a cluster file.
@@ -163,14 +163,14 @@ pub(crate) struct TestOptions {
     #[arg(help_heading = LOAD, hide_short_help = true)]
     pub(crate) case: Option<String>,
 
-    /// The program that defines the data model of `--workload custom`: see docs/guides/custom-clients.md#custom-models
+    /// The program that defines the data model of `--workload custom`: see docs/guides/other-systems.md#custom-models
     #[arg(long, value_name = "COMMAND")]
     #[arg(help_heading = LOAD, hide_short_help = true)]
     pub(crate) model_command: Option<String>,
 
     /// Duration of the load, including warm-up [default: until it has tested enough, or 30s]
     ///
-    /// Without it, a test of nodes that growler runs lasts from 30 s to 5 min: see docs/reference/scenarios.md#duration.
+    /// Without it, a test of nodes that growler runs lasts from 30 s to 5 min: see docs/reference/faults.md#duration.
     #[arg(long, value_parser = duration, value_name = "TIME")]
     #[arg(help_heading = LOAD)]
     pub(crate) time: Option<Duration>,
