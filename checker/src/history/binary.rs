@@ -5,6 +5,7 @@
 use serde_json::Value;
 
 use super::fields::lazy_value::heap_bytes;
+use super::fields::steps::Steps;
 use super::{Consistency, Event, EventType, Key, LazyValue, Name, Names, Number, Observation, Process};
 
 const TYPES: [EventType; 4] = [EventType::Invoke, EventType::Ok, EventType::Fail, EventType::Info];
@@ -17,6 +18,7 @@ mod tag {
     pub(super) const LIST: u8 = 3;
     pub(super) const JSON: u8 = 4;
     pub(super) const FIELDS: u8 = 5;
+    pub(super) const STEPS: u8 = 6;
 }
 
 /// The approximate memory that checking takes for this event, in bytes: twice its own.
@@ -44,7 +46,10 @@ pub fn encode(event: &Event, bytes: &mut Vec<u8>) {
         Some(Key::Int(number)) => out.tagged(tag::INTEGER).number(number.cast_unsigned()),
         Some(Key::Text(name)) => out.tagged(tag::TEXT).text(name),
     }
-    out.value(&event.value);
+    match event.value.steps() {
+        Some(Steps(packed)) => out.tagged(tag::STEPS).slice(packed),
+        None => out.value(&event.value),
+    }
     out.optional(event.value.observation().map(|observation| observation.api), Writer::text);
     out.optional(event.observed.as_deref(), Writer::value);
     out.optional(event.error.as_deref(), Writer::value);
@@ -76,7 +81,8 @@ pub fn decode(bytes: &[u8], names: &mut Names) -> Option<Event> {
             tag::INTEGER => Some(Key::Int(input.number()?.cast_signed())),
             _ => Some(Key::Text(input.name()?)),
         },
-        value: LazyValue::from(input.value()?)
+        value: input
+            .lazy_value()?
             .derived_from(input.optional(|input| Observation::new(input.text()?, None))?),
         observed: input.optional(Reader::value)?.map(Box::new),
         error: input.optional(Reader::value)?.map(|error| input.names.reason(error)),
@@ -106,8 +112,12 @@ impl Writer<'_> {
     }
 
     fn text(&mut self, text: &str) {
-        self.number(text.len() as u64);
-        self.0.extend_from_slice(text.as_bytes());
+        self.slice(text.as_bytes());
+    }
+
+    fn slice(&mut self, bytes: &[u8]) {
+        self.number(bytes.len() as u64);
+        self.0.extend_from_slice(bytes);
     }
 
     fn json(&mut self, value: &impl serde::Serialize) {
@@ -179,6 +189,15 @@ impl<'b> Reader<'b> {
 
     fn optional<T>(&mut self, read: impl FnOnce(&mut Self) -> Option<T>) -> Option<Option<T>> {
         if self.byte()? == 0 { Some(None) } else { read(self).map(Some) }
+    }
+
+    fn lazy_value(&mut self) -> Option<LazyValue> {
+        if self.bytes.first() != Some(&tag::STEPS) {
+            return self.value().map(LazyValue::from);
+        }
+
+        self.byte()?;
+        Some(LazyValue::of_steps(Steps(self.slice()?)))
     }
 
     fn value(&mut self) -> Option<Value> {

@@ -44,12 +44,27 @@ impl LazyValue {
         if bytes.is_empty() || !room.take(packer.values) {
             return None;
         }
+        Some(Self::of_steps(Steps(bytes)))
+    }
+
+    /// A copy of steps that are already packed.
+    pub(crate) fn of_steps(Steps(bytes): Steps<'_>) -> Self {
         let mut inline = [0; INLINE];
-        let Some(start) = inline.get_mut(..bytes.len()) else {
-            return Some(Self(State::Long(bytes.into(), OnceBox::new())));
+        let Some((start, length)) = inline.get_mut(..bytes.len()).zip(u8::try_from(bytes.len()).ok()) else {
+            return Self(State::Long(bytes.into(), OnceBox::new()));
         };
         start.copy_from_slice(bytes);
-        Some(Self(State::Short(inline, u8::try_from(bytes.len()).ok()?, OnceBox::new())))
+        Self(State::Short(inline, length, OnceBox::new()))
+    }
+
+    /// Whether it holds a JSON value in memory.
+    #[cfg(test)]
+    pub(crate) fn is_unpacked(&self) -> bool {
+        match &self.0 {
+            State::Parsed(_) => true,
+            State::Short(.., value) | State::Long(_, value) | State::Text(_, value) => value.get().is_some(),
+            State::Observed(observed) => observed.0.is_unpacked(),
+        }
     }
 
     /// A JSON object that stays text until it is needed.
@@ -131,11 +146,11 @@ impl LazyValue {
         }
     }
 
-    /// Whether it is neither packed nor derived from recorded calls.
+    /// Whether it is neither kept as text nor derived from recorded calls.
     pub(crate) fn is_plain(&self) -> bool {
         match &self.0 {
-            State::Parsed(_) => true,
-            State::Short(..) | State::Long(..) | State::Text(..) => false,
+            State::Parsed(_) | State::Short(..) | State::Long(..) => true,
+            State::Text(..) => false,
             State::Observed(observed) => observed.1.calls.is_none() && observed.0.is_plain(),
         }
     }
