@@ -98,6 +98,13 @@ impl MemoryLimit {
         self.bytes.saturating_sub(self.resident())
     }
 
+    /// Between two pieces of work, keeps what the first one freed from counting towards a limit that is near.
+    pub(crate) fn reclaim(&self) {
+        if self.left() < self.bytes / 2 {
+            allocator::return_freed_memory();
+        }
+    }
+
     /// Why work was given up, if it was.
     pub(crate) fn reason(&self) -> Option<&str> {
         self.reason.get().map(String::as_str)

@@ -73,6 +73,8 @@ struct Publisher {
 
 impl Observer for Publisher {
     fn allow(&mut self, usual: Budget) -> Option<Budget> {
+        self.memory.into_iter().for_each(MemoryLimit::reclaim);
+
         // Batches are sized to leave room, which the allocator may still hold from the last one.
         let bytes = search_bytes(self.memory).max(OVERHEAD);
         (!self.standing.is_closed()).then_some(Budget { bytes: usual.bytes.min(bytes), ..usual })

@@ -110,6 +110,16 @@ fn refused() {
     }
 }
 
+/// Returns freed memory to the kernel now. The allocator would keep it for a second, and does not always reuse it meanwhile.
+pub(super) fn return_freed_memory() {
+    unsafe extern "C" {
+        fn mi_collect(force: bool);
+    }
+
+    // SAFETY: this is mimalloc's signature, and any thread may call it at any time.
+    unsafe { mi_collect(true) }
+}
+
 /// Turns huge pages off if this input is small. They speed up the check of a long history, but add 20 MB to a short one.
 pub(crate) fn suit_pages_to(input: &Path) {
     const SMALL: u64 = 2 << 20;

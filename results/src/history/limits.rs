@@ -37,7 +37,8 @@ impl Limits {
             short_bytes: (room_bytes / 3).min(512 << 20),
             // Beyond this, a prefix is checked first, in case the memory runs out.
             indivisible_bytes: room_bytes / 4,
-            batch_bytes: (room_bytes / 6).min(48 << 20),
+            // Transactions with findings take about twice their footprint.
+            batch_bytes: (room_bytes / 12).min(48 << 20),
         }
     }
 
