@@ -10,6 +10,7 @@ mod completions;
 mod event;
 pub(crate) mod fields;
 pub(crate) mod json_line;
+pub(crate) mod key_groups;
 mod memory_limit;
 mod moment;
 mod operation;
@@ -43,6 +44,7 @@ pub(crate) use operation::{INITIAL_NODE, KeyId, Objects, OpId};
 #[doc(hidden)]
 pub use overlaps::Overlaps;
 pub use paired::History;
+pub(crate) use pairing::has_usable_indexes;
 pub use pairing::{PairError, pair};
 pub use payload::{TRANSACTION, contradicts, is_transaction, objects_of};
 pub(crate) use payload::{ValueKey, elements, key_name};

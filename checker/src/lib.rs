@@ -68,6 +68,7 @@ pub mod internal {
             Batch, Divisibility, Extent, Observer, Sample, Standing, Storage, evaluate_stored,
         };
         pub use crate::history::binary::{decode, encode, footprint};
+        pub use crate::history::key_groups::{KeyGroups, first_key, hash_of};
     }
     /// The optional features of a server.
     pub mod features {

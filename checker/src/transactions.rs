@@ -32,6 +32,7 @@
 
 mod analysis;
 mod component;
+pub(crate) mod composition;
 pub(crate) mod cycles;
 mod diagnosis;
 mod direct_anomalies;
@@ -57,6 +58,9 @@ use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
+/// The name of the check.
+pub(crate) const CHECK: &str = "isolation";
+
 /// Checks that transactions satisfy an isolation level. Its name in verdicts is `isolation`.
 #[derive(Debug, Clone, Copy)]
 pub struct Isolation {
@@ -74,9 +78,7 @@ impl Isolation {
     /// The check for a model and an isolation level, by name. `None` if either is not a transactional one.
     #[must_use]
     pub fn of(model: &str, promise: &str) -> Option<Self> {
-        let objects =
-            [Objects::Lists, Objects::Registers].into_iter().find(|objects| objects.model() == model)?;
-        Some(Self::new(objects, find(promise)?))
+        Some(Self::new(Objects::of_model(model)?, find(promise)?))
     }
 
     /// Validates that a history consists of transactions on these objects.
@@ -91,7 +93,7 @@ impl Isolation {
 
 impl Check for Isolation {
     fn name(&self) -> &'static str {
-        "isolation"
+        CHECK
     }
 
     judge_by_examining!(with_interim);

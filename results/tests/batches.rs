@@ -16,13 +16,13 @@ use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 const KEYS: usize = 8;
-const AMPLE: u64 = 1 << 40;
+pub(crate) const AMPLE: u64 = 1 << 40;
 
-fn lines(events: &[Event]) -> Vec<u8> {
+pub(crate) fn lines(events: &[Event]) -> Vec<u8> {
     events.iter().flat_map(|event| (serde_json::to_string(event).unwrap() + "\n").into_bytes()).collect()
 }
 
-fn read(
+pub(crate) fn read(
     bytes: &[u8],
     order: Option<Order>,
     batch_bytes: u64,
@@ -52,7 +52,7 @@ impl Observer for Latest {
     }
 }
 
-fn evaluate_long(recording: &Recording, options: &Options) -> Evaluation {
+pub(crate) fn evaluate_long(recording: &Recording, options: &Options) -> Evaluation {
     let long = recording.long.as_ref().unwrap();
     let sample = History::new(&recording.events).unwrap();
     let plan = Plan::new(&sample, options).unwrap();
@@ -61,7 +61,7 @@ fn evaluate_long(recording: &Recording, options: &Options) -> Evaluation {
     latest.0.conclude("too large")
 }
 
-fn against(promise: &str) -> Options {
+pub(crate) fn against(promise: &str) -> Options {
     let mut options = Options::default();
     options.promise = Some(promise.to_owned());
     options
@@ -128,7 +128,7 @@ fn simulate(
     events
 }
 
-fn results(evaluation: Evaluation, events: &[Event]) -> Results {
+pub(crate) fn results(evaluation: Evaluation, events: &[Event]) -> Results {
     let input = VerdictInput { evaluation, stats: OpCounts::of(events), ..VerdictInput::default() };
     Results::decide(&input, &growler_checker::anomaly::admits)
 }
@@ -253,7 +253,8 @@ fn a_prefix_of_transactions_refutes_only_what_no_later_one_explains() {
         let events = run(padded, json!([["append", 1, last]])).events();
         evaluate_long(&read(&lines(&events), None, 1, 40_000).unwrap(), &against("serializable")).validity()
     };
-    assert_eq!(validity(HistoryBuilder::new(), 1), Validity::Unknown);
+    // Each key is a group that fits. `key_groups` has the same test for one that does not.
+    assert_eq!(validity(HistoryBuilder::new(), 1), Validity::Valid);
     assert_eq!(
         validity(HistoryBuilder::new().invoke(1, "txn", json!([["append", 1, 1]])).fail(1), 2),
         Validity::Invalid
@@ -336,7 +337,7 @@ fn many_chunks_keep_the_events_the_figures_and_the_errors() {
 }
 
 /// A directory with a history of these events.
-fn stored(events: &[Event]) -> tempfile::TempDir {
+pub(crate) fn stored(events: &[Event]) -> tempfile::TempDir {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("history.jsonl"), [b"\n".to_vec(), lines(events)].concat()).unwrap();
     folder

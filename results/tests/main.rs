@@ -14,6 +14,7 @@ mod foreign_files;
 mod formats;
 mod history;
 mod kafka;
+mod key_groups;
 mod left_out;
 mod long_histories;
 mod maelstrom;

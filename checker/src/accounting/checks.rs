@@ -19,7 +19,7 @@ pub(super) struct Descriptor {
     pub(super) why_unchecked: fn(&Pass<'_, '_>) -> Option<&'static str>,
     /// What it could not see, as sentences.
     pub(super) blind_spots: fn(&Pass<'_, '_>) -> Vec<String>,
-    /// Whether its result for a key is independent of all other keys, so that it can check them in batches.
+    /// Whether its findings on a group of connected keys hold whatever the other keys show, so that it can take batches.
     is_per_key: fn(&dyn Check, &Model) -> bool,
     on_prefix: OnPrefix,
     /// Whether it lists the findings of every key, and not only the first few of each name.
@@ -162,7 +162,7 @@ static CHECKS: &[Descriptor] = &[
         role: roles::isolation,
         why_unchecked: summary::no_transactional_reads,
         on_prefix: OnPrefix::WithoutPhantoms,
-        ..ORDINARY
+        ..PER_KEY
     },
     Descriptor { name: "leases", ..ORDINARY },
     Descriptor {

@@ -1,7 +1,9 @@
 //! Evaluates a history that is not in memory (`docs/reference/history-files.md#long-histories`).
 //!
-//! Checks that treat keys independently get batches of whole keys, and their reports are merged. The others get the whole
-//! history. If that or a single key does not fit, a prefix of it is checked, which can refute it and never prove it.
+//! Checks that treat keys independently get batches of whole [groups of keys](crate::history::key_groups), and their reports
+//! are merged. The others get the whole history. If that or a single group does not fit, a prefix of it is checked, which can
+//! refute it and never prove it. An isolation level that [does not compose](crate::transactions::composition) gets both: the
+//! batches can refute it, and only the whole history can prove it.
 
 mod across_keys;
 mod divisibility;
@@ -15,6 +17,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 pub use divisibility::Divisibility;
+use divisibility::composes;
 use merge::Sum;
 pub use sample::Sample;
 use tally::Tally;
@@ -29,12 +32,13 @@ use crate::collections::index_sort::IndexSort;
 use crate::finding::{Note, NoteKind};
 use crate::history::{Event, History, Key};
 use crate::model::descriptor_of;
+use crate::transactions::{self, composition};
 use crate::verdict::{Budget, Check, Report, Validity};
 
-/// Some whole keys of a history.
+/// Some whole groups of keys of a history.
 #[derive(Debug, Clone)]
 pub struct Batch {
-    /// The hashes of its keys.
+    /// The hashes that name its groups.
     pub hashes: RangeInclusive<u32>,
     /// The footprint of its events.
     pub bytes: u64,
@@ -60,13 +64,13 @@ pub trait Storage {
     /// Its size.
     fn extent(&self) -> Extent;
 
-    /// Divides it. Only a single key exceeds the size of a batch.
+    /// Divides it. Only a single group exceeds the size of a batch.
     fn batches(&self) -> Result<&[Batch], String>;
 
     /// The longest prefix within `bytes` of a batch, or else of all keys.
     fn load(&self, batch: Option<&Batch>, bytes: u64) -> Result<Vec<Event>, String>;
 
-    /// All events of these keys, unless they exceed `bytes`.
+    /// All events of the groups of these keys, unless they exceed `bytes`.
     fn load_keys(&self, keys: &[Option<Key>], bytes: u64) -> Result<Option<Vec<Event>>, String>;
 
     /// Visits consecutive chunks. An operation is in the one in which it ends, and those that never do are in the last.
@@ -125,6 +129,7 @@ impl Standing {
             let report = self.evaluation.reports.entry(check.to_owned()).or_insert_with(Report::valid);
             report.valid = report.valid.max(Validity::Unknown);
             report.unchecked = None;
+            report.stats.remove(composition::ALLOWED);
             report.unknown.insert(0, reason);
         }
         self.evaluation
@@ -146,10 +151,19 @@ pub fn evaluate_stored(
     let model = plan.model.clone();
     let per_key = |check: &dyn Check| is_per_key(check, &model);
     let divisibility = Divisibility::of(&plan.checks, &model, Some(sample.events()));
+    let divisibility = divisibility.for_verdict(&model, &plan.promise);
     let is_divisible = divisibility == Divisibility::Full;
+    let provisional = (!composes(&model, &plan.promise)).then_some(transactions::CHECK);
 
     let start = Standing::new(&plan, extent);
-    let ledger = Ledger { start, sample, observer, sums: BTreeMap::new(), current: BTreeMap::new() };
+    let ledger = Ledger {
+        start,
+        sample,
+        observer,
+        sums: BTreeMap::new(),
+        current: BTreeMap::new(),
+        provisional: None,
+    };
     let mut run = Run { plan, storage, ledger, tally: Tally::default() };
     if divisibility == Divisibility::Indivisible || (!is_divisible && fits_easily(extent.bytes, extent)) {
         return run.check(None, &|_| true);
@@ -166,15 +180,26 @@ pub fn evaluate_stored(
             return run.check(None, &|_| true);
         }
     };
-    // A huge key may exhaust the time or the memory, so it comes last.
+    if provisional.is_some() && batches.len() == 1 {
+        return run.check(None, &|_| true);
+    }
+
+    // A huge group may exhaust the time or the memory, so it comes last.
     batches.index_sort_by_key(|batch| batch.bytes.max(extent.batch_bytes));
+    run.ledger.provisional = provisional;
     for batch in &batches {
         run.check(Some(batch), &per_key)?;
     }
     across_keys::revise(&mut run)?;
     run.ledger.publish();
 
-    if is_divisible { Ok(()) } else { run.check(None, &|check| !per_key(check)) }
+    if is_divisible {
+        return Ok(());
+    }
+    run.ledger.reopen_provisional();
+    run.check(None, &|check| !per_key(check) || Some(check.name()) == provisional)?;
+    run.ledger.explain_gap(provisional);
+    Ok(())
 }
 
 /// Whether it fits even if its footprint is far too low.
@@ -254,9 +279,33 @@ struct Ledger<'a, 'h> {
     sums: BTreeMap<&'static str, Sum>,
     /// By check, of the current batch. Those of a longer prefix replace them.
     current: BTreeMap<&'static str, Sum>,
+    /// While it takes batches, the check that cannot pass the history on them.
+    provisional: Option<&'static str>,
 }
 
 impl Ledger<'_, '_> {
+    /// Lets the results on the whole history replace the provisional ones.
+    fn reopen_provisional(&mut self) {
+        let sum = self.provisional.take().and_then(|check| self.sums.remove_entry(check));
+
+        self.current.extend(sum);
+    }
+
+    /// Says why the batches did not suffice for a check that could not see the whole history.
+    fn explain_gap(&mut self, provisional: Option<&str>) {
+        if !provisional.and_then(|check| self.sums.get(check)).is_some_and(|sum| sum.has_gaps) {
+            return;
+        }
+
+        let evaluation = &mut self.start.evaluation;
+        evaluation.remarks.push(Note::remark(format!(
+            "each group of connected keys was checked by itself, but {} also orders a client's transactions across \
+             groups, so only the whole history can pass",
+            evaluation.promise
+        )));
+        self.publish();
+    }
+
     fn publish(&mut self) {
         let mut sums = self.sums.clone();
         merge::add_all(&mut sums, self.current.clone());
@@ -304,16 +353,21 @@ impl Relay<'_, '_, '_, '_> {
         }
         let mut sum = Sum::of(check, &self.plan.model, self.history, outcome);
         sum.operations = operations.unwrap_or(0);
-        sum.has_gaps = self.plan.is_of_prefix || operations.is_none();
+        sum.has_gaps =
+            self.plan.is_of_prefix || operations.is_none() || self.ledger.provisional == Some(check);
 
-        let is_refuted =
-            |earlier: &Sum| earlier.operations > 0 && earlier.outcome.report.valid == Validity::Invalid;
-        let is_weaker = operations.is_none() || sum.outcome.report.valid == Validity::Unknown;
-        if !(is_weaker && self.ledger.current.get(check).is_some_and(is_refuted)) {
+        if !self.ledger.current.get(check).is_some_and(|earlier| outweighs(earlier, &sum)) {
             self.ledger.current.insert(check, sum);
             self.ledger.publish();
         }
     }
+}
+
+/// Violations stand against a later result that is undecided, or saw fewer operations.
+fn outweighs(earlier: &Sum, later: &Sum) -> bool {
+    let is_refuted = earlier.operations > 0 && earlier.outcome.report.valid == Validity::Invalid;
+
+    is_refuted && (later.outcome.report.valid == Validity::Unknown || later.operations < earlier.operations)
 }
 
 impl Progress for Relay<'_, '_, '_, '_> {

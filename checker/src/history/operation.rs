@@ -73,6 +73,11 @@ impl Outcome {
 }
 
 impl<'h> Operation<'h> {
+    /// The operation of an invocation, as if that were the whole history.
+    pub(crate) fn open(invocation: &'h Event) -> Self {
+        Self { index: invocation.index, call: 0, ret: None, invocation, completion: None }
+    }
+
     /// Whether its request may have been sent more than once, because it was retried or not acknowledged.
     pub(crate) fn may_have_been_resent(&self) -> bool {
         let mut events = std::iter::once(self.invocation).chain(self.completion);

@@ -149,11 +149,16 @@ pub fn pair(events: &[Event]) -> Result<Vec<Operation<'_>>, PairError> {
     if let (Ok(operations), true) = pair_by(events, |_, event| event.index) {
         return Ok(operations);
     }
-    if events.is_sorted_by(is_numbered_before) {
+    if has_usable_indexes(events) {
         pair_by(events, |_, event| event.index).0
     } else {
         pair_by(events, |position, _| position as u64).0
     }
+}
+
+/// Whether operations are named by the indexes of their invocations, and not by their positions.
+pub(crate) fn has_usable_indexes(events: &[Event]) -> bool {
+    events.is_sorted_by(is_numbered_before)
 }
 
 /// Whether the indexes of two adjacent events are in order. A completion may share that of its invocation, as it does after

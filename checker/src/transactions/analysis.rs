@@ -4,6 +4,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 
 use super::component::{Component, Searched};
+use super::composition::{ALLOWED, NOTHING_TESTED, REFUTED, UNDECIDED, UNTESTED};
 use super::cycles::exclusion::Exclusions;
 use super::cycles::real_time::{Span, in_time};
 use super::cycles::search::{Step, culprits};
@@ -440,8 +441,8 @@ impl Analyzer<'_> {
         }
         let transactions = happened.iter().filter(|happened| **happened).count();
         self.stats.extend([("transactions", transactions.into()), ("components", components.into())]);
-        self.stats.extend([("refuted", refuted.into()), ("allowed", allowed.into())]);
-        for (name, list) in [("undecided", undecided), ("could_not_be_refuted", untested(self.parsed))] {
+        self.stats.extend([(REFUTED, refuted.into()), (ALLOWED, allowed.into())]);
+        for (name, list) in [(UNDECIDED, undecided), (UNTESTED, untested(self.parsed))] {
             self.stats.extend((!list.is_empty()).then(|| (name, list.into())));
         }
     }
@@ -483,7 +484,7 @@ fn cyclic_components(edges: &Edges, data: u32) -> Vec<(Vec<u32>, Vec<Edge>)> {
 /// The levels that no response in this history could have violated, and why.
 fn untested(parsed: &ParsedHistory<'_>) -> Vec<&'static str> {
     if parsed.reads.is_empty() {
-        return vec!["anything: no transaction read"];
+        return vec![NOTHING_TESTED];
     }
     let mut reasons = Vec::new();
     if !parsed.reads.windows(2).any(|pair| pair[0].by == pair[1].by) {

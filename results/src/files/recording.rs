@@ -3,9 +3,11 @@
 use std::borrow::Cow;
 use std::path::{Path, PathBuf};
 
-use growler_checker::history::{Event, Operation, PairError};
-use growler_checker::internal::batches::{Divisibility, Storage};
+use growler_checker::history::{Event, Operation, PairError, pair};
+use growler_checker::internal::batches::{Divisibility, KeyGroups, Storage, first_key};
+use growler_checker::transactions::Isolation;
 use growler_checker::{checks_for, default_promise, infer_model};
+use rustc_hash::FxHashMap;
 use serde_json::Value;
 
 use super::phase_kind::PhaseKind;
@@ -83,11 +85,29 @@ impl Reading<'_> {
         let model = self.model.or(self.test.map(|test| test.model.as_str()));
         let Some(model) = model.or_else(|| infer_model(head).ok()) else { return false };
         let promise = self.promise.or(self.test.map(|test| test.promise.as_str()));
+        let promise = promise.unwrap_or_else(|| default_promise(model));
 
         // A custom model has no built-in checks, and its objects are independent.
-        let checks = checks_for(model, promise.unwrap_or_else(|| default_promise(model))).unwrap_or_default();
-        Divisibility::of(&checks, model, Some(head)) != Divisibility::Full
+        let checks = checks_for(model, promise).unwrap_or_default();
+        let divisibility = Divisibility::of(&checks, model, Some(head)).for_verdict(model, promise);
+
+        divisibility != Divisibility::Full
+            || (Isolation::of(model, promise).is_some() && is_mostly_one_group(head))
     }
+}
+
+/// Whether one group of keys has over half of the operations, as it does if transactions replace their keys one at a time.
+fn is_mostly_one_group(events: &[Event]) -> bool {
+    let operations = pair(events).unwrap_or_default();
+    let mut groups = KeyGroups::default();
+    operations.iter().for_each(|operation| groups.add(operation));
+
+    let mut sizes: FxHashMap<u32, usize> = FxHashMap::default();
+    for operation in &operations {
+        *sizes.entry(groups.group_of(first_key(operation.invocation))).or_default() += 1;
+    }
+
+    sizes.values().any(|&size| 2 * size > operations.len())
 }
 
 impl Recording {

@@ -1,6 +1,6 @@
 //! A history that is too long for memory. It is parsed once into a temporary file, and read from there in order or by key.
 //!
-//! Keys are divided by their hashes. That needs no table of keys, and makes each batch a random sample of them.
+//! Groups of keys are divided by their hashes. That needs no table of their sizes, and makes each batch a random sample.
 
 mod chunks;
 mod excerpt;
@@ -13,16 +13,16 @@ use std::ops::ControlFlow;
 use std::sync::{Arc, OnceLock};
 
 use growler_checker::history::{Event, History, Key, Names, Operation};
-use growler_checker::internal::batches::{Batch, Extent, Storage, decode};
+use growler_checker::internal::batches::{Batch, Extent, KeyGroups, Storage, decode, hash_of};
 
 use self::chunks::Chunks;
 pub(crate) use self::excerpt::Excerpt;
-use self::record::{Record, each_record, hash_of};
+use self::record::{Record, each_record};
 pub(crate) use self::writer::{WriteError, Writer};
 use super::requests::Requests;
 use super::tape::Tape;
 
-/// The top byte of a key's hash is its bucket.
+/// The top byte of a group's hash is its bucket.
 const BUCKET_SHIFT: u32 = 24;
 const BUCKET_BLOCK_BYTES: usize = 8 << 10;
 
@@ -33,6 +33,7 @@ pub struct LongHistory {
     log: Tape,
     nemesis: Vec<Event>,
     extent: Extent,
+    groups: KeyGroups,
     pub(crate) requests: Arc<Requests>,
     division: OnceLock<Result<Division, String>>,
 }
@@ -57,6 +58,23 @@ impl LongHistory {
         }
     }
 
+    fn group_of(&self, record: &Record<'_>) -> u32 {
+        self.groups.group_of(record.hash)
+    }
+
+    fn group_of_key(&self, key: Option<&Key>) -> u32 {
+        self.groups.group_of(hash_of(key))
+    }
+
+    fn bytes_by_group(&self, bucket: &Tape) -> BTreeMap<u32, u64> {
+        let mut groups = BTreeMap::new();
+        each_record::<()>(bucket, |record| {
+            *groups.entry(self.group_of(record)).or_default() += record.footprint;
+            ControlFlow::Continue(())
+        });
+        groups
+    }
+
     fn division(&self) -> Result<&Division, String> {
         self.division.get_or_init(|| self.divide()).as_ref().map_err(String::clone)
     }
@@ -65,7 +83,7 @@ impl LongHistory {
         let file = self.log.file.sibling();
         let mut buckets: Vec<_> = (0..=u8::MAX).map(|_| (Tape::new(&file, BUCKET_BLOCK_BYTES), 0)).collect();
         let failure = each_record(&self.log, |record| {
-            let (bucket, bytes) = &mut buckets[(record.hash >> BUCKET_SHIFT) as usize];
+            let (bucket, bytes) = &mut buckets[(self.group_of(record) >> BUCKET_SHIFT) as usize];
             *bytes += record.footprint;
             bucket.push(record.whole).err().map_or(ControlFlow::Continue(()), ControlFlow::Break)
         });
@@ -81,7 +99,7 @@ impl LongHistory {
         for ((bucket, bytes), number) in buckets.iter().zip(0_u32..) {
             let from = number << BUCKET_SHIFT;
             if *bytes > self.extent.batch_bytes {
-                bytes_by_hash(bucket).into_iter().for_each(|(hash, bytes)| add(hash, hash, bytes));
+                self.bytes_by_group(bucket).into_iter().for_each(|(hash, bytes)| add(hash, hash, bytes));
             } else if *bytes > 0 {
                 add(from, from | ((1 << BUCKET_SHIFT) - 1), *bytes);
             }
@@ -146,15 +164,6 @@ impl LongHistory {
     }
 }
 
-fn bytes_by_hash(bucket: &Tape) -> BTreeMap<u32, u64> {
-    let mut keys = BTreeMap::new();
-    each_record::<()>(bucket, |record| {
-        *keys.entry(record.hash).or_default() += record.footprint;
-        ControlFlow::Continue(())
-    });
-    keys
-}
-
 impl Storage for LongHistory {
     fn extent(&self) -> Extent {
         self.extent
@@ -172,14 +181,14 @@ impl Storage for LongHistory {
         assert!(first == last || *all <= bytes, "only a single bucket is in order, and can be cut");
         Ok(self
             .gather(&self.division()?.buckets[first..=last], bytes, &mut |record| {
-                hashes.contains(&record.hash)
+                hashes.contains(&self.group_of(record))
             })?
             .0)
     }
 
     fn load_keys(&self, keys: &[Option<Key>], bytes: u64) -> Result<Option<Vec<Event>>, String> {
-        let hashes: BTreeSet<u32> = keys.iter().map(|key| hash_of(key.as_ref())).collect();
-        let mut is_wanted = |record: &Record<'_>| hashes.contains(&record.hash);
+        let hashes: BTreeSet<u32> = keys.iter().map(|key| self.group_of_key(key.as_ref())).collect();
+        let mut is_wanted = |record: &Record<'_>| hashes.contains(&self.group_of(record));
         let numbers: BTreeSet<_> = hashes.iter().map(|hash| (hash >> BUCKET_SHIFT) as usize).collect();
         let tapes = match self.division.get() {
             Some(Ok(division)) => numbers.into_iter().map(|number| &division.buckets[number]).collect(),

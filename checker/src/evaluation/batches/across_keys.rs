@@ -18,6 +18,7 @@ use crate::finding::facts::register::{RegisterFacts, Source};
 use crate::finding::{Facts, Finding, Narrator, Op};
 use crate::history::{Event, EventType, pair};
 use crate::model::descriptor::ModelKind;
+use crate::transactions::Objects;
 use crate::verdict::{Report, Validity};
 
 /// The largest footprint of the keys with findings that are checked again together.
@@ -25,7 +26,7 @@ const RECHECKED_BYTES: u64 = 64 << 20;
 
 pub(super) fn revise(run: &mut Run<'_, '_>) -> Result<(), String> {
     for (check, mut sum) in run.ledger.sums.clone() {
-        if sum.faulty_batches > 1 && !sum.has_gaps && !ModelKind::of(&run.plan.model).is_custom() {
+        if sum.faulty_batches > 1 && !sum.has_gaps && has_findings_by_key(&run.plan.model) {
             recheck_together(run, check, &mut sum)?;
         }
         // Only the check of registers has facets.
@@ -40,6 +41,11 @@ pub(super) fn revise(run: &mut Run<'_, '_>) -> Result<(), String> {
         run.ledger.sums.insert(check, sum);
     }
     Ok(())
+}
+
+/// Whether growler's own checks find them, among operations that have a `key`.
+fn has_findings_by_key(model: &str) -> bool {
+    !ModelKind::of(model).is_custom() && Objects::of_model(model).is_none()
 }
 
 /// Reads the history again if some batch is not in the tally.

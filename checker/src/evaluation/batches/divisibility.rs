@@ -1,7 +1,9 @@
-//! Whether a history can be checked a few keys at a time.
+//! Whether a history can be checked a few groups of keys at a time.
 
 use crate::accounting::checks::is_per_key;
-use crate::history::{Event, EventType, INDEX_READ};
+use crate::history::key_groups::{connected_keys, has_keys_in_steps};
+use crate::history::{Event, EventType, Operation, Process};
+use crate::transactions::{self, Isolation, Objects};
 use crate::verdict::Check;
 
 /// Which checks can take a history in batches of keys.
@@ -9,17 +11,17 @@ use crate::verdict::Check;
 pub enum Divisibility {
     /// All of them.
     Full,
-    /// Some of them.
+    /// Some of them, or some still need the whole history to pass it.
     Partial,
     /// Each needs the whole history.
     Indivisible,
 }
 
 impl Divisibility {
-    /// `sample` has some events of the history, if that exists yet.
+    /// For finding violations. `sample` has some events of the history, if that exists yet.
     #[must_use]
     pub fn of(checks: &[Box<dyn Check>], model: &str, sample: Option<&[Event]>) -> Self {
-        if !sample.is_none_or(has_separate_keys) {
+        if !sample.is_none_or(|events| has_separate_keys(model, events)) {
             return Self::Indivisible;
         }
         match checks.iter().filter(|check| is_per_key(check.as_ref(), model)).count() {
@@ -28,10 +30,39 @@ impl Divisibility {
             _ => Self::Partial,
         }
     }
+
+    /// For a complete verdict under this consistency model.
+    #[must_use]
+    pub fn for_verdict(self, model: &str, promise: &str) -> Self {
+        if self == Self::Full && !composes(model, promise) { Self::Partial } else { self }
+    }
 }
 
-/// An index read has no key, and counts as a read of every item in it.
-fn has_separate_keys(events: &[Event]) -> bool {
-    events.iter().any(|event| event.kind == EventType::Invoke && event.key.is_some())
-        && !events.iter().any(|event| event.f.as_str() == INDEX_READ)
+/// Whether the checks that take batches pass the history if they pass each batch.
+pub(super) fn composes(model: &str, promise: &str) -> bool {
+    let level = Isolation::of(model, promise).and(transactions::find(promise));
+
+    level.is_none_or(|level| level.composes())
+}
+
+/// Whether the keys that the operations connect are the model's objects, and no operation concerns them all.
+fn has_separate_keys(model: &str, events: &[Event]) -> bool {
+    let mut invocations = events.iter().filter(|event| is_invocation(event));
+    if invocations.clone().any(has_unknown_keys) {
+        return false;
+    }
+
+    if Objects::of_model(model).is_some() {
+        return invocations.all(has_keys_in_steps);
+    }
+    // In any other model, the transactions without a key are on one object.
+    invocations.clone().any(|invocation| invocation.key.is_some()) && !invocations.any(has_keys_in_steps)
+}
+
+fn is_invocation(event: &Event) -> bool {
+    event.kind == EventType::Invoke && event.process != Process::Nemesis
+}
+
+fn has_unknown_keys(invocation: &Event) -> bool {
+    connected_keys(&Operation::open(invocation), &mut |_| {}).is_err()
 }

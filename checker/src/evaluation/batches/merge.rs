@@ -12,6 +12,7 @@ use crate::collections::index_sort::IndexSort;
 use crate::evaluation::Finished;
 use crate::finding::{Finding, Note, Verification};
 use crate::history::{History, Key};
+use crate::transactions::{self, composition};
 use crate::verdict::collector::{LISTED, REASONS};
 use crate::verdict::{Report, Validity};
 
@@ -23,7 +24,7 @@ const KEPT: usize = 2_000;
 pub(super) struct Sum {
     pub(super) outcome: Finished,
     pub(super) operations: u64,
-    /// Whether it has seen only a part of some key.
+    /// Whether it has seen only a part of some key, or not the order between groups of keys that it needs.
     pub(super) has_gaps: bool,
     /// The number of batches whose findings it lists.
     pub(super) faulty_batches: usize,
@@ -88,6 +89,9 @@ impl Sum {
         self.has_gaps |= other.has_gaps;
         self.faulty_batches += other.faulty_batches;
         other.totals.into_iter().for_each(|(name, count)| *self.totals.entry(name).or_default() += count);
+        if check == transactions::CHECK {
+            composition::add_levels(&mut self.outcome.report.stats, &mut other.outcome.report.stats);
+        }
         add_summands(&mut self.outcome, &mut other.outcome);
         add_new(&mut self.outcome.remarks, other.outcome.remarks);
         add_new(&mut self.outcome.defects, other.outcome.defects);

@@ -12,6 +12,7 @@ use crate::evaluation::{Finished, Plan};
 use crate::finding::Severity;
 use crate::history::{Event, EventType, History, Operation, Outcome, Process, pair};
 use crate::promise::constrains_final_state;
+use crate::transactions::composition::ALLOWED;
 use crate::verdict::{Check, Validity};
 
 /// With more indeterminate writes than this, a search decides nothing.
@@ -60,7 +61,7 @@ pub(super) fn qualify(plan: &Plan, check: &str, Finished { report, summands, .. 
     summands.no_evidence = None;
     report.facets = None;
     // The isolation levels that a prefix satisfies say nothing about the rest.
-    report.stats.remove("allowed");
+    report.stats.remove(ALLOWED);
     !(has_phantom && may_read_ahead)
 }
 

@@ -10,6 +10,7 @@ use crate::accounting::accesses::writes;
 use crate::dynamodb::pagination::is_paged;
 use crate::dynamodb::ttl::sets_expiry;
 use crate::history::binary::footprint;
+use crate::history::key_groups::has_keys_in_steps;
 use crate::history::{Event, LazyValue, Name, Operation, TRANSACTION};
 use crate::model::descriptor::FinalState;
 
@@ -74,6 +75,7 @@ pub(super) fn events_of(operation: &Operation<'_>) -> Vec<Event> {
 fn traits(operation: &Operation<'_>) -> u32 {
     let flags = [
         operation.key().is_some(),
+        has_keys_in_steps(operation.invocation),
         operation.api().is_some(),
         operation.is_eventual(),
         operation.is_marked_final(),

@@ -55,6 +55,11 @@ impl Objects {
         }
     }
 
+    /// The objects of the model with this name. None if it is not a transactional one.
+    pub(crate) fn of_model(model: &str) -> Option<Self> {
+        [Self::Lists, Self::Registers].into_iter().find(|objects| objects.model() == model)
+    }
+
     /// The expected format of a transaction, for error messages.
     pub(crate) fn steps(self) -> &'static str {
         match self {

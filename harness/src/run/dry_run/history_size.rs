@@ -2,6 +2,7 @@
 
 use growler_checker::internal::batches::Divisibility;
 use growler_checker::promise::checks_on_terms;
+use growler_checker::transactions::Isolation;
 use growler_workloads::internal::{Footprint, descriptor};
 use nix::sys::statvfs::statvfs;
 
@@ -23,7 +24,7 @@ pub(crate) fn size_warnings(spec: &TestSpec) -> Vec<String> {
     // A request about several items is an operation for each.
     let operations = requests * workload.map_or(1.0, |workload| workload.contribution.ok.max(1.0));
     let is_divisible = !footprint.has_checks_across_keys && has_only_checks_per_key(spec);
-    let in_memory = if is_divisible { operations.min(spec.load.ops_per_key as f64) } else { operations };
+    let in_memory = if is_divisible { operations.min(operations_per_group(spec)) } else { operations };
 
     let basis = match spec.load.rate {
         Some(rate) => format!("at --rate {rate}"),
@@ -48,7 +49,17 @@ pub(crate) fn size_warnings(spec: &TestSpec) -> Vec<String> {
 fn has_only_checks_per_key(spec: &TestSpec) -> bool {
     let model = spec.workload.model;
     let checks = checks_on_terms(model, &spec.promise, &terms(&spec.target, spec.options.bounds));
-    Divisibility::of(&checks.unwrap_or_default(), model, None) == Divisibility::Full
+    let divisibility = Divisibility::of(&checks.unwrap_or_default(), model, None);
+
+    divisibility.for_verdict(model, &spec.promise) == Divisibility::Full
+}
+
+/// The operations on keys that must be checked together. Transactions connect the keys that are in use at one time.
+fn operations_per_group(spec: &TestSpec) -> f64 {
+    let has_transactions = Isolation::of(spec.workload.model, &spec.promise).is_some();
+    let keys = if has_transactions { spec.load.keys } else { 1 };
+
+    spec.load.ops_per_key as f64 * keys as f64
 }
 
 fn free_disk(spec: &TestSpec) -> Option<u64> {

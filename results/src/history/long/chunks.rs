@@ -1,10 +1,8 @@
 //! Cuts a stream of the clients' events into small histories. An open invocation waits for the chunk of its completion.
 
 use growler_checker::history::{Event, EventType, History, PairError, Process};
-use growler_checker::internal::batches::footprint;
+use growler_checker::internal::batches::{first_key, footprint};
 use rustc_hash::FxHashMap;
-
-use super::record::hash_of;
 
 /// The footprint of a chunk: some thousands of register operations.
 const CHUNK_BYTES: u64 = 4 << 20;
@@ -13,12 +11,12 @@ const CHUNK_BYTES: u64 = 4 << 20;
 pub(super) struct Chunks {
     events: Vec<Event>,
     bytes: u64,
-    /// By process: the index of its open operation, and the hash of its key.
+    /// By process: the index of its open operation, and the hash of its first key.
     open: FxHashMap<Process, (u64, u32)>,
 }
 
 impl Chunks {
-    /// Notes the next event, and returns the index of its operation and the hash of its key.
+    /// Notes the next event, and returns the index of its operation and the hash of its first key.
     pub(super) fn note(&mut self, event: &Event) -> Result<(u64, u32), PairError> {
         let Process::Client(process) = event.process else {
             unreachable!("the nemesis' events are kept apart")
@@ -32,7 +30,7 @@ impl Chunks {
             });
         }
 
-        let operation = (index, hash_of(event.key.as_ref()));
+        let operation = (index, first_key(event));
         match self.open.insert(event.process, operation) {
             Some((open, _)) => Err(PairError::StillOpen { index, process, open }),
             None => Ok(operation),

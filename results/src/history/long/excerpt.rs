@@ -5,11 +5,12 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
 use growler_checker::history::{Event, Key};
+use growler_checker::internal::batches::hash_of;
 use growler_checker::verdict::Anomaly;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::LongHistory;
-use super::record::{each_record, hash_of};
+use super::record::each_record;
 use crate::text::proof::shown_proof;
 
 /// So many findings get their surroundings, which reach this many indexes to each side.
@@ -48,10 +49,10 @@ impl Excerpt {
         };
 
         let mut bytes_left = history.extent.batch_bytes / 2;
-        let whole = fitting_keys(history, anomalies, bytes_left);
+        let groups = fitting_groups(history, anomalies, bytes_left);
         let mut open = FxHashSet::default();
         let (events, _) = history.gather(std::slice::from_ref(&history.log), u64::MAX, &mut |record| {
-            if whole.contains(&record.hash) || cited.contains(&record.operation) {
+            if groups.contains(&history.group_of(record)) || cited.contains(&record.operation) {
                 return true;
             }
             let may_begin = || record.index == record.operation && bytes_left > 0 && is_near(record.index);
@@ -59,6 +60,9 @@ impl Excerpt {
             bytes_left = bytes_left.saturating_sub(if is_kept { record.footprint } else { 0 });
             is_kept
         })?;
+
+        let keys = anomalies.iter().map(|anomaly| hash_of(anomaly.key.as_ref()));
+        let whole = keys.filter(|&key| groups.contains(&history.groups.group_of(key))).collect();
         Ok(Self { events, whole })
     }
 
@@ -67,12 +71,12 @@ impl Excerpt {
     }
 }
 
-fn fitting_keys(history: &LongHistory, anomalies: &[&Anomaly], mut bytes_left: u64) -> FxHashSet<u32> {
-    let hashes = || anomalies.iter().map(|anomaly| hash_of(anomaly.key.as_ref()));
+fn fitting_groups(history: &LongHistory, anomalies: &[&Anomaly], mut bytes_left: u64) -> FxHashSet<u32> {
+    let hashes = || anomalies.iter().map(|anomaly| history.group_of_key(anomaly.key.as_ref()));
     let mut sizes: FxHashMap<u32, u64> = hashes().map(|hash| (hash, 0)).collect();
     if !sizes.is_empty() {
         each_record::<()>(&history.log, |record| {
-            sizes.entry(record.hash).and_modify(|bytes| *bytes += record.footprint);
+            sizes.entry(history.group_of(record)).and_modify(|bytes| *bytes += record.footprint);
             ControlFlow::Continue(())
         });
     }

@@ -1,11 +1,9 @@
 //! An event in a temporary file. Its header suffices to select it.
 
-use std::hash::BuildHasher;
 use std::ops::ControlFlow;
 
-use growler_checker::history::{Event, Key};
+use growler_checker::history::Event;
 use growler_checker::internal::batches::{encode, footprint};
-use rustc_hash::FxBuildHasher;
 
 use crate::history::tape::{Tape, word};
 
@@ -15,18 +13,12 @@ pub(super) struct Record<'b> {
     pub(super) index: u64,
     /// The index of its operation.
     pub(super) operation: u64,
-    /// Of its operation's key.
+    /// Of its operation's first key.
     pub(super) hash: u32,
     pub(super) footprint: u64,
     pub(super) event: &'b [u8],
     /// With the header.
     pub(super) whole: &'b [u8],
-}
-
-/// Keys with the same hash are never separated, which does no harm.
-pub(super) fn hash_of(key: Option<&Key>) -> u32 {
-    // The factor spreads consecutive keys over the top bits.
-    (FxBuildHasher.hash_one(key).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32) as u32
 }
 
 /// Replaces `bytes` with an event's record, and returns its footprint.

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use growler_checker::history::{Event, EventType, History, Names, PairError, Process};
-use growler_checker::internal::batches::{Extent, Sample, decode};
+use growler_checker::internal::batches::{Extent, KeyGroups, Sample, decode};
 use rustc_hash::FxHashMap;
 
 use super::LongHistory;
@@ -32,7 +32,13 @@ pub(crate) struct Writer {
     chunks: Chunks,
     /// A bit for each process that ended with `info`, in words of 64 processes.
     retired: FxHashMap<u64, u64>,
+    digest: Digest,
+}
+
+/// What is derived from the operations as they pass.
+struct Digest {
     sample: Sample,
+    groups: KeyGroups,
     requests: RequestCollector,
 }
 
@@ -50,8 +56,11 @@ impl Writer {
             },
             chunks: Chunks::default(),
             retired: FxHashMap::default(),
-            sample: Sample::default(),
-            requests: RequestCollector::new(clients, Some(Tape::new(&file, BLOCK_BYTES))),
+            digest: Digest {
+                sample: Sample::default(),
+                groups: KeyGroups::default(),
+                requests: RequestCollector::new(clients, Some(Tape::new(&file, BLOCK_BYTES))),
+            },
         }
     }
 
@@ -75,7 +84,7 @@ impl Writer {
         self.log.push(&self.record).map_err(WriteError::Disk)?;
 
         let mut written = Ok(());
-        let mut visit = |chunk: &History<'_>| written = digest(chunk, &mut self.sample, &mut self.requests);
+        let mut visit = |chunk: &History<'_>| written = self.digest.add(chunk);
         self.chunks.push(event, &mut visit).map_err(WriteError::Pair)?;
         written.map_err(WriteError::Disk)
     }
@@ -95,7 +104,7 @@ impl Writer {
     /// The history, and its sample.
     pub(crate) fn finish(mut self, is_cut: bool) -> Result<(LongHistory, Vec<Event>), WriteError> {
         let mut written = Ok(());
-        let mut visit = |chunk: &History<'_>| written = digest(chunk, &mut self.sample, &mut self.requests);
+        let mut visit = |chunk: &History<'_>| written = self.digest.add(chunk);
         self.chunks.finish(&mut visit).map_err(WriteError::Pair)?;
         written.map_err(WriteError::Disk)?;
 
@@ -103,16 +112,21 @@ impl Writer {
             log: self.log,
             nemesis: self.nemesis,
             extent: Extent { is_cut, ..self.extent },
-            requests: Arc::new(self.requests.finish()),
+            groups: self.digest.groups,
+            requests: Arc::new(self.digest.requests.finish()),
             division: OnceLock::new(),
         };
-        Ok((history, self.sample.into_events()))
+        Ok((history, self.digest.sample.into_events()))
     }
 }
 
-fn digest(chunk: &History<'_>, sample: &mut Sample, requests: &mut RequestCollector) -> Result<(), String> {
-    sample.add(chunk.operations());
-    requests.write_older()?;
-    requests.add(chunk.operations());
-    Ok(())
+impl Digest {
+    fn add(&mut self, chunk: &History<'_>) -> Result<(), String> {
+        self.sample.add(chunk.operations());
+        chunk.operations().iter().for_each(|operation| self.groups.add(operation));
+
+        self.requests.write_older()?;
+        self.requests.add(chunk.operations());
+        Ok(())
+    }
 }

@@ -1,0 +1,111 @@
+//! Which isolation levels hold for a history if they hold for each of its groups of keys, which no transaction spans.
+//!
+//! A violation in a group is always one in the history, since other transactions only add edges. Conversely, a level
+//! *composes* if every forbidden cycle implies one within a group. Data dependencies join transactions with a key in
+//! common, so only the level's order can lead from one group to another.
+//!
+//! - Without an order, or with real time per item, no edge leaves a group. Such levels compose.
+//! - Real time composes, as linearizability does (Herlihy and Wing, 1990). If A precedes B and C precedes D, then A
+//!   precedes D or C precedes B. Either edge closes a part of a cycle that had both, and that part has one real-time edge
+//!   less. It has no new data dependency, and no new pair of adjacent anti-dependencies, so it is forbidden too. A cycle
+//!   with at most one real-time edge lies within a group.
+//! - Session order does not compose, and so neither does causal consistency. One client writes x and then misses y, while
+//!   another writes y and then misses x. Each key is serializable in session order, but both together are not.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+
+use super::phenomena::{LEVELS, Level, Within};
+
+/// The stats that list levels.
+pub(crate) const ALLOWED: &str = "allowed";
+pub(super) const REFUTED: &str = "refuted";
+pub(super) const UNDECIDED: &str = "undecided";
+/// The stat that says which levels no response could have violated.
+pub(super) const UNTESTED: &str = "could_not_be_refuted";
+/// The entry of that stat which implies all others.
+pub(super) const NOTHING_TESTED: &str = "anything: no transaction read";
+
+type Stats = BTreeMap<String, Value>;
+
+impl Level {
+    /// Whether a history satisfies it if each group of keys does.
+    pub(crate) fn composes(&self) -> bool {
+        match self.within {
+            Within::Nothing | Within::Items | Within::RealTime => true,
+            Within::Sessions => false,
+        }
+    }
+}
+
+/// Moves the stats about levels from `more`, which are those of other groups of keys, into `stats`.
+pub(crate) fn add_levels(stats: &mut Stats, more: &mut Stats) {
+    let ours = Levels::take(stats);
+    let theirs = Levels::take(more);
+
+    let mut sum =
+        Levels { untested: untested_in_both(&ours.untested, &theirs.untested), ..Levels::default() };
+    for level in LEVELS {
+        let name = Value::from(level.name);
+        if ours.refuted.contains(&name) || theirs.refuted.contains(&name) {
+            sum.refuted.push(name);
+        } else if ours.proves(level) && theirs.proves(level) && is_proven_together(level, &ours, &theirs) {
+            sum.allowed.push(name);
+        } else {
+            sum.undecided.push(name);
+        }
+    }
+
+    sum.put(stats);
+}
+
+/// A level that does not compose still holds if one that includes it does.
+fn is_proven_together(level: &Level, ours: &Levels, theirs: &Levels) -> bool {
+    let mut composing = LEVELS.iter().filter(|other| other.composes());
+
+    composing.any(|other| {
+        other.strength().includes(level.strength()) && ours.proves(other) && theirs.proves(other)
+    })
+}
+
+fn untested_in_both(ours: &[Value], theirs: &[Value]) -> Vec<Value> {
+    match (ours, theirs) {
+        ([only], other) | (other, [only]) if only == NOTHING_TESTED => other.to_vec(),
+        _ => ours.iter().filter(|reason| theirs.contains(reason)).cloned().collect(),
+    }
+}
+
+/// The stats about levels.
+#[derive(Default)]
+struct Levels {
+    allowed: Vec<Value>,
+    refuted: Vec<Value>,
+    undecided: Vec<Value>,
+    untested: Vec<Value>,
+}
+
+impl Levels {
+    fn take(stats: &mut Stats) -> Self {
+        let [allowed, refuted, undecided, untested] =
+            [ALLOWED, REFUTED, UNDECIDED, UNTESTED].map(|name| match stats.remove(name) {
+                Some(Value::Array(list)) => list,
+                _ => Vec::new(),
+            });
+
+        Self { allowed, refuted, undecided, untested }
+    }
+
+    fn proves(&self, level: &Level) -> bool {
+        self.allowed.iter().any(|name| name == level.name)
+    }
+
+    fn put(self, stats: &mut Stats) {
+        stats.insert(ALLOWED.to_owned(), self.allowed.into());
+        stats.insert(REFUTED.to_owned(), self.refuted.into());
+
+        for (name, list) in [(UNDECIDED, self.undecided), (UNTESTED, self.untested)] {
+            stats.extend((!list.is_empty()).then(|| (name.to_owned(), list.into())));
+        }
+    }
+}
