@@ -8,6 +8,7 @@ pub(crate) mod details;
 mod final_state;
 mod naming;
 mod obstacles;
+mod part;
 mod plan;
 mod responses;
 mod vacuity;

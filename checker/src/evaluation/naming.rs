@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
+use super::part;
 use crate::dynamodb::diagnosis::diagnose_findings;
+use crate::dynamodb::has_calls;
 use crate::finding::Finding;
 use crate::history::History;
 use crate::verdict::Report;
@@ -14,9 +16,21 @@ pub(super) fn diagnose(history: &History<'_>, report: &mut Report, refine: impl 
     let listed = report.findings.len();
     report.findings.append(&mut report.unlisted);
     let before = counts(&report.findings);
-    diagnose_findings(history, &mut report.findings);
+    diagnose_calls(history, &mut report.findings);
     refine(report);
     recount(report, &before, listed);
+}
+
+fn diagnose_calls(history: &History<'_>, findings: &mut [Finding]) {
+    if findings.is_empty() || !has_calls(history) {
+        return;
+    }
+
+    let events = part::showing(findings, history);
+    match events.as_deref().map(History::new) {
+        Some(Ok(part)) => diagnose_findings(&part, findings),
+        _ => diagnose_findings(history, findings),
+    }
 }
 
 fn counts(findings: &[Finding]) -> BTreeMap<String, u64> {

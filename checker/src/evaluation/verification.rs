@@ -3,7 +3,7 @@
 //! A wrong proof is a bug in growler, whatever the system under test did. If it proves nothing, its finding is no violation.
 //! If it only has an operation too many, or the verifier cannot decide, the violation stands.
 
-use super::guarded;
+use super::{guarded, part};
 use crate::anomaly::Anomaly;
 use crate::evidence::certificate::CertificateFault;
 use crate::evidence::{certificate, dependencies, provenance};
@@ -36,7 +36,10 @@ pub(super) fn verify(
         return Some(not_confirmed(format!("the check {check} has no independent verifier")));
     };
     let claims: Vec<Anomaly> = report.findings.iter().map(|finding| finding.anomaly.clone()).collect();
-    let verify = || verify_all(history.events(), model, &claims);
+    let verify = || {
+        let part = part::showing(&report.findings, history);
+        verify_all(part.as_deref().unwrap_or(history.events()), model, &claims)
+    };
     let Some(results) = guarded(defects, "the verifier of certificates", verify) else {
         report.findings.iter_mut().for_each(|finding| finding.verification = Verification::Refuted);
         return None;
