@@ -40,7 +40,7 @@ pub fn add_checks(checks: &mut Vec<Box<dyn Check>>, history: &History<'_>, stric
         checks.push(Box::new(responses::Responses));
     }
     if any(pagination::is_paged) {
-        checks.push(Box::new(pagination::Pagination));
+        checks.push(Box::<pagination::Pagination>::default());
     }
     if any(ttl::sets_expiry) {
         checks.push(Box::new(ttl::Ttl));

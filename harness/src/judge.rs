@@ -15,9 +15,11 @@ pub(crate) mod sensitivity;
 mod terms;
 mod time_budget;
 mod verdict;
+mod whole_history;
 
 pub(crate) use checks::{Checks, LINEARIZABLE};
 pub(crate) use loaded::{Loaded, reading_progress};
 pub(crate) use terms::{recorded_terms, terms};
 pub(crate) use time_budget::Pace;
 pub(crate) use verdict::Checked;
+pub(crate) use whole_history::needs_whole_history;

@@ -389,3 +389,54 @@ fn abandoned_work_writes_no_report() {
     std::thread::spawn(work).join().unwrap();
     assert_eq!(folder.path().read_dir().unwrap().count(), 1);
 }
+
+#[test]
+fn a_global_table_in_batches_has_the_figures_and_findings_of_the_whole() {
+    let mut history = HistoryBuilder::new();
+    for number in 0..12_u64 {
+        let [home, other] = if number % 3 == 0 { ["east", "west"] } else { ["west", "east"] };
+        let via = |region: &'static str| move |event: &mut Event| event.via = Some(region.into());
+        history = history.on(format!("k{number}").as_str());
+        history = history.invoke(0, "write", number).edit(via(home)).ok(0, number).edit(via(home));
+        let last = if number == 5 { Value::Null } else { json!(number) };
+        for (f, region, value) in [
+            ("read", other, Value::Null),
+            ("read", other, json!(number)),
+            ("final-read", home, json!(number)),
+            ("final-read", other, last),
+        ] {
+            history = history.invoke(1, f, ()).edit(via(region)).ok(1, value).edit(via(region));
+        }
+    }
+    // Alone in its batch, this key names one region.
+    let lonely = |event: &mut Event| event.via = Some("east".into());
+    let events = history.on("unwritten").invoke(1, "read", ()).edit(lonely).ok(1, ()).edit(lonely).events();
+
+    let options = Options::default();
+    let whole = evaluate(&History::new(&events).unwrap(), &options).unwrap();
+    assert_eq!(whole.validity(), Validity::Invalid);
+    assert_eq!(whole.checks()["global-table"].stats["lag"].as_array().map(Vec::len), Some(2));
+    let divided = evaluate_long(&read(&lines(&events), None, 1, AMPLE).unwrap(), &options);
+    assert_eq!(difference(&comparable(whole, &events), &comparable(divided, &events)), None);
+}
+
+#[test]
+fn a_page_may_return_the_items_of_other_batches_but_no_unwritten_one() {
+    let names = |returned: &str| {
+        let item = json!({"pk": {"S": returned}, "sk": {"S": "00"}});
+        let response = json!({"Items": [item], "Count": 1, "ScannedCount": 1});
+        let calls = json!({"table": {"layout": "composite"}, "list": [{"api": "Scan", "request": {}, "response": response}]});
+        let mut events = HistoryBuilder::new().on("g0/00").write(0, 1).on("g1/00").read(0, ()).events();
+        let mut page = json!(events[3]);
+        (page["api"], page["calls"]) = ("Scan".into(), calls);
+        events.truncate(3);
+
+        let bytes = [lines(&events), format!("{page}\n").into_bytes()].concat();
+        let recording = read(&bytes, None, 1, AMPLE).unwrap();
+        assert_eq!(recording.long.as_ref().unwrap().batches().unwrap().len(), 2);
+        let report = &evaluate_long(&recording, &Options::default()).reports["pagination"];
+        (report.valid, report.findings.iter().map(|finding| finding.name().to_owned()).collect::<Vec<_>>())
+    };
+    assert_eq!(names("g0"), (Validity::Valid, Vec::new()));
+    assert_eq!(names("g7"), (Validity::Invalid, vec!["phantom-item".to_owned()]));
+}

@@ -11,11 +11,14 @@ use crate::dynamodb::request::{InPages, Query, QueryOutput, Scan, request};
 use crate::dynamodb::{Answer, Client, Item, Outcome, Pairs, Text, exchange};
 use crate::set_up::features::{Feature, Features};
 
-/// Items and pages together. A global index has some two thousand items at most.
+/// Items and pages together. A global index has some four thousand items at most.
 const MOST: usize = 5000;
 
 /// How many times the deadline of one request all pages may take.
 const PATIENCE: u32 = 10;
+
+/// The most pages of a read whose limit is the smallest.
+const SMALL_PAGES: usize = 64;
 
 /// The attributes of a projected read.
 const PROJECTION: &str = "pk, sk, v, m";
@@ -48,6 +51,12 @@ impl Options {
         due.fold(Self { limit: 1 + turn % 7, segments, ..Self::PLAIN }, |options, (feature, _)| {
             options.with(feature)
         })
+    }
+
+    /// With pages large enough for a read of so many items.
+    pub(crate) fn for_items(self, items: usize) -> Self {
+        let factor = u32::try_from(items.div_ceil(SMALL_PAGES)).unwrap_or(u32::MAX).max(1);
+        Self { limit: self.limit.saturating_mul(factor), ..self }
     }
 
     pub(crate) fn with(self, feature: Feature) -> Self {

@@ -6,7 +6,7 @@
 use super::roles::{self, Role};
 use super::summary::{self, Pass};
 use crate::history::{History, Operation};
-use crate::model::descriptor::{Access, Descriptor as Model, Replicated};
+use crate::model::descriptor::{Access, Descriptor as Model};
 use crate::model::descriptor_of;
 use crate::verdict::{Budget, Check};
 
@@ -141,7 +141,7 @@ static CHECKS: &[Descriptor] = &[
         ..ORDINARY
     },
     Descriptor { name: "final-sum", ..PER_KEY },
-    Descriptor { name: "global-table", role: roles::with_failed_writes, ..ORDINARY },
+    Descriptor { name: "global-table", role: roles::with_failed_writes, ..PER_KEY },
     Descriptor {
         name: "goodput",
         source: RuleSource::Requirement(
@@ -189,10 +189,8 @@ static CHECKS: &[Descriptor] = &[
             "DynamoDB's API Reference forbids it: pages hold each matching item once, in order, within Limit.",
         ),
         role: roles::pagination,
-        // A page of a set has one key. Other pages are compared with the writes of all keys.
-        is_per_key: |_, model| model.replicated == Some(Replicated::Set),
         on_prefix: OnPrefix::Sound,
-        ..ORDINARY
+        ..PER_KEY
     },
     Descriptor {
         name: "placement",

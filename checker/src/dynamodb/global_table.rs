@@ -9,6 +9,7 @@ mod access;
 mod agreement;
 mod figures;
 mod order;
+mod outline;
 mod reversals;
 
 use std::collections::BTreeSet;
@@ -19,10 +20,13 @@ use crate::finding::Finding;
 use crate::finding::facts::copies::CopyFacts;
 use crate::history::{History, Key, Operation, Outcome};
 use crate::verdict::collector::Findings;
+use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
 use access::Access;
 pub use access::{FINAL_READ, region};
 use figures::Figures;
+pub(crate) use figures::{LOSSES_LISTED, pair_of_regions};
+pub(crate) use outline::Outline;
 
 /// The name of the model and of its check.
 pub const NAME: &str = "global-table";
@@ -30,23 +34,29 @@ pub const NAME: &str = "global-table";
 /// One key may use up this fraction of the budget, so that a hard one leaves enough for the others.
 const BUDGET_SHARES: u64 = 50;
 
-pub(crate) struct GlobalTable;
+#[derive(Default)]
+pub(crate) struct GlobalTable {
+    /// The outline of a long history, of which the check sees only a batch at a time.
+    pub(crate) whole: Option<Outline>,
+}
 
 impl Check for GlobalTable {
     fn name(&self) -> &'static str {
         NAME
     }
 
-    judge_by_examining!();
+    judge_by_examining!(with_interim);
 
-    fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
+    fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
         let mut findings = Findings::new();
-        let regions: BTreeSet<&str> = history.operations().iter().filter_map(region).collect_tree();
+        let mut outline = self.whole.clone().unwrap_or_default();
+        outline.add(history);
+        let regions: BTreeSet<&str> = outline.regions.iter().map(String::as_str).collect_tree();
         if regions.len() < 2 {
             findings
                 .undecided("the history names fewer than two regions, so nothing was replicated".to_owned());
         }
-        let mut figures = Figures::new(history);
+        let mut figures = Figures::new(history, outline.span_ns());
         let (mut steps, mut written, mut converged) = (budget.steps, 0_u64, 0_u64);
         for (key, operations) in history.by_key() {
             let (Some(key), Some(all)) = (key, Access::all(&operations)) else {
@@ -72,14 +82,12 @@ impl Check for GlobalTable {
                 figures.add(key, &accesses);
             }
         }
-        if written == 0 {
-            findings.undecided("no key was written".to_owned());
-        }
+        findings.undecided_unless(written > 0, "no key was written");
         findings.stat("regions", regions.len());
         findings.stat("keys_written", written);
         findings.stat("keys_converged", converged);
         figures.record(&mut findings);
-        findings.report()
+        findings.report_to(interim)
     }
 }
 

@@ -18,11 +18,30 @@ use crate::anomaly::dynamodb::{
 use crate::finding::facts::dynamodb::CallRule;
 use crate::finding::facts::dynamodb::page::{Comparison, CursorEffect, PageRule as Rule, Place};
 use crate::history::{History, Key, Operation, TRANSACTION, objects_of};
+use crate::verdict::interim::Interim;
+use crate::verdict::summands::Counted;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
 const PAGE_BYTES_MAX: usize = 1 << 20;
 
-pub(super) struct Pagination;
+pub(crate) const NAME: &str = "pagination";
+
+#[derive(Default)]
+pub(crate) struct Pagination {
+    /// The written keys of a long history, of which the check sees only a batch at a time.
+    written: FxHashSet<Key>,
+}
+
+impl Pagination {
+    pub(crate) fn add_writes(&mut self, history: &History<'_>) {
+        self.written.extend(written_keys(history));
+    }
+}
+
+/// The checks of sets and banks find unwritten items themselves.
+pub(crate) fn needs_written_keys(model: &str) -> bool {
+    !matches!(model, "set" | "bank")
+}
 
 pub(crate) fn is_paged(operation: &Operation<'_>) -> bool {
     matches!(operation.api(), Some("Query" | "Scan"))
@@ -30,12 +49,12 @@ pub(crate) fn is_paged(operation: &Operation<'_>) -> bool {
 
 impl Check for Pagination {
     fn name(&self) -> &'static str {
-        "pagination"
+        NAME
     }
 
-    judge_by_examining!();
+    judge_by_examining!(with_interim);
 
-    fn examine(&self, history: &History<'_>, _budget: &Budget) -> Report {
+    fn examine_with(&self, history: &History<'_>, _budget: &Budget, interim: &Interim<'_>) -> Report {
         let written = written_keys(history);
         let paged = history.operations().iter().filter(|operation| is_paged(operation));
         let mut short_cursors = 0_u64;
@@ -44,16 +63,17 @@ impl Check for Pagination {
             short_cursors += u64::from(inspection.calls.iter().any(|call| call.short_cursor().is_some()));
             // The checks of sets and banks find unwritten items themselves.
             if inspection.table.layout.is_composite() {
-                inspection.each(|inspection, call| phantoms(inspection, call, &written));
+                inspection.each(|inspection, call| phantoms(inspection, call, [&written, &self.written]));
             }
         });
         if short_cursors > 0 && !findings.has(WRONG_CURSOR) {
-            findings.warning(format!(
-                "warning: in {short_cursors} of the index reads, LastEvaluatedKey lacked the index key `{INDEX_KEY}`, \
-                 which DynamoDB includes. If entries are missing from an index, that may be the cause"
-            ));
+            let after = format!(
+                " of the index reads, LastEvaluatedKey lacked the index key `{INDEX_KEY}`, which DynamoDB includes. If entries \
+                 are missing from an index, that may be the cause"
+            );
+            findings.counted_warning("short cursors", Counted::new("warning: in ", short_cursors, &after));
         }
-        findings.report()
+        findings.report_to(interim)
     }
 }
 
@@ -74,9 +94,10 @@ fn written_keys(history: &History<'_>) -> FxHashSet<Key> {
     keys
 }
 
-fn phantoms(inspection: &mut Inspection<'_>, call: &Call, written: &FxHashSet<Key>) {
+fn phantoms(inspection: &mut Inspection<'_>, call: &Call, written: [&FxHashSet<Key>; 2]) {
     for (position, item) in call.items().enumerate().filter(|_| call.index().is_none()) {
-        if !written.contains(&inspection.key(item)) {
+        let key = inspection.key(item);
+        if !written.iter().any(|keys| keys.contains(&key)) {
             inspection.violation(PHANTOM_ITEM, Some(item), Rule::PhantomItem { position });
         }
     }

@@ -11,6 +11,7 @@ mod merge;
 mod prefix;
 mod sample;
 mod stats;
+mod survey;
 mod tally;
 
 use std::collections::BTreeMap;
@@ -184,6 +185,7 @@ pub fn evaluate_stored(
         return run.check(None, &|_| true);
     }
 
+    survey::inform_checks(&mut run.plan, storage)?;
     // A huge group may exhaust the time or the memory, so it comes last.
     batches.index_sort_by_key(|batch| batch.bytes.max(extent.batch_bytes));
     run.ledger.provisional = provisional;

@@ -25,7 +25,7 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
     validate: |_| Ok(()),
     promises: &["dynamodb-global"],
     default_promise: "dynamodb-global",
-    checks: |_| one(GlobalTable),
+    checks: |_| one(GlobalTable::default()),
     replicated: None,
     provenance: None,
     staleness: Staleness::Undefined("--max-lag bounds replication"),

@@ -7,7 +7,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use crate::collections::histogram::Histogram;
 use crate::collections::index_sort::IndexSort;
 use crate::finding::{Finding, Note, NoteKind, Op};
 use crate::history::Key;
@@ -197,13 +196,6 @@ impl Findings {
     }
 }
 
-/// The points of a distribution, for a check that is never divided.
-pub(crate) fn distribution(values: Vec<u64>) -> Value {
-    let mut histogram = Histogram::default();
-    values.into_iter().for_each(|value| histogram.push(value));
-    Points::Jepsen.of(&histogram.ranks())
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -211,13 +203,19 @@ mod tests {
     use super::*;
     use crate::finding::Facts;
 
+    fn distribution(values: &[u64]) -> Value {
+        let mut findings = Findings::new();
+        findings.distribution("lag", values);
+        findings.report().stats["lag"].clone()
+    }
+
     #[test]
     fn a_distribution_is_taken_where_jepsen_takes_it() {
-        assert_eq!(distribution(Vec::new()), Value::Null);
+        assert_eq!(distribution(&[]), Value::Null);
         let one = json!({"count": 1, "p0": 7, "p50": 7, "p95": 7, "p99": 7, "p100": 7});
-        assert_eq!(distribution(vec![7]), one);
+        assert_eq!(distribution(&[7]), one);
         let many = json!({"count": 200, "p0": 0, "p50": 100, "p95": 190, "p99": 198, "p100": 199});
-        assert_eq!(distribution((0..200).rev().collect()), many);
+        assert_eq!(distribution(&Vec::from_iter((0..200).rev())), many);
     }
 
     fn diverged(ops: Vec<u64>) -> Finding {

@@ -1,12 +1,14 @@
 //! `growler list WHAT`: prints a catalogue.
 
 use clap::Args;
+use growler_checker::promise::Terms;
 use growler_results::formats::Format;
 use growler_results::verdict::Verdict;
 use growler_workloads::workload::Description;
 use serde_json::Value;
 
 use crate::error::{Blame, CommandError};
+use crate::judge::needs_whole_history;
 use crate::spec::What;
 use crate::terminal::{is_verbose, is_watched, say};
 
@@ -67,6 +69,9 @@ fn rows(what: What) -> serde_json::Result<Vec<Value>> {
     serde_json::from_value(value)
 }
 
+/// The field with the consistency models under which a workload's whole history must fit in memory.
+const WHOLE_HISTORY: &str = "needs_whole_history";
+
 /// The workloads, each with the consistency model that each target guarantees for it, and why.
 fn workloads() -> serde_json::Result<Value> {
     let row = |workload: &Description| {
@@ -75,6 +80,9 @@ fn workloads() -> serde_json::Result<Value> {
         let mut promised = growler_workloads::promises::of_workload(workload.name, workload.stores);
         promised.retain(|_| !workload.stores.is_empty());
         row["promised"] = serde_json::to_value(promised)?;
+
+        let needs_it = |promise: &&&str| needs_whole_history(workload, promise, &Terms::default());
+        row[WHOLE_HISTORY] = workload.promises.iter().filter(needs_it).copied().collect();
         Ok(row)
     };
     crate::spec::workloads().map(row).collect()
@@ -102,7 +110,9 @@ fn summaries(rows: &[Value]) -> Vec<String> {
             Some([]) if row["promised"].is_array() => " [needs --client]".to_owned(),
             _ => String::new(),
         };
-        format!("{:<width$}  {}{store}", plain_text(&row["name"]), &about[..end])
+        let always_needs_it = row[WHOLE_HISTORY].get(0).is_some() && row[WHOLE_HISTORY] == row["promises"];
+        let memory = if always_needs_it { " [needs the whole history in memory]" } else { "" };
+        format!("{:<width$}  {}{store}{memory}", plain_text(&row["name"]), &about[..end])
     };
     rows.iter().map(line).collect()
 }
@@ -164,6 +174,18 @@ mod tests {
         assert!(text.contains("guaranteed on leader: linearizable; a leader orders"), "{text}");
         let text = table(&rows(What::Promises).unwrap());
         assert!(text.contains("guaranteed on quorum (quorum=strict, r+w>n): read-your-writes;"), "{text}");
+    }
+
+    #[test]
+    fn workloads_say_whether_they_need_the_whole_history() {
+        let rows = rows(What::Workloads).unwrap();
+        let lines = summaries(&rows);
+        let marked = lines.iter().filter(|line| line.contains("whole history"));
+        let names: Vec<_> = marked.filter_map(|line| line.split(' ').next()).collect();
+        assert_eq!(names, ["index", "stream", "restore", "api", "api-concurrent", "log", "unique-ids"]);
+
+        let session = rows.iter().find(|row| row["name"] == "session").unwrap();
+        assert_eq!(session[WHOLE_HISTORY], serde_json::json!(["causal", "sessions"]));
     }
 
     #[test]

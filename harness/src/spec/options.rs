@@ -196,7 +196,7 @@ pub(crate) struct TestOptions {
     #[arg(help_heading = LOAD)]
     pub(crate) seed: Option<u64>,
 
-    /// Number of active keys
+    /// Number of active keys, or of those in each epoch
     #[arg(long, default_value_t = 32, value_name = "N")]
     #[arg(help_heading = LOAD, hide_short_help = true)]
     pub(crate) keys: usize,

@@ -162,7 +162,8 @@ impl Indexes {
                 Options { filtered: partition.is_some() && features.has(Feature::ScanFilter), ..large },
             ),
             Some(_) if features.has(Feature::IndexRange) => {
-                (Read::Queries(index), Options { filtered: true, ..small })
+                let items = op.value.as_array().map_or(0, Vec::len) * MIX.items;
+                (Read::Queries(index), Options { filtered: true, ..small.for_items(items) })
             }
             _ => (Read::Queries(index), large),
         };

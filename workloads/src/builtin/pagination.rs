@@ -38,7 +38,7 @@ pub(crate) static SCAN_PAGES: Descriptor = Descriptor {
         probes: spending(16.0, 2930.0, 0.0, 1100.0),
     },
     contribution: Contribution { ok: 4.5, contended: 0.007 },
-    footprint: Footprint { disk_bytes: 370, memory_bytes: 1_000, has_checks_across_keys: true },
+    footprint: Footprint { disk_bytes: 370, memory_bytes: 1_000, has_checks_across_keys: false },
     audit: Some(Audited {
         position: 6,
         statement: "a strongly consistent Query or Scan returns each matching item exactly once across its pages",

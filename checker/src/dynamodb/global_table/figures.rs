@@ -8,10 +8,11 @@ use super::access::Access;
 use crate::collections::collect_tree::CollectTree;
 use crate::convergence::faults::{Fault, faults};
 use crate::history::{History, Key};
-use crate::verdict::collector::{Findings, distribution};
+use crate::verdict::collector::Findings;
+use crate::verdict::summands::Points;
 
 /// The number of losses that are listed with a clock fault, and also without one. All are counted.
-const LISTED: usize = 50;
+pub(crate) const LOSSES_LISTED: usize = 50;
 
 /// The number of equal periods in which the longest lag is recorded.
 const PERIODS: usize = 60;
@@ -43,11 +44,9 @@ pub(super) struct Figures<'h> {
 }
 
 impl<'h> Figures<'h> {
-    pub(super) fn new(history: &History<'h>) -> Self {
+    pub(super) fn new(history: &History<'h>, (start_ns, end_ns): (u64, u64)) -> Self {
         let clocks = faults(history.events()).into_iter().filter(Fault::moves_clocks);
         let skewed = clocks.map(|fault| (fault.begun, fault.healed.unwrap_or(usize::MAX))).collect();
-        let times = || history.events().iter().map(|event| event.time);
-        let (start_ns, end_ns) = times().min().zip(times().max()).unwrap_or_default();
         let period_ns = (end_ns - start_ns) / PERIODS as u64 + 1;
         Self { skewed, lag: BTreeMap::new(), losses: Default::default(), start_ns, period_ns }
     }
@@ -89,7 +88,7 @@ impl<'h> Figures<'h> {
         let losses = &mut self.losses[usize::from([loser, winner].iter().any(is_skewed))];
         let is_earlier = winner.ret < loser.call;
         *(if is_earlier { &mut losses.to_earlier } else { &mut losses.to_concurrent }) += 1;
-        if losses.listed.len() < LISTED {
+        if losses.listed.len() < LOSSES_LISTED {
             let side = |write: &Access<'_>| {
                 let time = write.operation.start_ns();
                 json!({"op": write.index(), "region": write.region, "value": write.value, "time_ns": time})
@@ -101,14 +100,20 @@ impl<'h> Figures<'h> {
     }
 
     pub(super) fn record(self, findings: &mut Findings) {
-        let lag = self.lag.into_iter().map(|((from, to), lag)| {
-            let bounds = [&lag.at_least, &lag.at_most];
-            let [at_least, at_most] = bounds.map(|puts| longest_by_period(puts, self.start_ns, self.period_ns));
-            let over_time = json!({"period_ns": self.period_ns, "at_least_ns": at_least, "at_most_ns": at_most});
-            let [at_least, at_most] = bounds.map(|puts| distribution(puts.iter().map(|put| put.1).collect()));
-            json!({"from": from, "to": to, "at_least_ns": at_least, "at_most_ns": at_most, "over_time": over_time})
-        });
-        findings.stat("lag", lag.collect::<Value>());
+        let mut rows = Vec::new();
+        for ((from, to), lag) in self.lag {
+            let mut row = json!({"from": from, "to": to, "over_time": {"period_ns": self.period_ns}});
+            let pair = pair_of_regions(&row);
+            for (bound, puts) in [("at_least_ns", lag.at_least), ("at_most_ns", lag.at_most)] {
+                let lags: Vec<u64> = puts.iter().map(|put| put.1).collect();
+                row[bound] =
+                    findings.summands().distribution(&["lag", &pair, bound], Points::Jepsen, &lags, 0);
+                row["over_time"][bound] = longest_by_period(&puts, self.start_ns, self.period_ns).into();
+            }
+            rows.push(row);
+        }
+        findings.stat("lag", rows);
+
         for (name, losses) in ["conflicts_without_skew", "conflicts_with_skew"].into_iter().zip(self.losses) {
             let Losses { to_concurrent, to_earlier, listed } = losses;
             findings.stat(
@@ -117,6 +122,11 @@ impl<'h> Figures<'h> {
             );
         }
     }
+}
+
+/// Names a row of the stat `lag`.
+pub(crate) fn pair_of_regions(row: &Value) -> String {
+    json!([row["from"], row["to"]]).to_string()
 }
 
 fn longest_by_period(puts: &[(u64, u64)], start_ns: u64, period_ns: u64) -> Vec<Option<u64>> {

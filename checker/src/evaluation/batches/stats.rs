@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use crate::collections::index_sort::IndexSort;
+use crate::dynamodb::global_table::{LOSSES_LISTED, pair_of_regions};
 use crate::evaluation::Finished;
 use crate::verdict::Report;
 
@@ -21,10 +22,18 @@ pub(super) fn add(Finished { report, summands, .. }: &mut Finished, more: &mut F
 
     for (path, (points, more)) in std::mem::take(&mut more.summands.distributions) {
         let first = report.stats.entry(path[0].clone()).or_default();
-        let stat = path[1..].iter().fold(first, |value, name| &mut value[name]);
+        let stat = path[1..].iter().fold(first, |value, name| part_of(value, name));
         let (_, histogram) = summands.distributions.entry(path).or_insert((points, Default::default()));
         histogram.merge(&more);
         *stat = points.of(&histogram.ranks());
+    }
+}
+
+/// A member of an object, or a row of `lag`.
+fn part_of<'v>(value: &'v mut Value, name: &str) -> &'v mut Value {
+    match value.as_array().and_then(|rows| rows.iter().position(|row| pair_of_regions(row) == name)) {
+        Some(place) => &mut value[place],
+        None => &mut value[name],
     }
 }
 
@@ -34,6 +43,12 @@ fn add_value(name: &str, sum: &mut Value, more: Value) {
         (_, sum @ Value::Null, more) => *sum = more,
         ("replica_coverage", sum, more) if more == "unknown" => *sum = more,
         ("seconds" | "sides", Value::Array(rows), Value::Array(more)) => add_rows(rows, more),
+        ("lag", Value::Array(rows), Value::Array(more)) => add_lags(rows, more),
+        ("listed", Value::Array(losses), Value::Array(more)) => {
+            losses.extend(more);
+            losses.index_sort_by(|a, b| a["key"].as_str().cmp(&b["key"].as_str()));
+            losses.truncate(LOSSES_LISTED);
+        }
         (_, Value::Array(list), Value::Array(more)) => {
             list.resize(list.len().max(more.len()), Value::Null);
             list.iter_mut().zip(more).for_each(|(sum, more)| add_value(name, sum, more));
@@ -47,7 +62,7 @@ fn add_value(name: &str, sum: &mut Value, more: Value) {
             }
         }
         // Every batch has the same sessions, since they use all keys.
-        ("max_ns" | "below_us" | "most_siblings" | "sessions" | "judged_sides", sum, more) => {
+        ("max_ns" | "below_us" | "most_siblings" | "sessions" | "judged_sides" | "regions", sum, more) => {
             *sum = sum.as_u64().max(more.as_u64()).into();
         }
         (_, sum, more) => {
@@ -56,6 +71,23 @@ fn add_value(name: &str, sum: &mut Value, more: Value) {
             }
         }
     }
+}
+
+/// The rows of a global table's `lag`, without their percentiles, which follow from the distributions.
+fn add_lags(rows: &mut Vec<Value>, more: Vec<Value>) {
+    for other in more {
+        let Some(row) = rows.iter_mut().find(|row| pair_of_regions(row) == pair_of_regions(&other)) else {
+            rows.push(other);
+            continue;
+        };
+        for bound in ["at_least_ns", "at_most_ns"] {
+            let periods = row["over_time"][bound].as_array_mut().into_iter().flatten();
+            for (period, longest) in periods.enumerate() {
+                *longest = longest.as_u64().max(other["over_time"][bound][period].as_u64()).into();
+            }
+        }
+    }
+    rows.index_sort_by_key(pair_of_regions);
 }
 
 /// The rows of `availability`: a second, a node and a side with their counts, or an object for a side.

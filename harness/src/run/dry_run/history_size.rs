@@ -1,13 +1,11 @@
 //! Warns of a run whose history will not fit on the disk, or in memory when it is checked.
 
-use growler_checker::internal::batches::Divisibility;
-use growler_checker::promise::checks_on_terms;
 use growler_checker::transactions::Isolation;
 use growler_workloads::internal::{Footprint, descriptor};
 use nix::sys::statvfs::statvfs;
 
 use super::estimate::{LATENCY, operations};
-use crate::judge::terms;
+use crate::judge::{needs_whole_history, terms};
 use crate::spec::TestSpec;
 
 /// For a workload without a descriptor, whose values only its client knows: about that of `cas-register`.
@@ -23,7 +21,8 @@ pub(crate) fn size_warnings(spec: &TestSpec) -> Vec<String> {
     let requests = operations(spec).min(spec.load.caps[0].map_or(f64::INFINITY, |cap| cap as f64));
     // A request about several items is an operation for each.
     let operations = requests * workload.map_or(1.0, |workload| workload.contribution.ok.max(1.0));
-    let is_divisible = !footprint.has_checks_across_keys && has_only_checks_per_key(spec);
+    let is_divisible =
+        !needs_whole_history(spec.workload, &spec.promise, &terms(&spec.target, spec.options.bounds));
     let in_memory = if is_divisible { operations.min(operations_per_group(spec)) } else { operations };
 
     let basis = match spec.load.rate {
@@ -43,15 +42,6 @@ pub(crate) fn size_warnings(spec: &TestSpec) -> Vec<String> {
         ))
     };
     needs.into_iter().filter_map(warning).collect()
-}
-
-/// A custom model has no built-in checks, and its objects are independent.
-fn has_only_checks_per_key(spec: &TestSpec) -> bool {
-    let model = spec.workload.model;
-    let checks = checks_on_terms(model, &spec.promise, &terms(&spec.target, spec.options.bounds));
-    let divisibility = Divisibility::of(&checks.unwrap_or_default(), model, None);
-
-    divisibility.for_verdict(model, &spec.promise) == Divisibility::Full
 }
 
 /// The operations on keys that must be checked together. Transactions connect the keys that are in use at one time.

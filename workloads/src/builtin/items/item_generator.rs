@@ -2,7 +2,7 @@
 //! others by one.
 //!
 //! A Scan cannot be confined to an epoch, so it reads the items of all. Scans become rarer as the table grows, so that their
-//! share of the requests stays the same.
+//! share of the requests stays the same, and end when it is too large for one operation.
 //!
 //! Half of the operations on single items and groups go to the epoch's first group, so that they overlap. The others are mostly
 //! uncontended, and show lost writes.
@@ -14,6 +14,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use growler_checker::dynamodb::item::Layout;
 use growler_checker::internal::CollectTree;
 
 use super::COLD;
@@ -38,6 +39,9 @@ const COLD_GROUP: usize = 64;
 
 /// How the partition keys of cold items begin: they sort after all others.
 pub(crate) const COLD_PREFIX: &str = "h";
+
+/// The most items, beside the cold ones, that a read of the whole table or of a global index may have to return.
+const MOST_READ_WHOLE: usize = 2_048;
 
 /// The latest epochs, whose items the final phase reads by every call.
 const LAST_EPOCHS: usize = 2;
@@ -90,12 +94,29 @@ impl ItemsGenerator {
         self.mix.groups_of(self.epochs.current().epoch)
     }
 
+    fn can_read_whole(&self, epochs: usize) -> bool {
+        epochs * self.mix.groups * self.mix.items <= MOST_READ_WHOLE
+    }
+
+    fn can_scan(&self) -> bool {
+        self.can_read_whole(self.count)
+    }
+
+    /// A global index must be read whole at the end, so the last epoch that fits goes on for ever.
+    fn has_room_for_epoch(&self) -> bool {
+        self.mix.layout != Layout::Indexed || self.can_read_whole(self.count + 1)
+    }
+
+    fn is_scan_due(&mut self) -> bool {
+        self.can_scan() && self.rng.random_range(0..self.count) == 0
+    }
+
     fn all_items(&self) -> Vec<Key> {
         self.mix.keys(0..self.count * self.mix.groups).collect()
     }
 
     fn operation(&mut self) -> Invocation {
-        if self.epochs.wants_another() {
+        if self.epochs.wants_another() && self.has_room_for_epoch() {
             self.begin_epoch();
         }
         self.epochs.advance();
@@ -111,9 +132,7 @@ impl ItemsGenerator {
         });
         match chosen {
             Some((true, way, _)) => self.write(way),
-            Some((false, SCAN, _)) if self.count > 1 && self.rng.random_range(0..self.count) > 0 => {
-                self.read(GET)
-            }
+            Some((false, SCAN, _)) if !self.is_scan_due() => self.read(GET),
             Some((false, way, _)) => self.read(way),
             None => self.read(GET),
         }
@@ -245,7 +264,7 @@ impl ItemsGenerator {
             let groups = last_groups.clone();
             match *way {
                 QUERY => reads.extend(groups.map(|group| read_all(QUERY, of_group(self.mix, group)))),
-                SCAN => reads.push(read_all(SCAN, self.all_items())),
+                SCAN if self.can_scan() => reads.push(read_all(SCAN, self.all_items())),
                 _ => {}
             }
         }

@@ -57,7 +57,7 @@ pub(crate) static ITEM: Descriptor = Descriptor {
         Cost::new(spending(1.45, 0.58, 0.0, 1.5), ITEM_MIX.items_in(load), spending(4.0, 1.5, 0.0, 3.0))
     },
     contribution: Contribution { ok: 2.5, contended: 0.007 },
-    footprint: Footprint { disk_bytes: 380, memory_bytes: 700, has_checks_across_keys: true },
+    footprint: Footprint { disk_bytes: 380, memory_bytes: 700, has_checks_across_keys: false },
     audit: Some(Audited {
         position: 5,
         statement: "an update of several attributes is atomic",
@@ -133,7 +133,7 @@ pub(crate) static CANCEL: Descriptor = Descriptor {
         Cost::new(spending(1.33, 0.4, 0.68, 0.9), CANCEL_MIX.items_in(load), load.final_read(1.4, 1.4))
     },
     contribution: Contribution { ok: 1.7, contended: 0.005 },
-    footprint: Footprint { disk_bytes: 370, memory_bytes: 700, has_checks_across_keys: true },
+    footprint: Footprint { disk_bytes: 370, memory_bytes: 700, has_checks_across_keys: false },
     audit: Some(Audited {
         position: 15,
         statement: "a cancelled transaction has no effect, and undoes no other write",
@@ -218,8 +218,17 @@ impl Mix {
         groups.flat_map(move |group| (0..items).map(move |item| Self::key(group, item)))
     }
 
+    /// Retired items stay in the table, so epochs are longer where some reads cover all of it.
     pub(super) fn life(&self) -> Life {
-        Life::of_keys(self.groups * self.items)
+        let usual = Life::of_keys(self.groups * self.items);
+        match self.layout {
+            // The check of indexes needs the whole history anyway, so only indeterminate writes end an epoch.
+            Layout::Indexed => Life { operations: u64::MAX, indeterminate: 2 * usual.indeterminate },
+            _ if self.reads.iter().any(|(way, _)| *way == SCAN) => {
+                Life { operations: 4 * usual.operations, ..usual }
+            }
+            _ => usual,
+        }
     }
 
     /// The items of all epochs of a load.

@@ -26,7 +26,7 @@ impl Items {
         let projection = options.projection.filter(|_| matches!(op.via.as_deref(), Some(QUERY | SCAN)));
         let answer = match op.via.as_deref() {
             Some(QUERY) => self.query(client, node, None, &steps[0].partition, options).await,
-            Some(SCAN) => self.scan(client, node, options).await,
+            Some(SCAN) => self.scan(client, node, options.for_items(steps.len())).await,
             Some(BATCH) => {
                 let keys: Vec<ItemKey<'_>> = steps.iter().map(ItemOp::key).collect();
                 let tables = [(table_name, Keys { keys: &keys, consistent_read: true })];
