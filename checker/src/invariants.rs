@@ -1,5 +1,4 @@
 //! Invariants that every response must satisfy, whatever the order of the operations.
 
 pub mod bank;
-pub(crate) mod banks;
 pub mod transfers;

@@ -32,7 +32,7 @@
 //! ```
 
 pub(crate) mod api;
-mod bank;
+pub(crate) mod bank;
 mod cart;
 pub mod counter;
 pub(crate) mod descriptor;

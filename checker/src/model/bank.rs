@@ -1,5 +1,11 @@
 //! The model `bank`: accounts with a constant total. Each key is a bank.
 
+mod each_bank;
+mod opening;
+mod reports;
+
+pub use each_bank::bank_checks;
+use opening::Opening;
 use serde_json::{Map, Value};
 
 use super::descriptor::{
@@ -8,7 +14,6 @@ use super::descriptor::{
 };
 use crate::history::{Event, EventType, History, OPEN_ACCOUNT, Operation, key_name};
 use crate::invariants::bank::{Transfer, malformed};
-use crate::invariants::banks::{Opening, bank_checks};
 use crate::invariants::transfers::serial::BANK_PROMISES;
 use crate::linearizability::HistoryError;
 use crate::linearizability::modelled::VocabularyError;

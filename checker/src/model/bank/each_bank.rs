@@ -3,20 +3,16 @@
 //! The checks of a single bank see them in turn, and their reports are added up. So an indeterminate transfer can hide a
 //! lost one only in its own bank.
 
-mod opening;
-mod reports;
-
 use std::collections::BTreeMap;
 
-pub(crate) use opening::Opening;
-use opening::{OpenedBank, StaleRead};
-
-use super::bank::{Balances, Bank};
-use super::transfers::serial::{check_of_transfers, follows_real_time};
+use super::opening::{OpenedBank, StaleRead};
+use super::reports;
 use crate::anomaly::STALE_READ;
 use crate::finding::facts::bank::BankFacts;
 use crate::finding::{Finding, Op};
 use crate::history::{History, Key, Operation};
+use crate::invariants::bank::{Balances, Bank};
+use crate::invariants::transfers::serial::{check_of_transfers, follows_real_time};
 use crate::provenance::{ObjectKind, Provenance};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;

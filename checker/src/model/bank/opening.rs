@@ -17,14 +17,14 @@ use crate::invariants::transfers::is_strong;
 
 /// An `open`, whatever its outcome.
 #[derive(Debug, Clone)]
-pub(crate) struct Opening<'h> {
+pub(super) struct Opening<'h> {
     operation: Operation<'h>,
-    pub(crate) account: String,
+    account: String,
     balance: i64,
 }
 
 impl<'h> Opening<'h> {
-    pub(crate) fn of(operation: &Operation<'h>) -> Option<Self> {
+    pub(super) fn of(operation: &Operation<'h>) -> Option<Self> {
         let argument = Some(operation).filter(|operation| operation.f() == OPEN_ACCOUNT)?.argument();
         let account = match argument.get("account")? {
             Value::String(name) => name.clone(),
