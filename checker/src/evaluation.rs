@@ -111,8 +111,12 @@ impl Evaluation {
         self.vacuities().next()
     }
 
+    fn main_check(&self) -> &'static str {
+        self.planned.first().copied().unwrap_or_default()
+    }
+
     fn vacuities(&self) -> impl Iterator<Item = Vacuity> {
-        let main = self.planned.first().copied().unwrap_or_default();
+        let main = self.main_check();
         let unexamined = if self.responses.is_none_ok {
             Some(Vacuity::of_history(main, "no operation was ok: nothing was tested".to_owned()))
         } else {
@@ -319,6 +323,7 @@ impl Plan {
             histories.conclude(&mut report, |report| {
                 let mut examine =
                     |rest: &History<'_>| self.examine_again(check, rest, budget, &mut later_defects);
+                final_state::name_unproven_losses(history, self.setting(history), report, &mut examine);
                 if !self.is_of_prefix {
                     final_state::name_wrong_final_reads(
                         history,

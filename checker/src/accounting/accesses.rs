@@ -42,6 +42,13 @@ fn each_step<'h>(transaction: &Operation<'h>, mut visit: impl FnMut(Object<'h>, 
     }
 }
 
+/// The objects that an operation accesses.
+pub(crate) fn accessed<'h>(state: FinalState<'_>, operation: &Operation<'h>) -> Vec<Object<'h>> {
+    let mut objects = Vec::new();
+    each_access(state, operation, |object, _| objects.push(object));
+    objects
+}
+
 pub(crate) fn writes(state: FinalState<'_>, operation: &Operation<'_>) -> bool {
     let mut writes = false;
     each_access(state, operation, |_, is_write| writes |= is_write);

@@ -2,6 +2,9 @@
 //!
 //! Without one, the loss of an object's last writes would go undetected. If final reads were due, and more than one
 //! object in twenty has none, the history does not pass. Otherwise a note says what could not be seen.
+//!
+//! Where reads may lag, one node does not show that the replicas converged. So the result is unknown if, for more than one
+//! object in twenty, other nodes were asked for a final read and none of them answered.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -12,7 +15,7 @@ use serde_json::Value;
 use super::accesses::{Object, each_access};
 use crate::collections::collect_tree::CollectTree;
 use crate::collections::index_sort::IndexSort;
-use crate::convergence::final_reads::{QuietPeriods, Round, SETTLE};
+use crate::convergence::final_reads::{QuietPeriods, Round, SETTLE, is_not_a_replica};
 use crate::dynamodb::global_table::FINAL_READ;
 use crate::history::{Event, History, Key, Operation, Outcome, POLL, elements, key_name, pair};
 use crate::model::descriptor::FinalState;
@@ -83,6 +86,17 @@ impl LastReads<'_> {
         outcome(state, &reads)
     }
 
+    /// Whether only one node answered the final reads that begin at `first_final`, although others were asked.
+    fn has_lone_node(&self, first_final: usize) -> bool {
+        let replica_reads = self.reads[..first_final].iter().filter(|read| read.is_replica_read());
+        let finals = self.reads[first_final..].iter().filter(|read| !is_not_a_replica(read));
+
+        let answers = finals.clone().chain(replica_reads).filter(|read| read.outcome() == Outcome::Ok);
+        let answering: BTreeSet<Option<&str>> = answers.map(Operation::node).collect_tree();
+        let mut asked = finals.map(Operation::node).filter(Option::is_some);
+        answering.len() == 1 && !answering.contains(&None) && asked.any(|node| !answering.contains(&node))
+    }
+
     /// Whether the last round left out a node that the one before had read.
     fn skips_a_node(&self) -> bool {
         let nodes: BTreeSet<&str> = self.reads.iter().filter_map(Operation::node).collect_tree();
@@ -95,6 +109,7 @@ enum ReadOutcome {
     NotAttempted,
     Failed,
     SkippedNode,
+    LoneNode,
     Succeeded,
 }
 
@@ -104,6 +119,8 @@ pub(crate) struct Count {
     coverage: FinalCoverage,
     /// The least part and key without a successful final read.
     first: Option<(Option<String>, Option<Key>)>,
+    /// The objects whose final reads only one node answered, although others were asked.
+    with_lone_node: u64,
 }
 
 impl Count {
@@ -141,7 +158,14 @@ impl Count {
             if may_lag && first_final.is_some() && last.skips_a_node() {
                 return ReadOutcome::SkippedNode;
             }
-            last.outcome(state, first_final)
+            match last.outcome(state, first_final) {
+                ReadOutcome::Succeeded
+                    if may_lag && first_final.is_some_and(|first| last.has_lone_node(first)) =>
+                {
+                    ReadOutcome::LoneNode
+                }
+                outcome => outcome,
+            }
         };
         let written = objects.iter().filter(|(_, last)| last.is_written);
         let written = written.map(|((key, part), last)| (*key, part.as_ref(), outcome(last)));
@@ -166,8 +190,8 @@ impl Count {
                 not_attempted: (outcome == ReadOutcome::NotAttempted).into(),
                 ..FinalCoverage::default()
             };
-            let first = (outcome != ReadOutcome::Succeeded).then(|| (part.map(key_name), key.cloned()));
-            count.add(Self { coverage, first });
+            let first = (outcome < ReadOutcome::LoneNode).then(|| (part.map(key_name), key.cloned()));
+            count.add(Self { coverage, first, with_lone_node: (outcome == ReadOutcome::LoneNode).into() });
         }
         count
     }
@@ -177,7 +201,19 @@ impl Count {
         self.coverage.failed += other.coverage.failed;
         self.coverage.has_skipped_node |= other.coverage.has_skipped_node;
         self.coverage.not_attempted += other.coverage.not_attempted;
+        self.with_lone_node += other.with_lone_node;
         self.first = self.first.take().into_iter().chain(other.first).min();
+    }
+
+    /// Why these objects do not show that the replicas converged, if too many were read through one node only.
+    pub(crate) fn why_convergence_is_not_shown(&self) -> Option<String> {
+        (self.with_lone_node * ONE_IN > self.coverage.keys).then(|| {
+            format!(
+                "only one node answered the final reads of {} of {} keys that were written, and the others failed: \
+                 convergence is not shown",
+                self.with_lone_node, self.coverage.keys
+            )
+        })
     }
 
     /// The coverage of a history with just these objects.

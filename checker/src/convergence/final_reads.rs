@@ -6,6 +6,9 @@
 //!
 //! The final reads are the last settled ones of each [`Reader`]. If they disagree, the replicas have diverged, and a write
 //! that all of them lack is lost. They prove neither if one began during a fault.
+//!
+//! A write that timed out has settled too, once [`SETTLE`] has passed: by then every replica has it, or none.
+//! Reads that are not settled show a loss only if the history's [lag does not explain them](QuietPeriods::lag_that_explains).
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,6 +19,9 @@ use crate::history::{Event, Operation, Outcome};
 
 /// How long ordinary reads may lag behind, unless they are marked as final.
 pub const SETTLE: Duration = Duration::from_secs(5);
+
+/// A delay of this many times the longest known lag is no longer taken for lag.
+const LAG_MARGIN: u64 = 3;
 
 /// The final reads of one key.
 #[derive(Debug)]
@@ -139,6 +145,25 @@ impl<'h> QuietPeriods<'h> {
         u128::from(read.start_ns()) >= u128::from(written_ns.max(self.healed_ns)) + self.settle.as_nanos()
     }
 
+    /// Whether a write may be applied during the final reads, which begin with `first`, so that they may differ.
+    pub(crate) fn is_open(&self, write: &Operation<'_>, first: &Operation<'_>) -> bool {
+        match (write.outcome(), write.end_ns()) {
+            (Outcome::Fail, _) => false,
+            (_, None) => true,
+            _ if write.ret > Some(first.call) => true,
+            (Outcome::Ok, _) => false,
+            (Outcome::Info, Some(timed_out_ns)) => !self.is_settled(first, timed_out_ns),
+        }
+    }
+
+    /// The least lag that a history must show, for a read that lacks a write to be no proof of its loss. None if no lag
+    /// explains the read, because it is settled.
+    pub(crate) fn lag_that_explains(&self, read: &Operation<'_>, written_ns: u64) -> Option<u64> {
+        let is_late = read.is_marked_final() || self.is_settled(read, written_ns);
+        let is_settled = is_late && self.fault_during(read).is_none();
+        (!is_settled).then(|| read.start_ns().saturating_sub(written_ns) / LAG_MARGIN + 1)
+    }
+
     /// The event that began a fault which keeps this read from being final.
     pub(crate) fn fault_during(&self, read: &Operation<'_>) -> Option<u64> {
         // A test that marks its final reads is trusted to have healed faults of kinds that growler does not know.
@@ -167,6 +192,11 @@ impl<'h> QuietPeriods<'h> {
         let heals = self.faults.iter().filter_map(|fault| fault.healed).filter(|&healed| healed < position);
         heals.map(|healed| self.events[healed].time).max().unwrap_or(0)
     }
+}
+
+/// Whether a node answered that it does not store the key.
+pub(crate) fn is_not_a_replica(read: &Operation<'_>) -> bool {
+    read.outcome() == Outcome::Fail && read.error().is_some_and(|error| *error == "not-a-replica")
 }
 
 fn may_write(operation: &Operation<'_>) -> bool {

@@ -6,7 +6,7 @@
 //! nothing, and agrees with one that still has it. Two different tombstones disagree. Lists compare as sets: order is
 //! ignored, and so are duplicates in a list built by `add`.
 //!
-//! *Soundness.* A write is *open* if it is indeterminate or completed after the first final read was invoked. It may be
+//! *Soundness.* A write is *open* if it ended after the first final read began, or timed out and has not settled. It may be
 //! applied between the responses of two replicas, which then differ legitimately. So while a write of the key is open, two
 //! responses are compared only if all their contents are *settled*:
 //!
@@ -125,7 +125,7 @@ impl Check for Convergence {
             counts: Counts::default(),
         };
         for places in replaced::by_key(index).iter() {
-            audit.key(places, quiet.ending(index, places));
+            audit.key(places, &quiet);
         }
         audit.report(interim, self.settle)
     }
@@ -159,7 +159,8 @@ struct Audit<'b, 'h> {
 }
 
 impl Audit<'_, '_> {
-    fn key(&mut self, places: &[OpId], ending: Ending) {
+    fn key(&mut self, places: &[OpId], quiet: &QuietPeriods<'_>) {
+        let ending = quiet.ending(self.index, places);
         self.counts.keys += u64::from(!matches!(ending, Ending::Unwritten));
         let end = match ending {
             Ending::Unwritten => return,
@@ -182,7 +183,7 @@ impl Audit<'_, '_> {
         self.counts.by_replicas += u64::from(end.source == Source::Replicas);
         let lost = self.lost_writes(places, &end);
         self.counts.unversioned += u64::from(lost.is_none());
-        match agreement(self.index, places, &end, self.rules.lww) {
+        match agreement(self.index, places, &end, quiet, self.rules.lww) {
             Agreement::Same(place) => self.converged(places, &end, place),
 
             Agreement::Differ(one, other) => self.diverged(&end, one, other),

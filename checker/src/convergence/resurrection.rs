@@ -34,7 +34,7 @@ use rustc_hash::FxHashMap;
 use serde_json::Value;
 
 use super::faults::{Fault, faults};
-use super::final_state::contents::{Agreement, agreement, first_seen, shows, written_twice};
+use super::final_state::contents::{all_agree, first_seen, shows, written_twice};
 use super::final_state::replaced;
 use super::final_state::responses::{End, QuietPeriods};
 use super::proof::{Tally, final_reads, finding, op, state};
@@ -273,9 +273,7 @@ impl Audit<'_, '_> {
     fn by_value(&mut self, places: &[OpId], deletes: &[OpId], end: &End, back: &Tally<Dot, DeletedRead>) {
         let (index, answer) = (self.index, end.last());
         let Some(shown) = index.operation(answer).result().filter(|value| !value.is_null()) else { return };
-        if !matches!(agreement(index, places, end, self.rules.lww), Agreement::Same(_))
-            || written_twice(index, places).contains(shown)
-        {
+        if !all_agree(index, end) || written_twice(index, places).contains(shown) {
             return;
         }
         let is_writer = |&place: &OpId| {

@@ -23,7 +23,8 @@
 //! have reached the only node that had it, so it is not lost if a fault may have destroyed that copy. An element with a
 //! `remove` that did not fail may come and go, so it is only counted as `removed`. In an eventually consistent store reads
 //! may lag, so "lost" assumes that a set's last read is final. The element is undecided instead if that read began during a
-//! fault, or before the replicas had settled while another node had the element.
+//! fault, or before the replicas had settled while another node had the element, or if the
+//! [lag](QuietPeriods::lag_that_explains) of the set's stable elements explains it.
 //!
 //! If there are `replica-read`s, they decide. An element that any replica finally holds is not lost ([`super::replicas`]
 //! checks whether they agree). An element is lost if it was acknowledged before the final reads
@@ -46,7 +47,7 @@ use super::final_reads::{QuietPeriods, SETTLE, Timing};
 use super::proof::Tally;
 use super::sensitivity::{FaultKind, Scope, measure};
 use crate::collections::ids::{Id, IdVec, ids};
-use crate::finding::wording::quoted;
+use crate::finding::wording::{quoted, seconds};
 use crate::history::{History, Key, Operation, Outcome, REPLICA_READ, ValueKey};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
@@ -368,11 +369,21 @@ impl<'h> Object<'h> {
         element.acknowledged.is_none() && faults.iter().any(|fault| fault.destroys_data(element.call, missed))
     }
 
+    /// The longest time for which reads lacked an element that then became stable.
+    fn lag_ns(&self) -> u64 {
+        let latency_ms = |element: &Element<'_>| match self.fate(element) {
+            ElementOutcome::Stable { latency_ms, .. } if !element.removed => latency_ms,
+            _ => 0,
+        };
+        self.elements.iter().map(latency_ms).max().unwrap_or(0) * NANOSECONDS_PER_MS
+    }
+
     /// Why a read that may lag, and lacks an element, does not prove its loss.
     fn why_not_lost(
         &self,
         element: &Element<'_>,
         absent: ReadId,
+        lag_ns: u64,
         quiet: &QuietPeriods<'_>,
     ) -> Option<String> {
         let read = self.reads[absent].operation;
@@ -388,6 +399,9 @@ impl<'h> Object<'h> {
             Some(fault) => format!("the fault at event {fault} was still active"),
             None if self.unsettled.contains(element.value) => {
                 "another node has it, and they had not settled".to_owned()
+            }
+            None if lag_ns >= quiet.lag_that_explains(read, element.known?.time)? => {
+                format!("it had not settled, and other elements took up to {} to show", seconds(lag_ns))
             }
             None => return None,
         };

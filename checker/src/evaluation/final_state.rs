@@ -1,8 +1,10 @@
 //! The rule for the final state, under consistency models that promise real-time order.
 //!
 //! Their checks refute a wrong final read like any other, and may call it stale. But the system had settled, so the state
-//! is permanent: a divergence or a loss. This step only decides names, since it runs for a history that is already invalid.
+//! is permanent: a divergence or a loss. Conversely, they may call a write lost whose last reads only [`lag`]. These steps
+//! run for a history that is already invalid, and decide what `--allow` accepts.
 
+mod lag;
 mod reads;
 
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -33,6 +35,18 @@ struct Ending<'a, 'h> {
     finals: FinalReads<'h>,
 }
 
+/// Names the losses that lag explains as well as stale reads.
+pub(super) fn name_unproven_losses<'h>(
+    history: &History<'h>,
+    setting: Setting<'_, 'h>,
+    report: &mut Report,
+    examine: Examine<'_>,
+) {
+    if let Some(model) = compared_model(setting) {
+        lag::name_unproven_losses(history, setting, model, report, examine);
+    }
+}
+
 /// Names the findings about settled final reads by the rule, and adds those that other stale reads had hidden.
 pub(super) fn name_wrong_final_reads<'h>(
     history: &History<'h>,
@@ -49,7 +63,7 @@ pub(super) fn name_wrong_final_reads<'h>(
 
     let again = ending.without_stale_reads(&report.findings, examine);
     for finding in report.findings.iter().chain(again.iter().flat_map(|again| &again.findings)) {
-        if let [Some(read), missed] = ending.culprit(finding) {
+        if let [Some(read), missed] = culprit(finding, setting) {
             ending.finals.blame(&read, missed.as_ref());
         }
     }
@@ -83,11 +97,15 @@ fn is_lag(finding: &Finding) -> bool {
     finding.name() == STALE_READ || (is_cycle && finding.also_fits.iter().any(|name| name == STALE_READ))
 }
 
+/// Whether an anomaly says that the stored state has changed for good.
+fn is_lasting(name: &str) -> bool {
+    Severity::of(name) >= Severity::Corrupt && name != PHANTOM_VALUE
+}
+
 /// Whether a finding of the whole history accounts for a wrong final state. It had more evidence of the cause.
 fn explains(known: &Finding, of_final_read: &Finding) -> bool {
-    let changes_state = Severity::of(known.name()) >= Severity::Corrupt && known.name() != PHANTOM_VALUE;
     let is_alike = (known.name() == DIVERGED) == (of_final_read.name() == DIVERGED);
-    known.anomaly.key == of_final_read.anomaly.key && changes_state && is_alike
+    known.anomaly.key == of_final_read.anomaly.key && is_lasting(known.name()) && is_alike
 }
 
 /// Whether `other` has the write that a finding calls lost. Transactions cite the write's last sighting, and the other
@@ -108,25 +126,25 @@ fn most_general(name: &str) -> Option<&'static str> {
     most_general(parent).or(Some(parent))
 }
 
-impl<'h> Ending<'_, 'h> {
-    fn operation(&self, index: u64) -> Option<Operation<'h>> {
-        let operations = self.history.operations();
-        operations.binary_search_by_key(&index, |operation| operation.index).ok().map(|at| operations[at])
-    }
+fn operation<'h>(setting: Setting<'_, 'h>, index: u64) -> Option<Operation<'h>> {
+    let operations = setting.operations;
+    operations.binary_search_by_key(&index, |operation| operation.index).ok().map(|at| operations[at])
+}
 
-    /// The wrong response, and the operation that it missed.
-    fn culprit(&self, finding: &Finding) -> [Option<Operation<'h>>; 2] {
-        let details = details_of(&finding.check, &finding.anomaly, Some(finding), self.setting, false);
-        [details.wrong, details.contradicts].map(|index| self.operation(index?))
-    }
+/// The wrong response, and the operation that it missed.
+fn culprit<'h>(finding: &Finding, setting: Setting<'_, 'h>) -> [Option<Operation<'h>>; 2] {
+    let details = details_of(&finding.check, &finding.anomaly, Some(finding), setting, false);
+    [details.wrong, details.contradicts].map(|index| operation(setting, index?))
+}
 
+impl Ending<'_, '_> {
     /// Applies the rule to a finding. Returns whether it is about a write that a final read missed.
     fn rename(&self, finding: &mut Finding) -> bool {
         let is_loss = Severity::of(finding.name()) == Severity::Lost;
         if !is_lag(finding) && !is_loss {
             return false;
         }
-        let [Some(read), missed] = self.culprit(finding) else { return false };
+        let [Some(read), missed] = culprit(finding, self.setting) else { return false };
         let Some(objects) = self.finals.objects_of(&read, missed.as_ref()) else { return false };
         let other = objects.iter().find_map(|object| self.finals.disagreeing(object, &read));
         if is_loss && !other.is_some_and(|other| has_lost_write(finding, &read, other)) {
@@ -168,9 +186,11 @@ impl<'h> Ending<'_, 'h> {
     fn stale_reads(&self, findings: &[Finding]) -> Vec<u64> {
         let mut reads = Vec::new();
         for finding in findings.iter().filter(|finding| is_lag(finding)) {
-            let [wrong, _] = self.culprit(finding);
+            let [wrong, _] = culprit(finding, self.setting);
             reads.extend(wrong);
-            reads.extend(finding.anomaly.dropped.iter().filter_map(|dropped| self.operation(dropped.op?)));
+            reads.extend(
+                finding.anomaly.dropped.iter().filter_map(|dropped| operation(self.setting, dropped.op?)),
+            );
         }
         reads.into_iter().filter(|read| self.finals.is_ordinary_read(read)).map(|read| read.index).collect()
     }

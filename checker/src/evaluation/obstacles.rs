@@ -99,6 +99,9 @@ pub fn obstacles_with_baseline<'e>(
     if evaluation.responses.discarded > 0 {
         obstacles.push(Obstacle::DiscardedResponses(evaluation.responses.discarded));
     }
+    if let why @ Some(_) = evaluation.responses.unshown_convergence.as_deref() {
+        obstacles.push(Obstacle::Undecided { check: evaluation.main_check(), is_partial: false, why });
+    }
     obstacles.extend(evaluation.vacuities().map(Obstacle::Vacuous));
     obstacles
 }

@@ -5,6 +5,7 @@ use crate::accounting::final_coverage::{Count, FinalCoverage};
 use crate::dynamodb::error_class::ClientFailure;
 use crate::finding::{Note, NoteKind};
 use crate::history::{Event, History, Outcome};
+use crate::model::descriptor::FinalState;
 use crate::model::descriptor_of;
 use crate::promise::{constrains_final_state, reads_may_lag};
 
@@ -18,6 +19,8 @@ pub(super) struct Responses {
     pub(super) discarded: u64,
     pub(super) final_reads: FinalCoverage,
     count: Count,
+    /// Why the final reads do not show that the replicas converged.
+    pub(super) unshown_convergence: Option<String>,
     /// What the final reads leave unchecked, although the history may pass.
     pub(super) blind_spot: Option<Note>,
 }
@@ -37,8 +40,8 @@ impl Responses {
             let state = descriptor_of(model).final_state;
 
             let load_end_ns = load_end_ns.unwrap_or_else(|| accesses::load_end_ns(state, operations));
-            responses.count = Count::of_history(state, reads_may_lag(promise), history, load_end_ns);
-            responses.set_final_reads(responses.count.total(state));
+            responses
+                .add_count(state, Count::of_history(state, reads_may_lag(promise), history, load_end_ns));
         }
         responses
     }
@@ -51,8 +54,13 @@ impl Responses {
     /// Adds the responses on other keys.
     pub(super) fn add(&mut self, model: &str, other: &Self) {
         self.discarded += other.discarded;
-        self.count.add(other.count.clone());
-        self.set_final_reads(self.count.total(descriptor_of(model).final_state));
+        self.add_count(descriptor_of(model).final_state, other.count.clone());
+    }
+
+    fn add_count(&mut self, state: FinalState<'_>, count: Count) {
+        self.count.add(count);
+        self.unshown_convergence = self.count.why_convergence_is_not_shown();
+        self.set_final_reads(self.count.total(state));
     }
 
     pub(super) fn set_final_reads(&mut self, coverage: FinalCoverage) {

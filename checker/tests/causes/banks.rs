@@ -180,6 +180,11 @@ fn allowing_one_cause_hides_no_other() {
                 let both = run(&simulate(seed, None, &[(one, rounds[0], 0), (other, rounds[1], 2)]));
                 assert_not_hidden(first, second, &both, &label);
                 assert!(one == other || !both.passes(&[one_name]), "{label}");
+                // The reads end too soon after the last round to tell its loss from the lag of the stale read.
+                if (one, other, rounds[1]) == (Stale, Lost, ROUNDS) {
+                    assert!(both.findings().all(|finding| finding.name() == one_name), "{label}: {both:#?}");
+                    continue;
+                }
                 // Once the total is wrong for good, a second wrong total has no more specific name.
                 if !matches!((one, other), (HalfApplied, HalfApplied | Torn) | (Torn, HalfApplied)) {
                     let names: BTreeSet<_> = both.findings().map(Finding::name).collect();

@@ -48,11 +48,19 @@ fn events(model: &str, story: &[Step]) -> Vec<Event> {
     history.events()
 }
 
+/// The name that a finding had before the rule for lag left it undecided. Models cite different writes of one rollback,
+/// so they may disagree on whether a delay near the limit is beyond it.
+fn name_before_lag(finding: &Finding) -> Option<&str> {
+    (json!(finding.diagnosis)["rule"] == "missed-within-lag").then(|| finding.also_fits[0].as_str())
+}
+
 /// The names of the findings, and `unknown` if allowing them all gives no pass.
 fn names(model: &str, story: &[Step]) -> BTreeSet<String> {
     let evaluation = evaluated(model, "linearizable", &events(model, story));
-    let mut names: Vec<&str> = evaluation.findings().map(Finding::name).collect();
-    if !names.is_empty() && !evaluation.passes(&names) {
+    let mut names: Vec<&str> =
+        evaluation.findings().map(|finding| name_before_lag(finding).unwrap_or(finding.name())).collect();
+    let is_undecided = evaluation.findings().any(|finding| name_before_lag(finding).is_some());
+    if !names.is_empty() && !is_undecided && !evaluation.passes(&names) {
         names.push("unknown");
     }
     names.into_iter().map(str::to_owned).collect()

@@ -1,6 +1,7 @@
 //! The same stories in every data model of the catalogue: verdicts and causes agree, with one client and with five.
 
 mod dialect;
+mod endings;
 mod store;
 
 use std::collections::BTreeSet;

@@ -27,6 +27,8 @@ pub(crate) struct Op {
     pub(crate) call: usize,
     /// The position of an `ok` or `fail`, else [`NEVER`].
     pub(crate) end: usize,
+    /// The position of an `info`.
+    pub(crate) timed_out: Option<usize>,
     pub(crate) out: Out,
     pub(crate) call_ns: u64,
     pub(crate) end_ns: u64,
@@ -127,6 +129,7 @@ pub(crate) fn keys(events: &[Event]) -> BTreeMap<String, Vec<Op>> {
                 out: Out::Info,
                 call_ns: event.time,
                 end_ns: event.time,
+                timed_out: None,
                 result: Value::Null,
                 observed: None,
                 error: None,
@@ -147,6 +150,7 @@ pub(crate) fn keys(events: &[Event]) -> BTreeMap<String, Vec<Op>> {
         op.error = event.error.as_deref().cloned();
         op.observed = event.observed.as_deref().cloned();
         if event.kind == EventType::Info {
+            op.timed_out = Some(at);
             continue;
         }
         op.end = at;

@@ -13,6 +13,8 @@ pub(crate) struct End<'o> {
     /// The final reads whose nodes were not read again.
     pub(crate) answers: Vec<&'o Op>,
     pub(crate) since: usize,
+    /// The invocations of the writes that timed out, and had settled by then.
+    settled_timeouts: Vec<usize>,
 }
 
 pub(crate) enum Ending<'o> {
@@ -81,7 +83,15 @@ pub(crate) fn ending<'o>(
     let in_force = |(begun, healed): &(usize, Option<(usize, u64)>)| {
         answers.iter().any(|op| *begun < op.call && healed.is_none_or(|(position, _)| position > op.call))
     };
-    if faults.iter().any(in_force) { Ending::Blind } else { Ending::Seen(End { answers, since }) }
+    if faults.iter().any(in_force) {
+        return Ending::Blind;
+    }
+
+    let has_settled = |op: &&Op| {
+        op.timed_out.is_some_and(|at| at < since) && answers[0].call_ns >= op.end_ns.max(healed) + settle_ns
+    };
+    let settled_timeouts = writes.filter(has_settled).map(|op| op.call).collect();
+    Ending::Seen(End { answers, since, settled_timeouts })
 }
 
 fn same_value(one: &Value, other: &Value) -> bool {
@@ -114,6 +124,7 @@ pub(crate) fn diverged(ops: &[Op], end: &End<'_>, lww: bool) -> Option<bool> {
     let open: Vec<&Op> = ops
         .iter()
         .filter(|op| (op.is_write() || op.is_delete()) && op.out != Out::Fail && op.end > end.since)
+        .filter(|op| !end.settled_timeouts.contains(&op.call))
         .collect();
     if open.is_empty() {
         return Some(true);

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, HashSet};
 use rustc_hash::FxHashSet;
 use serde_json::Value;
 
-use super::responses::End;
-use crate::history::version_index::{Action, Dot, Entry, Moment, OpId, VersionIndex};
+use super::responses::{End, QuietPeriods};
+use crate::history::version_index::{Action, Dot, Moment, OpId, VersionIndex};
 use crate::history::{Operation, Outcome, elements};
 
 /// Whether the operation is a successful read or replica read.
@@ -90,13 +90,14 @@ pub(in crate::convergence) fn agreement(
     index: &VersionIndex<'_>,
     places: &[OpId],
     end: &End,
+    quiet: &QuietPeriods<'_>,
     lww: bool,
 ) -> Agreement {
     let whole = match differing(index, &end.answers) {
         Ok(same) => return Agreement::Same(same),
         Err((one, other)) => Agreement::Differ(one, other),
     };
-    let unsure = OpenWrites::new(index, places, end, lww);
+    let unsure = OpenWrites::new(index, places, end, quiet, lww);
     if unsure.open.is_empty() {
         return whole;
     }
@@ -111,6 +112,11 @@ pub(in crate::convergence) fn agreement(
         differing(index, &settled).err()
     };
     proven.map_or(Agreement::Undecided, |(one, other)| Agreement::Differ(one, other))
+}
+
+/// Whether the final responses are all the same.
+pub(in crate::convergence) fn all_agree(index: &VersionIndex<'_>, end: &End) -> bool {
+    differing(index, &end.answers).is_ok()
 }
 
 /// Returns a response that all agree with (arbitrary if there are none), or two that disagree. A response without versions
@@ -170,10 +176,16 @@ impl<'b> Seen<'b> {
 }
 
 impl<'b, 'h> OpenWrites<'b, 'h> {
-    fn new(index: &'b VersionIndex<'h>, places: &[OpId], end: &'b End, lww: bool) -> Self {
-        let is_open = |entry: &Entry<'_>| entry.may_write() && entry.end > end.since;
-        let open: Vec<OpId> =
-            places.iter().copied().filter(|&place| is_open(index.entry_at(place))).collect();
+    fn new(
+        index: &'b VersionIndex<'h>,
+        places: &[OpId],
+        end: &'b End,
+        quiet: &QuietPeriods<'_>,
+        lww: bool,
+    ) -> Self {
+        let first = index.operation(end.answers[0]);
+        let writes = places.iter().copied().filter(|&place| index.entry_at(place).may_write());
+        let open: Vec<OpId> = writes.filter(|&place| quiet.is_open(index.operation(place), first)).collect();
         let seen = if open.is_empty() { Seen::default() } else { Seen::new(index, places, end) };
         let removes = |&place: &OpId| index.operation(place).f() == "remove";
         let only_grow = !lww && !places.iter().any(removes);

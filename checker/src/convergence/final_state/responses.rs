@@ -13,9 +13,9 @@
 //! Responses are not final while a fault that keeps nodes from responding is active.
 
 pub(in crate::convergence) use crate::convergence::final_reads::QuietPeriods;
-use crate::convergence::final_reads::{Round, Timing};
+use crate::convergence::final_reads::{Round, Timing, is_not_a_replica};
+use crate::history::Operation;
 use crate::history::version_index::{Moment, OpId, VersionIndex};
-use crate::history::{Operation, Outcome};
 
 /// The origin of the final responses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -132,11 +132,7 @@ fn last_round(index: &VersionIndex<'_>, places: &[OpId]) -> Option<Result<Vec<Op
             None => nodes.push(NodeReads { node, last: place, before: None }),
         }
     }
-    let is_replica = |asked: &NodeReads<'_>| {
-        let answer = index.operation(asked.last);
-        !(answer.outcome() == Outcome::Fail && answer.error().is_some_and(|error| *error == "not-a-replica"))
-    };
-    nodes.retain(is_replica);
+    nodes.retain(|asked| !is_not_a_replica(index.operation(asked.last)));
     let asked_before = nodes.iter().filter_map(|asked| asked.before).max();
     let mut answers: Vec<OpId> = nodes.iter().map(|asked| asked.last).collect();
     answers.sort_unstable();

@@ -100,6 +100,7 @@ impl Audit {
         missing: &mut Vec<Missing<'h>>,
     ) {
         self.totals.attempts += object.elements.len() as u64;
+        let lag_ns = object.lag_ns();
         for (element, &(holders, holder)) in object.elements.iter().zip(object.in_final_reads().iter()) {
             if element.removed {
                 self.totals.removed += 1;
@@ -108,7 +109,7 @@ impl Audit {
             let fate = object.fate(element);
             let doubt = match fate {
                 ElementOutcome::Lost { absent, .. } if !linearizable => {
-                    object.why_not_lost(element, absent, quiet)
+                    object.why_not_lost(element, absent, lag_ns, quiet)
                 }
                 _ => None,
             };

@@ -249,7 +249,9 @@ fn of_object(facts: &ObjectFacts, case: Case<'_, '_>) -> Option<Culprit> {
             let [holder, second] = &acknowledged(case, "acquire")[..] else { return None };
             (second.into(), Some(holder.into()))
         }
-        F::OutOfOrderDequeue { .. } | F::NoOrder { .. } | F::Custom { .. } => return None,
+        F::OutOfOrderDequeue { .. } | F::NoOrder { .. } | F::Custom { .. } | F::MissedWithinLag { .. } => {
+            return None;
+        }
     })
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 
-use crate::accounting::accesses::{Object, each_access, load_end_ns, writes};
+use crate::accounting::accesses::{Object, accessed, each_access, load_end_ns, writes};
 use crate::collections::collect_tree::CollectTree;
 use crate::convergence::final_reads::{QuietPeriods, Reader, Round, SETTLE, Timing};
 use crate::finding::cause::Persistence;
@@ -86,9 +86,9 @@ impl<'h> FinalReads<'h> {
         read: &Operation<'h>,
         missed: Option<&Operation<'h>>,
     ) -> Option<Vec<Object<'h>>> {
-        let mut objects = self.accessed(read);
+        let mut objects = accessed(self.state, read);
         if let Some(missed) = missed {
-            let shared = FxHashSet::from_iter(self.accessed(missed));
+            let shared = FxHashSet::from_iter(accessed(self.state, missed));
             objects.retain(|object| shared.contains(object));
         }
         let is_final = !objects.is_empty()
@@ -112,12 +112,6 @@ impl<'h> FinalReads<'h> {
 
     fn reads(&self, object: &Object<'h>) -> &[Operation<'h>] {
         self.by_object.get(object).map_or(&[], Vec::as_slice)
-    }
-
-    fn accessed(&self, operation: &Operation<'h>) -> Vec<Object<'h>> {
-        let mut objects = Vec::new();
-        each_access(self.state, operation, |object, _| objects.push(object));
-        objects
     }
 
     fn are_equal(&self, one: &Value, other: &Value) -> bool {
@@ -147,10 +141,14 @@ impl<'h> Accesses<'_, 'h> {
     }
 }
 
-/// The read that sets up an initial state is none.
 fn is_strong_read(state: FinalState<'_>, operation: &Operation<'_>) -> bool {
+    has_strong_response(operation) && !writes(state, operation)
+}
+
+/// The read that sets up an initial state has none.
+pub(super) fn has_strong_response(operation: &Operation<'_>) -> bool {
     let is_ignored = operation.is_eventual() || operation.is_replica_read() || operation.is_initial();
-    operation.outcome() == Outcome::Ok && !is_ignored && !writes(state, operation)
+    operation.outcome() == Outcome::Ok && !is_ignored
 }
 
 /// What a read returned for its key, or for one register or list of a transaction.

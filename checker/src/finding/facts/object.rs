@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::anomaly::Anomaly;
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Cites, Op, facts};
-use crate::finding::wording::{capitalised, clipped, quoted};
+use crate::finding::wording::{capitalised, clipped, quoted, seconds};
 use crate::history::{Operation, Outcome};
 
 /// A sentence describes no more operations of a proof than this: the last ones.
@@ -65,8 +65,10 @@ facts! {
         LaggingRead { read: Op, proof: Proof },
         /// This many `reads` show an `older` write again, which was indeterminate or retried.
         RepeatedWrite { miss: Miss, older: Op, reads: usize },
-        /// A diagnosis: the wrong response is a settled final read. `other` is one that disagrees with it.
+        /// The wrong response is a settled final read. `other` is one that disagrees with it.
         WrongFinalRead { read: Op, other: Option<Op> },
+        /// A diagnosis: the last read came only `delay_ns` after the `missed` operation, and others lagged by `lag_ns`.
+        MissedWithinLag { missed: Op, read: Op, delay_ns: u64, lag_ns: u64 },
     }
 
     /// A read that does not show a write. `value` is the element or the value written. An `earlier_read` showed it, if no
@@ -184,6 +186,9 @@ impl ObjectFacts {
     pub(super) fn explain(&self, text: &Narrator<'_, '_>, anomaly: &Anomaly) -> String {
         if let Self::WrongFinalRead { read, other } = self {
             return about_final_read(text, *read, *other, anomaly);
+        }
+        if let Self::MissedWithinLag { missed, read, delay_ns, lag_ns } = *self {
+            return about_lag(text, missed, read, delay_ns, lag_ns);
         }
         let sentence = self.about_write(text).or_else(|| self.about_counter(text));
         let sentence = sentence.map(|sentence| sentence + &self.rest_of_proof(text, anomaly));
@@ -327,6 +332,17 @@ impl ObjectFacts {
             _ => return None,
         })
     }
+}
+
+fn about_lag(text: &Narrator<'_, '_>, missed: Op, read: Op, delay_ns: u64, lag_ns: u64) -> String {
+    format!(
+        "{}. Later, {}, which is an earlier state. The read was stale, unless that state is permanent: the last read began \
+         only {} after the first of these operations, and other reads lagged by {} or more.",
+        capitalised(&text.clause(missed)),
+        text.clause(read),
+        seconds(delay_ns),
+        seconds(lag_ns)
+    )
 }
 
 fn about_final_read(text: &Narrator<'_, '_>, read: Op, other: Option<Op>, anomaly: &Anomaly) -> String {

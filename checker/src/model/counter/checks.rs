@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::gaps::can_sum_to;
 use super::whole;
+use crate::anomaly::DIVERGED;
 use crate::collections::collect_tree::CollectTree;
 use crate::convergence::final_reads::{FinalReads, QuietPeriods, SETTLE, Timing};
-use crate::finding::Op;
 use crate::finding::facts::object::{CounterCause, ObjectFacts, number};
+use crate::finding::{Finding, Op};
 use crate::history::{History, Key, Operation, Outcome};
 use crate::linearizability::modelled::{Modelled, Object};
 use crate::provenance::causes::Causes;
@@ -131,7 +132,8 @@ fn report(
     }
 }
 
-/// An eventually consistent counter: each final read is the sum of all acknowledged increments and some indeterminate ones.
+/// An eventually consistent counter: the final reads agree on a sum of all acknowledged increments and some indeterminate
+/// ones.
 pub(super) struct EventualCounter;
 
 impl Check for EventualCounter {
@@ -225,12 +227,34 @@ fn check_final(
         let expected = number(certain);
         ObjectFacts::WrongFinalSum { read, observed, expected, undecided: optional.values().sum(), cause }
     });
-    if values.len() > 1 && !optional.is_empty() {
-        findings.warning(format!(
-            "the final reads of {name} differ; an indeterminate increment may still be spreading"
-        ));
+
+    let possible = reads.iter().copied().filter(|read| verdicts[&sum_of(read)] != Some(false));
+    if let Some(pair) = disagreeing(possible) {
+        let mut adds = operations.iter().filter(|operation| operation.f() == "add");
+        if timing == Timing::Settled && !adds.any(|add| quiet.is_open(add, reads[0])) {
+            findings.add_with(DIVERGED, || divergence(key, pair));
+        } else {
+            findings.undecided(format!(
+                "the final reads of {name} disagree, but had not settled: an increment may still be spreading"
+            ));
+        }
     }
     reads.len()
+}
+
+/// A read with the greatest sum and one with the least, if these differ.
+fn disagreeing<'o, 'h>(
+    reads: impl Iterator<Item = &'o Operation<'h>> + Clone,
+) -> Option<[&'o Operation<'h>; 2]> {
+    let greatest = reads.clone().max_by_key(|read| sum_of(read))?;
+    let least = reads.min_by_key(|read| sum_of(read))?;
+    (sum_of(greatest) != sum_of(least)).then_some([greatest, least])
+}
+
+/// The finding about two settled reads that differ, although each has a possible sum.
+fn divergence(key: Option<&Key>, [other, read]: [&Operation<'_>; 2]) -> Finding {
+    let facts = ObjectFacts::WrongFinalRead { read: read.into(), other: Some(other.into()) };
+    Finding::new(DIVERGED, key, vec![other.index, read.index], facts).caused_by(read.index)
 }
 
 fn sum_of(read: &Operation<'_>) -> i128 {

@@ -6,15 +6,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::misses::first_unread;
-use super::records::{APPEND, Log, Poll, end};
+use super::records::{APPEND, Cited, Log, Poll, end};
 use crate::collections::index_sort::IndexSort;
 use crate::convergence::final_reads::{QuietPeriods, Reader, Round};
 use crate::history::Operation;
 
 /// The last round of final polls.
 pub(super) struct FinalPolls<'l, 'h> {
-    /// The position at which the first was invoked.
-    pub(super) since: usize,
+    /// The one that was invoked first.
+    pub(super) first: Option<Cited<'h>>,
     /// For each record, a node's last read of its offset that has it.
     pub(super) holders: Vec<Option<&'l Poll<'h>>>,
     /// For each node, the poll that found its end.
@@ -27,12 +27,12 @@ pub(super) struct FinalPolls<'l, 'h> {
 
 impl<'l, 'h> FinalPolls<'l, 'h> {
     pub(super) fn new(log: &'l Log<'h>, operations: &[Operation<'h>], quiet: &QuietPeriods<'_>) -> Self {
-        let marked = log.polls.iter().map(|poll| poll.op).filter(|poll| poll.is_marked_final());
+        let mut marked = log.polls.iter().map(|poll| poll.op).filter(|poll| poll.is_marked_final());
         let appends = operations.iter().filter(|operation| operation.f() == APPEND);
         let start = marked.clone().next_back().map_or(usize::MAX, |last| Round::at(last.call, appends).start);
 
         let mut finals = Self {
-            since: marked.map(|poll| poll.call).find(|&call| call >= start).unwrap_or(usize::MAX),
+            first: marked.find(|poll| poll.call >= start),
             holders: vec![None; log.records.len()],
             node_ends: Vec::new(),
             fault: None,

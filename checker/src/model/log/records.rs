@@ -9,7 +9,7 @@ use crate::history::{Key, Operation, Outcome, POLL, ValueKey, elements};
 
 pub(super) const APPEND: &str = "append";
 
-type Cited<'h> = &'h Operation<'h>;
+pub(super) type Cited<'h> = &'h Operation<'h>;
 
 /// Reads `[offset, value]`.
 pub(super) fn record(pair: &Value) -> Option<(u64, &Value)> {

@@ -12,6 +12,7 @@ use crate::convergence::final_reads::QuietPeriods;
 use crate::finding::cause::{Cause, Evidence, MissedWrite, Persistence, causes};
 use crate::finding::facts::log::{LogFacts, Miss, Sighting};
 use crate::finding::{Facts, Finding, Op};
+use crate::history::Outcome;
 use crate::verdict::collector::Findings;
 
 pub(super) fn check<'h>(
@@ -26,7 +27,7 @@ pub(super) fn check<'h>(
     rules.values_have_one_offset();
     let is_shared = rules.offsets_have_one_value();
     let is_lost = rules.nothing_is_lost(quiet);
-    rules.nodes_agree();
+    rules.nodes_agree(quiet);
     rules.nothing_is_skipped(&is_lost, &is_shared);
     rules.appends_go_to_the_end(&is_lost);
 }
@@ -216,15 +217,12 @@ impl Rules<'_, '_> {
     }
 
     /// Reports each node whose log ends before a record that another holds.
-    fn nodes_agree(&mut self) {
+    fn nodes_agree(&mut self, quiet: &QuietPeriods<'_>) {
         let Self { log, finals, .. } = *self;
 
-        // A record that first shows during the final polls may have been appended between them.
         let held =
             finals.holders.iter().enumerate().filter_map(|(record, holder)| Some((record, (*holder)?)));
-        let mut due: Vec<_> = held
-            .filter(|&(record, _)| end(log.first_shown_by(&log.records[record])) < finals.since)
-            .collect();
+        let mut due: Vec<_> = held.filter(|&(record, _)| self.precedes_final_polls(record, quiet)).collect();
         due.index_sort_by_key(|&(record, _)| log.records[record].offset);
 
         for poll in &finals.node_ends {
@@ -236,6 +234,17 @@ impl Rules<'_, '_> {
                 missed_by: miss(log, poll, log.records[record].offset),
             });
         }
+    }
+
+    /// Whether a record cannot have been appended between the final polls.
+    fn precedes_final_polls(&self, record: usize, quiet: &QuietPeriods<'_>) -> bool {
+        let Some(first) = self.finals.first else { return false };
+        let record = &self.log.records[record];
+
+        let timed_out =
+            self.log.values[record.value].append.filter(|append| append.outcome() == Outcome::Info);
+        end(self.log.first_shown_by(record)) < first.call
+            || timed_out.is_some_and(|append| !quiet.is_open(append, first))
     }
 
     /// Leaves out the misses that another finding explains.

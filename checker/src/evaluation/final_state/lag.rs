@@ -1,0 +1,353 @@
+//! Tells a loss from lag that the end of a history cut short, in every data model.
+//!
+//! A check calls a write lost if the history ends with reads that miss it. That is weak evidence if other reads lagged for
+//! as long, and then recovered. So such a finding keeps its name only in these cases:
+//!
+//! - The object's last read is settled, or so late that it [takes more lag](QuietPeriods::lag_that_explains) than the stale
+//!   reads show.
+//! - Its state is no earlier one, as when a write acted on the older state. The check itself decides that: it gets the
+//!   object's writes with a single read, which it calls stale if lag can explain it.
+//!
+//! Otherwise the finding is a `stale-read`, with the same proof. The loss also fits, so allowing stale reads gives `unknown`.
+
+use std::cmp::Reverse;
+
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use super::reads::has_strong_response;
+use super::{Examine, culprit, is_lag, is_lasting};
+use crate::accounting::accesses::{Object, accessed, each_access};
+use crate::anomaly::STALE_READ;
+use crate::collections::index_sort::IndexSort;
+use crate::convergence::final_reads::{QuietPeriods, SETTLE};
+use crate::evaluation::details::Setting;
+use crate::finding::facts::object::ObjectFacts;
+use crate::finding::{Facts, Finding, Op};
+use crate::history::{Event, History, Operation, Outcome, Process};
+use crate::model::descriptor::{Descriptor, FinalState, Initial};
+use crate::provenance::causes::counter::sum;
+use crate::verdict::{Report, Validity};
+
+/// The operations that all further checks of one report may take together.
+const RECHECKED_MAX: usize = 5_000_000;
+
+/// This many reads of an object are searched for lag that no finding lists.
+const PROBED_READS: usize = 64;
+
+const UNDECIDED: &str =
+    "the reads end too soon after the last writes to tell lag from a loss: add final reads";
+
+/// A read, and the earliest operation whose effect it is known to lack.
+#[derive(Clone, Copy)]
+struct Miss<'h> {
+    read: Operation<'h>,
+    missed: Operation<'h>,
+}
+
+/// An operation on an object.
+#[derive(Clone, Copy)]
+struct Access<'h> {
+    operation: Operation<'h>,
+    is_write: bool,
+}
+
+struct Losses<'a, 'h> {
+    history: &'a History<'h>,
+    state: FinalState<'static>,
+    /// Whether the initial state is known only from the first read, as in a bank.
+    needs_first_read: bool,
+    quiet: QuietPeriods<'h>,
+    /// The reads that were certainly only stale, the longest delay first.
+    stale_reads: Vec<Miss<'h>>,
+    /// Whether a finding counts more stale reads than the one that it cites.
+    has_unlisted_reads: bool,
+    /// The reads that show the losses. None of them is a witness for another.
+    wrong_reads: FxHashSet<u64>,
+    /// The accesses to the objects of the missed operations, in order of invocation.
+    accesses: FxHashMap<Object<'h>, Vec<Access<'h>>>,
+    rechecked: usize,
+}
+
+/// Renames the findings whose state may not be permanent, because lag explains it as well.
+pub(super) fn name_unproven_losses<'h>(
+    history: &History<'h>,
+    setting: Setting<'_, 'h>,
+    model: &Descriptor,
+    report: &mut Report,
+    examine: Examine<'_>,
+) {
+    let findings = &mut report.findings;
+    let lasting = findings.iter().enumerate().filter(|(_, finding)| is_lasting(finding.name()));
+    let misses: Vec<_> =
+        lasting.filter_map(|(at, finding)| Some((at, Miss::of(finding, setting)?))).collect();
+    if misses.is_empty() || !findings.iter().any(is_lag) {
+        return;
+    }
+
+    let mut stale_reads: Vec<_> =
+        findings.iter().filter_map(|finding| recovered_miss(finding, setting)).collect();
+    stale_reads.index_sort_by_key(|miss| Reverse(miss.delay_ns()));
+
+    let mut losses = Losses {
+        history,
+        state: model.final_state,
+        needs_first_read: matches!(model.initial, Initial::Snapshot(_)) && setting.initial.is_none(),
+        quiet: QuietPeriods::new(history.events(), SETTLE),
+        stale_reads,
+        has_unlisted_reads: findings.iter().any(|finding| is_lag(finding) && finding.count > 1),
+        wrong_reads: misses.iter().map(|(_, miss)| miss.read.index).collect(),
+        accesses: accesses_to_missed(history, model.final_state, &misses),
+        rechecked: 0,
+    };
+
+    let mut is_undecided = false;
+    for (at, miss) in misses {
+        let Some(diagnosis) = losses.explain_by_lag(&mut findings[at], miss, examine) else { continue };
+        name_as_stale(&mut findings[at], diagnosis);
+        is_undecided = true;
+    }
+    report.unknown.extend(is_undecided.then(|| UNDECIDED.to_owned()));
+}
+
+fn name_as_stale(finding: &mut Finding, diagnosis: ObjectFacts) {
+    let name = std::mem::replace(&mut finding.anomaly.kind, STALE_READ.to_owned());
+    finding.also_fits.retain(|fitting| fitting != STALE_READ);
+    finding.also_fits.insert(0, name);
+    finding.general_names.retain(|general| !is_lasting(general));
+    finding.diagnosis = Facts::Object(diagnosis);
+}
+
+fn is_certainly_lag(finding: &Finding) -> bool {
+    is_lag(finding) && !finding.also_fits.iter().any(|name| is_lasting(name))
+}
+
+/// The read that a finding cites, if it was certainly only stale, and it is known since when.
+fn recovered_miss<'h>(finding: &Finding, setting: Setting<'_, 'h>) -> Option<Miss<'h>> {
+    let miss = is_certainly_lag(finding).then(|| Miss::of(finding, setting))??;
+    (miss.missed.outcome() == Outcome::Ok).then_some(miss)
+}
+
+fn accesses_to_missed<'h>(
+    history: &History<'h>,
+    state: FinalState<'_>,
+    misses: &[(usize, Miss<'h>)],
+) -> FxHashMap<Object<'h>, Vec<Access<'h>>> {
+    let objects = misses.iter().flat_map(|(_, miss)| accessed(state, &miss.missed));
+    let mut accesses: FxHashMap<_, _> = objects.map(|object| (object, Vec::new())).collect();
+
+    for &operation in history.operations() {
+        each_access(state, &operation, |object, is_write| {
+            if let Some(all) = accesses.get_mut(&object) {
+                all.push(Access { operation, is_write });
+            }
+        });
+    }
+    accesses
+}
+
+impl<'h> Miss<'h> {
+    fn of(finding: &Finding, setting: Setting<'_, 'h>) -> Option<Self> {
+        let [read, contradicted] = culprit(finding, setting);
+        let read = read?;
+
+        let increment = oldest_missed_increment(finding, &read, setting.operations);
+        Some(Self { read, missed: increment.or(contradicted)? })
+    }
+
+    /// When the missed operation had taken effect. An indeterminate one may have at once.
+    fn since_ns(&self) -> u64 {
+        let acknowledged_ns = self.missed.end_ns().filter(|_| self.missed.outcome() == Outcome::Ok);
+        acknowledged_ns.unwrap_or(self.missed.start_ns())
+    }
+
+    fn delay_ns(&self) -> u64 {
+        self.read.start_ns().saturating_sub(self.since_ns())
+    }
+}
+
+/// A counter's finding has only the size of the difference. This is the increment from which the latest ones make it up.
+fn oldest_missed_increment<'h>(
+    finding: &Finding,
+    read: &Operation<'h>,
+    operations: &[Operation<'h>],
+) -> Option<Operation<'h>> {
+    let Facts::Object(ObjectFacts::CounterOutOfBounds { observed, bound, .. }) = &finding.facts else {
+        return None;
+    };
+    let difference = sum(bound)? - sum(observed)?;
+
+    let earlier = &operations[..operations.partition_point(|other| other.call < read.call)];
+    let mut total = 0;
+    for add in earlier.iter().rev().filter(|other| other.f() == "add" && other.key() == read.key()) {
+        if add.outcome() != Outcome::Ok || add.ret > Some(read.call) {
+            continue;
+        }
+        total += sum(add.argument())?;
+        if total * difference.signum() >= difference.abs() {
+            return Some(*add);
+        }
+    }
+    None
+}
+
+impl Access<'_> {
+    fn is_read(&self) -> bool {
+        !self.is_write && has_strong_response(&self.operation)
+    }
+}
+
+impl<'h> Losses<'_, 'h> {
+    /// How lag explains a finding, if it does. Marks the finding if a limit leaves that open.
+    fn explain_by_lag(
+        &mut self,
+        finding: &mut Finding,
+        miss: Miss<'h>,
+        examine: Examine<'_>,
+    ) -> Option<ObjectFacts> {
+        let last_read = self.last_read(miss)?;
+        let needed_ns = self.quiet.lag_that_explains(&last_read, miss.since_ns())?;
+
+        let listed_ns = self.listed_lag_ns(miss);
+        if listed_ns < needed_ns && !self.has_unlisted_lag(miss, needed_ns, examine) {
+            return None;
+        }
+        if self.rechecked > RECHECKED_MAX {
+            finding.undiagnosed = true;
+            return None;
+        }
+
+        self.are_earlier_states(finding, miss, &last_read, examine).then(|| ObjectFacts::MissedWithinLag {
+            missed: Op::from(&miss.missed),
+            read: Op::from(&miss.read),
+            delay_ns: Miss { read: last_read, ..miss }.delay_ns(),
+            lag_ns: listed_ns.max(needed_ns),
+        })
+    }
+
+    /// The longest lag that a finding lists. A read that may lack the missed operation too is no independent evidence.
+    fn listed_lag_ns(&self, miss: Miss<'h>) -> u64 {
+        let objects = accessed(self.state, &miss.missed);
+        let is_independent = |read: &Operation<'h>| {
+            Some(read.call) < miss.missed.ret
+                || !accessed(self.state, read).iter().any(|object| objects.contains(object))
+        };
+        self.stale_reads.iter().find(|stale| is_independent(&stale.read)).map_or(0, Miss::delay_ns)
+    }
+
+    /// Whether one of the last reads before the missed operation lagged this far: it is stale even if it began that much earlier.
+    fn has_unlisted_lag(&mut self, miss: Miss<'h>, lag_ns: u64, examine: Examine<'_>) -> bool {
+        if !self.has_unlisted_reads || self.rechecked > RECHECKED_MAX {
+            return false;
+        }
+
+        let mut probes = Vec::new();
+        for object in accessed(self.state, &miss.missed) {
+            let accesses = &self.accesses[&object];
+            let opened_ns = accesses[0].operation.end_ns().unwrap_or(0).saturating_add(lag_ns);
+            let reads =
+                accesses.iter().rev().filter(|access| access.is_read()).map(|access| access.operation);
+            let earlier =
+                reads.filter(|read| Some(read.call) < miss.missed.ret && read.start_ns() > opened_ns);
+            probes.extend(earlier.take(PROBED_READS).map(|read| read.index));
+        }
+
+        let part = self.part(miss, &probes);
+        let events =
+            self.events(miss, &part, |operation| probes.contains(&operation.index).then_some(lag_ns));
+        self.examine(&events, examine).is_some_and(|report| report.findings.iter().any(is_certainly_lag))
+    }
+
+    /// The last read of the objects on which the read can have missed the operation.
+    fn last_read(&self, miss: Miss<'h>) -> Option<Operation<'h>> {
+        let of_read = accessed(self.state, &miss.read);
+        let shared = accessed(self.state, &miss.missed).into_iter().filter(|object| of_read.contains(object));
+        let last_reads = shared.filter_map(|object| self.accesses[&object].iter().rfind(|one| one.is_read()));
+        last_reads.map(|access| access.operation).max_by_key(|read| read.call)
+    }
+
+    /// Whether the check calls the finding's read stale if no other confirms it, and finds nothing worse in the last read.
+    fn are_earlier_states(
+        &mut self,
+        finding: &Finding,
+        miss: Miss<'h>,
+        last_read: &Operation<'h>,
+        examine: Examine<'_>,
+    ) -> bool {
+        let mut witnesses = finding.anomaly.ops.clone();
+        witnesses.retain(|index| !self.wrong_reads.contains(index));
+
+        let mut recheck = |read: &Operation<'h>| {
+            let kept = [&witnesses[..], &[read.index]].concat();
+            let part = self.part(miss, &kept);
+            self.examine(&self.events(miss, &part, |_| None), examine)
+                .filter(|report| report.findings.iter().all(is_lag))
+        };
+
+        recheck(&miss.read).is_some_and(|report| report.valid == Validity::Invalid)
+            && recheck(last_read).is_some_and(|report| report.valid != Validity::Unknown)
+    }
+
+    /// The operations on the objects of the missed one, without the reads that are not `kept`.
+    fn part(&mut self, miss: Miss<'h>, kept: &[u64]) -> Vec<Operation<'h>> {
+        let mut part = Vec::new();
+        for object in accessed(self.state, &miss.missed) {
+            let accesses = &self.accesses[&object];
+            let first_read = accesses.iter().find(|access| access.is_read()).map(|access| access.operation);
+            part.extend(first_read.filter(|read| self.needs_first_read && read.ret < Some(miss.missed.call)));
+
+            let wanted = accesses.iter().filter(|one| !one.is_read() || kept.contains(&one.operation.index));
+            part.extend(wanted.map(|access| access.operation));
+            self.rechecked += accesses.len();
+        }
+
+        part.index_sort_by_key(|operation| operation.call);
+        part.dedup_by_key(|operation| operation.call);
+        part
+    }
+
+    /// The events of a part. An operation with a `head_start_ns` begins that much earlier, in a process of its own.
+    fn events(
+        &self,
+        miss: Miss<'h>,
+        part: &[Operation<'h>],
+        head_start_ns: impl Fn(&Operation<'h>) -> Option<u64>,
+    ) -> Vec<Event> {
+        let objects = accessed(self.state, &miss.missed);
+        let all = self.history.events();
+
+        let mut placed = Vec::new();
+        for operation in part {
+            let positions = std::iter::once(operation.call).chain(operation.ret);
+            let mut own: Vec<_> = positions.map(|at| (at, with_steps_on(&objects, &all[at]))).collect();
+            if let Some(head_start_ns) = head_start_ns(operation) {
+                let start_ns = operation.start_ns().saturating_sub(head_start_ns);
+                own[0].0 = all[..operation.call].partition_point(|event| event.time <= start_ns);
+                own[0].1.time = start_ns;
+                for (_, event) in &mut own {
+                    event.process = Process::Client(u64::MAX - operation.index);
+                    event.client = None;
+                }
+            }
+            placed.extend(own);
+        }
+
+        placed.index_sort_by_key(|(position, event)| (*position, event.time));
+        placed.into_iter().zip(0..).map(|((_, event), index)| Event { index, ..event }).collect()
+    }
+
+    fn examine(&self, events: &[Event], examine: Examine<'_>) -> Option<Report> {
+        let mut part = History::new(events).ok()?;
+        part.initial_process = self.history.initial_process;
+        Some(examine(&part))
+    }
+}
+
+/// An event without the steps of its transaction on other objects.
+fn with_steps_on(objects: &[Object<'_>], event: &Event) -> Event {
+    let mut event = event.clone();
+    let is_transaction = objects.iter().any(|(_, part)| part.is_some());
+    if is_transaction && let Some(steps) = event.value.as_array_mut() {
+        steps.retain(|step| objects.iter().any(|(_, part)| part.as_ref() == Some(&step[1])));
+    }
+    event
+}

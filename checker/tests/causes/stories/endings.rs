@@ -1,0 +1,283 @@
+//! The rule for final states in every data model: what proves a loss, a divergence and convergence.
+
+use growler_checker::history::{Event, EventType, HistoryBuilder};
+use growler_checker::{Evaluation, Options};
+use serde_json::{Value, json};
+
+use super::super::support::evaluated_with;
+use super::dialect::{Dialect, INITIAL_BALANCE, PLANTED, Request};
+use super::{outcome, telling};
+
+const MS: u64 = 1_000_000;
+
+/// One client's requests, at the times of a clock that advances by a millisecond with each event.
+struct Story {
+    model: &'static str,
+    dialect: Dialect,
+    history: HistoryBuilder,
+    waited_ms: u64,
+    process: u64,
+    node: &'static str,
+    is_final: bool,
+}
+
+impl Story {
+    fn new(model: &'static str) -> Self {
+        let (dialect, _) = telling(model).unwrap();
+        Self {
+            model,
+            dialect,
+            history: HistoryBuilder::new(),
+            waited_ms: 0,
+            process: 0,
+            node: "n0",
+            is_final: false,
+        }
+    }
+
+    fn stamp(&self, event: &mut Event) {
+        event.time += self.waited_ms * MS;
+        event.node = Some(self.node.into());
+        event.via = self.is_final.then(|| "final".into());
+    }
+
+    fn request(&mut self, (f, argument): Request, end: EventType, result: Value) {
+        let history = std::mem::take(&mut self.history);
+        let history = history.invoke(self.process, f, argument).edit(|event| self.stamp(event));
+        let history = match end {
+            EventType::Ok => history.ok(self.process, result),
+            EventType::Fail => history.fail(self.process),
+            _ => history.info(self.process),
+        };
+
+        self.history = history.edit(|event| self.stamp(event));
+        self.process += 1;
+    }
+
+    /// A write that finds this state.
+    fn write(&mut self, write: u64, state: &[u64], end: EventType) {
+        self.request(self.dialect.write(write), end, self.dialect.acknowledgement(write, state));
+    }
+
+    fn read(&mut self, state: &[u64]) {
+        self.request(self.dialect.read(), EventType::Ok, self.dialect.result(state));
+    }
+
+    /// A marked read of a node, which fails if there is no state.
+    fn final_read(&mut self, node: &'static str, state: Option<&[u64]>) {
+        self.node = node;
+        self.is_final = true;
+        let Some(state) = state else {
+            return self.request(self.dialect.read(), EventType::Fail, Value::Null);
+        };
+
+        self.read(state);
+        if self.dialect == Dialect::Log {
+            self.request(("poll", json!(state.len())), EventType::Ok, json!([]));
+        }
+    }
+
+    fn evaluate(self, promise: &str) -> Evaluation {
+        let mut options = Options::default();
+        options.model = Some(self.model.to_owned());
+        options.promise = Some(promise.to_owned());
+        options.initial = (self.model == "bank").then(|| json!(INITIAL_BALANCE));
+        evaluated_with(&options, &self.history.events())
+    }
+}
+
+/// Three writes, each of which a read misses after `lag_ms` and the next one shows. Returns the state.
+fn lag(story: &mut Story, lag_ms: u64) -> Vec<u64> {
+    let mut state = Vec::new();
+    for write in 1..=3 {
+        story.write(write, &state, EventType::Ok);
+        story.waited_ms += lag_ms;
+        if lag_ms > 0 {
+            story.read(&state);
+        }
+        state.push(write);
+        story.read(&state);
+    }
+    state
+}
+
+const REAL_TIME: [(&str, &str); 10] = [
+    ("register", "linearizable"),
+    ("multi-register", "linearizable"),
+    ("kv", "linearizable"),
+    ("counter", "linearizable"),
+    ("counter", "bounded"),
+    ("set", "linearizable"),
+    ("bank", "dynamodb-region"),
+    ("bank", "strict-serializable"),
+    ("rw-register", "strict-serializable"),
+    ("list-append", "strict-serializable"),
+];
+
+const EVENTUAL: [(&str, &str); 5] = [
+    ("register", "eventual"),
+    ("counter", "eventual"),
+    ("set", "eventual"),
+    ("cart", "eventual"),
+    ("log", "append-only"),
+];
+
+#[test]
+fn a_loss_needs_settled_reads_or_a_delay_well_beyond_the_lag() {
+    // The lag, the delay of the two last reads, whether they are marked, and the causes.
+    let table = [
+        (500, 170, false, "stale-read"),
+        (500, 1_400, false, "stale-read"),
+        (500, 1_600, false, "lost-write, stale-read"),
+        (500, 170, true, "lost-write, stale-read"),
+        (3_000, 4_900, false, "stale-read"),
+        (3_000, 5_000, false, "lost-write, stale-read"),
+        (0, 170, false, "lost-write"),
+    ];
+    let mut wrong = Vec::new();
+    for (model, promise) in REAL_TIME {
+        for (lag_ms, delay_ms, is_final, expected) in table {
+            let mut story = Story::new(model);
+            let state = lag(&mut story, lag_ms);
+            story.write(PLANTED + 1, &state, EventType::Ok);
+            story.waited_ms += delay_ms;
+            story.is_final = is_final;
+            story.read(&state);
+            story.read(&state);
+
+            let found = outcome(&story.evaluate(promise));
+            if found != expected {
+                wrong.push(format!("{model} as {promise}, {lag_ms}, {delay_ms}, {is_final}: {found}"));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[test]
+fn lag_counts_although_its_reads_are_merged_into_one_finding() {
+    for (model, promise) in REAL_TIME {
+        let mut story = Story::new(model);
+        let state: Vec<u64> = (1..=60).filter(|write| write % 5 != 0).collect();
+
+        // A follower is ten writes behind, which is half a second. The leader is read after every fourth write.
+        for (done, &write) in state.iter().enumerate() {
+            story.write(write, &state[..done], EventType::Ok);
+            if done % 4 == 0 {
+                story.read(&state[..=done]);
+            }
+            story.read(&state[..(done + 1).saturating_sub(10)]);
+            story.waited_ms += 50;
+        }
+        story.read(&state[..state.len() - 9]);
+        story.read(&state[..state.len() - 9]);
+
+        assert_eq!(outcome(&story.evaluate(promise)), "stale-read", "{model} as {promise}");
+    }
+}
+
+#[test]
+fn a_write_that_acted_on_the_older_state_proves_a_loss_within_the_lag() {
+    for model in ["cas-register", "kv", "counter", "set", "bank", "list-append"] {
+        let mut story = Story::new(model);
+        let mut state = lag(&mut story, 500);
+        story.write(PLANTED, &state, EventType::Ok);
+        story.read(&state);
+
+        let later = 3 * PLANTED + 1;
+        if model == "cas-register" {
+            story.request(("cas", json!([3, later])), EventType::Ok, json!([3, later]));
+        } else {
+            story.write(later, &state, EventType::Ok);
+        }
+        state.push(later);
+        story.read(&state);
+        story.read(&state);
+
+        let found = outcome(&story.evaluate(telling(model).unwrap().1[0]));
+        assert!(found.contains("lost-"), "{model}: {found}");
+    }
+}
+
+#[test]
+fn a_loss_that_lag_explains_still_fits_and_says_why() {
+    let mut story = Story::new("register");
+    let state = lag(&mut story, 500);
+    story.write(PLANTED, &state, EventType::Ok);
+    story.waited_ms += 167;
+    story.read(&state);
+    story.read(&state);
+
+    let evaluation = story.evaluate("linearizable");
+    let last =
+        evaluation.findings().find(|finding| finding.also_fits.contains(&"lost-write".to_owned())).unwrap();
+    let sentence = &last.anomaly.explanation;
+    assert!(sentence.contains("only 0.170 s after") && sentence.contains("0.501 s or more"), "{sentence}");
+    assert!(!evaluation.passes(&["stale-read"]), "the write may be lost");
+}
+
+#[test]
+fn an_eventual_set_loses_an_element_only_beyond_its_lag() {
+    for (delay_ms, expected) in [(170, "no pass"), (1_600, "lost-write")] {
+        let mut story = Story::new("set");
+        let state = lag(&mut story, 500);
+        story.write(PLANTED, &state, EventType::Ok);
+        story.waited_ms += delay_ms;
+        story.read(&state);
+        assert_eq!(outcome(&story.evaluate("eventual")), expected, "{delay_ms} ms");
+    }
+}
+
+/// A write is acknowledged, and a second one times out. After a wait, each node has this many of them, or fails.
+fn after_timeout(model: &'static str, wait_ms: u64, nodes: [Option<usize>; 3]) -> Story {
+    let state = [1, 2];
+    let mut story = Story::new(model);
+    story.write(1, &[], EventType::Ok);
+    story.write(2, &[1], EventType::Info);
+
+    story.waited_ms += wait_ms;
+    for (node, held) in ["n0", "n1", "n2"].into_iter().zip(nodes) {
+        story.final_read(node, held.map(|held| &state[..held]));
+    }
+    story
+}
+
+#[test]
+fn settled_nodes_must_agree_on_a_write_that_timed_out() {
+    let table = [
+        ([2, 2, 1], "diverged"),
+        ([2, 1, 2], "diverged"),
+        ([1, 2, 2], "diverged"),
+        ([2, 2, 2], "pass"),
+        ([1, 1, 1], "pass"),
+    ];
+    for (model, promise) in EVENTUAL {
+        for (nodes, expected) in table {
+            let story = after_timeout(model, 5_000, nodes.map(Some));
+            assert_eq!(outcome(&story.evaluate(promise)), expected, "{model}: {nodes:?}");
+        }
+    }
+}
+
+#[test]
+fn a_write_that_has_just_timed_out_may_be_applied_between_final_reads() {
+    for (model, promise) in EVENTUAL {
+        let story = after_timeout(model, 4_900, [1, 2, 2].map(Some));
+        let expected = if model == "log" { "pass" } else { "no pass" };
+        assert_eq!(outcome(&story.evaluate(promise)), expected, "{model}");
+    }
+}
+
+#[test]
+fn one_node_shows_no_convergence_if_the_others_fail() {
+    for (model, promise) in EVENTUAL {
+        let evaluation = after_timeout(model, 5_000, [None, Some(2), None]).evaluate(promise);
+        assert_eq!((outcome(&evaluation).as_str(), evaluation.vacuity()), ("no pass", None), "{model}");
+
+        let evaluation = after_timeout(model, 5_000, [Some(2), Some(2), None]).evaluate(promise);
+        assert_eq!(outcome(&evaluation), "pass", "{model}");
+    }
+
+    let strong = after_timeout("register", 5_000, [None, Some(2), None]).evaluate("linearizable");
+    assert_eq!(outcome(&strong), "pass");
+}
