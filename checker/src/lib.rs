@@ -101,6 +101,7 @@ pub mod internal {
     pub use crate::history::payload::{CustomCall, is_request};
     pub use crate::invariants::transfers::serial::{BANK_PROMISES, check_of_transfers};
     pub use crate::model::descriptor::{ModelKind, instead_of_staleness};
+    pub use crate::sensitivity::ending::{keep_blind_ends, without_end};
     pub use crate::specification::NextSteps;
     pub use crate::verdict::Report;
     pub use crate::verdict::interim::Interim;

@@ -9,7 +9,10 @@
 //! the shared input ([`SensitivityPlan`]), the output ([`Sensitivity`], [`Tally`]) and the reasons. The same history and
 //! plan give the same numbers, unless the caller stops early ([`SensitivityPlan::stop`]). That widens
 //! [`Tally::interval`].
+//!
+//! A kind with enough sites has a second tally, such as `lost-write-at-end`, for the last tenth of them.
 
+pub(crate) mod ending;
 mod rng;
 mod sampling;
 
@@ -28,6 +31,15 @@ use crate::anomaly::{self, Anomaly};
 /// count against a run: the same faults show without contention, and exposure measures whether there was contention.
 pub const AMID_WRITES: &str = "-amid-writes";
 
+/// The suffix of the tallies of a run's [end](ending).
+pub(crate) const AT_END: &str = "-at-end";
+
+/// A fault kind: an acknowledged transfer had no effect.
+pub(crate) const LOST_TRANSFER: &str = "lost-transfer";
+
+/// A fault kind: a transfer was applied twice.
+pub(crate) const REPEATED_TRANSFER: &str = "repeated-transfer";
+
 /// A fault kind: a transaction committed although an item that it only checks had changed.
 pub(crate) const CHECK_IGNORED: &str = "check-ignored";
 
@@ -43,8 +55,9 @@ pub fn is_judged(kind: &str) -> bool {
 /// The anomaly that a fault of this kind causes. If that anomaly is allowed, the kind need not be detected.
 #[must_use]
 pub fn shows_as(kind: &str) -> &str {
-    match kind.strip_suffix(AMID_WRITES).unwrap_or(kind) {
-        "write-lost" => anomaly::LOST_WRITE,
+    match ending::without_end(kind.strip_suffix(AMID_WRITES).unwrap_or(kind)) {
+        "write-lost" | LOST_TRANSFER => anomaly::LOST_WRITE,
+        REPEATED_TRANSFER => anomaly::DOUBLE_APPLY,
         "delete-undone" => anomaly::RESURRECTED,
         "replica-behind" => anomaly::DIVERGED,
         "sibling-dropped" => anomaly::SIBLING_LOST,
@@ -118,13 +131,16 @@ impl Tally {
     /// point if every site was tried.
     #[must_use]
     pub fn interval(&self) -> [f64; 2] {
+        let is_complete = self.injected > 0 && self.injected >= self.places;
+        if is_complete { [self.share(); 2] } else { self.wilson_interval() }
+    }
+
+    /// The same, if the sites are themselves a sample of those that such a run could have had.
+    fn wilson_interval(&self) -> [f64; 2] {
         if self.injected == 0 {
             return [0.0, 1.0];
         }
         let (n, share) = (self.injected as f64, self.share());
-        if self.injected >= self.places {
-            return [share, share];
-        }
         let z2 = Z * Z;
         let middle = (share + z2 / (2.0 * n)) / (1.0 + z2 / n);
         let half = Z / (1.0 + z2 / n) * (share * (1.0 - share) / n + z2 / (4.0 * n * n)).sqrt();

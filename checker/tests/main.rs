@@ -3,6 +3,7 @@
 
 mod api;
 mod bank;
+mod blindness;
 mod causes;
 mod copies;
 mod dynamodb;

@@ -35,6 +35,7 @@ mod tests;
 
 use mutations::{Change, Subject};
 
+use crate::collections::index_sort::IndexSort;
 use crate::collections::parallel::in_parallel;
 use crate::history::{Event, History};
 use crate::sensitivity::{
@@ -107,7 +108,9 @@ pub(super) fn measure(
     };
     let picked = |(number, (kind, amid)): (usize, (FaultKind, bool))| {
         let changes = keys.iter().flat_map(|&key| subject.changes(key, kind, amid)).collect();
-        let (places, picked) = pick(&subject, scope, changes, plan, &mut Rng::new(plan.seed, number as u64));
+        let (places, mut picked) =
+            pick(&subject, scope, changes, plan, &mut Rng::new(plan.seed, number as u64));
+        picked.index_sort_by_key(|change| subject.position(change));
         let name = format!("{}{}", kind.name(), if amid { AMID_WRITES } else { "" });
         sampling::Sampled { name, places, picked }
     };

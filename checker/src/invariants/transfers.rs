@@ -16,6 +16,7 @@ mod lag;
 mod problem;
 mod recheck;
 mod search;
+mod sensitivity;
 pub(crate) mod serial;
 mod serial_search;
 mod state;
@@ -41,6 +42,7 @@ use crate::anomaly::{ABORTED_READ, DOUBLE_APPLY};
 use crate::collections::collect_tree::CollectTree;
 use crate::finding::Finding;
 use crate::history::{History, Operation};
+use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
 use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
@@ -72,6 +74,10 @@ impl Check for Transfers {
             finding.details.initial_balances = self.given().cloned();
         }
         report
+    }
+
+    fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
+        sensitivity::measure(self, history, plan)
     }
 }
 

@@ -90,7 +90,7 @@ mod listing;
 mod object_check;
 mod rollbacks;
 mod semantics;
-mod sensitivity;
+pub(crate) mod sensitivity;
 mod shrink;
 mod solve;
 
@@ -380,7 +380,7 @@ impl<V: Vocabulary> Check for Modelled<V> {
     }
 
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
-        sensitivity::measure(self, history, plan)
+        sensitivity::measure(self, &self.vocabulary, &[], history, plan)
     }
 }
 

@@ -29,7 +29,7 @@ impl<F: Sync> Places<F> {
         self.0.is_empty()
     }
 
-    /// Adds a candidate. For `amid_writes`, see [`AMID_WRITES`].
+    /// Adds the next candidate in the order of the history. For `amid_writes`, see [`AMID_WRITES`].
     pub(crate) fn add(&mut self, kind: &str, amid_writes: bool, fault: F) {
         let kind = if amid_writes { format!("{kind}{AMID_WRITES}") } else { kind.to_owned() };
         self.0.entry(kind).or_default().push(fault);

@@ -34,6 +34,7 @@ use super::register::problem::Problem;
 use super::register::solve::Engine;
 use super::{Limits, entries_of, in_parallel, share};
 use crate::collections::ids::Id;
+use crate::collections::index_sort::IndexSort;
 use crate::sensitivity::{self as sampling, Reason, Rng, Sensitivity, SensitivityPlan, tallies};
 use crate::verdict::Budget;
 
@@ -71,7 +72,9 @@ pub(crate) fn measure(objects: &[Object<'_>], engine: Engine, plan: &Sensitivity
         let places = subjects.iter().map(|subject| subject.places[kind.number()].len() as u64).sum();
         sampling::Sampled { name: kind.name(), places, picked: Vec::new() }
     });
-    for pick in affordable(&subjects, plan) {
+    let mut picks = affordable(&subjects, plan);
+    picks.index_sort_by_key(|pick| subjects[pick.subject].witness.moments[pick.place.index()]);
+    for pick in picks {
         kinds[pick.kind.number()].picked.push(pick);
     }
     let outcome = |pick: &SelectedFault| subjects[pick.subject].outcome(*pick, &images, plan.seed);

@@ -35,6 +35,7 @@
 //! A dequeue without a result never takes an element that another dequeue definitely returned.
 
 mod drains;
+pub(super) mod mutations;
 pub(super) mod occupancy;
 
 use std::collections::{HashMap, HashSet};

@@ -18,15 +18,17 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use super::queue;
 use super::queue::occupancy::Occupancy;
+use super::queue::{self, mutations};
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 
 use super::descriptor::{Descriptor, Initial, ModelKind, Staleness, for_each_element, one};
-use crate::history::{Operation, Outcome};
+use crate::history::{Event, Operation, Outcome};
 use crate::linearizability::general::Job;
-use crate::linearizability::modelled::{Modelled, Names, Said, Translated, Unexplained, Vocabulary, Weak};
+use crate::linearizability::modelled::{
+    Modelled, Names, Said, SingleFault, Translated, Unexplained, Vocabulary, Weak,
+};
 use crate::provenance::ObjectKind;
 use crate::specification::register::Symbol;
 pub use crate::specification::unordered_queue::{UnorderedQueue, UnorderedQueueOp};
@@ -131,6 +133,20 @@ impl Vocabulary for UnorderedQueue {
             taken: taken.iter().copied().filter(|element| is_left(element)).collect(),
             emptied,
         }
+    }
+
+    fn faults(&self, operations: &[Operation<'_>]) -> Vec<SingleFault> {
+        mutations::places(operations)
+    }
+
+    fn answer(
+        &self,
+        fault: SingleFault,
+        operations: &[Operation<'_>],
+        operation: &Operation<'_>,
+        completion: &mut Event,
+    ) {
+        mutations::answer(fault, operations, operation, completion);
     }
 
     fn unexplained(&self, jobs: &[Job<UnorderedQueueOp>]) -> Option<Unexplained> {

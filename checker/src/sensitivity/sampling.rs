@@ -2,12 +2,14 @@
 //!
 //! Each fault costs a recheck of one key or of the whole history, which takes an unpredictable time, so the caller may stop
 //! early ([`SensitivityPlan::stop`]). The faults of each kind are shuffled and the kinds take turns, so those tried by then
-//! are a fair sample of each kind. [`LEAST`] of each are always tried.
+//! are a fair sample of each kind. [`LEAST`] of each are always tried, and as many at the [end](super::ending) of the run.
 
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 use std::sync::atomic::Ordering;
 
-use super::{LEAST, Reason, Rng, SensitivityPlan, Tally};
+use super::ending::sites_at_end;
+use super::{AT_END, LEAST, Reason, Rng, SensitivityPlan, Tally};
 use crate::collections::collect_tree::CollectTree;
 use crate::collections::parallel::in_parallel;
 
@@ -15,6 +17,7 @@ use crate::collections::parallel::in_parallel;
 pub(crate) struct Sampled<T> {
     pub(crate) name: String,
     pub(crate) places: u64,
+    /// In the order of the history, so that the last ones are its end.
     pub(crate) picked: Vec<T>,
 }
 
@@ -33,35 +36,68 @@ impl<'p, T> Sampled<&'p T> {
     }
 }
 
+/// The sites that one tally counts.
+struct Series {
+    name: String,
+    places: u64,
+    kind: usize,
+    /// Places among the kind's sampled sites, in the order in which they are tried.
+    sites: Vec<usize>,
+}
+
 /// Tries the sampled faults until the plan says to stop. Kinds without a site get no tally.
 pub(crate) fn tallies<T: Send + Sync>(
-    mut kinds: Vec<Sampled<T>>,
+    kinds: Vec<Sampled<T>>,
     plan: &SensitivityPlan<'_>,
     outcome: impl Fn(&T) -> Result<(), &'static Reason> + Sync,
 ) -> BTreeMap<String, Tally> {
-    let mut tallies = Vec::new();
-    let mut turns = Vec::new();
-    for (number, kind) in kinds.iter_mut().enumerate() {
-        tallies.push((kind.name.clone(), Tally { places: kind.places, ..Tally::default() }));
-        Rng::new(plan.seed, SHUFFLES + number as u64).shuffle(&mut kind.picked);
-        turns.extend((0..kind.picked.len()).map(|turn| (turn, number)));
+    let mut series = Vec::new();
+    let mut known = Vec::new();
+    for (number, Sampled { name, places, picked }) in kinds.iter().enumerate() {
+        series.extend(series_of(number, name, *places, picked.len(), plan.seed));
+        known.push(vec![OnceLock::new(); picked.len()]);
     }
-    take_turns(tallies, turns, plan, &|turn, number| outcome(&kinds[number].picked[turn]))
+
+    // A site at the end is in two series, and is tried once.
+    take_turns(series, plan, &|kind, site| {
+        *known[kind][site].get_or_init(|| outcome(&kinds[kind].picked[site]))
+    })
 }
 
-/// Counts each turn in the tally of its kind. It is not generic, so that it is compiled only once.
+/// The series of a kind's sampled sites, and that of the last of them.
+fn series_of(kind: usize, name: &str, places: u64, sampled: usize, seed: u64) -> Vec<Series> {
+    let mut sites: Vec<usize> = (0..sampled).collect();
+    Rng::new(seed, SHUFFLES + kind as u64).shuffle(&mut sites);
+
+    let end = sites_at_end(name, sampled).map(|count| Series {
+        name: format!("{name}{AT_END}"),
+        places: places * count as u64 / sampled as u64,
+        kind,
+        sites: sites.iter().copied().filter(|&site| site >= sampled - count).collect(),
+    });
+    std::iter::once(Series { name: name.to_owned(), places, kind, sites }).chain(end).collect()
+}
+
+/// Counts each turn in the tally of its series. It is not generic, so that it is compiled only once.
 fn take_turns(
-    mut tallies: Vec<(String, Tally)>,
-    mut turns: Vec<(usize, usize)>,
+    series: Vec<Series>,
     plan: &SensitivityPlan<'_>,
     outcome: &(dyn Fn(usize, usize) -> Result<(), &'static Reason> + Sync),
 ) -> BTreeMap<String, Tally> {
+    let mut turns = Vec::new();
+    for (number, own) in series.iter().enumerate() {
+        turns.extend((0..own.sites.len()).map(|turn| (turn, number)));
+    }
     turns.sort_unstable();
+
     let is_over = || plan.stop.is_some_and(|stop| stop.load(Ordering::Relaxed));
     let tried = in_parallel(turns.iter(), |&(turn, number)| {
         let goes_on = (turn as u64) < LEAST || !is_over();
-        goes_on.then(|| (number, outcome(turn, number)))
+        goes_on.then(|| (number, outcome(series[number].kind, series[number].sites[turn])))
     });
+
+    let empty = |Series { name, places, .. }| (name, Tally { places, ..Tally::default() });
+    let mut tallies: Vec<_> = series.into_iter().map(empty).collect();
     for (number, outcome) in tried.into_iter().flatten() {
         tallies[number].1.count(outcome);
     }
@@ -92,7 +128,7 @@ mod tests {
     fn without_a_stop_everything_is_tried_once() {
         let plan = SensitivityPlan::new(1);
         let measured = tallies(vec![kind("a", 100), kind("b", 7), kind("none", 0)], &plan, even);
-        assert_eq!(measured.len(), 2, "what has no place has no tally");
+        assert_eq!(Vec::from_iter(measured.keys()), ["a", "a-at-end", "b"], "what has no place has no tally");
         assert_eq!((measured["a"].injected, measured["a"].refuted), (100, 50));
         assert_eq!((measured["b"].injected, measured["b"].refuted), (7, 4));
     }
@@ -110,8 +146,8 @@ mod tests {
         };
         let measured = tallies(vec![kind("a", 10_000), kind("b", 5_000)], &plan, until_enough);
         for tally in measured.values() {
-            assert!((190..=210).contains(&tally.injected), "{measured:?}");
-            assert!((70..130).contains(&tally.refuted), "{measured:?}");
+            assert!((95..=120).contains(&tally.injected), "{measured:?}");
+            assert!((35..70).contains(&tally.refuted), "{measured:?}");
         }
         let seen = seen.into_inner().unwrap();
         assert!(seen.iter().any(|fault| *fault < 1_000) && seen.iter().any(|fault| *fault > 9_000));
@@ -123,5 +159,16 @@ mod tests {
         let plan = SensitivityPlan { stop: Some(&stop), ..SensitivityPlan::new(1) };
         let measured = tallies(vec![kind("a", 1_000), kind("b", 5)], &plan, even);
         assert_eq!((measured["a"].injected, measured["b"].injected), (LEAST, 5));
+    }
+
+    #[test]
+    fn the_end_is_tried_in_any_case() {
+        let stop = AtomicBool::new(true);
+        let plan = SensitivityPlan { stop: Some(&stop), ..SensitivityPlan::new(1) };
+        let blind_at_end = |fault: &u64| if *fault < 900 { Ok(()) } else { Err(&EXCUSED) };
+
+        let measured = tallies(vec![kind("a", 1_000)], &plan, blind_at_end);
+        let end = &measured["a-at-end"];
+        assert_eq!((end.places, end.injected, end.refuted), (100, LEAST, 0));
     }
 }

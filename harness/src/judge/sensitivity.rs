@@ -7,14 +7,15 @@
 //! The checks share the time that is left for the end of the run ([`super::Pace`]), each having what those before it did
 //! not use.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Instant;
 
 use growler_checker::anomaly::{FRACTURED_READ, LOST_UPDATE, LOST_WRITE, STALE_READ};
 use growler_checker::finding::Finding;
-use growler_checker::history::History;
-use growler_checker::internal::Plan;
-use growler_checker::internal::batches::{Divisibility, Storage};
+use growler_checker::history::{Event, History, pair};
+use growler_checker::internal::batches::{Batch, Divisibility, Storage};
+use growler_checker::internal::{IndexSort, Plan, without_end};
 use growler_checker::sensitivity::{AMID_WRITES, Sensitivity, SensitivityPlan};
 use growler_checker::transactions::{self, Isolation, Level, Phenomenon, Within};
 use growler_checker::verdict::{Anomaly, Check};
@@ -40,7 +41,7 @@ fn is_skipped_for_tests(checked: &Checked, run: &RecordedRun) -> bool {
     !can_decide && std::env::var_os("GROWLER_TEST_SKIP_SENSITIVITY").is_some()
 }
 
-/// [`measure`] for a history of any length. If all checks treat keys independently, the largest batch stands for a long one.
+/// [`measure`] for a history of any length. If all checks treat keys independently, one batch stands for a long one.
 pub(crate) fn measure_loaded(
     plan: &Plan,
     loaded: Loaded,
@@ -54,12 +55,32 @@ pub(crate) fn measure_loaded(
     let is_divisible =
         Divisibility::of(&plan.checks, &plan.model, Some(loaded.history.events())) == Divisibility::Full;
     let batches = if is_divisible { long.batches().unwrap_or_default() } else { &[] };
-    let events = long.load(batches.iter().max_by_key(|batch| batch.bytes), u64::MAX)?;
+    let events = load_measured(long, batches, plan, loaded.history)?;
     let history = History::new(&events).map_err(|error| error.to_string())?;
 
     let is_loaded = |index: &u64| events.binary_search_by_key(index, |event| event.index).is_ok();
     found.values_mut().for_each(|all| all.retain(|anomaly| anomaly.ops.iter().all(is_loaded)));
     Ok(measure(&plan.checks, &history, &found, seed, until))
+}
+
+/// The largest batch that reaches the end of the load, where a run may have gone blind. Without batches, all events.
+fn load_measured(
+    storage: &dyn Storage,
+    batches: &[Batch],
+    plan: &Plan,
+    sample: &History<'_>,
+) -> Result<Vec<Event>, String> {
+    let mut by_size: Vec<&Batch> = batches.iter().collect();
+    by_size.index_sort_by_key(|batch| Reverse(batch.bytes));
+
+    for &batch in &by_size {
+        let events = storage.load(Some(batch), u64::MAX)?;
+        let operations = pair(&events).map_err(|error| error.to_string())?;
+        if plan.reaches_end_of_load(sample.operations(), &operations) {
+            return Ok(events);
+        }
+    }
+    storage.load(by_size.first().copied(), u64::MAX)
 }
 
 /// The sensitivity by check, of those that know of faults to try. `found` is what each check found in the history as it is.
@@ -94,7 +115,7 @@ pub(crate) fn drop_allowed(measured: &mut BTreeMap<String, Sensitivity>, model: 
 }
 
 fn forbids(level: &Level, kind: &str) -> bool {
-    match kind.strip_suffix(AMID_WRITES).unwrap_or(kind) {
+    match without_end(kind.strip_suffix(AMID_WRITES).unwrap_or(kind)) {
         // Without real time, the reader may just come before the write that it missed.
         LOST_WRITE | STALE_READ | "check-ignored" => {
             level.forbids >= Phenomenon::Single && matches!(level.within, Within::Items | Within::RealTime)

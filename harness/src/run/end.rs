@@ -9,7 +9,7 @@ use std::sync::Arc;
 use growler_checker::Evaluation;
 use growler_checker::finding::{Finding, Note};
 use growler_checker::history::{History, pair};
-use growler_checker::internal::{CollectTree, Plan, Report};
+use growler_checker::internal::{CollectTree, Plan, Report, keep_blind_ends};
 use growler_checker::verdict::{Check, Validity};
 use growler_results::exchanges::{self, ExchangeLog, ExchangesFile};
 use growler_results::internal::Recording;
@@ -278,6 +278,7 @@ impl Ending {
         match measured {
             Ok(mut measured) => {
                 sensitivity::drop_allowed(&mut measured, spec.workload.model, &spec.promise);
+                keep_blind_ends(&mut measured, spec.options.min_sensitivity);
                 self.run.end.coverage.sensitivity = measured;
             }
             Err(gap) => self.store(gap),

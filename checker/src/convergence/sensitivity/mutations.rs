@@ -110,6 +110,12 @@ impl<'b, 'h> Subject<'b, 'h> {
         self.keys[key].end().is_empty()
     }
 
+    /// Where in the history a mutation's fault happens: at its first response, or at the last write if that is earlier.
+    pub(super) fn position(&self, change: &Change) -> usize {
+        let written = self.keys[change.key].written;
+        change.at.first().map_or(written, |&response| response.min(written))
+    }
+
     /// The cost of checking the history, in operations.
     pub(super) fn operations(&self) -> u64 {
         self.events.len() as u64 / 2 + 1

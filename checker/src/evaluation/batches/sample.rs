@@ -6,12 +6,14 @@ use std::collections::BTreeMap;
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
-use crate::accounting::accesses::writes;
+use crate::accounting::accesses::{load_end_ns, writes};
 use crate::dynamodb::pagination::is_paged;
 use crate::dynamodb::ttl::sets_expiry;
+use crate::evaluation::plan::Plan;
 use crate::history::binary::footprint;
 use crate::history::{Event, LazyValue, Name, Operation, TRANSACTION};
 use crate::model::descriptor::FinalState;
+use crate::model::descriptor_of;
 
 /// The footprint of the beginning.
 const HEAD_BYTES: u64 = 1 << 20;
@@ -63,6 +65,18 @@ impl Sample {
         events.sort_by_key(|event| (event.index, event.kind));
         events.dedup_by_key(|event| (event.index, event.kind));
         events
+    }
+}
+
+impl Plan {
+    /// Whether a part of a history has a write in the last tenth of the load. The `sample` has its first and last write.
+    #[must_use]
+    pub fn reaches_end_of_load(&self, sample: &[Operation<'_>], part: &[Operation<'_>]) -> bool {
+        let state = descriptor_of(&self.model).final_state;
+        let start_ns =
+            sample.iter().find(|operation| writes(state, operation)).map_or(0, Operation::start_ns);
+        let end_ns = load_end_ns(state, sample);
+        load_end_ns(state, part) >= end_ns - end_ns.saturating_sub(start_ns) / 10
     }
 }
 

@@ -9,8 +9,8 @@
 //! so the least visible time is assumed: only reads invoked after its response see it. A read without a concurrent transfer
 //! cannot be torn; contention is measured separately, as exposure.
 //!
-//! Three faults are not tried. A transfer that is lost entirely and a stale snapshot both conserve money, so only
-//! [`transfers`](crate::invariants::transfers) can detect them. A transfer that overdraws an account leaves it negative for
+//! A lost or repeated transfer and a stale snapshot conserve money, so only [`transfers`](crate::invariants::transfers) can
+//! detect them, and it has its own measurement. A transfer that overdraws an account leaves it negative for
 //! a time that depends on the order of concurrent transfers, which this check does not know.
 //!
 //! **Cost.** Each read is checked on its own against a total that the mutation does not change, so checking one mutated

@@ -21,6 +21,7 @@ use crate::finding::facts::order::{OrderFacts, Respects};
 use crate::finding::{Finding, Op};
 use crate::history::{History, Operation, Outcome};
 use crate::invariants::bank::{Balances, Bank, Transfer, WrongTotals, is_snapshot, reads, whole};
+use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
 use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, Report, Usage, Validity, judge_by_examining};
@@ -118,6 +119,11 @@ impl Check for SerialOrder {
         findings.stat("steps", budget.steps - left.steps);
         let usage = Usage { examined: problem.reads.len() as u64, context: problem.moves.len() as u64 };
         Report { usage: Some(usage), ..findings.report() }
+    }
+
+    /// Only a level with real time forbids a lost transfer.
+    fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
+        (self.respects == Respects::RealTime).then(|| self.transfers.sensitivity(history, plan))?
     }
 }
 

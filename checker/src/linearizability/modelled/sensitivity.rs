@@ -1,7 +1,8 @@
 //! Measures how many injected single faults the check detects in a history. The [`Vocabulary`] defines the faults and their
 //! effects on responses.
 
-use super::{Modelled, Vocabulary};
+use super::Vocabulary;
+use crate::collections::index_sort::IndexSort;
 use crate::history::{History, Operation};
 use crate::linearizability::mutants::{Places, copied};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
@@ -20,26 +21,34 @@ pub struct SingleFault {
     pub amid_writes: bool,
 }
 
-/// None if the model has no faults to inject, or the history is not valid.
-pub(super) fn measure<V: Vocabulary>(
-    check: &Modelled<V>,
+/// Tries the faults of a vocabulary on a check, unless their kind is one that it `permits`. None if there are none, or the
+/// history is not valid.
+pub(crate) fn measure(
+    check: &impl Check,
+    vocabulary: &impl Vocabulary,
+    permits: &[&str],
     history: &History<'_>,
     plan: &SensitivityPlan<'_>,
 ) -> Option<Sensitivity> {
     let objects: Vec<Vec<Operation<'_>>> = history.by_key().into_values().collect();
-    let mut places = Places::new();
+    let mut faults = Vec::new();
     for (object, operations) in objects.iter().enumerate() {
-        for fault in check.vocabulary.faults(operations) {
-            places.add(fault.kind, fault.amid_writes, (object, fault));
-        }
+        faults.extend(vocabulary.faults(operations).into_iter().map(|fault| (object, fault)));
     }
-    if places.are_none() || Check::judge(check, history, &Budget::default()).valid != Validity::Valid {
+    faults.retain(|(_, fault)| !permits.contains(&fault.kind));
+    faults.index_sort_by_key(|&(object, fault)| objects[object][fault.at].call);
+
+    let mut places = Places::new();
+    for (object, fault) in faults {
+        places.add(fault.kind, fault.amid_writes, (object, fault));
+    }
+    if places.are_none() || check.judge(history, &Budget::default()).valid != Validity::Valid {
         return None;
     }
     places.measure(check, plan, |(object, fault)| {
         let operations = &objects[*object];
         copied(operations, |operation, completion| {
-            check.vocabulary.answer(*fault, operations, operation, completion);
+            vocabulary.answer(*fault, operations, operation, completion);
         })
     })
 }

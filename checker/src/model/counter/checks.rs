@@ -4,12 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::gaps::can_sum_to;
 use super::whole;
-use crate::anomaly::DIVERGED;
+use crate::anomaly::{DIVERGED, STALE_READ};
 use crate::collections::collect_tree::CollectTree;
 use crate::convergence::final_reads::{FinalReads, QuietPeriods, SETTLE, Timing};
 use crate::finding::facts::object::{CounterCause, ObjectFacts, number};
 use crate::finding::{Finding, Op};
 use crate::history::{History, Key, Operation, Outcome};
+use crate::linearizability::modelled::sensitivity::measure;
 use crate::linearizability::modelled::{Modelled, Object};
 use crate::provenance::causes::Causes;
 use crate::provenance::causes::counter::bounds::{Floor, observations};
@@ -75,6 +76,10 @@ impl Check for Bounded {
         findings.undecided_unless(reads > 0, "no strongly consistent read returned the counter");
         findings.stat("reads", reads);
         findings.report_to(interim)
+    }
+
+    fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
+        measure(self, &Counter, &[], history, plan)
     }
 }
 
@@ -156,6 +161,10 @@ impl Check for EventualCounter {
         }
         findings.stat("final_reads", reads);
         findings.report()
+    }
+
+    fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
+        measure(self, &Counter, &[STALE_READ], history, plan)
     }
 }
 

@@ -17,11 +17,13 @@ use std::sync::Arc;
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 
-use super::{DESCRIPTOR, Narrowed, are_unique};
+use super::{DESCRIPTOR, Narrowed, are_unique, mutations};
 use crate::anomaly::OUT_OF_ORDER_DEQUEUE;
-use crate::history::{Moment, Operation, Outcome};
+use crate::history::{Event, Moment, Operation, Outcome};
 use crate::linearizability::general::{Answer, END, Job, Limits};
-use crate::linearizability::modelled::{Fault, Names, Said, Translated, Unexplained, Vocabulary, Weak};
+use crate::linearizability::modelled::{
+    Fault, Names, Said, SingleFault, Translated, Unexplained, Vocabulary, Weak,
+};
 use crate::provenance::ObjectKind;
 use crate::specification::Model;
 use crate::specification::queue::{Queue, QueueOp};
@@ -190,6 +192,20 @@ impl Vocabulary for DrainedQueue {
             steps.iter().partition(|&&step| parts.binary_search(&part(step)).is_ok());
         let gone = gone.into_iter().map(part).filter(|&part| part != EMPTY);
         Call::Drain { steps: steps.into(), loose: loose.iter().copied().chain(gone).collect() }
+    }
+
+    fn faults(&self, operations: &[Operation<'_>]) -> Vec<SingleFault> {
+        mutations::places(operations)
+    }
+
+    fn answer(
+        &self,
+        fault: SingleFault,
+        operations: &[Operation<'_>],
+        operation: &Operation<'_>,
+        completion: &mut Event,
+    ) {
+        mutations::answer(fault, operations, operation, completion);
     }
 
     fn unexplained(&self, jobs: &[Job<Call>]) -> Option<Unexplained> {

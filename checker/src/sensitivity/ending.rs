@@ -1,0 +1,83 @@
+//! The end of a run is measured by itself, because a run can go blind.
+//!
+//! An indeterminate operation may explain a wrong response at any later time. With enough of them nothing is detected any
+//! more, although the average over the run may still be high. So the last tenth of each kind's sites gets a tally of its
+//! own, named with [`AT_END`]. It is a small sample, so it counts only if chance cannot explain how low it is.
+
+use std::collections::BTreeMap;
+
+use super::{AT_END, LEAST, Sensitivity, Tally, is_judged};
+
+/// The end is one in this many of the sampled sites.
+const ONE_IN: usize = 10;
+
+/// How many of a kind's last sampled sites make up its end. None if they are too few to have one.
+pub(super) fn sites_at_end(kind: &str, sampled: usize) -> Option<usize> {
+    let count = (sampled / ONE_IN).max(LEAST as usize);
+    (is_judged(kind) && sampled >= 2 * count).then_some(count)
+}
+
+/// The kind of mutation that a tally is about, whether of the whole run or of its end.
+#[must_use]
+pub fn without_end(kind: &str) -> &str {
+    kind.strip_suffix(AT_END).unwrap_or(kind)
+}
+
+/// Keeps the tallies of a run's end only for the kinds to which it has gone blind. `floor` is the required sensitivity.
+pub fn keep_blind_ends(by_check: &mut BTreeMap<String, Sensitivity>, floor: f64) {
+    let kinds = by_check.values().flat_map(|sensitivity| sensitivity.kinds.keys());
+    let sharp: Vec<String> =
+        kinds.filter(|kind| kind.ends_with(AT_END) && !is_blind(by_check, kind, floor)).cloned().collect();
+
+    for sensitivity in by_check.values_mut() {
+        sensitivity.kinds.retain(|kind, _| !sharp.contains(kind));
+    }
+}
+
+/// Whether every check's end is clearly worse than the whole run, and below the floor or half of the whole.
+fn is_blind(by_check: &BTreeMap<String, Sensitivity>, end: &str, floor: f64) -> bool {
+    let whole = without_end(end);
+    let best_share =
+        by_check.values().filter_map(|own| own.kinds.get(whole)).map(Tally::share).fold(0.0, f64::max);
+    let limit = floor.max(best_share / 2.0).min(best_share);
+
+    // A check with too few sites for an end is as sharp there as elsewhere.
+    let mut ends = by_check.values().filter_map(|own| own.kinds.get(end).or(own.kinds.get(whole)));
+    ends.all(|tally| tally.wilson_interval()[1] < limit)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A check that detected these many of 400 mutations, and of the last 40.
+    fn check(whole: u64, end: u64) -> Sensitivity {
+        let tally = |injected, refuted| Tally { places: injected, injected, refuted, ..Tally::default() };
+        let kinds = [("lost-write", tally(400, whole)), ("lost-write-at-end", tally(40, end))];
+        Sensitivity { kinds: kinds.map(|(kind, tally)| (kind.to_owned(), tally)).into() }
+    }
+
+    #[test]
+    fn an_end_counts_only_if_it_is_clearly_blind() {
+        let table: [(&[(u64, u64)], f64, bool); 8] = [
+            (&[(360, 0)], 0.5, true),
+            (&[(360, 12)], 0.5, true),
+            (&[(360, 0)], 0.0, true),
+            (&[(360, 36)], 0.5, false),
+            (&[(240, 17)], 0.5, false),
+            (&[(0, 0)], 0.5, false),
+            (&[(360, 0), (300, 30)], 0.5, false),
+            (&[(360, 0), (20, 2)], 0.5, true),
+        ];
+        for (checks, floor, is_kept) in table {
+            let named = checks.iter().map(|&(whole, end)| (whole.to_string(), check(whole, end)));
+            let mut by_check: BTreeMap<_, _> = named.collect();
+            keep_blind_ends(&mut by_check, floor);
+
+            for own in by_check.values() {
+                assert!(own.kinds.contains_key("lost-write"));
+                assert_eq!(own.kinds.contains_key("lost-write-at-end"), is_kept, "{checks:?}, {floor}");
+            }
+        }
+    }
+}
