@@ -10,7 +10,7 @@ use crate::collections::ids::Id;
 use crate::history::{Event, History, HistoryBuilder};
 use crate::linearizability::general::{Job, JobId, Limits};
 use crate::linearizability::{Linearizable, Problem};
-use crate::sensitivity::{Rng, Sensitivity, SensitivityPlan};
+use crate::sensitivity::{AT_END, LEAST, Rng, Sensitivity, SensitivityPlan};
 use crate::specification::register::{ABSENT, Need, RegisterOp, Symbol};
 use crate::verdict::{Budget, Check, Validity};
 
@@ -70,9 +70,11 @@ fn a_history_that_looks_after_every_write_shows_everything() {
     }
     let events = history.events();
     let sensitivity = measured(&events);
-    assert_eq!(sensitivity.kinds.len(), Fault::ALL.len(), "nothing overlaps");
+    let whole = sensitivity.kinds.keys().filter(|kind| !kind.ends_with(AT_END));
+    assert_eq!(whole.count(), Fault::ALL.len(), "nothing overlaps");
     for (kind, tally) in sensitivity.kinds {
-        assert!(tally.injected >= 29 && tally.refuted == tally.injected, "{kind}: {tally:?}");
+        let least = if kind.ends_with(AT_END) { LEAST } else { 29 };
+        assert!(tally.injected >= least && tally.refuted == tally.injected, "{kind}: {tally:?}");
     }
 }
 
@@ -81,7 +83,11 @@ fn a_history_that_never_looks_shows_nothing() {
     let events = (1..50).fold(history(), |history, i| history.write(0, i)).events();
     let sensitivity = measured(&events);
     let names: Vec<_> = sensitivity.kinds.keys().collect();
-    assert_eq!(names, ["lost-write"], "where nobody is told a state, nothing else can go wrong");
+    assert_eq!(
+        names,
+        ["lost-write", "lost-write-at-end"],
+        "where nobody is told a state, nothing else can go wrong"
+    );
     let tally = &sensitivity.kinds["lost-write"];
     assert_eq!((tally.injected, tally.refuted), (49, 0));
     assert_eq!(tally.rest, [("next-write-is-blind".to_owned(), 48), ("no-later-read".to_owned(), 1)].into());

@@ -198,10 +198,10 @@ fn the_same_seed_gives_the_same_numbers_and_a_small_plan_few_faults() {
         |plan| Bank::new(books.clone()).sensitivity(&History::new(&events).unwrap(), &plan).expect("places");
     assert_eq!(measure(PLAN), measure(PLAN));
     let kinds = |plan| measure(plan).kinds.into_values().map(|tally| tally.injected).collect::<Vec<_>>();
-    assert_eq!(kinds(PLAN), [100, 100]);
+    assert_eq!(kinds(PLAN), [100, 20, 100, 20], "each kind, and its end");
     assert_eq!(kinds(SensitivityPlan { injections: 7, ..PLAN }), [7, 7]);
     assert_eq!(kinds(SensitivityPlan { operations: 20, ..PLAN }), [10, 10]);
     let stop = std::sync::atomic::AtomicBool::new(true);
     let least = crate::sensitivity::LEAST;
-    assert_eq!(kinds(SensitivityPlan { stop: Some(&stop), ..PLAN }), [least, least]);
+    assert_eq!(kinds(SensitivityPlan { stop: Some(&stop), ..PLAN }), [least; 4]);
 }
