@@ -4,6 +4,7 @@
 mod api;
 mod bank;
 mod banks;
+mod blindness;
 mod causes;
 mod copies;
 mod dynamodb;

@@ -17,6 +17,7 @@ mod lag;
 mod problem;
 mod recheck;
 mod search;
+mod sensitivity;
 pub(crate) mod serial;
 mod serial_search;
 mod state;
@@ -43,6 +44,7 @@ use crate::anomaly::{ABORTED_READ, DOUBLE_APPLY};
 use crate::collections::collect_tree::CollectTree;
 use crate::finding::Finding;
 use crate::history::{History, Operation};
+use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
 use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
@@ -75,6 +77,10 @@ impl Check for Transfers {
         }
         note_blind_spots(&mut report);
         report
+    }
+
+    fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
+        sensitivity::measure(self, history, plan)
     }
 }
 
