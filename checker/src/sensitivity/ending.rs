@@ -23,6 +23,20 @@ pub fn without_end(kind: &str) -> &str {
     kind.strip_suffix(AT_END).unwrap_or(kind)
 }
 
+/// For a measurement of one of several parts of a run. The last part is the run's end, and the others have none.
+pub(crate) fn place_in_run(part: &mut Sensitivity, is_last: bool) {
+    if !is_last {
+        part.kinds.retain(|kind, _| !kind.ends_with(AT_END));
+        return;
+    }
+
+    for (kind, tally) in part.kinds.clone() {
+        if is_judged(&kind) && !kind.ends_with(AT_END) && tally.injected >= LEAST {
+            part.kinds.entry(format!("{kind}{AT_END}")).or_insert(tally);
+        }
+    }
+}
+
 /// Keeps the tallies of a run's end only for the kinds to which it has gone blind. `floor` is the required sensitivity.
 pub fn keep_blind_ends(by_check: &mut BTreeMap<String, Sensitivity>, floor: f64) {
     let kinds = by_check.values().flat_map(|sensitivity| sensitivity.kinds.keys());

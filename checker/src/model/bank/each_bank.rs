@@ -14,6 +14,7 @@ use crate::history::{History, Key, Operation};
 use crate::invariants::bank::{Balances, Bank};
 use crate::invariants::transfers::serial::{check_of_transfers, follows_real_time};
 use crate::provenance::{ObjectKind, Provenance};
+use crate::sensitivity::ending::place_in_run;
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
 use crate::verdict::interim::Interim;
@@ -146,6 +147,13 @@ impl Check for EachBank {
             measured.extend(self.check_for(&bank).sensitivity(&part, &share));
         }
 
+        if let [earlier @ .., last] = measured.as_mut_slice()
+            && !earlier.is_empty()
+        {
+            earlier.iter_mut().for_each(|part| place_in_run(part, false));
+            place_in_run(last, true);
+        }
+
         let sampled_operations: usize = sampled.iter().map(|operations| operations.len()).sum();
         let scale = history.operations().len() as f64 / sampled_operations.max(1) as f64;
         reports::add_sensitivities(measured, scale)
@@ -165,9 +173,8 @@ fn sample<'b, 'h>(
     let mut keys = Vec::new();
     for step in 0..SAMPLED_BANKS {
         let key = transfers[last * step / (SAMPLED_BANKS - 1)].key();
-        if !keys.contains(&key) {
-            keys.push(key);
-        }
+        keys.retain(|earlier| *earlier != key);
+        keys.push(key);
     }
     keys.iter().map(|key| banks[key].as_slice()).collect()
 }
