@@ -110,8 +110,8 @@ impl KeyGroups {
             return;
         }
 
-        let first = first_key(operation.invocation);
-        if connected_keys(operation, &mut |key| self.join(first, key)).is_err() {
+        let mut group = self.group_of(first_key(operation.invocation));
+        if connected_keys(operation, &mut |key| group = self.join(group, key)).is_err() {
             *self = Self { is_one_group: true, ..Self::default() };
         }
     }
@@ -129,20 +129,18 @@ impl KeyGroups {
         key
     }
 
-    fn join(&mut self, one: u32, other: u32) {
-        if one == other {
-            return;
+    /// Joins a key's group to `group`, and returns the name of both.
+    fn join(&mut self, group: u32, key: u32) -> u32 {
+        let other = self.group_of(key);
+        if other == group {
+            return group;
         }
-
-        let one = self.group_of(one);
-        let other = self.group_of(other);
 
         // Linking by a random priority keeps the trees shallow. It comes from the low bits, because the top ones choose a batch.
-        if one.reverse_bits() < other.reverse_bits() {
-            self.parents.insert(other, one);
-        } else if one != other {
-            self.parents.insert(one, other);
-        }
+        let (parent, child) =
+            if group.reverse_bits() < other.reverse_bits() { (group, other) } else { (other, group) };
+        self.parents.insert(child, parent);
+        parent
     }
 }
 
