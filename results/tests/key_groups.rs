@@ -145,6 +145,8 @@ fn compare(events: &[Event], model: &str, level: &Level, seed: u64) -> Validity 
     let mut options = against(level.name);
     options.model = Some(model.to_owned());
     let whole = undivided(events, &options);
+    // Its findings are verified on a part of it.
+    assert_eq!(whole.defects, [""; 0], "{model}, {}, seed {seed}", level.name);
 
     // The history fits, only its groups do, or not even all of those.
     for share in [1.0, 0.99, 0.3] {
@@ -204,7 +206,10 @@ fn a_cycle_through_the_sessions_of_two_groups_never_passes() {
     let in_groups = divided(&events, &sessions, 0.5).unwrap();
     assert_eq!(in_groups.validity(), Validity::Unknown);
     assert!(in_groups.notes().any(|note| note.text.contains("only the whole history can pass")));
-    assert_eq!(divided(&events, &sessions, 1.0).unwrap().validity(), Validity::Invalid);
+
+    let fitting = divided(&events, &sessions, 1.0).unwrap();
+    assert_eq!(fitting.validity(), Validity::Invalid);
+    assert!(!fitting.notes().any(|note| note.text.contains("only the whole history can pass")));
 
     let without_sessions = divided(&events, &against("serializable"), 0.5).unwrap();
     assert!(without_sessions.passes(&[]));

@@ -193,13 +193,11 @@ pub fn evaluate_stored(
     across_keys::revise(&mut run)?;
     run.ledger.publish();
 
-    if is_divisible {
-        return Ok(());
+    match run.ledger.provisional.take() {
+        Some(again) => run.check_across_groups(again, &|check| !per_key(check) || check.name() == again),
+        None if is_divisible => Ok(()),
+        None => run.check(None, &|check| !per_key(check)),
     }
-    run.ledger.reopen_provisional();
-    run.check(None, &|check| !per_key(check) || Some(check.name()) == provisional)?;
-    run.ledger.explain_gap(provisional);
-    Ok(())
 }
 
 /// Whether it fits even if its footprint is far too low.
@@ -251,6 +249,27 @@ impl Run<'_, '_> {
         Ok(())
     }
 
+    /// Checks the whole history, as far as it fits. That replaces the result of the check that the batches could not pass.
+    fn check_across_groups(&mut self, check: &'static str, selected: Selection<'_>) -> Result<(), String> {
+        // It is published first, because memory may run out.
+        let why = Note::remark(format!(
+            "each group of connected keys was checked by itself, but {} also orders a client's transactions across \
+             groups, so only the whole history can pass",
+            self.plan.promise
+        ));
+        self.ledger.start.evaluation.remarks.push(why.clone());
+        self.ledger.current.extend(self.ledger.sums.remove_entry(check));
+        self.ledger.publish();
+
+        self.check(None, selected)?;
+
+        if self.ledger.sums.get(check).is_some_and(|sum| !sum.has_gaps) {
+            self.ledger.start.evaluation.remarks.retain(|remark| *remark != why);
+            self.ledger.publish();
+        }
+        Ok(())
+    }
+
     fn prepare<'e>(&mut self, events: &'e [Event]) -> Result<History<'e>, String> {
         let history = History::new(events).map_err(|error| error.to_string())?;
         self.plan.turn_to(&history).map_err(|error| error.to_string())?;
@@ -284,28 +303,6 @@ struct Ledger<'a, 'h> {
 }
 
 impl Ledger<'_, '_> {
-    /// Lets the results on the whole history replace the provisional ones.
-    fn reopen_provisional(&mut self) {
-        let sum = self.provisional.take().and_then(|check| self.sums.remove_entry(check));
-
-        self.current.extend(sum);
-    }
-
-    /// Says why the batches did not suffice for a check that could not see the whole history.
-    fn explain_gap(&mut self, provisional: Option<&str>) {
-        if !provisional.and_then(|check| self.sums.get(check)).is_some_and(|sum| sum.has_gaps) {
-            return;
-        }
-
-        let evaluation = &mut self.start.evaluation;
-        evaluation.remarks.push(Note::remark(format!(
-            "each group of connected keys was checked by itself, but {} also orders a client's transactions across \
-             groups, so only the whole history can pass",
-            evaluation.promise
-        )));
-        self.publish();
-    }
-
     fn publish(&mut self) {
         let mut sums = self.sums.clone();
         merge::add_all(&mut sums, self.current.clone());
