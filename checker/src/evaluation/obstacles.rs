@@ -1,5 +1,6 @@
 //! What keeps a history from passing. Every verdict, of a command or of the library, comes from [`obstacles`].
 
+use super::final_state::is_accepted_doubt;
 use super::{Evaluation, Vacuity};
 use crate::anomaly;
 use crate::finding::{Finding, Severity, Verification};
@@ -86,7 +87,9 @@ pub fn obstacles_with_baseline<'e>(
             obstacles.push(Obstacle::FailedCheck(check));
         }
 
-        let why = report.unknown.first().map(String::as_str);
+        let accepts = |name: &str| permits(name) || is_known(name);
+        let why =
+            report.unknown.iter().map(String::as_str).find(|why| !is_accepted_doubt(why, report, &accepts));
         if status == CheckStatus::Undecided || why.is_some() {
             obstacles.push(Obstacle::Undecided { check, is_partial: status != CheckStatus::Undecided, why });
         }

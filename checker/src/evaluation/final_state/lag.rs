@@ -8,7 +8,7 @@
 //! - Its state is no earlier one, as when a write acted on the older state. The check itself decides that: it gets the
 //!   object's writes with a single read, which it calls stale if lag can explain it.
 //!
-//! Otherwise the finding is a `stale-read`, with the same proof. The loss also fits, so allowing stale reads gives `unknown`.
+//! Otherwise the finding is a `stale-read`, with the same proof. The loss also fits, so allowing only stale reads gives `unknown`.
 
 use std::cmp::Reverse;
 
@@ -17,7 +17,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use super::reads::has_strong_response;
 use super::{Examine, culprit, is_lag, is_lasting};
 use crate::accounting::accesses::{Object, accessed, each_access};
-use crate::anomaly::STALE_READ;
+use crate::anomaly::{LOST_WRITE, STALE_READ};
 use crate::collections::index_sort::IndexSort;
 use crate::convergence::final_reads::{QuietPeriods, SETTLE};
 use crate::evaluation::details::Setting;
@@ -107,6 +107,23 @@ pub(super) fn name_unproven_losses<'h>(
         is_undecided = true;
     }
     report.unknown.extend(is_undecided.then(|| UNDECIDED.to_owned()));
+}
+
+/// Whether a reason for `unknown` is only the doubt between lag and a loss, and the user accepts the loss too.
+pub(in crate::evaluation) fn is_accepted_doubt(
+    why: &str,
+    report: &Report,
+    accepts: &dyn Fn(&str) -> bool,
+) -> bool {
+    let is_renamed =
+        |finding: &&Finding| matches!(finding.diagnosis, Facts::Object(ObjectFacts::MissedWithinLag { .. }));
+    let mut losses: Vec<&str> =
+        report.findings.iter().filter(is_renamed).map(|finding| &*finding.also_fits[0]).collect();
+    // A report lists only the first few stale reads.
+    if losses.is_empty() {
+        losses.push(LOST_WRITE);
+    }
+    why == UNDECIDED && losses.into_iter().all(accepts)
 }
 
 fn name_as_stale(finding: &mut Finding, diagnosis: ObjectFacts) {

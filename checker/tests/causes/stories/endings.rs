@@ -214,6 +214,7 @@ fn a_loss_that_lag_explains_still_fits_and_says_why() {
     let sentence = &last.anomaly.explanation;
     assert!(sentence.contains("only 0.170 s after") && sentence.contains("0.501 s or more"), "{sentence}");
     assert!(!evaluation.passes(&["stale-read"]), "the write may be lost");
+    assert!(evaluation.passes(&["stale-read", "lost-write"]) && evaluation.passes(&["nonlinearizable"]));
 }
 
 #[test]
