@@ -16,6 +16,7 @@ use super::deadline;
 use crate::anomaly::dynamodb::{
     DUPLICATE_STREAM_RECORD, LOST_STREAM_RECORD, REORDERED_STREAM_RECORD, WRONG_STREAM_METADATA,
 };
+use crate::collections::index_sort::IndexSort;
 use crate::finding::facts::dynamodb::stream::StreamFacts;
 use crate::finding::wording::{listed, shown};
 use crate::history::{History, Key, Operation, Outcome, POLL};
@@ -192,7 +193,9 @@ impl Check for Stream {
             .map(|(kind, first)| {
                 let places =
                     items.iter().flat_map(|item| (first..item.1.len()).map(move |at| (kind, item, at)));
-                (kind, places.collect::<Vec<_>>())
+                let mut places: Vec<_> = places.collect();
+                places.index_sort_by_key(|(_, (_, records), at)| records[*at].poll.call);
+                (kind, places)
             });
         let kinds = places.iter().map(|(kind, places)| Sampled::of(kind, places, plan)).collect();
         let kinds = tallies(kinds, plan, |&&(kind, (writes, records), at)| {
