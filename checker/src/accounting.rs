@@ -86,11 +86,7 @@ pub(crate) fn account_for(name: &str, model: &str, history: &History<'_>, result
     let nothing = (examined == 0).then_some("no response in this history could fail it");
     match (check.why_unchecked)(&pass).or(nothing) {
         Some(why) => result.unchecked = Some(why.to_owned()),
-        None => {
-            let mut spots = blind_spots(name, model, history, result);
-            spots.retain(|spot| !result.notes.contains(spot));
-            result.notes.append(&mut spots);
-        }
+        None => result.notes.extend(blind_spots(name, model, history, result)),
     }
 }
 

@@ -6,6 +6,7 @@ use growler_checker::{Evaluation, Options, evaluate};
 use serde_json::{Value, json};
 
 const REAL_TIME: &str = "dynamodb-region";
+const SESSIONS: &str = "strong-session-serializable";
 
 fn check(history: HistoryBuilder, promise: &str) -> Evaluation {
     let events = history.events();
@@ -82,37 +83,96 @@ fn the_stats_and_notes_of_banks_add_up() {
 
 #[test]
 fn a_read_may_lack_only_the_accounts_that_it_need_not_have_seen() {
-    let null = || Value::Null;
     let opened = || open_bank(HistoryBuilder::new(), "b0");
     let half_opened = || open(HistoryBuilder::new().on("b0"), "x").invoke(1, "open", opening("y"));
+    let then_right = |history: HistoryBuilder| history.read(3, balances(10, 10));
+    let settled = |history: HistoryBuilder| history.edit(|event| event.via = Some("final".into()));
+    let only_x = || json!({"x": 10});
+
+    // The verdicts in real time, with sessions, and without either.
     let rows = [
-        ("right", transfer(opened()).read(2, balances(7, 13)), "pass", "pass"),
-        ("wrong from the start", opened().read(2, balances(11, 9)), "phantom-value", "phantom-value"),
-        ("indeterminate, absent", half_opened().info(1).read(2, json!({"x": 10})), "pass", "pass"),
-        ("indeterminate, present", half_opened().info(1).read(2, balances(10, 10)), "pass", "pass"),
-        ("failed, null", half_opened().fail(1).read(2, balances(10, null())), "pass", "pass"),
+        ("right", transfer(opened()).read(2, balances(7, 13)), ["pass"; 3]),
+        ("wrong from the start", opened().read(2, balances(11, 9)), ["phantom-value"; 3]),
+        ("abandoned", half_opened().info(1), ["pass"; 3]),
+        ("failed, present", half_opened().fail(1).read(2, balances(10, 10)), ["unexpected-key"; 3]),
+        ("read too early", half_opened().read(2, only_x()).ok(1, opening("y")), ["unknown"; 3]),
+        ("used too early", transfer(half_opened().info(1)).read(2, balances(7, 10)), ["unknown"; 3]),
+        ("opened twice", open(opened(), "x").read(2, balances(10, 10)), ["unknown"; 3]),
+        ("lost", settled(opened().read(2, only_x())), ["nil-balance"; 3]),
+        ("lost or late", opened().read(2, only_x()), ["nil-balance", "unknown", "unknown"]),
+        ("late", then_right(opened().read(2, json!({}))), ["stale-read", "pass", "pass"]),
+        ("own opening", then_right(opened().read(0, only_x())), ["stale-read", "stale-read", "pass"]),
         (
-            "failed, present",
-            half_opened().fail(1).read(2, balances(10, 10)),
-            "unexpected-key",
-            "unexpected-key",
+            "seen before",
+            then_right(opened().read(2, balances(10, 10)).read(2, only_x())),
+            ["stale-read", "stale-read", "pass"],
         ),
-        ("concurrent", half_opened().read(2, balances(10, null())).ok(1, opening("y")), "pass", "pass"),
-        ("lost", opened().read(2, json!({"x": 10})).read(2, json!({"x": 10})), "nil-balance", "nil-balance"),
-        ("late", opened().read(2, json!({})).read(2, balances(10, 10)), "stale-read", "pass"),
+        (
+            "a fork of the openings",
+            then_right(opened().read(1, only_x()).read(2, json!({"y": 10}))),
+            ["stale-read", "unknown", "unknown"],
+        ),
         (
             "half of a transfer",
-            transfer(opened()).read(2, balances(7, null())).read(2, balances(7, 13)),
-            "nil-balance",
-            "nil-balance",
+            transfer(opened()).read(2, balances(7, Value::Null)).read(2, balances(7, 13)),
+            ["nil-balance"; 3],
         ),
-        ("opened twice", open(transfer(opened()), "x").read(2, balances(10, 13)), "unknown", "unknown"),
-        ("used too early", transfer(half_opened().info(1)).read(2, balances(7, 10)), "unknown", "unknown"),
+        (
+            "late and overdrawn",
+            open(opened(), "z").read(2, balances(-5, 25)).read(3, json!({"x": 10, "y": 10, "z": 10})),
+            ["negative-value"; 3],
+        ),
     ];
-    for (story, history, in_real_time, if_serializable) in rows {
-        for (promise, expected) in [(REAL_TIME, in_real_time), ("serializable", if_serializable)] {
+    for (story, history, verdicts) in rows {
+        for (promise, expected) in [REAL_TIME, SESSIONS, "serializable"].into_iter().zip(verdicts) {
             let found = verdict(history.clone(), promise);
             assert!(found.split(", ").any(|name| name == expected), "{story}, {promise}: {found}");
         }
     }
+}
+
+#[test]
+fn a_session_level_does_not_pass_bank_by_bank() {
+    let story = |seen: Value| {
+        let history = open_bank(open_bank(HistoryBuilder::new(), "b0"), "b1");
+        let history = history.on("b0").invoke(1, "transfer", amount("x", "y")).ok(1, amount("x", "y"));
+        let history = history.on("b1").invoke(2, "transfer", amount("x", "y")).ok(2, amount("x", "y"));
+        history.on("b1").read(1, seen.clone()).on("b0").read(2, seen)
+    };
+    assert_eq!(verdict(story(balances(7, 13)), SESSIONS), "pass");
+    assert_eq!(verdict(story(balances(10, 10)), SESSIONS), "unknown");
+    assert_eq!(verdict(story(balances(10, 10)), "serializable"), "pass");
+}
+
+#[test]
+fn keys_that_name_no_bank_are_refused() {
+    let keyless_read = HistoryBuilder::new().read(1, balances(10, 10));
+    let other_key = HistoryBuilder::new().on("all").read(1, balances(10, 10));
+    for history in [keyless_read, other_key] {
+        assert_eq!(verdict(transfer(history.on("x")), REAL_TIME), "unknown");
+    }
+}
+
+#[test]
+fn unused_banks_do_not_stand_in_for_final_reads() {
+    let mut history = transfer(open_bank(HistoryBuilder::new(), "b0").read(1, balances(10, 10)));
+    history = history.invoke(1, "read", ()).edit(|event| event.via = Some("final".into())).fail(1);
+    for bank in 1..30 {
+        history = open_bank(history, &format!("b{bank}")).read(1, balances(10, 10));
+    }
+    assert!(!check(history, REAL_TIME).passes(&[]));
+}
+
+#[test]
+fn initial_balances_belong_to_one_bank() {
+    let events =
+        HistoryBuilder::new().on("b0").read(0, json!({"a": 1})).on("b1").read(0, json!({"b": 2})).events();
+    let validity = |initial: Value| {
+        let mut options = Options::default();
+        options.initial = Some(initial);
+        evaluate(&History::new(&events).unwrap(), &options).ok().map(|evaluation| evaluation.validity())
+    };
+    assert_eq!(validity(json!({"b0": {"a": 1}, "b1": {"b": 2}})), Some(Validity::Valid));
+    assert_eq!(validity(json!({"b0": {"a": 1}, "b1": {"b": 3}})), Some(Validity::Invalid));
+    assert_eq!(validity(json!({"a": 1, "b": 2})), None);
 }

@@ -8,6 +8,8 @@
 
 use crate::dynamodb::Client;
 use crate::dynamodb::request::RequestKind;
+use crate::external::ExternalWorkload;
+use crate::external::protocol::Call;
 use crate::probe::Canary;
 use crate::set_up::error::PrepareError;
 use crate::workload::{Completion, SetUpError};
@@ -18,6 +20,15 @@ pub use crate::registry::GUARANTEES;
 /// Whether a request reads, writes or manages tables.
 #[deprecated(note = "use `RequestKind`")]
 pub type Kind = RequestKind;
+
+impl ExternalWorkload {
+    /// The writes that must succeed before the load. There are none.
+    #[deprecated(note = "`bank` opens its accounts by operations of its generator")]
+    #[must_use]
+    pub fn initial_writes(&self) -> Vec<Call> {
+        Vec::new()
+    }
+}
 
 impl Completion {
     /// Whether the system served the request, even if its condition failed.

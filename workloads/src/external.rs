@@ -14,7 +14,7 @@ use growler_checker::internal::IndexSort;
 use growler_checker::verdict::Check;
 use serde_json::{Value, json};
 
-use crate::builtin::bank::{Accounts, OPEN};
+use crate::builtin::bank::{self, Accounts, OPEN};
 use crate::builtin::{EXTERNAL_ONLY, WORKLOADS};
 use crate::descriptor::{Descriptor, External, Object, Scenario};
 use crate::registry::{UnknownWorkload, descriptor};
@@ -53,6 +53,7 @@ pub struct ExternalWorkload {
     object: Object,
     generator: fn(&Shape) -> Box<dyn Generator>,
     shape: Shape,
+    promise: Option<String>,
 }
 
 impl ExternalWorkload {
@@ -65,19 +66,43 @@ impl ExternalWorkload {
         let shape = Shape { distrusts_images: true, ..shape.clone() };
         if let Some(own) = EXTERNAL_ONLY.iter().copied().find(|own| own.description.name == name) {
             let (description, scenario) = (own.description.clone(), &own.scenario);
-            return Ok(Self { description, scenario, object: own.object, generator: own.generator, shape });
+            return Ok(Self {
+                description,
+                scenario,
+                object: own.object,
+                generator: own.generator,
+                shape,
+                promise: None,
+            });
         }
         let Some(workload @ Descriptor { scenario, external: Some(binding), .. }) = descriptor(name) else {
             return Err(UnknownWorkload { name: name.to_owned() });
         };
         let External { object, generator, .. } = *binding;
-        Ok(Self { description: describe(workload, binding), scenario, object, generator, shape })
+        Ok(Self {
+            description: describe(workload, binding),
+            scenario,
+            object,
+            generator,
+            shape,
+            promise: None,
+        })
+    }
+
+    /// For a run that is checked against this consistency model, which may change its operations.
+    #[must_use]
+    pub fn against(self, promise: &str) -> Self {
+        Self { promise: Some(promise.to_owned()), ..self }
     }
 
     /// The source of operations.
     #[must_use]
     pub fn generator(&self) -> Box<dyn Generator> {
-        Box::new(Portable::new((self.generator)(&self.shape), self.shape.mode))
+        let generator = match self.object {
+            Object::Accounts => bank::external_generator(&self.shape, self.promise.as_deref()),
+            _ => (self.generator)(&self.shape),
+        };
+        Box::new(Portable::new(generator, self.shape.mode))
     }
 
     /// The checks of a history against `promise`.
@@ -106,12 +131,6 @@ impl ExternalWorkload {
             (Object::Transactions { .. }, _) | (_, Mode::Strong) => &[Service::Write, Service::StrongRead],
             (_, Mode::Eventual) => &[Service::Write, Service::EventualRead],
         }
-    }
-
-    /// The idempotent writes that must succeed before the load. No workload has any: `bank` opens its accounts in the load.
-    #[must_use]
-    pub fn initial_writes(&self) -> Vec<Call> {
-        Vec::new()
     }
 
     /// A recovery probe of `key`, which the load must not use.
@@ -161,7 +180,7 @@ impl ExternalWorkload {
             (Object::Set, "add") => call("add", Returns::Nothing),
             (Object::Counter, "add") => call("increment", Returns::Nothing),
             (Object::Accounts, "read") => {
-                Call::new("balances", None, Accounts::new(&self.shape).of(op).into(), Returns::Balances)
+                Call::new("balances", None, Accounts::new(&self.shape).of_read(op).into(), Returns::Balances)
             }
             (Object::Accounts, OPEN) => {
                 let account = op.value["account"].as_str().map(str::to_owned);

@@ -388,6 +388,11 @@ pub trait Generator: Send {
         false
     }
 
+    /// What the load has stopped testing, as sentences for the run's notes.
+    fn blind_spots(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     /// Ends the load: from now on only final reads come, and then `Done`.
     fn finish(&mut self);
 }

@@ -17,7 +17,7 @@ use crate::collections::collect_tree::CollectTree;
 use crate::collections::index_sort::IndexSort;
 use crate::convergence::final_reads::{QuietPeriods, Round, SETTLE, is_not_a_replica};
 use crate::dynamodb::global_table::FINAL_READ;
-use crate::history::{Event, History, Key, Operation, Outcome, POLL, elements, key_name, pair};
+use crate::history::{Event, History, Key, OPEN_ACCOUNT, Operation, Outcome, POLL, elements, key_name, pair};
 use crate::model::descriptor::FinalState;
 use crate::model::{MODELS, api};
 
@@ -141,7 +141,7 @@ impl Count {
                 let last = objects.entry(object).or_default();
                 if !is_write {
                     last.reads.push(*operation);
-                } else if Round::is_started_by(operation) {
+                } else if needs_final_read(operation) {
                     last.start_round();
                 }
             });
@@ -232,6 +232,12 @@ impl Count {
     }
 }
 
+/// A bank counts from its first transfer, since many are opened and never used.
+fn needs_final_read(write: &Operation<'_>) -> bool {
+    let opens_account = write.f() == OPEN_ACCOUNT && write.argument().get("account").is_some();
+    Round::is_started_by(write) && !opens_account
+}
+
 /// Follows the final reads of a run through its operations.
 pub struct RunCoverage<'f> {
     state: FinalState<'f>,
@@ -264,7 +270,7 @@ impl<'f> RunCoverage<'f> {
             each_access(self.state, operation, |(key, part), is_write| {
                 let object = self.objects.entry((key.cloned(), part)).or_default();
                 self.has_reads |= !is_write;
-                object.is_written |= is_write && Round::is_started_by(operation);
+                object.is_written |= is_write && needs_final_read(operation);
                 if is_write || operation.start_ns() < self.from_ns {
                     return;
                 }

@@ -18,7 +18,6 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 pub use divisibility::Divisibility;
-use divisibility::composes;
 use merge::Sum;
 pub use sample::Sample;
 use tally::Tally;
@@ -33,7 +32,7 @@ use crate::collections::index_sort::IndexSort;
 use crate::finding::{Note, NoteKind};
 use crate::history::{Event, History, Key};
 use crate::model::descriptor_of;
-use crate::transactions::{self, composition};
+use crate::transactions::composition;
 use crate::verdict::{Budget, Check, Report, Validity};
 
 /// Some whole groups of keys of a history.
@@ -119,6 +118,9 @@ impl Standing {
         if self.extent.is_cut {
             return format!("only {checked} operations were checked");
         }
+        if checked == self.extent.operations {
+            return format!("the {checked} operations were checked only in groups");
+        }
         format!("{checked} of {} operations were checked", self.extent.operations)
     }
 
@@ -154,7 +156,7 @@ pub fn evaluate_stored(
     let divisibility = Divisibility::of(&plan.checks, &model, Some(sample.events()));
     let divisibility = divisibility.for_verdict(&model, &plan.promise);
     let is_divisible = divisibility == Divisibility::Full;
-    let provisional = (!composes(&model, &plan.promise)).then_some(transactions::CHECK);
+    let provisional = divisibility::check_across_groups(&model, &plan.promise);
 
     let start = Standing::new(&plan, extent);
     let ledger = Ledger {

@@ -31,7 +31,7 @@ use std::borrow::Cow;
 use std::cell::Cell;
 use std::collections::BTreeSet;
 
-pub(crate) use blind_spots::{blind_spots, note_blind_spots, remove_blind_spots};
+pub(crate) use blind_spots::{blind_spots, result_with_blind_spots};
 use bounds::Bounds;
 use causes::{Causes, is_same_read, plain, quoted, reading};
 use problem::Problem;
@@ -47,7 +47,7 @@ use crate::history::{History, Operation};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
 use crate::verdict::interim::Interim;
-use crate::verdict::{Budget, Check, Report, judge_by_examining};
+use crate::verdict::{Budget, Check, CheckResult, Report};
 
 /// Search steps for a history of any size, and for each of its operations.
 const STEPS: (u64, u64) = (20_000_000, 1_000);
@@ -68,14 +68,19 @@ impl Check for Transfers {
         "transfers"
     }
 
-    judge_by_examining!(with_interim);
+    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
+        result_with_blind_spots(self.examine(history, budget), history)
+    }
+
+    fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
+        self.examine_with(history, budget, &Interim::default())
+    }
 
     fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
         let mut report = self.examine_operations(history.operations(), budget, interim).0.report();
         for finding in report.findings.iter_mut().chain(&mut report.unlisted) {
             finding.details.initial_balances = self.given().cloned();
         }
-        note_blind_spots(&mut report);
         report
     }
 

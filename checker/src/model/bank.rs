@@ -1,10 +1,12 @@
 //! The model `bank`: accounts with a constant total. Each key is a bank.
 
 mod each_bank;
+mod early_reads;
 mod opening;
 mod reports;
 
 pub use each_bank::bank_checks;
+use each_bank::{SAME_KEY, first_stray};
 use opening::Opening;
 use serde_json::{Map, Value};
 
@@ -56,6 +58,14 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
 };
 
 fn validate(history: &History<'_>) -> Result<(), HistoryError> {
+    if let Some(stray) = first_stray(history) {
+        let (index, f, found) =
+            (stray.index, stray.f().to_owned(), serde_json::json!(stray.key()).to_string());
+        return Err(
+            VocabularyError::Shape { index, f, model: DESCRIPTOR.name, expected: SAME_KEY, found }.into()
+        );
+    }
+
     let Some(operation) = history.operations().iter().find(|operation| is_malformed(operation)) else {
         return Ok(());
     };
@@ -77,7 +87,24 @@ fn initial_read(initial: &Value, events: &[&Event]) -> Result<Calls, &'static st
     if events.iter().any(|event| event.f == OPEN_ACCOUNT) {
         return Ok(Vec::new());
     }
-    Ok(vec![("read", initial_balances(initial, events)?)])
+    let Some(key) = events.first().and_then(|event| event.key.as_ref()) else {
+        return Ok(vec![("read", initial_balances(initial, events)?)]);
+    };
+
+    let own = initial.get(key.to_string()).filter(|own| own.is_object());
+    let balances = initial_balances(own.unwrap_or(initial), events)?;
+    // Those of another bank would count as missing from this one.
+    let is_named = |account: &String| events.iter().any(|event| names(event, account));
+    if own.is_none() && !balances.as_object().is_some_and(|balances| balances.keys().all(is_named)) {
+        return Err("the balances of each bank under its key, as in {\"b0\": {\"a\": 60, \"b\": 40}}");
+    }
+    Ok(vec![("read", balances)])
+}
+
+/// Whether a read shows this account, or a transfer has it on one side.
+fn names(event: &Event, account: &str) -> bool {
+    let sides = ["from", "to"].into_iter().filter_map(|side| event.value.get(side));
+    event.value.get(account).is_some() || sides.map(key_name).any(|name| name == account)
 }
 
 /// The balance of each account, from one integer for all accounts or an object with one for each.

@@ -81,11 +81,21 @@ fn workloads() -> serde_json::Result<Value> {
         promised.retain(|_| !workload.stores.is_empty());
         row["promised"] = serde_json::to_value(promised)?;
 
-        let needs_it = |promise: &&&str| needs_whole_history(workload, promise, &Terms::default());
-        row[WHOLE_HISTORY] = workload.promises.iter().filter(needs_it).copied().collect();
+        row[WHOLE_HISTORY] = promises_that_need_whole_history(workload).into();
         Ok(row)
     };
     crate::spec::workloads().map(row).collect()
+}
+
+/// They include those that only an external client can be checked against.
+fn promises_that_need_whole_history(workload: &Description) -> Vec<&'static str> {
+    let external = growler_workloads::external::workloads().iter().find(|other| other.name == workload.name);
+    let mut promises = workload.promises.to_vec();
+    let further = external.into_iter().flat_map(|external| external.promises);
+    promises.extend(further.filter(|promise| !workload.promises.contains(promise)));
+
+    promises.retain(|promise| needs_whole_history(workload, promise, &Terms::default()));
+    promises
 }
 
 /// The consistency models. The row `sessions` also lists the quorum store's session guarantees, and why they hold.

@@ -198,6 +198,7 @@ impl Run {
         }
 
         self.note_catch_up(lagging, began);
+        self.test.typed_notes.extend(load.blind_spots());
         self.node_log.append(NodeEvent::FinalReads { from: Time::from_ns(began), until: self.clock.now() });
         self.end_phase(PhaseKind::FinalReads, began);
     }

@@ -41,6 +41,7 @@ pub(crate) fn options(spec: &TestSpec, clock: RunClock, plan: &Plan) -> Options 
     options.table_wait = spec.deadlines.tables;
     options.ttl_wait = spec.deadlines.ttl;
     options.is_remote = is_remote(spec);
+    options.promise = Some(spec.promise.clone());
     with_cases(options, case_plan(spec.baseline.as_ref(), spec.options.case.clone()))
 }
 

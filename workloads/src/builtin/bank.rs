@@ -24,7 +24,7 @@ use crate::dynamodb::request::{
 use crate::operations::request_tokens::RequestTokens;
 use crate::pages;
 pub(crate) use accounts::{Accounts, OPEN};
-use accounts::{INITIAL_BALANCE, MOST_ACCOUNTS, bank_of};
+use accounts::{Bank, INITIAL_BALANCE, MOST_ACCOUNTS, bank_of};
 use openings::{Openings, SPARE_BANKS};
 use transfers::{BankGenerator, LIFE, OPENING};
 
@@ -40,7 +40,7 @@ pub(crate) static BANK: Descriptor = Descriptor {
     },
     scenario: Scenario { functions: &["transfer", "read"], races: true, checks },
     promised: promised::TRANSACTIONS,
-    dynamodb: |shape, _| Box::new(Bank::new(shape)),
+    dynamodb: |shape, options| Box::new(Banks::new(shape, options.promise.clone())),
     tables: TableKind::Plain { carries_keys: false },
     actions: &["UpdateItem"],
     cost,
@@ -57,13 +57,18 @@ pub(crate) static BANK: Descriptor = Descriptor {
         object: Object::Accounts,
         needs: &["write", "transfer", "balances"],
         promises: BANK_PROMISES,
-        generator: |shape| Box::new(BankGenerator::new(Openings::new(Accounts::new(shape)), shape.seed)),
+        generator: |shape| external_generator(shape, None),
     }),
 };
 
+pub(crate) fn external_generator(shape: &Shape, promise: Option<&str>) -> Box<dyn Generator> {
+    Box::new(BankGenerator::new(Openings::new(Accounts::new(shape)), shape.seed).against(promise))
+}
+
 /// The runs of earlier releases have one bank, whose openings are not recorded.
 fn checks(_: &Description, shape: &Shape, promise: &str) -> Vec<Box<dyn Check>> {
-    let accounts = Accounts::new(shape).of_bank(0);
+    let names = Accounts::new(shape);
+    let accounts = names.of_bank(Bank { number: 0, size: names.per_bank });
     let initial = accounts.into_iter().map(|name| (name, INITIAL_BALANCE)).collect_tree();
     bank_checks(promise, Some(&initial))
 }
@@ -100,12 +105,13 @@ const BY_QUERY: &str = "query";
 /// Pages per branch, if it has enough accounts.
 const PAGES: usize = 2;
 
-pub(crate) struct Bank {
+struct Banks {
     table: Table,
     accounts: Accounts,
     /// As the probes have left them.
     openings: Openings,
     tokens: RequestTokens,
+    promise: Option<String>,
 }
 
 #[derive(Serialize)]
@@ -137,11 +143,17 @@ impl Account {
     }
 }
 
-impl Bank {
-    pub(crate) fn new(shape: &Shape) -> Self {
+impl Banks {
+    fn new(shape: &Shape, promise: Option<String>) -> Self {
         let table = shape.tables.table(BANK.name(), true, Some(Layout::Account));
         let accounts = Accounts::new(shape);
-        Self { tokens: RequestTokens::new(&table), table, accounts, openings: Openings::new(accounts) }
+        Self {
+            tokens: RequestTokens::new(&table),
+            table,
+            accounts,
+            openings: Openings::new(accounts),
+            promise,
+        }
     }
 
     fn branch(&self, bank: usize, branch: usize) -> String {
@@ -177,8 +189,13 @@ impl Bank {
         client.send(node, &request).await.map(|_| ())
     }
 
-    async fn total_by_transaction(&self, client: &Client, node: usize, bank: usize) -> Answer<Vec<Item>> {
-        let accounts: Vec<_> = self.accounts.of_bank(bank).iter().map(|name| self.account(name)).collect();
+    async fn total_by_transaction(
+        &self,
+        client: &Client,
+        node: usize,
+        read: &Invocation,
+    ) -> Answer<Vec<Item>> {
+        let accounts: Vec<_> = self.accounts.of_read(read).iter().map(|name| self.account(name)).collect();
         let gets: Vec<_> =
             accounts.iter().map(|account| TransactGetItem::new(self.table.name(), account.key())).collect();
         let answer = client.send(node, &TransactGetItems { transact_items: &gets }).await;
@@ -214,7 +231,7 @@ fn balances(items: Vec<Item>) -> Value {
 }
 
 #[async_trait]
-impl Binding for Bank {
+impl Binding for Banks {
     fn table(&self) -> &Table {
         &self.table
     }
@@ -255,7 +272,7 @@ impl Binding for Bank {
     }
 
     fn generator(&self, shape: &Shape, _deadline: Deadline) -> Box<dyn Generator> {
-        Box::new(BankGenerator::new(self.openings.clone(), shape.seed))
+        Box::new(BankGenerator::new(self.openings.clone(), shape.seed).against(self.promise.as_deref()))
     }
 
     async fn invoke(&self, client: &Client, node: usize, op: &Invocation) -> Completion {
@@ -264,7 +281,7 @@ impl Binding for Bank {
         let bank = bank_of(op.key.as_ref());
         let answer = match (op.f.as_str(), op.via.as_deref()) {
             ("read", Some(BY_QUERY)) => self.total_by_query(client, node, bank).await.map(balances),
-            ("read", _) => self.total_by_transaction(client, node, bank).await.map(balances),
+            ("read", _) => self.total_by_transaction(client, node, op).await.map(balances),
             (OPEN, _) => {
                 let account = account("account");
                 let put = self.table.put(account.with(number("balance")));

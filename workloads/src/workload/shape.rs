@@ -54,6 +54,8 @@ pub struct Options {
     pub ttl_wait: Duration,
     /// Whether the endpoint is on another machine, where tables may be slow to create and cost money.
     pub is_remote: bool,
+    /// The consistency model that the run is checked against, if it is known.
+    pub promise: Option<String>,
     /// Which cases `api` runs.
     pub(crate) cases: CasePlan,
 }
@@ -71,6 +73,7 @@ impl Default for Options {
             // Some servers sweep once a minute, and may miss an item once.
             ttl_wait: Duration::from_secs(150),
             is_remote: false,
+            promise: None,
             cases: CasePlan::default(),
         }
     }

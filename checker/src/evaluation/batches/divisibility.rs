@@ -3,6 +3,7 @@
 use crate::accounting::checks::is_per_key;
 use crate::history::key_groups::{connected_keys, has_keys_in_steps};
 use crate::history::{Event, EventType, Operation, Process};
+use crate::invariants::transfers::serial::orders_only_sessions;
 use crate::transactions::{self, Isolation, Objects};
 use crate::verdict::Check;
 
@@ -34,15 +35,18 @@ impl Divisibility {
     /// For a complete verdict under this consistency model.
     #[must_use]
     pub fn for_verdict(self, model: &str, promise: &str) -> Self {
-        if self == Self::Full && !composes(model, promise) { Self::Partial } else { self }
+        if self == Self::Full && check_across_groups(model, promise).is_some() { Self::Partial } else { self }
     }
 }
 
-/// Whether the checks that take batches pass the history if they pass each batch.
-pub(super) fn composes(model: &str, promise: &str) -> bool {
-    let level = Isolation::of(model, promise).and(transactions::find(promise));
+/// The check that takes batches, but may fail a history whose batches all pass.
+pub(super) fn check_across_groups(model: &str, promise: &str) -> Option<&'static str> {
+    if model == "bank" {
+        return orders_only_sessions(promise).then_some("transfers");
+    }
 
-    level.is_none_or(|level| level.composes())
+    let level = Isolation::of(model, promise).and(transactions::find(promise))?;
+    (!level.composes()).then_some(transactions::CHECK)
 }
 
 /// Whether the keys that the operations connect are the model's objects, and no operation concerns them all.

@@ -3,7 +3,8 @@
 use serde_json::Value;
 
 use crate::finding::{Note, NoteKind};
-use crate::verdict::Report;
+use crate::history::History;
+use crate::verdict::{CheckResult, Report};
 
 pub(crate) fn blind_spots(report: &Report) -> Vec<String> {
     let [late, unseen, bounded, unread] =
@@ -29,12 +30,9 @@ pub(crate) fn blind_spots(report: &Report) -> Vec<String> {
     spots
 }
 
-pub(crate) fn note_blind_spots(report: &mut Report) {
-    let spots = blind_spots(report);
+/// The result of a check that is called directly. In an evaluation, the accounting adds the notes.
+pub(crate) fn result_with_blind_spots(mut report: Report, history: &History<'_>) -> CheckResult {
+    let spots = blind_spots(&report);
     report.notes.extend(spots.into_iter().map(|spot| Note::new(NoteKind::BlindSpot, spot)));
-}
-
-pub(crate) fn remove_blind_spots(report: &mut Report) {
-    let spots = blind_spots(report);
-    report.notes.retain(|note| !spots.contains(&note.text));
+    report.into_result(history)
 }

@@ -9,11 +9,11 @@
 
 use std::collections::BTreeSet;
 
+use super::Transfers;
 use super::lag::lagging_reads;
 use super::problem::Problem;
 use super::search::finds_strict_order;
 use super::serial_search::{Answer, search};
-use super::{Transfers, note_blind_spots};
 use crate::anomaly::{NONLINEARIZABLE, NONSEQUENTIAL, NONSERIALIZABLE};
 use crate::collections::runs::{Runs, remove_runs};
 use crate::finding::cause::{Evidence, causes};
@@ -52,7 +52,22 @@ pub(crate) fn check_of_transfers(promise: &str, initial: Balances) -> Option<Box
 
 /// Whether a strong read must show every transfer that was acknowledged before it.
 pub(crate) fn follows_real_time(promise: &str) -> bool {
-    promise == "dynamodb-region" || respected_by(promise) == Some(Respects::RealTime)
+    order_of(promise) == Respects::RealTime
+}
+
+/// The order that a bank's strong reads must respect.
+pub(crate) fn order_of(promise: &str) -> Respects {
+    if promise == "dynamodb-region" {
+        Respects::RealTime
+    } else {
+        respected_by(promise).unwrap_or(Respects::Nothing)
+    }
+}
+
+/// Whether a bank's consistency model orders the transactions of each client, and not all in real time.
+#[must_use]
+pub fn orders_only_sessions(promise: &str) -> bool {
+    order_of(promise) == Respects::Sessions
 }
 
 fn respected_by(level: &str) -> Option<Respects> {
@@ -91,9 +106,7 @@ impl Check for SerialOrder {
             {
                 orders.gave_up();
             }
-            let mut report = orders.findings.report();
-            note_blind_spots(&mut report);
-            return report;
+            return orders.findings.report();
         }
 
         let totals = Bank::wrong_totals(self.transfers.given(), operations);
@@ -119,9 +132,7 @@ impl Check for SerialOrder {
         }
         findings.stat("steps", budget.steps - left.steps);
         let usage = Usage { examined: problem.reads.len() as u64, context: problem.moves.len() as u64 };
-        let mut report = Report { usage: Some(usage), ..findings.report() };
-        note_blind_spots(&mut report);
-        report
+        Report { usage: Some(usage), ..findings.report() }
     }
 
     /// Only a level with real time forbids a lost transfer.

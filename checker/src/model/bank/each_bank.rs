@@ -2,28 +2,36 @@
 //!
 //! The checks of a single bank see them in turn, and their reports are added up. So an indeterminate transfer can hide a
 //! lost one only in its own bank.
+//!
+//! Session order does not [compose](crate::transactions::composition) over banks, but real time does, and includes it. So
+//! under a session level, several banks pass only if each also has an order in real time.
 
 use std::collections::BTreeMap;
 
-use super::opening::{OpenedBank, StaleRead};
+use rustc_hash::FxHashSet;
+
+use super::early_reads::{Subject, doubt_about_loss};
+use super::opening::{Accounts, uses_bank};
 use super::reports;
-use crate::anomaly::STALE_READ;
-use crate::finding::facts::bank::BankFacts;
-use crate::finding::{Finding, Op};
-use crate::history::{History, Key, Operation};
+use crate::finding::facts::order::Respects;
+use crate::history::{History, Key, OPEN_ACCOUNT, Operation};
 use crate::invariants::bank::{Balances, Bank};
-use crate::invariants::transfers::serial::{check_of_transfers, follows_real_time};
+use crate::invariants::transfers::result_with_blind_spots;
+use crate::invariants::transfers::serial::{check_of_transfers, order_of};
 use crate::provenance::{ObjectKind, Provenance};
 use crate::sensitivity::ending::place_in_run;
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
 use crate::verdict::interim::Interim;
-use crate::verdict::{Budget, Check, Report, judge_by_examining};
+use crate::verdict::{Budget, Check, CheckResult, Report, Validity};
+
+/// The weakest level of a bank that includes every session level, and composes.
+const REAL_TIME: &str = "strict-serializable";
 
 /// The most banks in which sensitivity is measured.
 const SAMPLED_BANKS: usize = 10;
 
-/// The checks of the model `bank` under a consistency model. `initial` has the balances of a bank without recorded openings.
+/// The checks of the model `bank` under a consistency model. `initial` has the balances of a bank without a key or openings.
 #[must_use]
 pub fn bank_checks(promise: &str, initial: Option<&Balances>) -> Vec<Box<dyn Check>> {
     let mut checks: Vec<Box<dyn Check>> = Vec::new();
@@ -60,6 +68,7 @@ impl Rule {
     }
 }
 
+#[derive(Clone)]
 struct EachBank {
     name: &'static str,
     rule: Rule,
@@ -68,13 +77,41 @@ struct EachBank {
 }
 
 impl EachBank {
-    fn open<'h>(&self, operations: &[Operation<'h>]) -> Result<OpenedBank<'h>, String> {
-        OpenedBank::new(operations, follows_real_time(&self.promise))
-    }
+    /// Calls `visit` with the check of a single bank and its history. Adds what concerns the openings to `findings`.
+    fn with_bank<T>(
+        &self,
+        history: &History<'_>,
+        operations: &[Operation<'_>],
+        findings: &mut Findings,
+        visit: impl FnOnce(&dyn Check, &History<'_>) -> T,
+    ) -> Result<T, String> {
+        let accounts = Accounts::new(operations)?;
+        let has_key = operations.first().and_then(Operation::key).is_some();
+        let initial = accounts.initial().or_else(|| self.initial.clone().filter(|_| !has_key));
+        let check = self.rule.check(&self.promise, initial).expect("only rules with a check are listed");
 
-    fn check_for(&self, bank: &OpenedBank<'_>) -> Box<dyn Check> {
-        let initial = bank.initial.clone().or_else(|| self.initial.clone());
-        self.rule.check(&self.promise, initial).expect("`bank_checks` lists only the rules that have a check")
+        let respects = order_of(&self.promise);
+        let subject = Subject { accounts: &accounts, operations, events: history.events(), respects };
+        let early_reads = subject.early_reads();
+        match self.rule {
+            Rule::Conservation => {
+                doubt_about_loss(&early_reads).into_iter().for_each(|why| findings.undecided(why))
+            }
+            Rule::Transfers => subject.judge(&early_reads, findings),
+            Rule::Provenance => {}
+        }
+
+        let mut part = Vec::with_capacity(operations.len());
+        for operation in operations.iter().filter(|operation| operation.f() != OPEN_ACCOUNT) {
+            let place = early_reads.binary_search_by_key(&operation.call, |early| early.read.call);
+            match place.map(|place| &early_reads[place]) {
+                // It is reported as stale already.
+                Ok(early) if self.rule == Rule::Transfers && subject.required_opening(early).is_some() => {}
+                Ok(early) => part.push(Operation { completion: Some(&early.completion), ..*operation }),
+                Err(_) => part.push(*operation),
+            }
+        }
+        Ok(visit(&*check, &History::of_operations(history.events(), part, history.initial_process)))
     }
 
     fn examine_bank(
@@ -84,16 +121,11 @@ impl EachBank {
         budget: &Budget,
         interim: &Interim<'_>,
     ) -> Report {
-        let bank = match self.open(operations) {
-            Ok(bank) => bank,
-            Err(why) => return Report::undecided(why),
-        };
-
-        let part = History::of_operations(history.events(), bank.operations(), history.initial_process);
-        let mut report = self.check_for(&bank).examine_with(&part, budget, interim);
-        if self.rule == Rule::Transfers && !bank.stale_reads.is_empty() {
-            reports::add(&mut report, report_stale_reads(&bank.stale_reads));
-        }
+        let mut of_openings = Findings::new();
+        let examine = |check: &dyn Check, part: &History<'_>| check.examine_with(part, budget, interim);
+        let mut report =
+            self.with_bank(history, operations, &mut of_openings, examine).unwrap_or_else(Report::undecided);
+        reports::add(&mut report, of_openings.report());
 
         let key = operations.first().and_then(Operation::key);
         for finding in report.findings.iter_mut().chain(&mut report.unlisted) {
@@ -101,16 +133,8 @@ impl EachBank {
         }
         report
     }
-}
 
-impl Check for EachBank {
-    fn name(&self) -> &'static str {
-        self.name
-    }
-
-    judge_by_examining!(with_interim);
-
-    fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
+    fn examine_each(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
         let total = history.operations().len().max(1) as u64;
         let mut left = budget.steps;
         let mut sum: Option<Report> = None;
@@ -130,6 +154,50 @@ impl Check for EachBank {
         sum.unwrap_or_else(|| self.examine_bank(history, &[], budget, interim))
     }
 
+    /// Whether banks that pass one by one may still break the order of a session.
+    fn has_doubtful_sessions(&self, history: &History<'_>, budget: &Budget) -> bool {
+        if self.rule != Rule::Transfers || order_of(&self.promise) != Respects::Sessions {
+            return false;
+        }
+
+        let mut keys =
+            history.operations().iter().filter(|operation| uses_bank(operation)).map(Operation::key);
+        let has_several = keys.next().is_some_and(|first| keys.any(|other| other != first));
+        let in_real_time = Self { promise: REAL_TIME.to_owned(), ..self.clone() };
+        has_several && in_real_time.examine(history, budget).valid != Validity::Valid
+    }
+}
+
+impl Check for EachBank {
+    fn name(&self) -> &'static str {
+        self.name
+    }
+
+    fn judge(&self, history: &History<'_>, budget: &Budget) -> CheckResult {
+        result_with_blind_spots(self.examine(history, budget), history)
+    }
+
+    fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
+        self.examine_with(history, budget, &Interim::default())
+    }
+
+    fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
+        if let Some(stray) = first_stray(history) {
+            return Report::undecided(format!("event {}: a bank needs {SAME_KEY}", stray.index));
+        }
+
+        let mut report = self.examine_each(history, budget, interim);
+        if report.unknown.is_empty() && self.has_doubtful_sessions(history, budget) {
+            report.valid = report.valid.max(Validity::Unknown);
+            report.unknown.push(format!(
+                "each bank was checked by itself, but {} also orders a client's transactions across banks, and some \
+                 snapshots are stale; use a single bank",
+                self.promise
+            ));
+        }
+        report
+    }
+
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
         let banks = history.by_key();
         let sampled = sample(history, &banks);
@@ -142,9 +210,8 @@ impl Check for EachBank {
 
         let mut measured = Vec::new();
         for operations in &sampled {
-            let bank = self.open(operations).ok()?;
-            let part = History::of_operations(history.events(), bank.operations(), history.initial_process);
-            measured.extend(self.check_for(&bank).sensitivity(&part, &share));
+            let measure = |check: &dyn Check, part: &History<'_>| check.sensitivity(part, &share);
+            measured.extend(self.with_bank(history, operations, &mut Findings::new(), measure).ok()?);
         }
 
         if let [earlier @ .., last] = measured.as_mut_slice()
@@ -179,15 +246,19 @@ fn sample<'b, 'h>(
     keys.iter().map(|key| banks[key].as_slice()).collect()
 }
 
-fn report_stale_reads(stale_reads: &[StaleRead]) -> Report {
-    let mut findings = Findings::new();
-    for StaleRead { open, read, account } in stale_reads {
-        let facts = BankFacts::UnopenedAccount {
-            open: Op::Index(*open),
-            read: Op::Index(*read),
-            account: account.clone(),
-        };
-        findings.add(Finding::new(STALE_READ, None, vec![*open, *read], facts).caused_by(*open));
+pub(super) const SAME_KEY: &str = "the same `key` on its transfers and its reads, since each key is a bank";
+
+/// An operation whose key seems to name something else than its bank: in a history with several keys, one that has none, or a
+/// transfer on a key that is neither opened nor read.
+pub(super) fn first_stray<'h>(history: &History<'h>) -> Option<Operation<'h>> {
+    let operations = history.operations();
+    let first_key = operations.first()?.key();
+    if operations.iter().all(|operation| operation.key() == first_key) {
+        return None;
     }
-    findings.report()
+
+    let others = operations.iter().filter(|operation| operation.f() != "transfer");
+    let banks: FxHashSet<&Key> = others.filter_map(Operation::key).collect();
+    let is_stray = |operation: &&Operation<'_>| operation.key().is_none_or(|key| !banks.contains(key));
+    operations.iter().filter(|operation| uses_bank(operation)).find(is_stray).copied()
 }

@@ -1,16 +1,12 @@
 //! Adds up what a check found in several banks.
 
 use crate::finding::Finding;
-use crate::invariants::transfers::{note_blind_spots, remove_blind_spots};
 use crate::sensitivity::Sensitivity;
 use crate::verdict::collector::{KEPT, LISTED, REASONS};
 use crate::verdict::{Report, Usage};
 
 /// Every stat of a bank's checks is a count.
 pub(super) fn add(sum: &mut Report, mut other: Report) {
-    remove_blind_spots(sum);
-    remove_blind_spots(&mut other);
-
     sum.valid = sum.valid.max(other.valid);
     for finding in other.findings.into_iter().chain(other.unlisted) {
         if count_like(&sum.findings, &finding) < LISTED {
@@ -37,7 +33,6 @@ pub(super) fn add(sum: &mut Report, mut other: Report) {
     sum.unknown.truncate(REASONS);
     other.notes.retain(|note| !sum.notes.contains(note));
     sum.notes.append(&mut other.notes);
-    note_blind_spots(sum);
 }
 
 /// `--allow` matches general names too, so each combination of names is counted apart.

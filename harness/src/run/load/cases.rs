@@ -1,7 +1,8 @@
-//! A load of cases may end before its time, or go on after it.
+//! What a generator says about its progress. A load of cases may end before its time, or go on after it.
 
 use std::time::Duration;
 
+use growler_checker::finding::{Note, NoteKind};
 use tokio::time::{Instant, sleep};
 
 use super::Load;
@@ -12,6 +13,12 @@ impl Load {
     /// Whether the workload has nothing more to send before its final phase.
     pub(crate) fn is_exhausted(&self) -> bool {
         self.source.lock().generator.is_exhausted()
+    }
+
+    /// What the workload has stopped testing.
+    pub(crate) fn blind_spots(&self) -> Vec<Note> {
+        let spots = self.source.lock().generator.blind_spots();
+        spots.into_iter().map(|spot| Note::new(NoteKind::BlindSpot, spot)).collect()
     }
 
     /// Waits until the final phase has gone on for `limit` without finishing a case that it owes.

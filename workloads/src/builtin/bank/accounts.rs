@@ -1,10 +1,10 @@
 //! The names of banks and their accounts.
 //!
 //! Each epoch is a bank, and its key in the history is `b0`, `b1` and so on. Accounts are numbered through all banks, since
-//! an external client knows only their names.
+//! an external client knows only their names. A read lists its accounts if the bank has fewer than usual.
 
 use growler_checker::history::Key;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::generator::invocation;
 use crate::workload::{Invocation, Shape};
@@ -16,6 +16,13 @@ pub(super) const MOST_ACCOUNTS: usize = 25;
 
 /// The function that creates an account.
 pub(crate) const OPEN: &str = "open";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Bank {
+    pub(super) number: usize,
+    /// Its number of accounts.
+    pub(super) size: usize,
+}
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Accounts {
@@ -39,13 +46,19 @@ impl Accounts {
         (number / self.per_bank, number % self.per_bank)
     }
 
-    /// All accounts of the bank that an operation is on.
-    pub(crate) fn of(self, op: &Invocation) -> Vec<String> {
-        self.of_bank(bank_of(op.key.as_ref()))
+    /// The accounts that a read asks for.
+    pub(crate) fn of_read(self, read: &Invocation) -> Vec<String> {
+        let listed = read.value.as_array().map(Vec::len);
+        self.of_bank(Bank { number: bank_of(read.key.as_ref()), size: listed.unwrap_or(self.per_bank) })
     }
 
-    pub(super) fn of_bank(self, bank: usize) -> Vec<String> {
-        (0..self.per_bank).map(|place| self.name(bank, place)).collect()
+    pub(super) fn of_bank(self, bank: Bank) -> Vec<String> {
+        (0..bank.size).map(|place| self.name(bank.number, place)).collect()
+    }
+
+    pub(super) fn read(self, bank: Bank) -> Invocation {
+        let listed = if bank.size < self.per_bank { self.of_bank(bank).into() } else { Value::Null };
+        invocation("read", listed).on(key(bank.number))
     }
 
     pub(super) fn opening(self, bank: usize, place: usize) -> Invocation {

@@ -2,20 +2,23 @@
 //!
 //! An `open` is never retried: an earlier attempt could take effect later, and undo transfers. So a bank is abandoned unless
 //! all its openings succeed. Few do during a fault. Therefore some banks are opened in advance, and only by clients whose
-//! last operation succeeded.
+//! last operation succeeded. If errors go on, the banks get fewer accounts, until their openings succeed again.
 
 use std::collections::{BTreeSet, VecDeque};
 
-use super::accounts::{Accounts, OPEN, bank_of};
+use super::accounts::{Accounts, Bank, OPEN, bank_of};
 use crate::generator::prelude::*;
 
 /// The open banks that wait for their epoch.
 pub(super) const SPARE_BANKS: usize = 4;
 
+/// The fewest accounts to which errors reduce a bank.
+const SMALLEST: usize = 4;
+
 /// The bank that is being opened.
 #[derive(Clone)]
 struct Attempt {
-    bank: usize,
+    bank: Bank,
     sent: usize,
     acknowledged: usize,
 }
@@ -25,18 +28,20 @@ pub(super) struct Openings {
     pub(super) accounts: Accounts,
     /// How many banks have been begun.
     count: usize,
+    /// The size of the next one.
+    size: usize,
     attempt: Option<Attempt>,
-    spare: VecDeque<usize>,
-    /// The banks that may have an account.
-    written: BTreeSet<usize>,
+    spare: VecDeque<Bank>,
+    /// The banks that are open, in order.
+    opened: Vec<Bank>,
     /// The clients whose last operation succeeded.
     served: BTreeSet<u64>,
 }
 
 impl Openings {
     pub(super) fn new(accounts: Accounts) -> Self {
-        let (spare, written, served) = Default::default();
-        Self { accounts, count: 0, attempt: None, spare, written, served }
+        let (spare, opened, served) = Default::default();
+        Self { accounts, count: 0, size: accounts.per_bank, attempt: None, spare, opened, served }
     }
 
     /// The next opening. None if there are enough spare banks, or all openings of one are in progress.
@@ -46,12 +51,16 @@ impl Openings {
         }
 
         if self.attempt.is_none() {
-            self.attempt = Some(Attempt { bank: self.count, sent: 0, acknowledged: 0 });
+            self.attempt = Some(Attempt {
+                bank: Bank { number: self.count, size: self.size },
+                sent: 0,
+                acknowledged: 0,
+            });
             self.count += 1;
         }
-        let attempt = self.attempt.as_mut().filter(|attempt| attempt.sent < self.accounts.per_bank)?;
+        let attempt = self.attempt.as_mut().filter(|attempt| attempt.sent < attempt.bank.size)?;
         attempt.sent += 1;
-        Some(self.accounts.opening(attempt.bank, attempt.sent - 1))
+        Some(self.accounts.opening(attempt.bank.number, attempt.sent - 1))
     }
 
     pub(super) fn was_served(&self, client: u64) -> bool {
@@ -73,31 +82,34 @@ impl Openings {
 
     /// Takes the outcome of an opening.
     pub(super) fn complete(&mut self, bank: usize, outcome: EventType) {
-        if outcome != EventType::Fail {
-            self.written.insert(bank);
-        }
-        let Some(mut attempt) = self.attempt.take_if(|attempt| attempt.bank == bank) else { return };
+        let Some(mut attempt) = self.attempt.take_if(|attempt| attempt.bank.number == bank) else { return };
         if outcome != EventType::Ok {
+            self.size = (self.size / 2).max(SMALLEST).min(self.accounts.per_bank);
             return;
         }
 
         attempt.acknowledged += 1;
-        if attempt.acknowledged == self.accounts.per_bank {
-            self.spare.push_back(bank);
-        } else {
+        if attempt.acknowledged < attempt.bank.size {
             self.attempt = Some(attempt);
+            return;
         }
+        self.spare.push_back(attempt.bank);
+        self.opened.push(attempt.bank);
+        self.size = (2 * self.size).min(self.accounts.per_bank);
     }
 
     /// An open bank that has had no epoch.
-    pub(super) fn take_spare(&mut self) -> Option<usize> {
+    pub(super) fn take_spare(&mut self) -> Option<Bank> {
         self.spare.pop_front()
     }
 
-    /// The banks that may have an account, now or once an opening in progress is applied.
-    pub(super) fn written(&self) -> BTreeSet<usize> {
-        let mut written = self.written.clone();
-        written.extend(self.attempt.as_ref().map(|attempt| attempt.bank));
-        written
+    pub(super) fn opened(&self) -> &[Bank] {
+        &self.opened
+    }
+
+    /// The open bank with this number.
+    pub(super) fn find(&self, number: usize) -> Option<Bank> {
+        let place = self.opened.binary_search_by_key(&number, |bank| bank.number).ok()?;
+        Some(self.opened[place])
     }
 }

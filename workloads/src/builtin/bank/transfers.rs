@@ -4,17 +4,22 @@
 //! during a transfer, so busy periods alternate with quiet ones, in which transfers are sent one at a time with pauses. At
 //! the end the total is read twice, with a pause: if both are wrong, the error is permanent.
 //!
-//! Each epoch is a bank. Transfers cannot be told apart, so it ends after only a few indeterminate ones.
+//! Each epoch is a bank. Transfers cannot be told apart, so it ends after only a few indeterminate ones. A session
+//! level cannot be checked across banks, so it gets a single one.
 
 use std::time::Duration;
 
-use super::accounts::{Accounts, bank_of, key};
+use growler_checker::internal::orders_only_sessions;
+
+use super::accounts::{Accounts, Bank, bank_of, key};
 use super::openings::Openings;
 use super::{BY_QUERY, BY_TRANSACTION};
 use crate::generator::prelude::*;
 use crate::generator::{Epochs, FinalReads, Life};
 
 pub(super) const LIFE: Life = Life { operations: 4_000, indeterminate: 4 };
+
+const ENDLESS: Life = Life { operations: u64::MAX, indeterminate: u32::MAX };
 
 /// While there is a bank for transfers, one operation in so many may open an account of a spare one.
 pub(super) const OPENING: u32 = 16;
@@ -39,8 +44,9 @@ pub(super) struct BankGenerator {
     accounts: Accounts,
     openings: Openings,
     /// None until the first bank is open.
-    banks: Option<Epochs<usize>>,
-    written: Recent<usize>,
+    banks: Option<Epochs<Bank>>,
+    has_one_bank: bool,
+    written: Recent<Bank>,
     /// How many transfers are open.
     open: usize,
     /// When the last one began, and when the pause after it ends.
@@ -58,6 +64,7 @@ impl BankGenerator {
             accounts: openings.accounts,
             openings,
             banks: None,
+            has_one_bank: false,
             written: Recent::default(),
             open: 0,
             began: Duration::ZERO,
@@ -67,6 +74,11 @@ impl BankGenerator {
         }
     }
 
+    /// For a run that is checked against this consistency model, if that is known.
+    pub(super) fn against(self, promise: Option<&str>) -> Self {
+        Self { has_one_bank: promise.is_some_and(orders_only_sessions), ..self }
+    }
+
     /// Whether a transfer may begin now.
     fn is_open(&self, now: Duration) -> bool {
         let is_busy = (now.as_millis() / HOUR.as_millis()).is_multiple_of(3);
@@ -74,13 +86,13 @@ impl BankGenerator {
     }
 
     /// The bank of the next operation, and whether it takes transfers.
-    fn next_bank(&mut self) -> Option<(usize, bool)> {
+    fn next_bank(&mut self) -> Option<(Bank, bool)> {
         if self.banks.as_ref().is_none_or(Epochs::wants_another)
             && let Some(bank) = self.openings.take_spare()
         {
             match &mut self.banks {
                 Some(banks) => banks.begin(bank),
-                None => self.banks = Some(Epochs::new(LIFE, bank)),
+                None => self.banks = Some(Epochs::new(if self.has_one_bank { ENDLESS } else { LIFE }, bank)),
             }
         }
 
@@ -92,7 +104,7 @@ impl BankGenerator {
     fn operation(&mut self, context: &Context) -> Option<Invocation> {
         let Some((bank, is_live)) = self.next_bank() else { return self.openings.next() };
 
-        let may_open = !is_live || self.rng.random_ratio(1, OPENING);
+        let may_open = !self.has_one_bank && (!is_live || self.rng.random_ratio(1, OPENING));
         if may_open
             && self.openings.was_served(context.client)
             && let Some(opening) = self.openings.next()
@@ -102,18 +114,18 @@ impl BankGenerator {
 
         Some(match self.rng.random_range(0..4) {
             0 | 1 if is_live && self.is_open(context.time) => self.transfer(bank),
-            0 | 2 => total(bank, BY_TRANSACTION),
-            _ => total(bank, BY_QUERY),
+            0 | 2 => self.total(bank, BY_TRANSACTION),
+            _ => self.total(bank, BY_QUERY),
         })
     }
 
-    fn transfer(&mut self, bank: usize) -> Invocation {
-        let among = if self.rng.random() { 2 } else { self.accounts.per_bank };
+    fn transfer(&mut self, bank: Bank) -> Invocation {
+        let among = if self.rng.random() { 2 } else { bank.size };
         let from = self.rng.random_range(0..among);
         let to = (from + self.rng.random_range(1..among)) % among;
         let amount = self.rng.random_range(1..=MOST);
-        let [from, to] = [from, to].map(|place| self.accounts.name(bank, place));
-        invocation("transfer", json!({"from": from, "to": to, "amount": amount})).on(key(bank))
+        let [from, to] = [from, to].map(|place| self.accounts.name(bank.number, place));
+        invocation("transfer", json!({"from": from, "to": to, "amount": amount})).on(key(bank.number))
     }
 
     fn update_transfers(&mut self, event: &Event) {
@@ -125,7 +137,7 @@ impl BankGenerator {
         self.open = self.open.saturating_sub(1);
         self.rests_until = now + (2 * now.saturating_sub(self.began)).min(LONGEST);
 
-        let bank = bank_of(event.key.as_ref());
+        let Some(bank) = self.openings.find(bank_of(event.key.as_ref())) else { return };
         match (event.kind, &mut self.banks) {
             (EventType::Ok, _) => self.written.note(&bank),
             (EventType::Info, Some(banks)) => banks.count_indeterminate(|live| *live == bank),
@@ -135,13 +147,13 @@ impl BankGenerator {
 
     /// Totals of every bank, in each of these ways.
     fn totals(&self, ways: &[&str]) -> FinalReads {
-        let banks = self.openings.written().into_iter();
-        FinalReads::new(banks.flat_map(|bank| ways.iter().map(move |via| total(bank, via))).collect())
+        let banks = self.openings.opened().iter();
+        FinalReads::new(banks.flat_map(|bank| ways.iter().map(|via| self.total(*bank, via))).collect())
     }
-}
 
-fn total(bank: usize, via: &str) -> Invocation {
-    invocation("read", Value::Null).on(key(bank)).by(via)
+    fn total(&self, bank: Bank, via: &str) -> Invocation {
+        self.accounts.read(bank).by(via)
+    }
 }
 
 impl Generator for BankGenerator {
@@ -176,7 +188,7 @@ impl Generator for BankGenerator {
     fn burst(&mut self, seed: u64) -> Option<Invocation> {
         let latest: Vec<_> = self.written.starting_at(0).take(BURST_BANKS).collect();
         let bank = latest.get(seed as usize % latest.len().max(1)).copied();
-        Some(total(*bank.or(self.banks.as_ref().map(Epochs::current))?, BY_TRANSACTION))
+        Some(self.total(*bank.or(self.banks.as_ref().map(Epochs::current))?, BY_TRANSACTION))
     }
 
     fn finish(&mut self) {
@@ -249,7 +261,26 @@ mod tests {
 
         generator.finish();
         let final_reads = run(&mut generator, 100, |_| EventType::Ok);
-        assert_eq!([0, 1, 2].map(|bank| count(&final_reads, "read", bank)), [2, 0, 2]);
+        assert_eq!([0, 1, 2].map(|bank| count(&final_reads, "read", bank)), [0, 0, 2]);
+    }
+
+    #[test]
+    fn transfers_go_on_while_one_write_in_six_times_out() {
+        let mut rng = ChaCha8Rng::seed_from_u64(1);
+        let outcome = |op: &Invocation| {
+            if op.f != "read" && rng.random_ratio(1, 6) { EventType::Info } else { EventType::Ok }
+        };
+        let ops = run(&mut generator(25, 1), 4_000, outcome);
+        let transfers = ops.iter().filter(|op| op.f == "transfer").count();
+        assert!(transfers > 1_000, "{transfers}");
+    }
+
+    #[test]
+    fn a_session_level_gets_one_bank() {
+        let mut generator = generator(3, 1).against(Some("strong-session-serializable"));
+        let ops =
+            run(&mut generator, 5_000, |op| if op.f == "read" { EventType::Ok } else { EventType::Info });
+        assert!(ops.iter().all(|op| op.key == Some(key(0))));
     }
 
     fn operations(seed: u64) -> Vec<Invocation> {

@@ -207,6 +207,10 @@ impl Generator for IndexGenerator {
         }
     }
 
+    fn blind_spots(&self) -> Vec<String> {
+        self.table.blind_spots()
+    }
+
     fn finish(&mut self) {
         if self.phase == Phase::Load {
             self.phase = Phase::Draining;

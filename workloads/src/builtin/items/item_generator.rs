@@ -298,6 +298,20 @@ impl Generator for ItemsGenerator {
         Some(read(GET).on(item.clone()))
     }
 
+    fn blind_spots(&self) -> Vec<String> {
+        let mut spots = Vec::new();
+        if self.offers(SCAN) && !self.can_scan() {
+            spots.push(format!("the run sent no more Scans once its table had {MOST_READ_WHOLE} items"));
+        }
+        if self.epochs.wants_another() && !self.has_room_for_epoch() {
+            spots.push(
+                "the index had no room for fresh items, so indeterminate writes may hide a lost one"
+                    .to_owned(),
+            );
+        }
+        spots
+    }
+
     fn finish(&mut self) {
         self.final_phase.begin(self.last_reads());
     }
@@ -318,6 +332,23 @@ mod tests {
         let context = Context { time: Duration::ZERO, client: 0, nodes: 2 };
         let next = (0..2000).map(|_| generator.next(&context));
         next.filter_map(|next| if let Next::Op(op) = next { Some(op) } else { None }).collect()
+    }
+
+    #[test]
+    fn a_load_says_when_its_table_has_become_too_large() {
+        for (mix, subject) in [(&pagination::MIX, "Scans"), (&indexes::MIX, "index")] {
+            let offered = Offered { writes: mix.writes.to_vec(), reads: mix.reads.to_vec() };
+            let mut generator = ItemsGenerator::new(mix, &shape(), &offered);
+            assert_eq!(generator.blind_spots(), [""; 0]);
+            for _ in 0..20_000 {
+                let op = generator.operation();
+                if op.f == "write" {
+                    generator.complete_write(&op.key.unwrap(), EventType::Info);
+                }
+                assert!(op.with.len() < MOST_READ_WHOLE);
+            }
+            assert!(matches!(&generator.blind_spots()[..], [spot] if spot.contains(subject)));
+        }
     }
 
     #[test]

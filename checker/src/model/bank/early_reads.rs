@@ -1,0 +1,184 @@
+//! Reads that lack accounts because they saw the bank before all its openings.
+//!
+//! No transfer has touched such an account in the read's view, so it counts as its opening balance. That is how the checks
+//! of a single bank get the read. The read's place among the openings is judged here: it is stale if the consistency model
+//! required it to see one.
+//!
+//! Lag does not explain an absence if the other balances lack a transfer's other half, or if the absence lasts. The read
+//! then stays as it is, and is a `nil-balance`.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Map, Value};
+
+use super::opening::{Accounts, Opening};
+use crate::anomaly::STALE_READ;
+use crate::collections::collect_tree::CollectTree;
+use crate::collections::index_sort::IndexSort;
+use crate::convergence::final_reads::{QuietPeriods, SETTLE};
+use crate::finding::facts::bank::BankFacts;
+use crate::finding::facts::order::Respects;
+use crate::finding::wording::clipped;
+use crate::finding::{Finding, Op};
+use crate::history::{Event, OPEN_ACCOUNT, Operation, Outcome};
+use crate::invariants::bank::{is_snapshot, reads};
+use crate::invariants::transfers::is_strong;
+use crate::verdict::collector::Findings;
+
+type Shown = Map<String, Value>;
+
+pub(super) struct EarlyRead<'a, 'h> {
+    pub(super) read: Operation<'h>,
+    /// With the opening balances of the accounts that it lacks.
+    pub(super) completion: Event,
+    missed: Vec<&'a Opening<'h>>,
+    /// Whether a later read has those accounts.
+    is_repaired: bool,
+    shows_transfer: bool,
+}
+
+fn balances_of<'h>(operation: &Operation<'h>) -> Option<&'h Shown> {
+    reads(std::slice::from_ref(operation)).next()?.result()?.as_object()
+}
+
+fn lacks(balances: &Shown, opening: &Opening<'_>) -> bool {
+    balances.get(&opening.account).is_none_or(Value::is_null)
+}
+
+/// One bank.
+pub(super) struct Subject<'a, 'h> {
+    pub(super) accounts: &'a Accounts<'h>,
+    pub(super) operations: &'a [Operation<'h>],
+    /// Those of the whole history, for its faults.
+    pub(super) events: &'a [Event],
+    pub(super) respects: Respects,
+}
+
+impl<'a, 'h> Subject<'a, 'h> {
+    /// In order of invocation.
+    pub(super) fn early_reads(&self) -> Vec<EarlyRead<'a, 'h>> {
+        let mut early: Vec<_> = self.operations.iter().filter_map(|read| self.early_read(read)).collect();
+        if early.iter().any(|early| !early.is_repaired) {
+            let has_settled = self.has_settled();
+            early.retain(|early| early.is_repaired || !(has_settled || self.must_be_current(&early.read)));
+        }
+        early
+    }
+
+    fn early_read(&self, read: &Operation<'h>) -> Option<EarlyRead<'a, 'h>> {
+        let balances = balances_of(read)?;
+        let missed: Vec<_> = self.accounts.openings().filter(|opening| lacks(balances, opening)).collect();
+        if missed.is_empty() {
+            return None;
+        }
+
+        let changes: Vec<i128> = self.accounts.openings().map(|opening| change(balances, opening)).collect();
+        if is_strong(read) && changes.iter().sum::<i128>() != 0 {
+            return None;
+        }
+
+        let later = self.operations.iter().rev().take_while(|later| Some(later.call) > read.ret);
+        let is_repaired =
+            later.filter_map(balances_of).any(|later| missed.iter().all(|opening| !lacks(later, opening)));
+
+        let mut completed = balances.clone();
+        completed.extend(missed.iter().map(|opening| (opening.account.clone(), opening.balance.into())));
+        let completion = Event { value: Value::Object(completed).into(), ..read.completion?.clone() };
+        let shows_transfer = changes.iter().any(|change| *change != 0);
+        Some(EarlyRead { read: *read, completion, missed, is_repaired, shows_transfer })
+    }
+
+    /// Whether the last read came too long after the last write to lag.
+    fn has_settled(&self) -> bool {
+        let writes = self.operations.iter().filter(|op| matches!(op.f(), OPEN_ACCOUNT | "transfer"));
+        let applied = writes.filter(|write| write.outcome() != Outcome::Fail);
+        let written_ns = applied.map(|write| write.end_ns().unwrap_or(write.start_ns())).max().unwrap_or(0);
+
+        let quiet = QuietPeriods::new(self.events, SETTLE);
+        reads(self.operations).last().is_some_and(|last| quiet.lag_that_explains(last, written_ns).is_none())
+    }
+
+    fn must_be_current(&self, read: &Operation<'_>) -> bool {
+        self.respects == Respects::RealTime && is_strong(read)
+    }
+
+    /// An opening that a read had to see.
+    pub(super) fn required_opening(&self, early: &EarlyRead<'a, 'h>) -> Option<&'a Opening<'h>> {
+        let is_session_bound = self.respects == Respects::Sessions && is_strong(&early.read);
+        early.missed.iter().copied().find(|opening| {
+            self.must_be_current(&early.read)
+                || (is_session_bound && self.is_known_to_session(opening, &early.read))
+        })
+    }
+
+    /// Whether the read's session had opened, changed or read the account.
+    fn is_known_to_session(&self, opening: &Opening<'_>, read: &Operation<'_>) -> bool {
+        let session = read.invocation.session();
+        let earlier = self.operations.iter().take_while(|earlier| earlier.call < read.call);
+        let mut own = earlier.filter(|op| op.invocation.session() == session && op.outcome() == Outcome::Ok);
+        own.any(|op| {
+            let is_named = ["from", "to"].iter().any(|side| op.argument()[side] == opening.account.as_str());
+            let is_shown = balances_of(op).is_some_and(|balances| is_strong(op) && !lacks(balances, opening));
+            op.index == opening.operation.index || is_named || is_shown
+        })
+    }
+
+    /// Reports the stale reads, and what the early reads leave open.
+    pub(super) fn judge(&self, early_reads: &[EarlyRead<'a, 'h>], findings: &mut Findings) {
+        let mut snapshots = Vec::new();
+        for early in early_reads {
+            if let Some(opening) = self.required_opening(early) {
+                findings.add(stale_read(opening, &early.read));
+            } else if is_snapshot(&early.read) {
+                snapshots.push(early);
+            }
+        }
+
+        if let Some(early) = first_out_of_order(snapshots) {
+            findings.undecided(format!(
+                "event {}: a snapshot lacks an account, and may disagree with others on the order of the writes",
+                early.read.index
+            ));
+        }
+    }
+}
+
+/// By how much a read's balance differs from the opening one.
+fn change(balances: &Shown, opening: &Opening<'_>) -> i128 {
+    let balance = balances.get(&opening.account).and_then(Value::as_i64).unwrap_or(opening.balance);
+    i128::from(balance) - i128::from(opening.balance)
+}
+
+fn stale_read(opening: &Opening<'_>, read: &Operation<'_>) -> Finding {
+    let open = opening.operation.index;
+    let account = opening.account.clone();
+    let facts = BankFacts::UnopenedAccount { open: Op::Index(open), read: Op::from(read), account };
+    Finding::new(STALE_READ, None, vec![open, read.index], facts).caused_by(open)
+}
+
+/// A snapshot that fits no order of the openings which comes before all transfers.
+fn first_out_of_order<'e, 'a, 'h>(
+    mut snapshots: Vec<&'e EarlyRead<'a, 'h>>,
+) -> Option<&'e EarlyRead<'a, 'h>> {
+    snapshots.index_sort_by_key(|early| early.missed.len());
+
+    let mut missed_by_later = BTreeSet::new();
+    for early in snapshots {
+        let missed: BTreeSet<_> = early.missed.iter().map(|opening| &opening.account).collect_tree();
+        if early.shows_transfer || !missed.is_superset(&missed_by_later) {
+            return Some(early);
+        }
+        missed_by_later = missed;
+    }
+    None
+}
+
+/// Why a bank cannot pass if its reads end while they lack an account.
+pub(super) fn doubt_about_loss(early_reads: &[EarlyRead<'_, '_>]) -> Option<String> {
+    let early = early_reads.iter().find(|early| !early.is_repaired)?;
+    Some(format!(
+        "event {}: a read lacks the account {}, and the reads end too soon to tell lag from a loss",
+        early.read.index,
+        clipped(&early.missed[0].account)
+    ))
+}
