@@ -87,6 +87,7 @@ fn a_read_may_lack_only_the_accounts_that_it_need_not_have_seen() {
     let half_opened = || open(HistoryBuilder::new().on("b0"), "x").invoke(1, "open", opening("y"));
     let then_right = |history: HistoryBuilder| history.read(3, balances(10, 10));
     let settled = |history: HistoryBuilder| history.edit(|event| event.via = Some("final".into()));
+    let on_n1 = |history: HistoryBuilder| history.edit(|event| event.node = Some("n1".into()));
     let only_x = || json!({"x": 10});
 
     // The verdicts in real time, with sessions, and without either.
@@ -100,6 +101,12 @@ fn a_read_may_lack_only_the_accounts_that_it_need_not_have_seen() {
         ("opened twice", open(opened(), "x").read(2, balances(10, 10)), ["unknown"; 3]),
         ("lost", settled(opened().read(2, only_x())), ["nil-balance"; 3]),
         ("lost or late", opened().read(2, only_x()), ["nil-balance", "unknown", "unknown"]),
+        ("lost on one node", then_right(settled(opened().read(2, json!({})))), ["nil-balance"; 3]),
+        (
+            "lost or late on one node",
+            then_right(on_n1(opened().read(2, json!({})))),
+            ["stale-read", "unknown", "unknown"],
+        ),
         ("late", then_right(opened().read(2, json!({}))), ["stale-read", "pass", "pass"]),
         ("own opening", then_right(opened().read(0, only_x())), ["stale-read", "stale-read", "pass"]),
         (

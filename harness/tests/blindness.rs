@@ -61,7 +61,7 @@ struct Simulation {
 fn is_write(op: &Invocation) -> bool {
     match op.f.as_str() {
         "txn" => op.value.as_array().unwrap().iter().any(|step| step[0] != "r"),
-        f => ["write", "cas", "add", "remove", "enqueue", "append", "transfer"].contains(&f),
+        f => ["write", "cas", "add", "remove", "enqueue", "append", "transfer", "open"].contains(&f),
     }
 }
 
@@ -158,13 +158,14 @@ impl Simulation {
         event
     }
 
-    /// Three of four writes get no response, until there are so many.
+    /// Three of four writes get no response, until there are so many. Nor do a few openings of accounts.
     fn gather_indeterminate(&mut self, count: usize) {
         let mut writes = 0;
         while writes < count * 4 / 3 {
             let op = self.next().unwrap();
-            writes += usize::from(is_write(&op));
-            self.send(&op, if is_write(&op) && writes % 4 > 0 { Fate::Indeterminate } else { Fate::Served });
+            writes += usize::from(is_write(&op) && op.f != "open");
+            let times_out = if op.f == "open" { self.requests.is_multiple_of(11) } else { writes % 4 > 0 };
+            self.send(&op, if is_write(&op) && times_out { Fate::Indeterminate } else { Fate::Served });
         }
     }
 
@@ -186,7 +187,7 @@ impl Simulation {
     }
 
     fn would_apply(&self, op: &Invocation) -> bool {
-        is_write(op) && self.server.clone().serve(&[op])[0].is_some()
+        is_write(op) && op.f != "open" && self.server.clone().serve(&[op])[0].is_some()
     }
 
     fn has_violation(&self) -> bool {
@@ -241,4 +242,24 @@ fn a_lost_write_is_found_as_often_after_many_indeterminate_ones() {
         }
     }
     assert!(blind.is_empty(), "found and missed: {blind:#?}");
+}
+
+#[test]
+fn a_bank_whose_openings_time_out_has_a_valid_history() {
+    let bank = growler_workloads::workloads().iter().find(|workload| workload.name == "bank").unwrap();
+    let mut simulation = Simulation::new(bank, false, 1);
+    simulation.gather_indeterminate(60);
+    simulation.run_quietly(None);
+
+    let history = History::new(&simulation.events).unwrap();
+    let sizes: Vec<_> = history
+        .operations()
+        .iter()
+        .filter(|op| op.f() == "read")
+        .filter_map(|read| Some(read.result()?.as_object()?.len()))
+        .collect();
+    assert!(sizes.contains(&4) && sizes.contains(&8), "banks shrink, and grow again");
+    for check in &simulation.checks {
+        assert_eq!(check.judge(&history, &Budget::default()).valid, Validity::Valid, "{}", check.name());
+    }
 }

@@ -14,7 +14,7 @@ use growler_checker::internal::IndexSort;
 use growler_checker::verdict::Check;
 use serde_json::{Value, json};
 
-use crate::builtin::bank::{self, Accounts, OPEN};
+use crate::builtin::bank::{self, OPEN, OpenedAccounts};
 use crate::builtin::{EXTERNAL_ONLY, WORKLOADS};
 use crate::descriptor::{Descriptor, External, Object, Scenario};
 use crate::registry::{UnknownWorkload, descriptor};
@@ -54,6 +54,8 @@ pub struct ExternalWorkload {
     generator: fn(&Shape) -> Box<dyn Generator>,
     shape: Shape,
     promise: Option<String>,
+    /// Only a bank has any.
+    accounts: OpenedAccounts,
 }
 
 impl ExternalWorkload {
@@ -64,6 +66,7 @@ impl ExternalWorkload {
     pub fn new(name: &str, shape: &Shape) -> Result<Self, UnknownWorkload> {
         // The protocol has no old images, so more reads make up for them.
         let shape = Shape { distrusts_images: true, ..shape.clone() };
+        let accounts = OpenedAccounts::new(&shape);
         if let Some(own) = EXTERNAL_ONLY.iter().copied().find(|own| own.description.name == name) {
             let (description, scenario) = (own.description.clone(), &own.scenario);
             return Ok(Self {
@@ -73,6 +76,7 @@ impl ExternalWorkload {
                 generator: own.generator,
                 shape,
                 promise: None,
+                accounts,
             });
         }
         let Some(workload @ Descriptor { scenario, external: Some(binding), .. }) = descriptor(name) else {
@@ -86,6 +90,7 @@ impl ExternalWorkload {
             generator,
             shape,
             promise: None,
+            accounts,
         })
     }
 
@@ -180,11 +185,12 @@ impl ExternalWorkload {
             (Object::Set, "add") => call("add", Returns::Nothing),
             (Object::Counter, "add") => call("increment", Returns::Nothing),
             (Object::Accounts, "read") => {
-                Call::new("balances", None, Accounts::new(&self.shape).of_read(op).into(), Returns::Balances)
+                Call::new("balances", None, self.accounts.of_read(op).into(), Returns::Balances)
             }
             (Object::Accounts, OPEN) => {
-                let account = op.value["account"].as_str().map(str::to_owned);
-                Call::new("write", account, op.value["balance"].clone(), Returns::Nothing)
+                let account = op.value["account"].as_str()?;
+                self.accounts.add(account);
+                Call::new("write", Some(account.to_owned()), op.value["balance"].clone(), Returns::Nothing)
             }
             (_, "read") => call("read", Returns::Integer),
             (_, "write") if op.value.is_i64() => call("write", Returns::Nothing),

@@ -86,12 +86,15 @@ impl LastReads<'_> {
         outcome(state, &reads)
     }
 
-    /// Whether only one node answered the final reads that begin at `first_final`, although others were asked.
+    /// Whether only one node answered the final reads that begin at `first_final`, although others were asked. An earlier
+    /// read of this round counts as an answer if it agrees.
     fn has_lone_node(&self, first_final: usize) -> bool {
-        let replica_reads = self.reads[..first_final].iter().filter(|read| read.is_replica_read());
         let finals = self.reads[first_final..].iter().filter(|read| !is_not_a_replica(read));
+        let result = finals.clone().filter(|read| read.outcome() == Outcome::Ok).find_map(Operation::result);
+        let earlier = self.reads[..first_final].iter();
+        let agreeing = earlier.filter(|read| read.is_replica_read() || read.result() == result);
 
-        let answers = finals.clone().chain(replica_reads).filter(|read| read.outcome() == Outcome::Ok);
+        let answers = finals.clone().chain(agreeing).filter(|read| read.outcome() == Outcome::Ok);
         let answering: BTreeSet<Option<&str>> = answers.map(Operation::node).collect_tree();
         let mut asked = finals.map(Operation::node).filter(Option::is_some);
         answering.len() == 1 && !answering.contains(&None) && asked.any(|node| !answering.contains(&node))

@@ -7,7 +7,7 @@
 //! The final reads are the last settled ones of each [`Reader`]. If they disagree, the replicas have diverged, and a write
 //! that all of them lack is lost. They prove neither if one began during a fault.
 //!
-//! A write that timed out has settled too, once [`SETTLE`] has passed: by then every replica has it, or none.
+//! A write that timed out may be applied at any time. It is due only once [`SETTLE`] has passed, and an earlier read shows it.
 //! Reads that are not settled show a loss only if the history's [lag does not explain them](QuietPeriods::lag_that_explains).
 
 use std::collections::BTreeMap;
@@ -146,13 +146,14 @@ impl<'h> QuietPeriods<'h> {
     }
 
     /// Whether a write may be applied during the final reads, which begin with `first`, so that they may differ.
-    pub(crate) fn is_open(&self, write: &Operation<'_>, first: &Operation<'_>) -> bool {
+    /// `is_shown`: a read that showed it ended before those that lack it began.
+    pub(crate) fn is_open(&self, write: &Operation<'_>, first: &Operation<'_>, is_shown: bool) -> bool {
         match (write.outcome(), write.end_ns()) {
             (Outcome::Fail, _) => false,
             (_, None) => true,
             _ if write.ret > Some(first.call) => true,
             (Outcome::Ok, _) => false,
-            (Outcome::Info, Some(timed_out_ns)) => !self.is_settled(first, timed_out_ns),
+            (Outcome::Info, Some(timed_out_ns)) => !(is_shown && self.is_settled(first, timed_out_ns)),
         }
     }
 

@@ -6,8 +6,8 @@
 //! nothing, and agrees with one that still has it. Two different tombstones disagree. Lists compare as sets: order is
 //! ignored, and so are duplicates in a list built by `add`.
 //!
-//! *Soundness.* A write is *open* if it ended after the first final read began, or timed out and has not settled. It may be
-//! applied between the responses of two replicas, which then differ legitimately. So while a write of the key is open, two
+//! *Soundness.* A write is *open* if it ended after the first final read began, or timed out, unless that read is settled
+//! and shows it. It may be applied between the responses of two replicas, which then differ legitimately. So while a write of the key is open, two
 //! responses are compared only if all their contents are *settled*:
 //!
 //! - A dot is settled if it was acknowledged or observed before the first final read was invoked.

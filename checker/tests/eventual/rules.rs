@@ -13,7 +13,7 @@ pub(crate) struct End<'o> {
     /// The final reads whose nodes were not read again.
     pub(crate) answers: Vec<&'o Op>,
     pub(crate) since: usize,
-    /// The invocations of the writes that timed out, and had settled by then.
+    /// The invocations of the writes that timed out, had settled by then, and show in the first answer.
     settled_timeouts: Vec<usize>,
 }
 
@@ -90,7 +90,17 @@ pub(crate) fn ending<'o>(
     let has_settled = |op: &&Op| {
         op.timed_out.is_some_and(|at| at < since) && answers[0].call_ns >= op.end_ns.max(healed) + settle_ns
     };
-    let settled_timeouts = writes.filter(has_settled).map(|op| op.call).collect();
+    let first = answers[0];
+    let is_shown = |op: &&Op| {
+        let has_it = match op.f.as_str() {
+            "write" => first.result == op.argument && !op.argument.is_null(),
+            f => {
+                f == "add" && first.result.as_array().is_some_and(|elements| elements.contains(&op.argument))
+            }
+        };
+        has_it && answers[1..].iter().all(|other| first.end < other.call)
+    };
+    let settled_timeouts = writes.filter(has_settled).filter(is_shown).map(|op| op.call).collect();
     Ending::Seen(End { answers, since, settled_timeouts })
 }
 

@@ -122,7 +122,7 @@ fn summaries(rows: &[Value]) -> Vec<String> {
         };
         let always_needs_it = row[WHOLE_HISTORY].get(0).is_some() && row[WHOLE_HISTORY] == row["promises"];
         let memory = if always_needs_it { " [needs the whole history in memory]" } else { "" };
-        format!("{:<width$}  {}{store}{memory}", plain_text(&row["name"]), &about[..end])
+        format!("{:<width$}  {}{memory}{store}", plain_text(&row["name"]), &about[..end])
     };
     rows.iter().map(line).collect()
 }

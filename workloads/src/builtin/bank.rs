@@ -23,8 +23,8 @@ use crate::dynamodb::request::{
 };
 use crate::operations::request_tokens::RequestTokens;
 use crate::pages;
-pub(crate) use accounts::{Accounts, OPEN};
-use accounts::{Bank, INITIAL_BALANCE, MOST_ACCOUNTS, bank_of};
+use accounts::{Accounts, Bank, INITIAL_BALANCE, MOST_ACCOUNTS, bank_of};
+pub(crate) use accounts::{OPEN, OpenedAccounts};
 use openings::{Openings, SPARE_BANKS};
 use transfers::{BankGenerator, LIFE, OPENING};
 
@@ -108,6 +108,7 @@ const PAGES: usize = 2;
 struct Banks {
     table: Table,
     accounts: Accounts,
+    opened: OpenedAccounts,
     /// As the probes have left them.
     openings: Openings,
     tokens: RequestTokens,
@@ -151,6 +152,7 @@ impl Banks {
             tokens: RequestTokens::new(&table),
             table,
             accounts,
+            opened: OpenedAccounts::new(shape),
             openings: Openings::new(accounts),
             promise,
         }
@@ -195,7 +197,7 @@ impl Banks {
         node: usize,
         read: &Invocation,
     ) -> Answer<Vec<Item>> {
-        let accounts: Vec<_> = self.accounts.of_read(read).iter().map(|name| self.account(name)).collect();
+        let accounts: Vec<_> = self.opened.of_read(read).iter().map(|name| self.account(name)).collect();
         let gets: Vec<_> =
             accounts.iter().map(|account| TransactGetItem::new(self.table.name(), account.key())).collect();
         let answer = client.send(node, &TransactGetItems { transact_items: &gets }).await;
@@ -284,6 +286,7 @@ impl Binding for Banks {
             ("read", _) => self.total_by_transaction(client, node, op).await.map(balances),
             (OPEN, _) => {
                 let account = account("account");
+                self.opened.add(&account.name);
                 let put = self.table.put(account.with(number("balance")));
                 client.send(node, &put).await.map(|_| op.value.clone())
             }

@@ -140,6 +140,16 @@ fn differing(index: &VersionIndex<'_>, answers: &[OpId]) -> Result<OpId, (OpId, 
     Ok(reference)
 }
 
+/// Whether a read returned the value of a write, or the element of an `add`.
+fn has_effect_of(read: &Operation<'_>, write: &Operation<'_>) -> bool {
+    let Some(result) = read.result() else { return false };
+    match write.f() {
+        "write" => result == write.argument() && !result.is_null(),
+        "add" => elements(result).contains(write.argument()),
+        _ => false,
+    }
+}
+
 /// The writes that may have been applied during the final reads, and what is certain despite them.
 struct OpenWrites<'b, 'h> {
     index: &'b VersionIndex<'h>,
@@ -185,7 +195,12 @@ impl<'b, 'h> OpenWrites<'b, 'h> {
     ) -> Self {
         let first = index.operation(end.answers[0]);
         let writes = places.iter().copied().filter(|&place| index.entry_at(place).may_write());
-        let open: Vec<OpId> = writes.filter(|&place| quiet.is_open(index.operation(place), first)).collect();
+        let is_alone = end.answers[1..].iter().all(|&other| first.ret < Some(index.operation(other).call));
+        let is_open = |&place: &OpId| {
+            let write = index.operation(place);
+            quiet.is_open(write, first, is_alone && has_effect_of(first, write))
+        };
+        let open: Vec<OpId> = writes.filter(is_open).collect();
         let seen = if open.is_empty() { Seen::default() } else { Seen::new(index, places, end) };
         let removes = |&place: &OpId| index.operation(place).f() == "remove";
         let only_grow = !lww && !places.iter().any(removes);

@@ -4,9 +4,10 @@
 //! of a single bank get the read. The read's place among the openings is judged here: it is stale if the consistency model
 //! required it to see one.
 //!
-//! Lag does not explain an absence if the other balances lack a transfer's other half, or if the absence lasts. The read
+//! Lag does not explain an absence if the other balances lack a transfer's other half, or if the read is settled. The read
 //! then stays as it is, and is a `nil-balance`.
 
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
@@ -32,7 +33,7 @@ pub(super) struct EarlyRead<'a, 'h> {
     /// With the opening balances of the accounts that it lacks.
     pub(super) completion: Event,
     missed: Vec<&'a Opening<'h>>,
-    /// Whether a later read has those accounts.
+    /// Whether later reads show that the absence did not last.
     is_repaired: bool,
     shows_transfer: bool,
 }
@@ -43,6 +44,10 @@ fn balances_of<'h>(operation: &Operation<'h>) -> Option<&'h Shown> {
 
 fn lacks(balances: &Shown, opening: &Opening<'_>) -> bool {
     balances.get(&opening.account).is_none_or(Value::is_null)
+}
+
+fn has_all(read: &Operation<'_>, openings: &[&Opening<'_>]) -> bool {
+    balances_of(read).is_some_and(|balances| openings.iter().all(|opening| !lacks(balances, opening)))
 }
 
 /// One bank.
@@ -57,15 +62,13 @@ pub(super) struct Subject<'a, 'h> {
 impl<'a, 'h> Subject<'a, 'h> {
     /// In order of invocation.
     pub(super) fn early_reads(&self) -> Vec<EarlyRead<'a, 'h>> {
-        let mut early: Vec<_> = self.operations.iter().filter_map(|read| self.early_read(read)).collect();
-        if early.iter().any(|early| !early.is_repaired) {
-            let has_settled = self.has_settled();
-            early.retain(|early| early.is_repaired || !(has_settled || self.must_be_current(&early.read)));
-        }
-        early
+        let quiet = LazyCell::new(|| QuietPeriods::new(self.events, SETTLE));
+        let written_ns = self.last_write_ns();
+        let early = self.operations.iter().filter_map(|read| self.early_read(read, written_ns));
+        early.filter(|early| quiet.lag_that_explains(&early.read, written_ns).is_some()).collect()
     }
 
-    fn early_read(&self, read: &Operation<'h>) -> Option<EarlyRead<'a, 'h>> {
+    fn early_read(&self, read: &Operation<'h>, written_ns: u64) -> Option<EarlyRead<'a, 'h>> {
         let balances = balances_of(read)?;
         let missed: Vec<_> = self.accounts.openings().filter(|opening| lacks(balances, opening)).collect();
         if missed.is_empty() {
@@ -78,8 +81,13 @@ impl<'a, 'h> Subject<'a, 'h> {
         }
 
         let later = self.operations.iter().rev().take_while(|later| Some(later.call) > read.ret);
-        let is_repaired =
-            later.filter_map(balances_of).any(|later| missed.iter().all(|opening| !lacks(later, opening)));
+        let mut repairs = later.filter(|later| has_all(later, &missed)).peekable();
+        if repairs.peek().is_none() && self.must_be_current(read) {
+            return None;
+        }
+        // After the last write, another node's answer says nothing about this one.
+        let is_last_round = read.start_ns() >= written_ns;
+        let is_repaired = repairs.any(|later| !is_last_round || later.node() == read.node());
 
         let mut completed = balances.clone();
         completed.extend(missed.iter().map(|opening| (opening.account.clone(), opening.balance.into())));
@@ -88,14 +96,10 @@ impl<'a, 'h> Subject<'a, 'h> {
         Some(EarlyRead { read: *read, completion, missed, is_repaired, shows_transfer })
     }
 
-    /// Whether the last read came too long after the last write to lag.
-    fn has_settled(&self) -> bool {
+    fn last_write_ns(&self) -> u64 {
         let writes = self.operations.iter().filter(|op| matches!(op.f(), OPEN_ACCOUNT | "transfer"));
         let applied = writes.filter(|write| write.outcome() != Outcome::Fail);
-        let written_ns = applied.map(|write| write.end_ns().unwrap_or(write.start_ns())).max().unwrap_or(0);
-
-        let quiet = QuietPeriods::new(self.events, SETTLE);
-        reads(self.operations).last().is_some_and(|last| quiet.lag_that_explains(last, written_ns).is_none())
+        applied.map(|write| write.end_ns().unwrap_or(write.start_ns())).max().unwrap_or(0)
     }
 
     fn must_be_current(&self, read: &Operation<'_>) -> bool {

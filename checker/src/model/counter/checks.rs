@@ -238,9 +238,11 @@ fn check_final(
     });
 
     let possible = reads.iter().copied().filter(|read| verdicts[&sum_of(read)] != Some(false));
-    if let Some(pair) = disagreeing(possible) {
+    if let Some(pair) = disagreeing(possible.clone()) {
+        let reversal = reversal(&possible.collect::<Vec<_>>(), optional.keys());
         let mut adds = operations.iter().filter(|operation| operation.f() == "add");
-        if timing == Timing::Settled && !adds.any(|add| quiet.is_open(add, reads[0])) {
+        if timing == Timing::Settled && !adds.any(|add| quiet.is_open(add, reads[0], reversal.is_some())) {
+            let pair = reversal.unwrap_or(pair);
             findings.add_with(DIVERGED, || divergence(key, pair));
         } else {
             findings.undecided(format!(
@@ -258,6 +260,23 @@ fn disagreeing<'o, 'h>(
     let greatest = reads.clone().max_by_key(|read| sum_of(read))?;
     let least = reads.min_by_key(|read| sum_of(read))?;
     (sum_of(greatest) != sum_of(least)).then_some([greatest, least])
+}
+
+/// A read and a later one, between which no further increment of these amounts leads.
+fn reversal<'o, 'h, 'a>(
+    reads: &[&'o Operation<'h>],
+    amounts: impl Iterator<Item = &'a i128>,
+) -> Option<[&'o Operation<'h>; 2]> {
+    let directions: BTreeSet<i128> = amounts.map(|amount| amount.signum()).collect_tree();
+    for &later in reads {
+        for &earlier in reads.iter().filter(|earlier| earlier.ret < Some(later.call)) {
+            let direction = (sum_of(later) - sum_of(earlier)).signum();
+            if direction != 0 && !directions.contains(&direction) {
+                return Some([earlier, later]);
+            }
+        }
+    }
+    None
 }
 
 /// The finding about two settled reads that differ, although each has a possible sum.

@@ -222,13 +222,14 @@ impl Rules<'_, '_> {
 
         let held =
             finals.holders.iter().enumerate().filter_map(|(record, holder)| Some((record, (*holder)?)));
-        let mut due: Vec<_> = held.filter(|&(record, _)| self.precedes_final_polls(record, quiet)).collect();
-        due.index_sort_by_key(|&(record, _)| log.records[record].offset);
+        let mut held: Vec<_> = held.collect();
+        held.index_sort_by_key(|&(record, _)| log.records[record].offset);
 
         for poll in &finals.node_ends {
             let first_missing =
-                due.partition_point(|&(record, _)| Some(log.records[record].offset) < poll.from);
-            let Some(&(record, holder)) = due.get(first_missing) else { continue };
+                held.partition_point(|&(record, _)| Some(log.records[record].offset) < poll.from);
+            let due = held[first_missing..].iter().find(|&&(record, _)| self.is_due(record, poll, quiet));
+            let Some(&(record, holder)) = due else { continue };
             self.report(DIVERGED, || LogFacts::Diverged {
                 record: log.sighting(record, holder.op),
                 missed_by: miss(log, poll, log.records[record].offset),
@@ -236,15 +237,16 @@ impl Rules<'_, '_> {
         }
     }
 
-    /// Whether a record cannot have been appended between the final polls.
-    fn precedes_final_polls(&self, record: usize, quiet: &QuietPeriods<'_>) -> bool {
+    /// Whether a record cannot have been appended after this final poll began.
+    fn is_due(&self, record: usize, poll: &Poll<'_>, quiet: &QuietPeriods<'_>) -> bool {
         let Some(first) = self.finals.first else { return false };
         let record = &self.log.records[record];
 
         let timed_out =
             self.log.values[record.value].append.filter(|append| append.outcome() == Outcome::Info);
-        end(self.log.first_shown_by(record)) < first.call
-            || timed_out.is_some_and(|append| !quiet.is_open(append, first))
+        let shown = end(self.log.first_shown_by(record));
+        shown < first.call
+            || timed_out.is_some_and(|append| !quiet.is_open(append, first, shown < poll.op.call))
     }
 
     /// Leaves out the misses that another finding explains.

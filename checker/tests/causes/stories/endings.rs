@@ -245,13 +245,7 @@ fn after_timeout(model: &'static str, wait_ms: u64, nodes: [Option<usize>; 3]) -
 
 #[test]
 fn settled_nodes_must_agree_on_a_write_that_timed_out() {
-    let table = [
-        ([2, 2, 1], "diverged"),
-        ([2, 1, 2], "diverged"),
-        ([1, 2, 2], "diverged"),
-        ([2, 2, 2], "pass"),
-        ([1, 1, 1], "pass"),
-    ];
+    let table = [([2, 2, 1], "diverged"), ([2, 1, 2], "diverged"), ([2, 2, 2], "pass"), ([1, 1, 1], "pass")];
     for (model, promise) in EVENTUAL {
         for (nodes, expected) in table {
             let story = after_timeout(model, 5_000, nodes.map(Some));
@@ -261,11 +255,13 @@ fn settled_nodes_must_agree_on_a_write_that_timed_out() {
 }
 
 #[test]
-fn a_write_that_has_just_timed_out_may_be_applied_between_final_reads() {
+fn a_write_that_timed_out_may_be_applied_between_final_reads() {
     for (model, promise) in EVENTUAL {
-        let story = after_timeout(model, 4_900, [1, 2, 2].map(Some));
-        let expected = if model == "log" { "pass" } else { "no pass" };
-        assert_eq!(outcome(&story.evaluate(promise)), expected, "{model}");
+        for wait_ms in [4_900, 600_000] {
+            let story = after_timeout(model, wait_ms, [1, 2, 2].map(Some));
+            let expected = if model == "log" { "pass" } else { "no pass" };
+            assert_eq!(outcome(&story.evaluate(promise)), expected, "{model}, {wait_ms} ms");
+        }
     }
 }
 
@@ -281,4 +277,21 @@ fn one_node_shows_no_convergence_if_the_others_fail() {
 
     let strong = after_timeout("register", 5_000, [None, Some(2), None]).evaluate("linearizable");
     assert_eq!(outcome(&strong), "pass");
+}
+
+#[test]
+fn a_failed_read_does_not_undo_the_agreement_of_all_nodes() {
+    let mut story = Story::new("counter");
+    story.write(1, &[], EventType::Ok);
+    story.waited_ms += 4_000;
+    for node in ["n0", "n1", "n2"] {
+        story.node = node;
+        story.read(&[1]);
+    }
+
+    story.waited_ms += 2_000;
+    story.read(&[1]);
+    story.node = "n1";
+    story.request(story.dialect.read(), EventType::Fail, Value::Null);
+    assert_eq!(outcome(&story.evaluate("eventual")), "pass");
 }

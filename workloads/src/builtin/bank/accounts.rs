@@ -1,10 +1,13 @@
 //! The names of banks and their accounts.
 //!
 //! Each epoch is a bank, and its key in the history is `b0`, `b1` and so on. Accounts are numbered through all banks, since
-//! an external client knows only their names. A read lists its accounts if the bank has fewer than usual.
+//! an external client knows only their names.
+
+use std::collections::BTreeMap;
 
 use growler_checker::history::Key;
-use serde_json::{Value, json};
+use parking_lot::Mutex;
+use serde_json::json;
 
 use crate::generator::invocation;
 use crate::workload::{Invocation, Shape};
@@ -25,13 +28,13 @@ pub(super) struct Bank {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Accounts {
+pub(super) struct Accounts {
     pub(super) per_bank: usize,
 }
 
 impl Accounts {
     /// Each bank has as many accounts as the shape has keys, between 2 and 25.
-    pub(crate) fn new(shape: &Shape) -> Self {
+    pub(super) fn new(shape: &Shape) -> Self {
         Self { per_bank: shape.keys.clamp(2, MOST_ACCOUNTS) }
     }
 
@@ -46,23 +49,39 @@ impl Accounts {
         (number / self.per_bank, number % self.per_bank)
     }
 
-    /// The accounts that a read asks for.
-    pub(crate) fn of_read(self, read: &Invocation) -> Vec<String> {
-        let listed = read.value.as_array().map(Vec::len);
-        self.of_bank(Bank { number: bank_of(read.key.as_ref()), size: listed.unwrap_or(self.per_bank) })
-    }
-
     pub(super) fn of_bank(self, bank: Bank) -> Vec<String> {
         (0..bank.size).map(|place| self.name(bank.number, place)).collect()
     }
 
-    pub(super) fn read(self, bank: Bank) -> Invocation {
-        let listed = if bank.size < self.per_bank { self.of_bank(bank).into() } else { Value::Null };
-        invocation("read", listed).on(key(bank.number))
-    }
-
     pub(super) fn opening(self, bank: usize, place: usize) -> Invocation {
         invocation(OPEN, json!({"account": self.name(bank, place), "balance": INITIAL_BALANCE})).on(key(bank))
+    }
+}
+
+/// The accounts that a binding has opened, and so asks for in a read. A bank may have fewer than usual.
+#[derive(Debug)]
+pub(crate) struct OpenedAccounts {
+    accounts: Accounts,
+    /// By bank.
+    sizes: Mutex<BTreeMap<usize, usize>>,
+}
+
+impl OpenedAccounts {
+    pub(crate) fn new(shape: &Shape) -> Self {
+        Self { accounts: Accounts::new(shape), sizes: Mutex::default() }
+    }
+
+    pub(crate) fn add(&self, account: &str) {
+        let (bank, place) = self.accounts.locate(account);
+        let mut sizes = self.sizes.lock();
+        let size = sizes.entry(bank).or_default();
+        *size = (place + 1).max(*size);
+    }
+
+    pub(crate) fn of_read(&self, read: &Invocation) -> Vec<String> {
+        let number = bank_of(read.key.as_ref());
+        let size = self.sizes.lock().get(&number).copied();
+        self.accounts.of_bank(Bank { number, size: size.unwrap_or(self.accounts.per_bank) })
     }
 }
 

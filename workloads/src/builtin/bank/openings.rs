@@ -15,6 +15,9 @@ pub(super) const SPARE_BANKS: usize = 4;
 /// The fewest accounts to which errors reduce a bank.
 const SMALLEST: usize = 4;
 
+/// After so many abandoned banks in a row, no new one is expected soon.
+const FAILURES_MAX: usize = 16;
+
 /// The bank that is being opened.
 #[derive(Clone)]
 struct Attempt {
@@ -30,6 +33,8 @@ pub(super) struct Openings {
     count: usize,
     /// The size of the next one.
     size: usize,
+    /// The banks that were abandoned since the last open one.
+    failures: usize,
     attempt: Option<Attempt>,
     spare: VecDeque<Bank>,
     /// The banks that are open, in order.
@@ -41,7 +46,16 @@ pub(super) struct Openings {
 impl Openings {
     pub(super) fn new(accounts: Accounts) -> Self {
         let (spare, opened, served) = Default::default();
-        Self { accounts, count: 0, size: accounts.per_bank, attempt: None, spare, opened, served }
+        Self {
+            accounts,
+            count: 0,
+            size: accounts.per_bank,
+            failures: 0,
+            attempt: None,
+            spare,
+            opened,
+            served,
+        }
     }
 
     /// The next opening. None if there are enough spare banks, or all openings of one are in progress.
@@ -61,6 +75,10 @@ impl Openings {
         let attempt = self.attempt.as_mut().filter(|attempt| attempt.sent < attempt.bank.size)?;
         attempt.sent += 1;
         Some(self.accounts.opening(attempt.bank.number, attempt.sent - 1))
+    }
+
+    pub(super) fn keep_failing(&self) -> bool {
+        self.failures >= FAILURES_MAX
     }
 
     pub(super) fn was_served(&self, client: u64) -> bool {
@@ -84,6 +102,7 @@ impl Openings {
     pub(super) fn complete(&mut self, bank: usize, outcome: EventType) {
         let Some(mut attempt) = self.attempt.take_if(|attempt| attempt.bank.number == bank) else { return };
         if outcome != EventType::Ok {
+            self.failures += 1;
             self.size = (self.size / 2).max(SMALLEST).min(self.accounts.per_bank);
             return;
         }
@@ -93,6 +112,7 @@ impl Openings {
             self.attempt = Some(attempt);
             return;
         }
+        self.failures = 0;
         self.spare.push_back(attempt.bank);
         self.opened.push(attempt.bank);
         self.size = (2 * self.size).min(self.accounts.per_bank);

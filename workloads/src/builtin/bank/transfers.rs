@@ -112,10 +112,12 @@ impl BankGenerator {
             return Some(opening);
         }
 
+        // Transfers in a bank that is over prove little, which sensitivity shows. But no transfers would prove nothing.
+        let takes_transfers = is_live || self.openings.keep_failing();
         Some(match self.rng.random_range(0..4) {
-            0 | 1 if is_live && self.is_open(context.time) => self.transfer(bank),
-            0 | 2 => self.total(bank, BY_TRANSACTION),
-            _ => self.total(bank, BY_QUERY),
+            0 | 1 if takes_transfers && self.is_open(context.time) => self.transfer(bank),
+            0 | 2 => total(bank, BY_TRANSACTION),
+            _ => total(bank, BY_QUERY),
         })
     }
 
@@ -148,12 +150,12 @@ impl BankGenerator {
     /// Totals of every bank, in each of these ways.
     fn totals(&self, ways: &[&str]) -> FinalReads {
         let banks = self.openings.opened().iter();
-        FinalReads::new(banks.flat_map(|bank| ways.iter().map(|via| self.total(*bank, via))).collect())
+        FinalReads::new(banks.flat_map(|bank| ways.iter().map(|via| total(*bank, via))).collect())
     }
+}
 
-    fn total(&self, bank: Bank, via: &str) -> Invocation {
-        self.accounts.read(bank).by(via)
-    }
+fn total(bank: Bank, via: &str) -> Invocation {
+    invocation("read", Value::Null).on(key(bank.number)).by(via)
 }
 
 impl Generator for BankGenerator {
@@ -188,7 +190,7 @@ impl Generator for BankGenerator {
     fn burst(&mut self, seed: u64) -> Option<Invocation> {
         let latest: Vec<_> = self.written.starting_at(0).take(BURST_BANKS).collect();
         let bank = latest.get(seed as usize % latest.len().max(1)).copied();
-        Some(self.total(*bank.or(self.banks.as_ref().map(Epochs::current))?, BY_TRANSACTION))
+        Some(total(*bank.or(self.banks.as_ref().map(Epochs::current))?, BY_TRANSACTION))
     }
 
     fn finish(&mut self) {
@@ -273,6 +275,16 @@ mod tests {
         let ops = run(&mut generator(25, 1), 4_000, outcome);
         let transfers = ops.iter().filter(|op| op.f == "transfer").count();
         assert!(transfers > 1_000, "{transfers}");
+    }
+
+    #[test]
+    fn transfers_go_on_if_no_account_can_be_opened() {
+        let outcome = |op: &Invocation| match op.f.as_str() {
+            "open" => EventType::Fail,
+            _ => EventType::Ok,
+        };
+        let ops = run(&mut generator(3, 1), 2 * LIFE.operations as usize, outcome);
+        assert!(count(&ops[ops.len() - 100..], "transfer", 0) > 10);
     }
 
     #[test]
