@@ -1,5 +1,6 @@
 //! Several banks in one history, and the recorded openings of their accounts.
 
+use growler_checker::finding::Finding;
 use growler_checker::history::{History, HistoryBuilder};
 use growler_checker::verdict::Validity;
 use growler_checker::{Evaluation, Options, evaluate};
@@ -23,9 +24,7 @@ fn verdict(history: HistoryBuilder, promise: &str) -> String {
     match evaluation.validity() {
         Validity::Valid => "pass".to_owned(),
         Validity::Unknown => "unknown".to_owned(),
-        Validity::Invalid => {
-            evaluation.findings().map(|finding| finding.name()).collect::<Vec<_>>().join(", ")
-        }
+        Validity::Invalid => evaluation.findings().map(Finding::name).collect::<Vec<_>>().join(", "),
     }
 }
 

@@ -13,7 +13,7 @@ const ONE_IN: usize = 10;
 
 /// How many of a kind's last sampled sites make up its end. None if they are too few to have one.
 pub(super) fn sites_at_end(kind: &str, sampled: usize) -> Option<usize> {
-    let count = (sampled / ONE_IN).max(LEAST as usize);
+    let count = (sampled / ONE_IN).max(usize::try_from(LEAST).ok()?);
     (is_judged(kind) && sampled >= 2 * count).then_some(count)
 }
 
@@ -73,8 +73,8 @@ mod tests {
 
     #[test]
     fn an_end_counts_only_if_it_is_clearly_blind() {
-        let table: [(&[(u64, u64)], f64, bool); 8] = [
-            (&[(360, 0)], 0.5, true),
+        let table = [
+            (&[(360, 0)][..], 0.5, true),
             (&[(360, 12)], 0.5, true),
             (&[(360, 0)], 0.0, true),
             (&[(360, 36)], 0.5, false),

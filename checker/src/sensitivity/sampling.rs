@@ -53,15 +53,15 @@ pub(crate) fn tallies<T: Send + Sync>(
 ) -> BTreeMap<String, Tally> {
     let mut series = Vec::new();
     let mut known = Vec::new();
-    for (number, Sampled { name, places, picked }) in kinds.iter().enumerate() {
-        series.extend(series_of(number, name, *places, picked.len(), plan.seed));
+    let mut sites = Vec::new();
+    for (number, Sampled { name, places, picked }) in kinds.into_iter().enumerate() {
+        series.extend(series_of(number, &name, places, picked.len(), plan.seed));
         known.push(vec![OnceLock::new(); picked.len()]);
+        sites.push(picked);
     }
 
     // A site at the end is in two series, and is tried once.
-    take_turns(series, plan, &|kind, site| {
-        *known[kind][site].get_or_init(|| outcome(&kinds[kind].picked[site]))
-    })
+    take_turns(series, plan, &|kind, site| *known[kind][site].get_or_init(|| outcome(&sites[kind][site])))
 }
 
 /// The series of a kind's sampled sites, and that of the last of them.

@@ -80,7 +80,8 @@ fn jepsen(ops: &[Op]) -> Jepsen {
             result.latencies_ms.push(since(element.absent));
         } else if lost {
             result.lost += 1;
-            let is_added = |op: &Op| op.f == "add" && op.out != Out::Fail && op.argument.to_string() == *name;
+            let is_added =
+                |op: &Op| op.f == "add" && op.out != Out::Fail && name.eq(&op.argument.to_string());
             let times = element.absent.zip(element.known).filter(|_| ops.iter().any(is_added));
             delays_ns.extend(times.map(|(absent, known)| absent.1.saturating_sub(known.1)));
         } else {

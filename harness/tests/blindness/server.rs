@@ -49,7 +49,7 @@ impl Server {
             (_, "cas") if *self.object(&key) == argument[0] => self.write(&key, &argument[1]),
             (_, "cas") => return None,
             ("counter", "add") => {
-                *self.object(&key) = (self.object(&key).as_i64()? + argument.as_i64()?).into()
+                *self.object(&key) = (self.object(&key).as_i64()? + argument.as_i64()?).into();
             }
             ("log", "append") => {
                 self.list(&key).push(argument.clone());

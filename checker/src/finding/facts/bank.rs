@@ -149,6 +149,14 @@ fn onset(text: &Narrator<'_, '_>, anomaly: &Anomaly, first: Op) -> String {
     earlier.map(|read| format!("The total was wrong from {} on. ", text.noun(read))).unwrap_or_default()
 }
 
+fn missed_opening(text: &Narrator<'_, '_>, open: Op, read: Op, account: &str) -> String {
+    format!(
+        "{}. Later, {}, but that read had to include the opening.",
+        text.clause(open),
+        text.did(read, &format!("found no account {}", clipped(account)))
+    )
+}
+
 impl BankFacts {
     pub(super) fn explain(&self, text: &Narrator<'_, '_>, anomaly: &Anomaly) -> String {
         let read_in = |read: &Op, value: &dyn fmt::Display, account: &str| {
@@ -164,11 +172,7 @@ impl BankFacts {
                 "{}. That account exists, so it must have an integer balance.",
                 read_in(read, &shown(Some(observed)), account)
             ),
-            Self::UnopenedAccount { open, read, account } => format!(
-                "{}. Later, {}, but a strongly consistent read must include every write that was acknowledged before it began.",
-                text.clause(*open),
-                text.did(*read, &format!("found no account {}", clipped(account)))
-            ),
+            Self::UnopenedAccount { open, read, account } => missed_opening(text, *open, *read, account),
             Self::NegativeBalance { read, account, observed } => format!(
                 "{}. Every transfer requires sufficient funds, so no balance can be negative.",
                 read_in(read, observed, account)

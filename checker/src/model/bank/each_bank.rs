@@ -95,7 +95,7 @@ impl EachBank {
         let early_reads = subject.early_reads();
         match self.rule {
             Rule::Conservation => {
-                doubt_about_loss(&early_reads).into_iter().for_each(|why| findings.undecided(why))
+                doubt_about_loss(&early_reads).into_iter().for_each(|why| findings.undecided(why));
             }
             Rule::Transfers => subject.judge(&early_reads, findings),
             Rule::Provenance => {}
@@ -222,8 +222,11 @@ impl Check for EachBank {
         }
 
         let sampled_operations: usize = sampled.iter().map(|operations| operations.len()).sum();
-        let scale = history.operations().len() as f64 / sampled_operations.max(1) as f64;
-        reports::add_sensitivities(measured, scale)
+        reports::add_sensitivities(
+            measured,
+            sampled_operations.max(1) as u64,
+            history.operations().len() as u64,
+        )
     }
 }
 

@@ -40,11 +40,11 @@ fn count_like(findings: &[Finding], finding: &Finding) -> u64 {
     findings.iter().filter(|other| other.names().eq(finding.names())).count() as u64
 }
 
-/// The sensitivity of a history that is `scale` times the size of the measured banks.
-pub(super) fn add_sensitivities(measured: Vec<Sensitivity>, scale: f64) -> Option<Sensitivity> {
+/// The sensitivity of a history with `all` operations, of which the measured banks have `sampled`.
+pub(super) fn add_sensitivities(measured: Vec<Sensitivity>, sampled: u64, all: u64) -> Option<Sensitivity> {
     let mut sum = measured.into_iter().reduce(add_tallies)?;
     for tally in sum.kinds.values_mut() {
-        tally.places = (tally.places as f64 * scale) as u64;
+        tally.places = tally.places * all / sampled;
     }
     Some(sum)
 }
