@@ -50,6 +50,7 @@ pub(crate) fn outlook(spec: &TestSpec) -> Result<String, CommandError> {
         ),
         format!("checked against: {}", spec.promise),
     ];
+    lines.extend(history_size::batches(spec));
     lines.extend(spec.client.as_ref().map(|client| {
         let secrets = spec.target.cluster().map(|file| file.vars.secrets()).unwrap_or_default();
         let shown = |command| redacted(&spec.secrets(std::iter::empty()).redact(&secrets.redact(command)));

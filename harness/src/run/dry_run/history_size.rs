@@ -14,15 +14,38 @@ const ASSUMED: Footprint = Footprint { disk_bytes: 300, memory_bytes: 800, has_c
 /// The history, and at most two temporary copies while it is checked.
 const COPIES: f64 = 3.0;
 
+/// The expected history of a run.
+struct Size {
+    operations: f64,
+    footprint: Footprint,
+    is_divisible: bool,
+}
+
+impl Size {
+    fn of(spec: &TestSpec) -> Self {
+        let workload = descriptor(spec.workload.name);
+        let requests = operations(spec).min(spec.load.caps[0].map_or(f64::INFINITY, |cap| cap as f64));
+        let terms = terms(&spec.target, spec.options.bounds);
+        Self {
+            // A request about several items is an operation for each.
+            operations: requests * workload.map_or(1.0, |workload| workload.contribution.ok.max(1.0)),
+            footprint: workload.map_or(ASSUMED, |workload| workload.footprint),
+            is_divisible: !needs_whole_history(spec.workload, &spec.promise, &terms),
+        }
+    }
+}
+
+/// Says that a history will be checked although it is too large to be loaded.
+pub(super) fn batches(spec: &TestSpec) -> Option<String> {
+    let Size { operations, footprint, is_divisible } = Size::of(spec);
+    let is_too_large = operations * f64::from(footprint.memory_bytes) > crate::memory::available()? as f64;
+    (is_divisible && is_too_large)
+        .then(|| format!("history: about {operations:.0} operations, checked in batches to fit the memory"))
+}
+
 /// The warnings that this run needs on this machine.
 pub(crate) fn size_warnings(spec: &TestSpec) -> Vec<String> {
-    let workload = descriptor(spec.workload.name);
-    let footprint = workload.map_or(ASSUMED, |workload| workload.footprint);
-    let requests = operations(spec).min(spec.load.caps[0].map_or(f64::INFINITY, |cap| cap as f64));
-    // A request about several items is an operation for each.
-    let operations = requests * workload.map_or(1.0, |workload| workload.contribution.ok.max(1.0));
-    let is_divisible =
-        !needs_whole_history(spec.workload, &spec.promise, &terms(&spec.target, spec.options.bounds));
+    let Size { operations, footprint, is_divisible } = Size::of(spec);
     let in_memory = if is_divisible { operations.min(operations_per_group(spec)) } else { operations };
 
     let basis = match spec.load.rate {
