@@ -20,7 +20,7 @@ use crate::model::built_in;
 use crate::model::descriptor::{Descriptor, FinalState};
 use crate::promise::{constrains_final_state, reads_may_lag};
 use crate::verdict::Report;
-pub(super) use lag::is_accepted_doubt;
+pub(super) use lag::{is_accepted_doubt, is_doubt};
 use reads::FinalReads;
 
 /// How many of each key's last ordinary reads each further check keeps. They show which indeterminate writes were applied,
@@ -99,7 +99,7 @@ fn is_lag(finding: &Finding) -> bool {
 }
 
 /// Whether an anomaly says that the stored state has changed for good.
-fn is_lasting(name: &str) -> bool {
+pub(super) fn is_lasting(name: &str) -> bool {
     Severity::of(name) >= Severity::Corrupt && name != PHANTOM_VALUE
 }
 

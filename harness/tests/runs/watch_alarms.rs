@@ -472,11 +472,15 @@ fn a_test_warns_only_if_its_history_will_not_fit() {
         assert_eq!(code(output.status), 0, "{}", stderr(&output));
         stderr(&output)
     };
-    let warning = said("--workload bank --time 1h --rate 200");
+    assert_eq!(said("--workload bank --time 1h --rate 200"), "", "its epochs are checked in batches");
+
+    // A session level needs the whole history.
+    let whole = "--workload bank --promise strong-session-serializable --time 1h";
+    let warning = said(&format!("{whole} --rate 200"));
     assert!(warning.contains("about 3.4 GB") && warning.contains("`growler watch`"), "{warning}");
-    assert!(said("--workload bank --time 1h").contains("assuming a latency of 5ms"));
-    assert_eq!(said("--workload bank --time 1h --rate 10"), "");
-    assert_eq!(said("--workload bank --time 1h --max-requests 10000"), "");
+    assert!(said(whole).contains("assuming a latency of 5ms"));
+    assert_eq!(said(&format!("{whole} --rate 10")), "");
+    assert_eq!(said(&format!("{whole} --max-requests 10000")), "");
 
     // Registers are checked in batches.
     let warning = said("--time 20000h --rate 100000");

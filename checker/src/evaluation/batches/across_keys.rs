@@ -1,4 +1,5 @@
-//! What findings take from keys in other batches. None of it changes whether the history is valid.
+//! What findings take from keys in other batches. None of it changes whether the history is valid, but the lag on
+//! one key may put a loss on another in doubt.
 
 use std::collections::BTreeSet;
 
@@ -14,6 +15,7 @@ use crate::anomaly::{self, PHANTOM_VALUE};
 use crate::collections::collect_tree::CollectTree;
 use crate::collections::index_sort::IndexSort;
 use crate::evaluation::Evaluation;
+use crate::evaluation::final_state::{is_doubt, is_lasting};
 use crate::finding::facts::register::{RegisterFacts, Source};
 use crate::finding::{Facts, Finding, Narrator, Op};
 use crate::history::{Event, EventType, pair};
@@ -72,24 +74,29 @@ fn recheck_together(run: &mut Run<'_, '_>, check: &str, sum: &mut Sum) -> Result
     add_new(&mut sum.outcome.defects, again.defects);
 
     let report = &mut sum.outcome.report;
-    let is_as_good =
-        |new: &Report| new.valid == Validity::Invalid && new.unknown.len() <= report.unknown.len();
+    let is_as_good = |new: &Report| new.valid == Validity::Invalid && gaps(new) <= gaps(report);
     let Some(new) = again.reports.remove(check).filter(is_as_good) else { return Ok(()) };
+    let doubt = new.unknown.iter().find(|why| is_doubt(why)).cloned();
     if lists_every_key(check) {
         add_new(&mut report.unknown, new.unknown.clone());
     } else {
         // Among more findings, a rare kind may be only counted.
         let kinds: BTreeSet<_> = new.findings.iter().map(kind_of).collect_tree();
-        if !new.undiagnosed.is_empty()
-            || !report.findings.iter().all(|finding| kinds.contains(&kind_of(finding)))
-        {
+        let is_kept = |finding: &Finding| {
+            kinds.contains(&kind_of(finding)) || (doubt.is_some() && is_lasting(finding.name()))
+        };
+        if !new.undiagnosed.is_empty() || !report.findings.iter().all(is_kept) {
             return Ok(());
         }
     }
 
+    let are_counts_new = lists_every_key(check) || doubt.is_some();
+    report.unknown.retain(|why| !is_doubt(why));
+    report.unknown.extend(doubt);
+
     let is_replaced = |name: &str| {
         let counts_findings = anomaly::find(name).is_some() || name == "certificate_steps";
-        name.starts_with("certificates_") || (counts_findings && lists_every_key(check))
+        name.starts_with("certificates_") || (counts_findings && are_counts_new)
     };
     report.stats.retain(|name, _| !is_replaced(name));
     for (all, left) in LEFT {
@@ -102,12 +109,17 @@ fn recheck_together(run: &mut Run<'_, '_>, check: &str, sum: &mut Sum) -> Result
     report.stats.extend(new.stats.into_iter().filter(|(name, _)| is_replaced(name)));
     report.findings = new.findings;
     report.reach = new.reach;
-    if report.unknown.is_empty() {
+    if gaps(report) == 0 {
         report.facets = new.facets;
     }
     sum.outcome.remarks = again.remarks;
     sum.faulty_batches = 1;
     Ok(())
+}
+
+/// How many parts of the history a check could not decide.
+fn gaps(report: &Report) -> usize {
+    report.unknown.iter().filter(|why| !is_doubt(why)).count()
 }
 
 /// The value of a phantom, and its write on another key.

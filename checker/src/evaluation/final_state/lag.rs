@@ -109,6 +109,11 @@ pub(super) fn name_unproven_losses<'h>(
     report.unknown.extend(is_undecided.then(|| UNDECIDED.to_owned()));
 }
 
+/// Whether a reason for `unknown` is the doubt between lag and a loss.
+pub(in crate::evaluation) fn is_doubt(why: &str) -> bool {
+    why == UNDECIDED
+}
+
 /// Whether a reason for `unknown` is only the doubt between lag and a loss, and the user accepts the loss too.
 pub(in crate::evaluation) fn is_accepted_doubt(
     why: &str,
@@ -123,7 +128,7 @@ pub(in crate::evaluation) fn is_accepted_doubt(
     if losses.is_empty() {
         losses.push(LOST_WRITE);
     }
-    why == UNDECIDED && losses.into_iter().all(accepts)
+    is_doubt(why) && losses.into_iter().all(accepts)
 }
 
 fn name_as_stale(finding: &mut Finding, diagnosis: ObjectFacts) {
