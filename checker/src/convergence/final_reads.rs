@@ -23,6 +23,11 @@ pub const SETTLE: Duration = Duration::from_secs(5);
 /// A delay of this many times the longest known lag is no longer taken for lag.
 const LAG_MARGIN: u64 = 3;
 
+/// The longest delay that is taken for lag, in a history that shows so much.
+pub(crate) fn longest_delay_of_lag(lag_ns: u64) -> u64 {
+    lag_ns.saturating_mul(LAG_MARGIN)
+}
+
 /// The final reads of one key.
 #[derive(Debug)]
 pub(crate) struct FinalReads<'o, 'h> {

@@ -4,6 +4,7 @@
 //! is permanent: a divergence or a loss. Conversely, they may call a write lost whose last reads only [`lag`]. These steps
 //! run for a history that is already invalid, and decide what `--allow` accepts.
 
+mod counter_lag;
 mod lag;
 mod reads;
 

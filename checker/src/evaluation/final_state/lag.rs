@@ -15,14 +15,14 @@ use std::cmp::Reverse;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::reads::has_strong_response;
-use super::{Examine, culprit, is_lag, is_lasting};
+use super::{Examine, counter_lag, culprit, is_lag, is_lasting};
 use crate::accounting::accesses::{Object, accessed, each_access};
 use crate::anomaly::{LOST_WRITE, STALE_READ};
 use crate::collections::index_sort::IndexSort;
-use crate::convergence::final_reads::{QuietPeriods, SETTLE};
+use crate::convergence::final_reads::{QuietPeriods, SETTLE, longest_delay_of_lag};
 use crate::evaluation::details::Setting;
 use crate::finding::facts::object::ObjectFacts;
-use crate::finding::{Facts, Finding, Op};
+use crate::finding::{Facts, Finding, Op, Severity};
 use crate::history::{Event, History, Operation, Outcome, Process};
 use crate::model::descriptor::{Descriptor, FinalState, Initial};
 use crate::provenance::causes::counter::sum;
@@ -56,6 +56,8 @@ struct Losses<'a, 'h> {
     state: FinalState<'static>,
     /// Whether the initial state is known only from the first read, as in a bank.
     needs_first_read: bool,
+    /// Whether writes can restore an earlier state by cancelling each other.
+    states_recur: bool,
     quiet: QuietPeriods<'h>,
     /// The reads that were certainly only stale, the longest delay first.
     stale_reads: Vec<Miss<'h>>,
@@ -76,12 +78,61 @@ pub(super) fn name_unproven_losses<'h>(
     report: &mut Report,
     examine: Examine<'_>,
 ) {
+    if !report.findings.iter().any(|finding| is_lasting(finding.name())) {
+        return;
+    }
+    let quiet = QuietPeriods::new(history.events(), SETTLE);
     let findings = &mut report.findings;
+
+    let has_lagging_counter = name_lagging_counters(history, setting, &quiet, findings, examine);
+    let has_lagging_reads = name_lagging_reads(history, setting, model, quiet, findings, examine);
+    if has_lagging_counter || has_lagging_reads {
+        report.unknown.push(UNDECIDED.to_owned());
+    }
+}
+
+/// Renames all findings of each counter that only lags. Returns whether there is one.
+fn name_lagging_counters<'h>(
+    history: &History<'h>,
+    setting: Setting<'_, 'h>,
+    quiet: &QuietPeriods<'h>,
+    findings: &mut [Finding],
+    examine: Examine<'_>,
+) -> bool {
+    let mut examined = Vec::new();
+    let mut has_renamed = false;
+    for at in 0..findings.len() {
+        let loss = findings[at].name().to_owned();
+        let key = findings[at].anomaly.key.clone();
+        if !is_lasting(&loss) || counter_difference(&findings[at]).is_none() || examined.contains(&key) {
+            continue;
+        }
+        examined.push(key.clone());
+
+        let [Some(read), _] = culprit(&findings[at], setting) else { continue };
+        let Some(diagnosis) = counter_lag::explain_by_lag(history, quiet, &read, examine) else { continue };
+        for finding in findings.iter_mut().filter(|finding| finding.anomaly.key == key && !is_lag(finding)) {
+            name_as_stale(finding, loss.clone(), diagnosis.clone());
+        }
+        has_renamed = true;
+    }
+    has_renamed
+}
+
+/// Renames the losses that are within the lag of the stale reads. Returns whether there is one.
+fn name_lagging_reads<'h>(
+    history: &History<'h>,
+    setting: Setting<'_, 'h>,
+    model: &Descriptor,
+    quiet: QuietPeriods<'h>,
+    findings: &mut [Finding],
+    examine: Examine<'_>,
+) -> bool {
     let lasting = findings.iter().enumerate().filter(|(_, finding)| is_lasting(finding.name()));
     let misses: Vec<_> =
         lasting.filter_map(|(at, finding)| Some((at, Miss::of(finding, setting)?))).collect();
     if misses.is_empty() || !findings.iter().any(is_lag) {
-        return;
+        return false;
     }
 
     let mut stale_reads: Vec<_> =
@@ -92,7 +143,8 @@ pub(super) fn name_unproven_losses<'h>(
         history,
         state: model.final_state,
         needs_first_read: matches!(model.initial, Initial::Snapshot(_)) && setting.initial.is_none(),
-        quiet: QuietPeriods::new(history.events(), SETTLE),
+        states_recur: matches!(model.initial, Initial::Snapshot(_)),
+        quiet,
         stale_reads,
         has_unlisted_reads: findings.iter().any(|finding| is_lag(finding) && finding.count > 1),
         wrong_reads: misses.iter().map(|(_, miss)| miss.read.index).collect(),
@@ -100,13 +152,14 @@ pub(super) fn name_unproven_losses<'h>(
         rechecked: 0,
     };
 
-    let mut is_undecided = false;
+    let mut has_renamed = false;
     for (at, miss) in misses {
-        let Some(diagnosis) = losses.explain_by_lag(&mut findings[at], miss, examine) else { continue };
-        name_as_stale(&mut findings[at], diagnosis);
-        is_undecided = true;
+        let finding = &mut findings[at];
+        let Some(diagnosis) = losses.explain_by_lag(finding, miss, examine) else { continue };
+        name_as_stale(finding, finding.name().to_owned(), diagnosis);
+        has_renamed = true;
     }
-    report.unknown.extend(is_undecided.then(|| UNDECIDED.to_owned()));
+    has_renamed
 }
 
 /// Whether a reason for `unknown` is the doubt between lag and a loss.
@@ -131,10 +184,10 @@ pub(in crate::evaluation) fn is_accepted_doubt(
     is_doubt(why) && losses.into_iter().all(accepts)
 }
 
-fn name_as_stale(finding: &mut Finding, diagnosis: ObjectFacts) {
-    let name = std::mem::replace(&mut finding.anomaly.kind, STALE_READ.to_owned());
-    finding.also_fits.retain(|fitting| fitting != STALE_READ);
-    finding.also_fits.insert(0, name);
+fn name_as_stale(finding: &mut Finding, loss: String, diagnosis: ObjectFacts) {
+    STALE_READ.clone_into(&mut finding.anomaly.kind);
+    finding.also_fits.retain(|fitting| fitting != STALE_READ && *fitting != loss);
+    finding.also_fits.insert(0, loss);
     finding.general_names.retain(|general| !is_lasting(general));
     finding.diagnosis = Facts::Object(diagnosis);
 }
@@ -172,7 +225,9 @@ impl<'h> Miss<'h> {
         let [read, contradicted] = culprit(finding, setting);
         let read = read?;
 
-        let increment = oldest_missed_increment(finding, &read, setting.operations);
+        let increment = counter_difference(finding).and_then(|difference| {
+            counter_lag::oldest_missed_increment(&read, difference, setting.operations)
+        });
         Some(Self { read, missed: increment.or(contradicted)? })
     }
 
@@ -187,29 +242,12 @@ impl<'h> Miss<'h> {
     }
 }
 
-/// A counter's finding has only the size of the difference. This is the increment from which the latest ones make it up.
-fn oldest_missed_increment<'h>(
-    finding: &Finding,
-    read: &Operation<'h>,
-    operations: &[Operation<'h>],
-) -> Option<Operation<'h>> {
+/// What a counter's sum lacks to reach its bound. Its finding does not say which increment that is.
+fn counter_difference(finding: &Finding) -> Option<i128> {
     let Facts::Object(ObjectFacts::CounterOutOfBounds { observed, bound, .. }) = &finding.facts else {
         return None;
     };
-    let difference = sum(bound)? - sum(observed)?;
-
-    let earlier = &operations[..operations.partition_point(|other| other.call < read.call)];
-    let mut total = 0;
-    for add in earlier.iter().rev().filter(|other| other.f() == "add" && other.key() == read.key()) {
-        if add.outcome() != Outcome::Ok || add.ret > Some(read.call) {
-            continue;
-        }
-        total += sum(add.argument())?;
-        if total * difference.signum() >= difference.abs() {
-            return Some(*add);
-        }
-    }
-    None
+    Some(sum(bound)? - sum(observed)?)
 }
 
 impl Access<'_> {
@@ -231,7 +269,8 @@ impl<'h> Losses<'_, 'h> {
 
         let listed_ns = self.listed_lag_ns(miss);
         if listed_ns < needed_ns && !self.has_unlisted_lag(miss, needed_ns, examine) {
-            return None;
+            let is_loss = Severity::of(finding.name()) == Severity::Lost;
+            return is_loss.then(|| self.explain_by_head_start(miss, listed_ns, examine))?;
         }
         if self.rechecked > RECHECKED_MAX {
             finding.undiagnosed = true;
@@ -243,6 +282,39 @@ impl<'h> Losses<'_, 'h> {
             read: Op::from(&miss.read),
             delay_ns: Miss { read: last_read, ..miss }.delay_ns(),
             lag_ns: listed_ns.max(needed_ns),
+        })
+    }
+
+    /// Transfers can cancel each other, so a check may blame an old one for reads that lack only the latest. Lag explains
+    /// that if the loss is gone once every read begins earlier, by as much as is taken for lag.
+    fn explain_by_head_start(
+        &mut self,
+        miss: Miss<'h>,
+        lag_ns: u64,
+        examine: Examine<'_>,
+    ) -> Option<ObjectFacts> {
+        if !self.states_recur || lag_ns == 0 || self.rechecked > RECHECKED_MAX {
+            return None;
+        }
+
+        let objects = accessed(self.state, &miss.missed);
+        let accesses = objects.iter().flat_map(|object| &self.accesses[object]);
+        let reads: FxHashSet<u64> =
+            accesses.filter(|access| access.is_read()).map(|access| access.operation.index).collect();
+
+        let head_start_ns = longest_delay_of_lag(lag_ns) + 1;
+        let part = self.part(miss, &reads);
+        let events = self.events(miss, &part, |operation| {
+            (reads.contains(&operation.index) && !operation.is_marked_final()).then_some(head_start_ns)
+        });
+        let report = self.examine(&events, examine)?;
+
+        let is_explained = report.unknown.is_empty() && report.findings.iter().all(is_certainly_lag);
+        is_explained.then(|| ObjectFacts::MissedWithinLag {
+            missed: Op::from(&miss.missed),
+            read: Op::from(&miss.read),
+            delay_ns: miss.delay_ns(),
+            lag_ns,
         })
     }
 
@@ -262,7 +334,7 @@ impl<'h> Losses<'_, 'h> {
             return false;
         }
 
-        let mut probes = Vec::new();
+        let mut probes = FxHashSet::default();
         for object in accessed(self.state, &miss.missed) {
             let accesses = &self.accesses[&object];
             let opened_ns = accesses[0].operation.end_ns().unwrap_or(0).saturating_add(lag_ns);
@@ -299,7 +371,7 @@ impl<'h> Losses<'_, 'h> {
         witnesses.retain(|index| !self.wrong_reads.contains(index));
 
         let mut recheck = |read: &Operation<'h>| {
-            let kept = [&witnesses[..], &[read.index]].concat();
+            let kept = witnesses.iter().copied().chain([read.index]).collect();
             let part = self.part(miss, &kept);
             self.examine(&self.events(miss, &part, |_| None), examine)
                 .filter(|report| report.findings.iter().all(is_lag))
@@ -310,7 +382,7 @@ impl<'h> Losses<'_, 'h> {
     }
 
     /// The operations on the objects of the missed one, without the reads that are not `kept`.
-    fn part(&mut self, miss: Miss<'h>, kept: &[u64]) -> Vec<Operation<'h>> {
+    fn part(&mut self, miss: Miss<'h>, kept: &FxHashSet<u64>) -> Vec<Operation<'h>> {
         let mut part = Vec::new();
         for object in accessed(self.state, &miss.missed) {
             let accesses = &self.accesses[&object];

@@ -13,11 +13,10 @@ use rustc_hash::FxHashSet;
 use super::early_reads::{Subject, doubt_about_loss};
 use super::opening::{Accounts, uses_bank};
 use super::reports;
-use crate::finding::facts::order::Respects;
 use crate::history::{History, Key, OPEN_ACCOUNT, Operation};
 use crate::invariants::bank::{Balances, Bank};
 use crate::invariants::transfers::result_with_blind_spots;
-use crate::invariants::transfers::serial::{check_of_transfers, order_of};
+use crate::invariants::transfers::serial::{check_of_transfers, order_of, orders_only_sessions};
 use crate::provenance::{ObjectKind, Provenance};
 use crate::sensitivity::ending::place_in_run;
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
@@ -156,7 +155,7 @@ impl EachBank {
 
     /// Whether banks that pass one by one may still break the order of a session.
     fn has_doubtful_sessions(&self, history: &History<'_>, budget: &Budget) -> bool {
-        if self.rule != Rule::Transfers || order_of(&self.promise) != Respects::Sessions {
+        if self.rule != Rule::Transfers || !orders_only_sessions(&self.promise) {
             return false;
         }
 

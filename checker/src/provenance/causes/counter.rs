@@ -93,6 +93,30 @@ impl PossibleSums {
     }
 }
 
+/// A read of a sum that the counter can have had by then.
+pub(crate) struct EarlierSum {
+    pub(crate) place: usize,
+    /// What it lacks to be within its bounds.
+    pub(crate) difference: i128,
+}
+
+/// The strong reads of one counter, in order of invocation. None if one has a sum that the counter cannot have had by then.
+pub(crate) fn earlier_sums(operations: &[Operation<'_>]) -> Option<Vec<EarlierSum>> {
+    let jobs = jobs(operations);
+    let floors = [1, -1].map(|sign| Floor::new(&jobs, sign));
+    let past = PossibleSums::new(&jobs, &floors);
+
+    let mut reads = Vec::new();
+    for seen in observations(&jobs).iter().filter(|seen| operations[seen.job].f() != "add") {
+        if !past.had(seen) {
+            return None;
+        }
+        let nearest = seen.value.max(floors[0].of(seen)).min(floors[1].of(seen));
+        reads.push(EarlierSum { place: seen.job, difference: nearest - seen.value });
+    }
+    Some(reads)
+}
+
 /// Known ranges that [`PossibleSums`] walks through to find the gaps between them.
 const MOST_RANGES: usize = 8;
 

@@ -177,6 +177,64 @@ fn lag_counts_although_its_reads_are_merged_into_one_finding() {
 }
 
 #[test]
+fn reads_that_never_catch_up_show_a_loss_only_when_settled() {
+    // A counter's amounts are equal, vary, or tell each increment from the others.
+    let equal: Vec<u64> = (1..=36).map(|step| 3 * step).collect();
+    let varied: Vec<u64> = (1..=36).collect();
+    let distinct: Vec<u64> = (0..36).map(|step| PLANTED + 1 + 2 * step).collect();
+
+    let mut wrong = Vec::new();
+    for (model, promise) in REAL_TIME {
+        for (amounts, writes) in [("equal", &equal), ("varied", &varied), ("distinct", &distinct)] {
+            let state: Vec<u64> = writes.iter().copied().filter(|write| write % 5 != 0).collect();
+            for is_settled in [false, true] {
+                let mut story = Story::new(model);
+                story.read(&[]);
+                for (done, &write) in state.iter().enumerate() {
+                    story.write(write, &state[..done], EventType::Ok);
+                    story.read(&state[..done]);
+                    story.read(&state[..done]);
+                }
+                if is_settled {
+                    story.final_read("n0", Some(&state[..state.len() - 1]));
+                }
+
+                let evaluation = story.evaluate(promise);
+                let found = outcome(&evaluation);
+                let is_right = if is_settled { found.contains("lost-") } else { found == "stale-read" };
+                if !is_right || evaluation.passes(&["stale-read"]) {
+                    wrong.push(format!("{model} as {promise}, {amounts}, settled {is_settled}: {found}"));
+                }
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[test]
+fn a_counter_that_stays_behind_has_lost_an_increment_if_lag_cannot_explain_it() {
+    let state: Vec<u64> = (1..=12).map(|step| 3 * step).collect();
+    for promise in ["linearizable", "bounded"] {
+        for (returns_sums, last_delay_ms, expected) in
+            [(false, 0, "stale-read"), (false, 100, "lost-"), (true, 0, "lost-")]
+        {
+            let mut story = Story::new("counter");
+            for (done, &write) in state.iter().enumerate() {
+                story.write(write, &state[..done], EventType::Ok);
+                if returns_sums && done > 0 {
+                    story.history = story.history.edit(|event| event.observed = Some(json!(done - 1).into()));
+                }
+                story.waited_ms += if done + 1 == state.len() { last_delay_ms } else { 0 };
+                story.read(&state[..done]);
+            }
+
+            let found = outcome(&story.evaluate(promise));
+            assert!(found.starts_with(expected), "{promise}, {returns_sums}, {last_delay_ms}: {found}");
+        }
+    }
+}
+
+#[test]
 fn a_write_that_acted_on_the_older_state_proves_a_loss_within_the_lag() {
     for model in ["cas-register", "kv", "counter", "set", "bank", "list-append"] {
         let mut story = Story::new(model);
