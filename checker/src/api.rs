@@ -35,17 +35,17 @@ mod write;
 
 pub use cases::{
     CaseRecord, Ending, Exchange, Failure, FailureRecord, FailureSignature, Group, Irregularity, Ledger,
-    Source, Standing, StepResult, group_by_features, group_cases, step_list,
+    OriginalStep, RULES_REVISION, RuleChange, Source, Standing, StepResult, group_by_features, group_cases,
+    step_list,
 };
 pub use database::{Database, Verdict};
 pub use excerpts::Excerpts;
-pub(crate) use excerpts::excerpt;
 pub use expression::{Action, Comparator, Condition, Operand, Path, Segment};
 pub use feature::{Feature, Features};
 pub use mismatch::{Aspect, Difference, Kind, Mismatch};
 pub use request::{
-    Attribute, Call, Change, Deadline, Flaw, Get, Index, IteratorType, KeySchema, Poll, Projection, Recorded,
-    Request, ReturnValues, Schema, Search, Select, Style, Syntax, Trial, ViewType, Write,
+    Attribute, Call, Change, Deadline, Flaw, Get, Index, IteratorType, KeySchema, Mistake, Poll, Projection,
+    Recorded, Request, ReturnValues, Schema, Search, Select, Style, Syntax, Trial, ViewType, Write,
 };
 pub use response::{Outcome, Response};
 pub use role::{Attempt, Manifest, Purpose, RANDOM, Role};

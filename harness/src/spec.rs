@@ -36,6 +36,7 @@ use std::time::Duration;
 use growler_nemesis::internal::{CRASH_POINT, Property, Scenario, ScenarioSettings};
 use growler_nemesis::{Plan, PlanRequest, Recipe};
 use growler_results::internal::Gate;
+use growler_workloads::internal::{CasePlan, Extent};
 use growler_workloads::workload::Description;
 
 use crate::clock::nanoseconds;
@@ -44,7 +45,7 @@ use crate::linked::model::CustomModel;
 
 pub(crate) use arguments::{Arguments, TABLES, stored, stored_text, unknown_option};
 pub(crate) use aws::AwsOptions;
-pub(crate) use baseline::{API, BaselineOptions, case_plan, sweep_of};
+pub(crate) use baseline::{API, BaselineOptions, sweep_of};
 pub(crate) use bounds::Bounds;
 pub(crate) use client::{ClientCommand, UserClient};
 pub(crate) use cluster::{
@@ -58,6 +59,7 @@ pub(crate) use objectives::check_operations;
 pub(crate) use options::{PLAN_RANDOM, PLAN_SCENARIOS, TIME_DEFAULT, TestOptions};
 pub(crate) use plan_file::WRONG_UNIT_NS;
 pub(crate) use regions::is_region;
+pub(crate) use resolve::cases::{is_pattern, matching_cases};
 pub(crate) use resolve::check_anomalies;
 pub(crate) use restores::Restores;
 pub(crate) use secrets::Secrets;
@@ -86,6 +88,8 @@ pub(crate) struct TestSpec {
     pub(crate) promise: String,
     /// What is known to be wrong.
     pub(crate) baseline: Option<Gate>,
+    /// Which cases `api` runs.
+    pub(crate) cases: CasePlan,
     /// What is broken.
     pub(crate) faults: Faults,
     /// How much is done.
@@ -234,6 +238,11 @@ impl TestSpec {
     /// Whether it has to finish the cases of a baseline, which take fewer requests than the run that recorded them.
     pub(crate) fn has_recorded_cases(&self) -> bool {
         self.baseline.as_ref().is_some_and(|gate| !gate.record.recorded.is_empty())
+    }
+
+    /// Whether the load lasts until its last case of `api`, whatever `load.time` is.
+    pub(crate) fn ends_with_cases(&self) -> bool {
+        self.cases.extent != Extent::Timed
     }
 
     pub(crate) fn min_ok(&self) -> u64 {

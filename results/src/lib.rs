@@ -78,7 +78,7 @@ pub mod internal {
         DeviationRecord, ExchangeRecord, FailedTest, FindingStatus, FixedNames, RuleScope, Tally,
         failed_tests,
     };
-    pub use crate::baseline::{Change, Changes, Digest, Gate, Record, case_outcomes};
+    pub use crate::baseline::{Change, Changes, Digest, Gate, Record, case_outcomes, expand_case_pattern};
     pub use crate::files::baseline_file::{BaselineFile, KnownFinding};
     pub use crate::files::directory::ResultDirectory;
     pub use crate::files::node_log::capture_time;

@@ -1,5 +1,7 @@
 //! What a baseline lets pass, and its file.
 
+mod attempts;
+mod maintenance;
 mod timeouts;
 
 use std::collections::BTreeSet;
@@ -51,7 +53,7 @@ fn cases(text: &str) -> VerdictInput {
         }
         outcomes.push(CaseOutcome { id: id.to_owned(), is_random: id == "random", status });
     }
-    run_with("api", findings, Some(Cases { sweep_size: SWEEP.len(), outcomes, crash_suspects: Vec::new() }))
+    run_with("api", findings, Some(Cases { sweep_size: SWEEP.len(), outcomes, ..Cases::default() }))
 }
 
 fn status(result: &str, op: u64) -> CaseStatus {
@@ -70,6 +72,8 @@ fn status(result: &str, op: u64) -> CaseStatus {
             other_steps: Vec::new(),
             steps_without_result: BTreeSet::new(),
         },
+        expected: None,
+        revised: Vec::new(),
         is_violation,
         is_partial: result.ends_with('?'),
         group: if is_violation { vec![0] } else { Vec::new() },
@@ -330,7 +334,11 @@ fn allow_still_applies_and_an_unfinished_check_names_nothing_as_new() {
 fn only_a_lost_server_leaves_a_run_undecided_whose_recorded_cases_are_decided() {
     for (crash_suspects, verdict) in [(vec![], Pass), (vec!["b".to_owned()], Unknown)] {
         let outcomes = vec![CaseOutcome { id: "a".to_owned(), is_random: false, status: CaseStatus::Passed }];
-        let mut run = run_with("api", Vec::new(), Some(Cases { sweep_size: 3, outcomes, crash_suspects }));
+        let mut run = run_with(
+            "api",
+            Vec::new(),
+            Some(Cases { sweep_size: 3, unreached: 0, outcomes, crash_suspects }),
+        );
         run.add_check("api", Report::undecided("another case did not finish"));
         assert_eq!(gate(&cases("a"), run, &SWEEP).verdict, verdict);
     }

@@ -15,8 +15,32 @@ pub struct CasePlan {
     pub skipped: BTreeSet<String>,
     /// One of these may have crashed the server. They run alone, after the others.
     pub suspects: BTreeSet<String>,
+    /// The optional features that the baseline has as working.
+    pub features: BTreeSet<String>,
     /// Only this case runs, even if it is skipped, and then the load ends.
     pub only: Option<String>,
+    /// Only these cases of the sweep run, and then the load ends.
+    pub selected: Option<BTreeSet<String>>,
+    /// What ends the run.
+    pub extent: Extent,
     /// Whether a baseline will record the run. It then tries the suspects, and hazards that are not yet recorded.
     pub is_recording: bool,
+    /// Whether it updates the baseline that `recorded` comes from.
+    pub is_update: bool,
+    /// Whether the user has asked for hazards, which a remote endpoint is otherwise spared.
+    pub requests_hazards: bool,
+    /// The most requests in flight, if the user has said so.
+    pub concurrency: Option<usize>,
+}
+
+/// What ends a run of cases.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Extent {
+    /// Its time, or a cap.
+    #[default]
+    Timed,
+    /// Its last case, or a cap.
+    Capped,
+    /// Its last case.
+    Whole,
 }

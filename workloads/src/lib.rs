@@ -63,8 +63,10 @@ pub use {builtin::register::neighbours, observer::Observer, shared_table::Shared
 #[doc(hidden)]
 pub mod internal {
     pub use crate::builtin::WORKLOADS;
-    pub use crate::builtin::api::{REMOTE_SESSIONS, is_case, sweep_ids, with_cases};
-    pub use crate::case_plan::CasePlan;
+    pub use crate::builtin::api::{
+        REMOTE_SESSIONS, case_requests, is_case, sweep_ids, sweep_operations, with_cases,
+    };
+    pub use crate::case_plan::{CasePlan, Extent};
     pub use crate::descriptor::cost::{Contribution, Cost, Footprint, Load, Spending, spending};
     pub use crate::descriptor::{Descriptor, TableKind, Unrecorded};
     pub use crate::deviation::{
@@ -74,6 +76,7 @@ pub mod internal {
     };
     pub use crate::dynamodb::auth::profile::configured_endpoints;
     pub use crate::dynamodb::fault_proxy::{FaultProxy, Upstream};
+    pub use crate::dynamodb::transport::aws_host::is_aws_host;
     pub use crate::probe::single_node::create_canary_at;
     pub use crate::registry::{DynamoDbWorkload, descriptor, table_kind};
     pub use crate::set_up::error::PrepareError;

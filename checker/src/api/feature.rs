@@ -55,6 +55,7 @@ features! {
     Bool: "BOOL", Null: "NULL", List: "list", Map: "map", SetValue: "set", Unicode: "Unicode", Empty: "empty value",
     Inline: "inline names and literals", Compact: "compact spelling", Parentheses: "parentheses",
     ClientSpelling: "client spelling", Token: "repeated token",
+    Arn: "table ARN", Metered: "ReturnConsumedCapacity",
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -91,6 +92,8 @@ impl Features {
             (_, Style::Inline) => all.add(Feature::Inline),
             (_, Style::Compact) => all.add(Feature::Compact),
             (_, Style::Parenthesized) => all.add(Feature::Parentheses),
+            (_, Style::Arn) => all.add(Feature::Arn),
+            (_, Style::Metered) => all.add(Feature::Metered),
             _ => all.add(Feature::ClientSpelling),
         }
         if let Call::Search(search) = &request.call {
@@ -116,6 +119,15 @@ impl Features {
     #[must_use]
     pub fn union(self, other: Self) -> Self {
         Self(self.0 | other.0)
+    }
+
+    #[must_use]
+    pub fn intersection(self, other: Self) -> Self {
+        Self(self.0 & other.0)
+    }
+
+    pub(super) fn difference(self, other: Self) -> Self {
+        Self(self.0 & !other.0)
     }
 
     #[must_use]

@@ -32,7 +32,8 @@ pub enum Kind {
     ValidRequestRejected,
     /// The request had to fail: for this reason, or else by its condition.
     WrongErrorType(Option<Invalid>),
-    /// The data is right, but an empty map stands for an absent one or the reverse, or a page ends elsewhere.
+    /// The data is right, but an empty map stands for an absent one or the reverse, a page ends elsewhere, or a
+    /// cancellation has no reason.
     WrongResponseShape,
 }
 
@@ -107,6 +108,10 @@ pub enum Aspect {
     EmptyImage,
     /// Whether each page that reached `Limit` has a `LastEvaluatedKey`.
     Cursor,
+    /// Whether a page came again with the same cursor, so that the read would never end.
+    RepeatedPage,
+    /// Whether the `CancellationReasons` of a cancelled transaction name a member that failed.
+    Reasons,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

@@ -1,9 +1,12 @@
 //! Tables and requests, as a history records them (`docs/checks/generated-requests.md#histories`).
 
+mod mistake;
+
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+pub use self::mistake::Mistake;
 use super::expression::{Action, Condition, Path};
 use super::role::Role;
 pub use super::style::Style;
@@ -160,6 +163,8 @@ pub struct Request {
     /// Transactions with the same number here, and the same first item, have the same idempotency token.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub token: Option<u32>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mistake: Option<Mistake>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -306,7 +311,7 @@ pub enum Deadline {
 
 impl From<Call> for Request {
     fn from(call: Call) -> Self {
-        Self { call, syntax: Syntax::Expression, style: Style::Plain, token: None }
+        Self { call, syntax: Syntax::Expression, style: Style::Plain, token: None, mistake: None }
     }
 }
 
@@ -411,6 +416,8 @@ impl Request {
     #[must_use]
     pub fn is_plain_read(&self) -> bool {
         self.syntax != Syntax::Partiql
+            && !matches!(self.style, Style::Arn | Style::Metered)
+            && self.mistake.is_none()
             && match &self.call {
                 Call::Get(get) => get.projection.is_empty(),
                 Call::Search(search) => *search == Search::scan(&search.table),

@@ -140,6 +140,8 @@ pub(super) struct Read {
     pub(super) pages: Vec<Page>,
     /// The client stopped before the last page.
     pub(super) unfinished: bool,
+    /// It did so because the last page and its cursor had come before.
+    pub(super) repeats: bool,
 }
 
 impl Read {

@@ -19,7 +19,7 @@ pub enum Role {
     Step { attempt: Arc<Attempt>, step: usize },
     /// A Scan before this step, which shows the model the result of a write that it could not predict.
     Resync { attempt: Arc<Attempt>, step: usize },
-    /// It creates, empties or probes a table between two cases, and is not checked.
+    /// It creates, empties or probes a table between two cases, and is not checked. A poll serves the cases that wait.
     Upkeep,
     /// A CreateTable, after which the client deletes these tables.
     Replace(Vec<Text>),
@@ -32,11 +32,13 @@ pub enum Role {
 #[serde(default)]
 pub struct Manifest {
     pub sweep_size: usize,
+    /// The number of its cases that the run must reach. 0 if a time or a cap may end it before.
+    pub due: usize,
     pub skipped: Vec<Text>,
     pub unsupported: Vec<Text>,
 }
 
-/// One execution of a case, or of a simpler form of it. It has its tables to itself.
+/// One execution of a case, or of a simpler form of it. It has its tables to itself while it sends.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Attempt {
@@ -54,6 +56,9 @@ pub struct Attempt {
     /// A baseline says that the server loses index entries or stream records, so one that is missing is no open question.
     #[serde(skip_serializing_if = "Not::not")]
     pub expects_loss: bool,
+    /// If its last step finds the stream behind, it gives up its table. Later polls of that table then decide the step.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub shares_stream: bool,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -164,6 +164,7 @@ impl Expectation {
             .or_else(|| {
                 Some(Difference::new(Aspect::PageSize, [limit.filter(|limit| largest > *limit)?], largest))
             })
+            .or_else(|| Difference::between(Aspect::RepeatedPage, &false, &read.repeats))
     }
 
     /// Checks the empty items and the ends of the pages, in a read whose data is right.

@@ -30,4 +30,8 @@ pub enum Style {
     Explicit,
     /// Legacy parameters without their defaults, and PartiQL with one SET for adjacent assignments and no ASC.
     Terse,
+    /// `TableName` is the table's ARN. Only the server knows that, so the client replaces the name in the body.
+    Arn,
+    /// It asks for the consumed capacity of each index, and for the sizes of item collections.
+    Metered,
 }

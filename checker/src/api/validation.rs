@@ -75,6 +75,7 @@ reasons! {
     OperandCount: "IN with no operands, or too many",
     RepeatedOperand: "contains with the same path twice",
     Token: "the token of another transaction",
+    Parameter: "a malformed parameter",
 }
 
 impl Invalid {
@@ -103,7 +104,7 @@ pub(super) type Schemas<'a> = &'a dyn Fn(&str) -> Option<&'a Schema>;
 
 impl Validation {
     pub(super) fn of<'a>(request: &Request, schemas: Schemas<'a>) -> Self {
-        let mut all = Self::default();
+        let mut all = Self::of_parameters(request);
         request.writes().iter().for_each(|write| all.write(write, request.syntax, schemas(&write.table)));
         for get in request.gets() {
             all.get(get, projection_of(request, get), schemas(&get.table));
@@ -118,6 +119,11 @@ impl Validation {
             Call::CreateTable(_) | Call::Write(_) | Call::Get(_) | Call::Poll(_) => {}
         }
         all
+    }
+
+    /// Of what concerns a request as a whole.
+    pub(super) fn of_parameters(request: &Request) -> Self {
+        Self { invalid: Vec::from_iter(request.mistake.map(|_| Invalid::Parameter)), is_doubtful: false }
     }
 
     /// Of a stored item: one that a lenient server accepted may be invalid.
@@ -308,7 +314,10 @@ impl Validation {
                     Invalid::LiteralType,
                 );
                 self.reject_if(list.is_empty() || is_long, Invalid::OperandCount);
-                self.is_doubtful |= is_unordered || list.len() >= IN_OPERANDS_MAX;
+                // An expression may list Booleans. No source settles the other types that have no order.
+                let has_booleans =
+                    syntax == Syntax::Expression && kinds.iter().all(|kind| *kind == Type::Bool);
+                self.is_doubtful |= (is_unordered && !has_booleans) || list.len() >= IN_OPERANDS_MAX;
             }
             Condition::Contains(path, part) => {
                 self.reject_if(has_legacy_list, Invalid::LiteralType);

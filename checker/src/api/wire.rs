@@ -47,6 +47,14 @@ impl Request {
                     body.entry(name).or_insert(value);
                 }
             }
+            if self.style == Style::Metered {
+                let has_metrics = self.syntax != Syntax::Partiql && !self.writes().is_empty();
+                insert(body, "ReturnConsumedCapacity", "INDEXES");
+                insert(body, "ReturnItemCollectionMetrics", has_metrics.then_some("SIZE"));
+            }
+            if let Some(mistake) = self.mistake {
+                mistake.apply(body);
+            }
         }
 
         body

@@ -52,7 +52,7 @@ impl<'a> Prediction<'a> {
         schema: Option<&Schema>,
         before: Option<Option<&'a Item>>,
     ) -> Self {
-        let (mut validation, syntax) = (Validation::default(), request.syntax);
+        let (mut validation, syntax) = (Validation::of_parameters(request), request.syntax);
         validation.write(write, syntax, schema);
         let (holds, after) = match (schema, validation.invalid.first()) {
             (Some(schema), None) => (passes(write, syntax, before), effect(write, request, schema, before)),

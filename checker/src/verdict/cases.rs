@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::api::{FailureRecord, FailureSignature};
+use crate::api::{FailureRecord, FailureSignature, RuleChange, StepResult};
 use crate::finding::Finding;
 
 /// The cases of one history.
@@ -10,6 +10,8 @@ use crate::finding::Finding;
 pub struct Cases {
     /// The number of cases in the sweep of the release that wrote the history.
     pub sweep_size: usize,
+    /// How many of them the run had to reach, and did not begin.
+    pub unreached: usize,
     /// Sorted by id. A case that the run did not reach is absent.
     pub outcomes: Vec<CaseOutcome>,
     /// The cases in flight when the server went away, if none of them ran alone.
@@ -49,7 +51,7 @@ pub enum CaseStatus {
     Undecided,
     /// The run was told to leave it out.
     Skipped,
-    /// It needs a stream or an index that the server's tables lack.
+    /// It needs an operation, a stream or an index that the server lacks.
     Unsupported,
     /// Its first violation, or else its first warning.
     Failed(Box<CaseFailure>),
@@ -71,6 +73,10 @@ impl CaseStatus {
 pub struct CaseFailure {
     /// Its wrong steps.
     pub signature: FailureSignature,
+    /// The right result of the primary one.
+    pub expected: Option<String>,
+    /// Those that an earlier revision of the rules judged differently.
+    pub revised: Vec<(StepResult, RuleChange)>,
     /// Whether it violates the promise that was checked.
     pub is_violation: bool,
     /// Whether a step before its violation is undecided, so that another run may give another signature.
@@ -86,6 +92,11 @@ impl CaseFailure {
     /// What a baseline stores of it.
     #[must_use]
     pub fn record(&self) -> FailureRecord {
-        FailureRecord { signature: self.signature.clone(), warning: !self.is_violation }
+        FailureRecord {
+            signature: self.signature.clone(),
+            warning: !self.is_violation,
+            expected: self.expected.clone(),
+            note: None,
+        }
     }
 }

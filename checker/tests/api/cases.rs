@@ -328,3 +328,33 @@ fn failures_are_grouped_by_what_passing_cases_lack_and_no_name_is_hidden() {
     assert!(!run.evaluation().passes(&["wrong-item"]));
     assert!(run.evaluation().passes(&["wrong-item", "wrong-condition-result"]));
 }
+
+#[test]
+fn a_case_that_shares_its_stream_is_judged_on_the_polls_of_others() {
+    const INSERT: &str = r#"[1, null, {"sk": 1, "a": 1}]"#;
+    let poll = |records: &str| format!(r#"{{"poll": true}} => {{"Records": [{records}]}}"#);
+    let clean_up = r#"{"delete": 1} => ok"#.to_owned();
+    let removal = poll(&format!(r#"{INSERT}, [2, {{"sk": 1, "a": 1}}, null]"#));
+
+    for (shares_stream, later, expected) in [
+        (true, vec![poll(""), poll(INSERT)], "Passed"),
+        (true, vec![poll("")], "Undecided"),
+        (false, vec![poll(INSERT)], "Undecided"),
+        (true, vec![poll(r#"[1, null, {"sk": 1, "a": 2}]"#)], "2 wrong-stream-content"),
+        (true, vec![clean_up.clone(), poll(INSERT)], "Passed"),
+        (true, vec![clean_up, removal.clone()], "Passed"),
+        (true, vec![removal], "2 wrong-stream-content"),
+        // These may skip its record, which is no fault of the server.
+        (true, vec![r#"{"poll": true, "iterator": "LATEST"} => ok"#.to_owned(), poll("")], "Undecided"),
+        (true, vec![r#"{"poll": true} => info ! timeout"#.to_owned(), poll("")], "Undecided"),
+    ] {
+        let listener = json!({"case": "a", "shares_stream": shares_stream});
+        let mut run = Run::new().attempt(listener, &[PUT, &poll("")]).case("b", &[PUT, READ]);
+        // The later steps are in the partition of `a`.
+        run.attempts = 1;
+        let run = later.iter().fold(run, |run, step| run.send(json!("upkeep"), step));
+
+        assert!(run.outcome("a").starts_with(expected), "{later:?}: {}", run.outcome("a"));
+        assert_eq!(run.outcome("b"), "Passed");
+    }
+}

@@ -25,7 +25,7 @@ use growler_workloads::audit::Guarantee;
 
 pub(crate) use baseline::forget_unoffered;
 use outcome::Outcome;
-pub(crate) use plan::{Overlap, Plan};
+pub(crate) use plan::{ApiCases, Overlap, Plan};
 pub(crate) use run_options::RunOptions;
 pub(crate) use selection::Selection;
 

@@ -79,6 +79,7 @@ impl AppCommand {
 
         let allowed =
             self.allow.iter().map(|text| Allowance::parse(text)).collect::<anyhow::Result<_>>().usage()?;
+        self.baseline.warn_of_unknown_keys();
         let known = self.baseline.read().usage()?.unwrap_or_default().app;
         let gate = Gate::new(allowed, &known, self.baseline.baseline_update, self.junit.is_some());
 

@@ -11,7 +11,7 @@ use growler_results::schema::Versioned;
 use growler_results::verdict::Verdict;
 use serde_json::json;
 
-use crate::campaign::audit::{self, Overlap, Plan, RunOptions, Selection};
+use crate::campaign::audit::{self, ApiCases, Overlap, Plan, RunOptions, Selection};
 use crate::campaign::suite;
 use crate::error::{Blame, CommandError};
 use crate::run::outlook_of_all;
@@ -49,6 +49,10 @@ pub(crate) struct AuditCommand {
     /// Time for load and checking, over all workloads; waits come on top [default: 5m for all but the optional ones]
     #[arg(long, value_parser = duration, value_name = "TIME")]
     time: Option<Duration>,
+
+    /// Run these cases of `api` to their end, beside --time; '*' is the whole sweep
+    #[arg(long, value_name = "PATTERN")]
+    case: Option<String>,
 
     /// Random seed of every run
     #[arg(long, default_value_t = 1, value_name = "N")]
@@ -88,6 +92,7 @@ impl AuditCommand {
             self.known.baseline.clone_from(&self.expect_file);
         }
         let given = self.known.read().usage()?;
+        self.known.warn_of_unknown_keys();
         self.known.resolve_links();
         let cluster = self.cluster.as_deref().map(|path| ClusterFile::read(path, &[])).transpose().usage()?;
         let has_client = self.client.is_some() || crate::linked::INSTALLED.get().is_some();
@@ -107,6 +112,7 @@ impl AuditCommand {
         self.selection.check().usage()?;
         let plan =
             Plan::new(self.selection.guarantees(), self.time, overlap).with_baseline(self.known.clone());
+        let plan = plan.with_cases(self.api_cases());
         let (suite, mut limits, shortfall) = plan.suite(&self.options, self.seed).usage()?;
         limits.extend(left_out.iter().map(|(name, why)| format!("{name} is left out: {why}")));
         let mut preview = limits.clone();
@@ -146,6 +152,12 @@ impl AuditCommand {
         }
         reports.audit = Some(audit);
         self.publish(reports)
+    }
+
+    /// The run of `api` decides itself whether an update without a time covers the whole sweep.
+    fn api_cases(&self) -> Option<ApiCases> {
+        let is_whole_update = self.known.baseline_update && self.time.is_none();
+        self.case.clone().map(ApiCases::Pattern).or(is_whole_update.then_some(ApiCases::OfUpdate))
     }
 
     /// Writes the audit's files, and prints its verdict.

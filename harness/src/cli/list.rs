@@ -4,12 +4,13 @@ use clap::Args;
 use growler_checker::promise::Terms;
 use growler_results::formats::Format;
 use growler_results::verdict::Verdict;
+use growler_workloads::internal::{case_requests, sweep_ids};
 use growler_workloads::workload::Description;
 use serde_json::Value;
 
 use crate::error::{Blame, CommandError};
 use crate::judge::needs_whole_history;
-use crate::spec::What;
+use crate::spec::{What, matching_cases};
 use crate::terminal::{is_verbose, is_watched, say};
 
 /// Options of `growler list`.
@@ -33,6 +34,10 @@ pub(crate) struct ListCommand {
 
 impl ListCommand {
     pub(crate) fn run(self) -> Result<Verdict, CommandError> {
+        if self.what == What::Cases {
+            return self.list_cases();
+        }
+
         let mut rows = rows(self.what).internal()?;
         if let Some(name) = &self.name {
             self.what.check(name).usage()?;
@@ -50,6 +55,29 @@ impl ListCommand {
         }
         Ok(Verdict::Pass)
     }
+
+    /// There are thousands, so a pattern lists only their ids, as it does without one.
+    fn list_cases(&self) -> Result<Verdict, CommandError> {
+        let ids = matching_cases(self.name.as_deref().unwrap_or("*")).usage()?;
+        if self.json {
+            super::print_json(&Vec::from_iter(ids.iter().map(|id| case(id)))).internal()?;
+        } else if self.details || ids.len() == 1 || is_verbose() {
+            super::print_lines(ids.iter().flat_map(|id| case_lines(id)));
+        } else {
+            super::print_lines(ids);
+        }
+        Ok(Verdict::Pass)
+    }
+}
+
+fn case(id: &str) -> Value {
+    let requests = case_requests(id);
+    serde_json::json!({"name": id, "about": requests.join("; "), "requests": requests})
+}
+
+fn case_lines(id: &str) -> Vec<String> {
+    let steps = (1..).zip(case_requests(id)).map(|(step, request)| format!("  {step}. {request}"));
+    std::iter::once(id.to_owned()).chain(steps).collect()
 }
 
 /// The catalogue. Every row is an object with at least `name` and `about`.
@@ -65,6 +93,7 @@ fn rows(what: What) -> serde_json::Result<Vec<Value>> {
         What::Settings => serde_json::to_value(growler_store::node::settings())?,
         What::Deviations => serde_json::to_value(growler_workloads::internal::Kind::ALL)?,
         What::Formats => serde_json::to_value(Format::all().map(Format::info).collect::<Vec<_>>())?,
+        What::Cases => sweep_ids().map(case).collect(),
     };
     serde_json::from_value(value)
 }

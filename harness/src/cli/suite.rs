@@ -65,6 +65,7 @@ impl SuiteCommand {
         if self.parallel == Some(0) {
             return Err(anyhow!("--parallel 0: at least one run at a time is needed")).usage();
         }
+        self.known.warn_of_unknown_keys();
         self.known.resolve_links();
         let mut overrides = Overrides {
             seeds: self.seeds,

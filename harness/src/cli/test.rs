@@ -33,7 +33,8 @@ impl TestCommand {
         for warning in crate::run::size_warnings(&spec) {
             crate::terminal::warn(&warning);
         }
-        if self.options.case.is_none() {
+        self.options.known.warn_of_unknown_keys();
+        if self.options.case.is_none() && !spec.ends_with_cases() {
             crate::run::shortfall(&spec).iter().for_each(|line| crate::terminal::warn(line));
         }
         if self.dry_run {

@@ -4,19 +4,20 @@ use std::path::Path;
 
 use growler_checker::Evaluation;
 use growler_checker::finding::{Facts, Finding};
-use growler_checker::internal::api::CaseStatus;
+use growler_checker::internal::api::{CaseStatus, cases_of};
 use growler_checker::internal::facts::api::ApiFacts;
 use growler_results::internal::{BaselineFile, Gate, case_outcomes};
 use growler_results::run::RunError;
 use growler_results::test_file::command_line;
 use growler_results::{Results, TestFile, Verdict};
 
-use crate::spec::{Arguments, sweep_of};
+use crate::spec::{Arguments, is_pattern, sweep_of};
+use crate::terminal::counted;
 
 /// The options that concern a whole run, and would be in the way of a single case.
 #[rustfmt::skip]
-const OF_WHOLE_RUNS: [&str; 17] = [
-    "baseline", "allow", "expect", "slo", "fail-fast", "faults", "plan", "fault-window", "time", "check-time", "rate",
+const OF_WHOLE_RUNS: [&str; 18] = [
+    "case", "baseline", "allow", "expect", "slo", "fail-fast", "faults", "plan", "fault-window", "time", "check-time", "rate",
     "min-ok", "min-exposure", "min-failovers", "min-sensitivity", "wait", "promise",
 ];
 
@@ -30,8 +31,8 @@ pub(crate) fn update(path: &Path, gate: &mut Gate, results: &Results) -> Result<
     let sweep = sweep_of(&gate.workload);
     BaselineFile::update(path, |file| {
         let record = file.workloads.entry(gate.workload.clone()).or_default();
-        record.absorb(&results.observed);
         record.retain_outcomes(|id| sweep.contains(id));
+        record.absorb(&results.observed);
     })?;
     gate.written = true;
     Ok(())
@@ -55,7 +56,7 @@ fn record_crashes(path: &Path, gate: &Gate, results: &Results) -> Result<(), Run
 /// The command that reruns the failing or undecided case that matters most, and does not pass until that case does.
 pub(crate) fn rerun_command(test: &TestFile, results: &Results) -> Option<String> {
     let (case, is_warning) = case_to_rerun(results)?;
-    let mut arguments = Arguments::recorded(test).ok().filter(|arguments| !arguments.has("case"))?;
+    let mut arguments = Arguments::recorded(test).ok().filter(|_| single_case(test).is_none())?;
 
     for option in OF_WHOLE_RUNS {
         arguments.remove(option);
@@ -94,9 +95,34 @@ fn case_of(finding: &Finding) -> Option<&str> {
     Some(counterexample.source.as_ref()?.cases.first()?.as_str())
 }
 
-/// Why the case of `--case` has no result, if it has none.
-pub(crate) fn unfinished_case(test: &TestFile, evaluation: &Evaluation) -> Option<String> {
-    let id = test.values_of("case").pop()?;
+fn single_case(test: &TestFile) -> Option<String> {
+    test.values_of("case").pop().filter(|case| !is_pattern(case))
+}
+
+/// Why cases that the run had to decide have no result, if some have none.
+pub(crate) fn unfinished_cases(test: &TestFile, evaluation: &Evaluation) -> Option<String> {
+    if let Some(id) = single_case(test) {
+        return unfinished_case(&id, evaluation);
+    }
+
+    let cases = cases_of(evaluation)?;
+    if cases.unreached > 0 {
+        return Some(format!("the run ended before it reached {}", counted(cases.unreached, "case")));
+    }
+
+    let pattern = test.values_of("case").pop()?;
+    let mut statuses = cases.outcomes.iter().map(|case| &case.status);
+    if !statuses.any(|status| matches!(status, CaseStatus::Passed | CaseStatus::Failed(_))) {
+        return Some(format!("no case of `{pattern}` finished"));
+    }
+
+    // A gate knows itself which cases had to be decided.
+    let undecided = Vec::from_iter(cases.outcomes.iter().filter(|case| case.status == CaseStatus::Undecided));
+    let first = undecided.first().filter(|_| test.baseline.is_none())?;
+    Some(format!("{} did not finish, such as {}", counted(undecided.len(), "case"), first.id))
+}
+
+fn unfinished_case(id: &str, evaluation: &Evaluation) -> Option<String> {
     match case_outcomes(evaluation).find(|case| case.id == id).map(|case| &case.status) {
         Some(CaseStatus::Passed | CaseStatus::Failed(_)) => None,
         Some(CaseStatus::Unsupported) => Some(format!("the case {id} needs a feature that the server lacks")),

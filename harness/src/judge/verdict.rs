@@ -65,7 +65,7 @@ fn add_record(input: &mut VerdictInput, run: &RecordedRun) {
     input.disruptions.clone_from(&test.disruptions);
     input.run_notes = run.notes();
     input.features.clone_from(&test.features);
-    input.inconclusive.extend(baseline::unfinished_case(test, &input.evaluation));
+    input.inconclusive.extend(baseline::unfinished_cases(test, &input.evaluation));
 
     if test.baseline.is_some() && has_other_models(&input.evaluation, test) {
         input.run_notes.push(Note::remark(OTHER_MODELS));

@@ -12,7 +12,7 @@ mod scenarios;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use growler_workloads::internal::{Spending, TableKind, table_kind};
+use growler_workloads::internal::{Spending, TableKind, sweep_ids, table_kind};
 use growler_workloads::permissions::{Policy, actions};
 use growler_workloads::workload::Description;
 
@@ -38,14 +38,16 @@ pub(crate) fn outlook(spec: &TestSpec) -> Result<String, CommandError> {
     let plan = super::faults::described(spec, 0).usage()?;
     let longest =
         spec.load.longest.map(|longest| format!(", or until it has tested enough (at most {longest:?})"));
-    let longest = longest.unwrap_or_default();
+    let length = match spec.ends_with_cases() {
+        true => format!("until {} have run", counted(selected_cases(spec), "case")),
+        false => format!("for {:?}{}", spec.load.time, longest.unwrap_or_default()),
+    };
     let mut lines = vec![
         "dry run: nothing was started or sent".to_owned(),
         format!(
-            "load: the {} workload, {} clients for {:?}{longest}, seed {}",
+            "load: the {} workload, {} clients {length}, seed {}",
             spec.workload.name,
             spec.load.concurrency,
-            spec.load.time,
             spec.seeds.root()
         ),
         format!("checked against: {}", spec.promise),
@@ -93,12 +95,19 @@ pub(crate) fn outlook(spec: &TestSpec) -> Result<String, CommandError> {
     Ok(lines.join("\n"))
 }
 
+fn selected_cases(spec: &TestSpec) -> usize {
+    spec.cases.selected.as_ref().map_or_else(|| sweep_ids().count(), BTreeSet::len)
+}
+
 /// What all these runs would do to the endpoints, taken together, with so many at a time.
 pub(crate) fn outlook_of_all(specs: &[TestSpec], at_a_time: u32) -> Vec<String> {
-    let load: Duration = specs.iter().map(|spec| spec.load.time).sum();
+    let (untimed, timed): (Vec<_>, Vec<_>) = specs.iter().partition(|spec| spec.ends_with_cases());
+    let load: Duration = timed.iter().map(|spec| spec.load.time).sum();
     let minutes = (load / at_a_time).as_secs_f64() / 60.0;
     let workloads = counted(specs.len(), "workload");
-    let mut lines = vec![format!("{workloads}, {at_a_time} at a time: {minutes:.1} minutes of load")];
+    let cases = untimed.first().map(|spec| format!(", and {} of api", counted(selected_cases(spec), "case")));
+    let cases = cases.unwrap_or_default();
+    let mut lines = vec![format!("{workloads}, {at_a_time} at a time: {minutes:.1} minutes of load{cases}")];
     let Some(Target::Endpoints(endpoints)) = specs.first().map(|spec| &spec.target) else { return lines };
     let place = match &endpoints.table {
         None => "growler-<run>-… are created, and removed at the end".to_owned(),
@@ -201,6 +210,7 @@ fn describe_limits(limits: &[Limit]) -> String {
     for limit in limits {
         match limit {
             Limit::Latency => assumption = Some(limit.to_string()),
+            Limit::Cases => _ = flags.insert("the cases of api"),
             Limit::Option { flag, .. } => _ = flags.insert(flag.as_str()),
         }
     }

@@ -98,6 +98,8 @@ struct Source {
     minimums: Minimums,
     /// Only final reads come from now on.
     is_ending: bool,
+    /// The cases that the generator gave up when the load ended.
+    dropped_cases: usize,
 }
 
 /// What all workers share.
@@ -143,6 +145,7 @@ impl Load {
         Self {
             source: Mutex::new(Source {
                 generator,
+                dropped_cases: 0,
                 scheduled: ScheduledEvents::default(),
                 rerouting: Rerouting::default(),
                 outages: Outages::default(),
@@ -202,7 +205,9 @@ impl Load {
     pub fn begin_final_reads(&self) {
         let mut source = self.source.lock();
         source.is_ending = true;
+        let owed = source.generator.owed_cases();
         source.generator.finish();
+        source.dropped_cases = owed.saturating_sub(source.generator.owed_cases());
 
         match &self.arrivals {
             Some(arrivals) if source.generator.owed_cases() > 0 => arrivals.lock().shed(self.clock.elapsed()),

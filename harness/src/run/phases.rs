@@ -101,7 +101,8 @@ impl Run {
         self.end_phase(PhaseKind::WarmUp, began);
 
         let began = self.begin_phase(PhaseKind::Main, "");
-        due.send_replace(self.spec.load.longest.is_none().then_some(main_end));
+        let has_fixed_end = self.spec.load.longest.is_none() && !self.spec.ends_with_cases();
+        due.send_replace(has_fixed_end.then_some(main_end));
         let nemesis = self.spawn_nemesis(nemesis, host, next_index, warm_up_end, &control);
         let maintenance = self.start_maintenance(scene.system, &scene.probes.roster);
         let main = async { going && self.main_phase(main_end, &nemesis, scene, &load, &control).await };

@@ -1,5 +1,5 @@
 //! Shows a test's progress on standard error: one updating line on a terminal, and otherwise periodic lines that list the
-//! faults since the previous one. The remaining time is shown only during the load, when it is known.
+//! faults since the previous one. The remaining time is that of the load, or an estimate for the cases that are due.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -94,6 +94,7 @@ impl Progress {
         tokio::spawn(async move {
             let every = if display.bar.is_some() { REDRAW_EVERY } else { PLAIN_EVERY };
             let mut before = 0;
+            let mut cases = CaseProgress::new(load.owed_cases(), clock.elapsed());
             let mut changes = FaultChanges { client_links, ..FaultChanges::default() };
             loop {
                 let line_due = tokio::time::sleep(every);
@@ -110,7 +111,10 @@ impl Progress {
                 let rate = (done - before) as f64 / every.as_secs_f64();
                 before = done;
                 let left = phase_end.borrow().map(|end| end.saturating_sub(clock.elapsed()).as_secs());
-                let left = left.map(|seconds| format!("{seconds:>3} s left  ")).unwrap_or_default();
+                cases.update(load.owed_cases(), load.dropped_cases(), clock.elapsed());
+                let left = left.or_else(|| cases.seconds_left());
+                let left =
+                    left.map(|seconds| format!("{seconds:>3} s left  ")).unwrap_or_default() + &cases.count();
                 let counts = format!(
                     "{left}{rate:>6.0} ops/s  ok {ok}  fail {fail}  info {info}{}",
                     display.scenario()
@@ -127,6 +131,43 @@ impl Progress {
         if let Some(bar) = &self.bar {
             bar.finish_and_clear();
         }
+    }
+}
+
+/// How far a workload is with its cases.
+struct CaseProgress {
+    total: usize,
+    owed: usize,
+    dropped: usize,
+    began: Duration,
+    elapsed: Duration,
+}
+
+impl CaseProgress {
+    fn new(total: usize, now: Duration) -> Self {
+        Self { total, owed: total, dropped: 0, began: now, elapsed: Duration::ZERO }
+    }
+
+    /// Repeats and shrinking add work, but no cases. Those that were `dropped` are no longer due.
+    fn update(&mut self, owed: usize, dropped: usize, now: Duration) {
+        self.total = self.total.saturating_sub(dropped.saturating_sub(self.dropped));
+        self.dropped = dropped;
+        self.owed = self.owed.min(owed).min(self.total);
+        self.elapsed = now.saturating_sub(self.began);
+    }
+
+    fn done(&self) -> usize {
+        self.total - self.owed
+    }
+
+    /// At the pace so far.
+    fn seconds_left(&self) -> Option<u64> {
+        let per_case = self.elapsed.checked_div(u32::try_from(self.done()).ok()?)?;
+        Some(per_case.checked_mul(u32::try_from(self.owed).ok()?)?.as_secs())
+    }
+
+    fn count(&self) -> String {
+        if self.total > 1 { format!("cases {}/{}  ", self.done(), self.total) } else { String::new() }
     }
 }
 
@@ -182,6 +223,20 @@ mod tests {
     fn fault(index: usize, fault: &str, targets: &[&str]) -> ActiveFault {
         let targets = targets.iter().map(|&target| target.to_owned()).collect();
         ActiveFault { index, fault: fault.to_owned(), targets, since: 0 }
+    }
+
+    #[test]
+    fn the_time_left_follows_from_the_cases_done() {
+        let mut cases = CaseProgress::new(1_000, Duration::from_secs(5));
+        assert_eq!(cases.seconds_left(), None);
+
+        cases.update(800, 0, Duration::from_secs(15));
+        assert_eq!((cases.count().trim(), cases.seconds_left()), ("cases 200/1000", Some(40)));
+
+        // The load's end drops 700 cases that no baseline records.
+        cases.update(100, 700, Duration::from_secs(15));
+        assert_eq!((cases.count().trim(), cases.seconds_left()), ("cases 200/300", Some(5)));
+        assert_eq!(CaseProgress::new(0, Duration::ZERO).count(), "");
     }
 
     #[test]

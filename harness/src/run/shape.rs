@@ -11,7 +11,7 @@ use growler_workloads::workload::{Mode, Options, Shape};
 
 use crate::clock::RunClock;
 use crate::judge::terms;
-use crate::spec::{Endpoints, TestSpec, case_plan};
+use crate::spec::{Endpoints, TestSpec};
 
 /// The shape of the load, which writes to these tables.
 pub(crate) fn shape(spec: &TestSpec, tables: Tables) -> Shape {
@@ -42,7 +42,7 @@ pub(crate) fn options(spec: &TestSpec, clock: RunClock, plan: &Plan) -> Options 
     options.ttl_wait = spec.deadlines.ttl;
     options.is_remote = is_remote(spec);
     options.promise = Some(spec.promise.clone());
-    with_cases(options, case_plan(spec.baseline.as_ref(), spec.options.case.clone()))
+    with_cases(options, spec.cases.clone())
 }
 
 /// Whether an endpoint is on another machine.

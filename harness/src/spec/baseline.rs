@@ -1,4 +1,4 @@
-//! `--baseline`, `--baseline-update` and `--case`: the gate of a run, and what it means for the cases of `api`.
+//! `--baseline` and `--baseline-update`: the gate of a run.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -7,7 +7,7 @@ use anyhow::{anyhow, bail, ensure};
 use clap::Args;
 use growler_results::internal::{BaselineFile, Gate};
 use growler_results::run::RunError;
-use growler_workloads::internal::{CasePlan, is_case, sweep_ids};
+use growler_workloads::internal::sweep_ids;
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -27,6 +27,8 @@ pub(crate) struct BaselineOptions {
     pub(crate) baseline: Option<PathBuf>,
 
     /// Record the results in --baseline, instead of failing on them
+    ///
+    /// Without --time, the workload `api` then runs all its cases.
     #[arg(long)]
     pub(crate) baseline_update: bool,
 }
@@ -74,6 +76,17 @@ impl BaselineOptions {
         }
     }
 
+    /// Warns of keys that are probably mistyped. A file that cannot be read is reported elsewhere.
+    pub(crate) fn warn_of_unknown_keys(&self) {
+        let Some(path) = &self.baseline else { return };
+        let Ok(Some(file)) = BaselineFile::read(path) else { return };
+
+        for key in file.unknown_keys(path) {
+            let (name, key) = (path.display(), key.escape_debug());
+            crate::terminal::warn(&format!("warning: {name} has the unknown key `{key}`, which is ignored"));
+        }
+    }
+
     pub(super) fn gate(&self, workload: &str) -> anyhow::Result<Option<Gate>> {
         let Some((mut file, path)) = self.read()?.zip(self.baseline.as_ref()) else { return Ok(None) };
 
@@ -91,32 +104,4 @@ fn has_directory(file: &Path) -> bool {
 /// The ids of a workload's systematic cases.
 pub(crate) fn sweep_of(workload: &str) -> BTreeSet<&'static str> {
     if workload == API { BTreeSet::from_iter(sweep_ids()) } else { BTreeSet::new() }
-}
-
-pub(super) fn check_case(id: &str, workload: &str) -> anyhow::Result<()> {
-    ensure!(workload == API, "--case needs --workload {API}");
-    if is_case(id) {
-        return Ok(());
-    }
-
-    let similarities = sweep_ids().map(|other| (strsim::jaro_winkler(id, other), other));
-    let (_, nearest) = similarities.max_by(|one, other| one.0.total_cmp(&other.0)).unwrap_or_default();
-    bail!("--case: there is no case `{id}`; the nearest is `{nearest}`")
-}
-
-/// What the workload is told about its cases.
-pub(crate) fn case_plan(gate: Option<&Gate>, only: Option<String>) -> CasePlan {
-    // A run without a baseline may become one, as a part of an `audit.json`.
-    let Some(gate) = gate else {
-        return CasePlan { is_recording: only.is_none(), only, ..CasePlan::default() };
-    };
-
-    CasePlan {
-        recorded: gate.record.recorded.clone(),
-        known: gate.record.failures.clone(),
-        skipped: gate.record.skip.clone(),
-        suspects: gate.record.suspects.clone(),
-        only,
-        is_recording: gate.update,
-    }
 }

@@ -34,6 +34,8 @@ pub(crate) enum What {
     Deviations,
     /// History formats, for --format
     Formats,
+    /// Cases of the workload `api`, for --case; the name may be a pattern
+    Cases,
 }
 
 impl What {
@@ -62,6 +64,7 @@ impl What {
             Self::Settings => setting_names(),
             Self::Deviations => growler_workloads::internal::Kind::ALL.map(|known| known.name).into(),
             Self::Formats => Format::all().map(|known| known.info().name).collect(),
+            Self::Cases => growler_workloads::internal::sweep_ids().collect(),
         }
     }
 
@@ -78,6 +81,7 @@ impl What {
             Self::Settings => "set",
             Self::Deviations => "deviations",
             Self::Formats => "format",
+            Self::Cases => "case",
         }
     }
 

@@ -23,6 +23,7 @@ use super::waits::Waits;
 use crate::linked::{self, Linked};
 
 pub(super) const MIN_OK_DEFAULT: u64 = 500;
+const CONCURRENCY_DEFAULT: usize = 24;
 
 /// The length of a run without `--time`, or its least length.
 pub(crate) const TIME_DEFAULT: Duration = Duration::from_secs(30);
@@ -158,8 +159,11 @@ pub(crate) struct TestOptions {
     #[arg(help_heading = LOAD)]
     pub(crate) workload: String,
 
-    /// Run only this case of `--workload api`, without faults
-    #[arg(long, value_name = "ID", conflicts_with_all = ["baseline", "plan"])]
+    /// Run only these cases of `--workload api`: an id, or a pattern such as 'stream/*'
+    ///
+    /// See `growler list cases`. Without --time, the run ends after the last of them, so '*' runs the whole sweep. It has no
+    /// faults unless --faults names some.
+    #[arg(long, value_name = "PATTERN")]
     #[arg(help_heading = LOAD, hide_short_help = true)]
     pub(crate) case: Option<String>,
 
@@ -175,10 +179,12 @@ pub(crate) struct TestOptions {
     #[arg(help_heading = LOAD)]
     pub(crate) time: Option<Duration>,
 
-    /// Number of concurrent clients
-    #[arg(long, default_value_t = 24, value_name = "N")]
+    /// Number of concurrent clients [default: 24]
+    ///
+    /// Without it, `api` has at most 8 requests open, or 2 on a remote endpoint.
+    #[arg(long, value_name = "N")]
     #[arg(help_heading = LOAD)]
-    pub(crate) concurrency: usize,
+    pub(crate) concurrency: Option<usize>,
 
     /// Operations per second [default: unlimited]
     ///
@@ -384,6 +390,10 @@ pub(crate) struct TestOptions {
 }
 
 impl TestOptions {
+    pub(super) fn concurrency_or_default(&self) -> usize {
+        self.concurrency.unwrap_or(CONCURRENCY_DEFAULT)
+    }
+
     pub(super) fn time_or_default(&self) -> Duration {
         self.time.unwrap_or(TIME_DEFAULT)
     }

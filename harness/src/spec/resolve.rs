@@ -1,5 +1,6 @@
 //! From the options that were written to a spec: checked against one another, with the defaults that follow from them.
 
+pub(super) mod cases;
 mod maintenance;
 mod planner;
 
@@ -62,7 +63,7 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
     // The library does not pass through `main`.
     super::Secrets::register_environment();
     check_values(options)?;
-    check_cases(options)?;
+    check_baseline(options)?;
     let mut file =
         options.cluster.as_deref().map(|path| ClusterFile::read(path, &options.var)).transpose()?;
     let client = UserClient::of(options, file.as_ref(), linked)?;
@@ -112,8 +113,10 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
     let window = options.fault_window.unwrap_or_else(|| fault_window(&target, options.timeout));
     let maintenance =
         maintenance::select(target.cluster(), &options.maintenance, workload.name, !kinds.is_empty())?;
+    let mut baseline = options.known.gate(workload.name)?;
     let mut spec = TestSpec {
-        baseline: options.known.gate(workload.name)?,
+        cases: cases::case_plan(options, baseline.as_mut())?,
+        baseline,
         deadlines: options.waits.resolve(target.lag_bound(options.recovery), options.bounds.max_staleness),
         restores: Restores::resolve(options, workload, &target)?,
         target,
@@ -172,26 +175,21 @@ fn each_once<'k>(named: impl Iterator<Item = &'k str>) -> anyhow::Result<Vec<Str
     Ok(kinds)
 }
 
-fn check_cases(options: &TestOptions) -> anyhow::Result<()> {
+fn check_baseline(options: &TestOptions) -> anyhow::Result<()> {
     if options.known.baseline.is_some() && options.fail_fast {
         bail!("--fail-fast would stop at a known violation, so it cannot be combined with --baseline");
     }
     if options.known.baseline.is_some() && !options.expect.is_empty() {
         bail!("--expect cannot be combined with --baseline, under which a fix passes");
     }
-
-    let Some(case) = &options.case else { return Ok(()) };
-    if options.faults.iter().any(|kind| kind != "none") {
-        bail!("--case runs without faults: omit --faults");
-    }
-    super::baseline::check_case(case, &options.workload)
+    Ok(())
 }
 
 fn check_values(options: &TestOptions) -> anyhow::Result<()> {
     if !options.var.is_empty() && options.cluster.is_none() {
         bail!("--var sets a variable of a cluster file, and needs --cluster");
     }
-    if options.concurrency == 0 {
+    if options.concurrency == Some(0) {
         bail!("--concurrency 0: at least one client is needed");
     }
     if options.keys == 0 {
@@ -473,7 +471,7 @@ fn load(options: &TestOptions) -> Load {
         time: options.time_or_default().min(TIME_MAX),
         longest: None,
         warm_up: (options.time_or_default() / 10).min(Duration::from_secs(2)),
-        concurrency: options.concurrency,
+        concurrency: options.concurrency_or_default(),
         rate: options.rate,
         keys: options.keys,
         popularity: options.key_popularity.clone(),

@@ -44,7 +44,7 @@ impl Restores {
                 "--cells: a store with cells makes no backups, which the {name} workload needs"
             );
             ensure!(
-                options.concurrency >= 2,
+                options.concurrency_or_default() >= 2,
                 "--concurrency: the {name} workload needs two clients, so that one writes while the other restores"
             );
             ensure!(

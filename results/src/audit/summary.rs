@@ -116,10 +116,23 @@ impl Audit {
         let mut facts = Vec::new();
         for answer in ANSWERS {
             let rows = self.table.promises.iter().filter(|row| row.answer == answer);
-            let names: Vec<_> = rows.map(name_with_standing).collect();
+            let names: Vec<_> = rows.map(|row| self.name_with_standing(row)).collect();
             facts.extend((!names.is_empty()).then(|| Fact::new(answer.words(), names.join(", "))));
         }
         facts
+    }
+
+    /// `api (known)`, if its findings do not fail the audit. `api` is kept only as far as its sweep ran.
+    fn name_with_standing(&self, row: &Asked) -> String {
+        let remark = if row.known { Some("known".to_owned()) } else { self.share_kept(row) };
+        remark.map_or_else(|| row.workload.clone(), |remark| format!("{} ({remark})", row.workload))
+    }
+
+    /// `12 % of the sweep`, for the row of `api` if it is kept. The share is rounded down.
+    fn share_kept(&self, row: &Asked) -> Option<String> {
+        let [run, sweep] = ["run", "sweep"].map(|name| self.cases.get(name).copied());
+        let percent = (100 * run?).checked_div(sweep?)?;
+        (row.workload == "api" && row.answer == Answer::Kept).then(|| format!("{percent} % of the sweep"))
     }
 
     /// A short summary needs only the rows that have a reason to give. Findings explain the broken ones.
@@ -139,7 +152,8 @@ impl Audit {
 
     fn evidence(&self, row: &Asked) -> String {
         if matches!(row.answer, Answer::Kept | Answer::Broken) {
-            return format!("{}: {}", row.promise, row.grounds());
+            let share = self.share_kept(row).map(|share| format!("; {share}"));
+            return format!("{}: {}{}", row.promise, row.grounds(), share.unwrap_or_default());
         }
         // An unreachable server gives every row the same long reason.
         let first = self.table.promises.iter().find(|other| other.grounds() == row.grounds());
@@ -208,11 +222,6 @@ impl Audit {
         }
         lines
     }
-}
-
-/// `api (known)`, if its findings do not fail the audit.
-fn name_with_standing(row: &Asked) -> String {
-    if row.known { format!("{} (known)", row.workload) } else { row.workload.clone() }
 }
 
 impl CauseGroup {

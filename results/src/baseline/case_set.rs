@@ -59,6 +59,15 @@ fn braced(names: &[&str]) -> String {
     }
 }
 
+/// What a pattern's braces stand for.
+///
+/// # Errors
+/// What is wrong with it, as a predicate.
+pub fn expand_case_pattern(pattern: &str) -> Result<Vec<String>, &'static str> {
+    let mut room = BYTES_MAX;
+    expand(pattern, &mut room)
+}
+
 fn expand(pattern: &str, room: &mut usize) -> Result<Vec<String>, &'static str> {
     let mut ids = vec![String::new()];
     for part in pattern.split('/') {

@@ -11,7 +11,8 @@ use serde::{Deserialize, Serialize};
 #[serde(default)]
 #[non_exhaustive]
 pub struct Changes {
-    /// Anomalies that the baseline lacks, and recorded cases with a wrong result that it lacks. Violations come first.
+    /// Anomalies that the baseline lacks, and recorded cases with a wrong result that it lacks. Those that used to
+    /// pass come first, and among them the violations.
     pub new: Vec<Change>,
     /// Recorded cases that need a feature that the server has lost. They count as new.
     pub unsupported: Vec<String>,
@@ -23,7 +24,7 @@ pub struct Changes {
     pub unfinished: Vec<String>,
     /// Features that the server had in the baseline, and that it now neither served nor rejected.
     pub undecided_features: Vec<String>,
-    /// Failures of random cases, and of cases or steps that the baseline lacks. Steps come first, and then violations.
+    /// Failures of random cases, and of cases, steps or rules that the baseline lacks. Steps come first, and then violations.
     pub unrecorded: Vec<Change>,
     /// Whether the violations among those fail the gate, because the baseline has every step of the sweep and no violation.
     pub strict: bool,

@@ -113,7 +113,8 @@ impl List {
 fn lists(runs: &[Changes], is_update: bool) -> Vec<List> {
     let is_strict = runs.iter().any(|run| run.strict && run.unrecorded.iter().any(|one| !one.warning));
     let has_incomparable = runs.iter().any(|run| run.incomparable_cases().next().is_some());
-    let lost = [entries(runs, |run| &run.unsupported), entries(runs, |run| &run.lost_features)].concat();
+    // A lost operation takes thousands of cases with it, so it comes before them.
+    let lost = [entries(runs, |run| &run.lost_features), entries(runs, |run| &run.unsupported)].concat();
     let lost = lost.into_iter().map(|name| format!("{name}: no longer supported"));
     let gained =
         entries(runs, |run| &run.gained_features).into_iter().map(|name| format!("{name}: now supported"));
@@ -141,7 +142,7 @@ fn lists(runs: &[Changes], is_update: bool) -> Vec<List> {
         },
         List {
             label: "unrecorded",
-            meaning: "failures of random cases, and of cases or steps that the baseline lacks",
+            meaning: "failures of random cases, and of cases, steps or rules that the baseline lacks",
             is_urgent: is_strict || has_incomparable,
             is_routine: !is_strict && !has_incomparable,
             entries: entries(runs, |run| &run.unrecorded),
@@ -263,7 +264,7 @@ fn notes_on_cases(run: &Changes) -> Vec<String> {
     }
     if run.lacking > 0 {
         notes.push(format!(
-            "the baseline lacks {} of {}; an update adds as many as --time and the caps allow",
+            "the baseline lacks {} of {}; an update without --time and caps adds them (on AWS, with --case '*')",
             count(run.lacking as u64),
             counted(run.sweep, "case")
         ));

@@ -43,7 +43,10 @@ pub(super) fn deserialize<'de, D: Deserializer<'de>>(
     for FailedCases { failure, cases } in Vec::deserialize(deserializer)? {
         for id in cases {
             // A merge of two branches can cause this.
-            if by_case.insert(id.clone(), failure.clone()).is_some_and(|other| other != failure) {
+            if by_case
+                .insert(id.clone(), failure.clone())
+                .is_some_and(|other| other.signature != failure.signature)
+            {
                 return Err(D::Error::custom(format!("the case {id} is listed under two failures")));
             }
         }

@@ -5,15 +5,15 @@ use std::collections::BTreeSet;
 use growler_checker::Evaluation;
 use growler_checker::anomaly::dynamodb::SERVER_CRASH;
 use growler_checker::finding::BaselineStatus;
-use growler_checker::internal::api::{CaseFailure, CaseOutcome, cases_of};
+use growler_checker::internal::api::{CaseFailure, CaseOutcome, CaseStatus, RULES_REVISION, cases_of};
 use growler_checker::internal::features::{FeatureStatus, FeatureSupport};
 use growler_checker::internal::{CollectTree, IndexSort, Report};
 use serde::{Deserialize, Serialize};
 
 use super::case_rules::CaseRules;
 use super::changes::{Change, Changes};
-use super::marking;
-use super::record::{CHECK_OF_CASES, Record, case_outcomes};
+use super::record::{CHECK_OF_CASES, Record, case_outcomes, failure_of};
+use super::{marking, revision};
 
 /// The baseline of a run, as it was when the run began. With it, `growler check` needs no other file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,7 +35,9 @@ pub struct Gate {
     sweep: usize,
     /// The number of the baseline's cases that are not in the sweep.
     retired: usize,
-    /// The baseline's results, without those of retired and skipped cases.
+    /// The number of its cases that `--case` leaves out.
+    unselected: usize,
+    /// The baseline's results, without those of retired, skipped and unselected cases.
     pub record: Record,
 }
 
@@ -64,6 +66,14 @@ impl Gate {
         }
     }
 
+    /// Compares only these cases.
+    pub fn select(&mut self, selected: &BTreeSet<String>) {
+        let all = self.record.recorded.union(&self.record.unsupported);
+        self.unselected = all.filter(|id| !selected.contains(*id)).count();
+        self.record.retain_outcomes(|id| selected.contains(id));
+        self.recorded &= !self.record.recorded.is_empty();
+    }
+
     /// Marks the findings of a run that `observed` this, and lists the changes. What `permits` accepts by name is not listed.
     ///
     /// Unfinished cases are removed from `observed`, so that they replace no fuller outcome in a later baseline.
@@ -78,7 +88,7 @@ impl Gate {
         let unfinished = rules.unfinished(evaluation);
         observed.retain_outcomes(|id| unfinished.binary_search_by_key(&id, String::as_str).is_err());
 
-        let mut changes = Changes { unfinished, ..self.coverage(observed) };
+        let mut changes = Changes { unfinished, ..self.coverage(observed, evaluation) };
         self.compare_anomalies(observed, &mut changes);
         changes.lost_features = self.changed_features(features, true, FeatureStatus::Missing);
         changes.undecided_features = self.changed_features(features, true, FeatureStatus::Undecided);
@@ -86,17 +96,53 @@ impl Gate {
         changes.new.retain(|change| !is_permitted_anomaly(&change.name, evaluation, permits));
 
         for case in case_outcomes(evaluation) {
-            if !rules.is_permitted_case(case) {
-                rules.compare_case(case, &mut changes);
+            let comparable = revision::as_recorded(&self.record, case);
+            if !rules.is_permitted_case(&comparable) {
+                rules.compare_case(&comparable, &mut changes);
             }
+            self.list_newer_step(case, permits, &mut changes);
         }
         changes.undecided.index_sort_by_key(|id| changes.unfinished.binary_search(id).is_err());
-        changes.new.index_sort_by_key(rank);
+        changes.new.index_sort_by_key(rank_of_new);
         changes.unrecorded.index_sort_by_key(|change| (change.before.is_none(), rank(change)));
         changes.added.index_sort_by_key(rank);
 
         self.mark(evaluation, &rules, changes.strict);
         changes
+    }
+
+    /// Lists a result that the baseline's rules could not have recorded.
+    fn list_newer_step(&self, case: &CaseOutcome, permits: &dyn Fn(&str) -> bool, changes: &mut Changes) {
+        let Some(step) = revision::newer_step(&self.record, case).filter(|step| !permits(&step.name)) else {
+            return;
+        };
+        let now = failure_of(case).map(CaseFailure::record);
+        let warning = now.as_ref().is_some_and(|now| now.warning || *step != now.signature.primary);
+
+        let list = if self.written { &mut changes.added } else { &mut changes.unrecorded };
+        list.push(Change {
+            name: step.name.clone(),
+            warning,
+            case: Some(case.id.clone()),
+            now,
+            before: None,
+        });
+    }
+
+    fn finding_status(
+        &self,
+        rules: &CaseRules<'_>,
+        case: &CaseOutcome,
+        failure: &CaseFailure,
+        is_strict: bool,
+    ) -> BaselineStatus {
+        let is_newer = revision::newer_step(&self.record, case) == Some(&failure.signature.primary);
+        let comparable = revision::as_recorded(&self.record, case);
+        match failure_of(&comparable).filter(|_| !is_newer) {
+            Some(failure) => rules.finding_status(&comparable, failure, is_strict),
+            None if self.update => BaselineStatus::Accepted,
+            None => BaselineStatus::Unrecorded,
+        }
     }
 
     fn mark(&self, evaluation: &mut Evaluation, rules: &CaseRules<'_>, is_strict: bool) {
@@ -110,8 +156,9 @@ impl Gate {
                 *report = Report::undecided("it ended before its findings were assigned to cases");
             }
 
-            let of_case =
-                |case: &CaseOutcome, failure: &CaseFailure| rules.finding_status(case, failure, is_strict);
+            let of_case = |case: &CaseOutcome, failure: &CaseFailure| {
+                self.finding_status(rules, case, failure, is_strict)
+            };
             marking::mark(report, cases, &|name| self.anomaly_status(name), &of_case);
         }
     }
@@ -133,23 +180,30 @@ impl Gate {
     }
 
     /// What the baseline covers of the sweep, and the run of the baseline.
-    fn coverage(&self, observed: &Record) -> Changes {
+    fn coverage(&self, observed: &Record, evaluation: &Evaluation) -> Changes {
         let Record { recorded, skip, unsupported, .. } = &self.record;
         let mut covered: BTreeSet<&String> = recorded.iter().chain(skip).chain(unsupported).collect_tree();
         if self.written {
             covered.extend(observed.recorded.union(&observed.unsupported));
         }
-        let lacking = self.sweep.saturating_sub(covered.len());
+        // No update would add the hazards that a remote endpoint is spared.
+        let withheld = case_outcomes(evaluation).filter(|case| case.status == CaseStatus::Skipped);
+        covered.extend(withheld.map(|case| &case.id));
+        let lacking = self.sweep.saturating_sub(covered.len() + self.unselected);
 
         // A skipped case or a step without a result may stand for any defect, which a random case could meet.
         let is_clean = skip.is_empty() && !self.record.has_violation() && !self.record.lacks_result();
         let missing = recorded.difference(&observed.recorded).cloned();
-        let (unsupported, undecided) = missing.partition(|id| observed.unsupported.contains(id));
+        let (mut unsupported, undecided): (Vec<_>, _) =
+            missing.partition(|id| observed.unsupported.contains(id));
+        // Revision 1 recorded the cases of a missing operation as failures.
+        unsupported.retain(|id| !self.update || !self.record.failures.contains_key(id));
+        let is_whole = lacking == 0 && self.unselected == 0 && self.record.rules_revision() >= RULES_REVISION;
 
         Changes {
             unsupported,
             undecided,
-            strict: self.sweep > 0 && lacking == 0 && is_clean && !self.update,
+            strict: self.sweep > 0 && is_whole && is_clean && !self.update,
             sweep: self.sweep,
             lacking,
             skipped: skip.len(),
@@ -191,6 +245,11 @@ impl Gate {
 /// Crashes come first, and warnings last.
 fn rank(change: &Change) -> (bool, bool) {
     (change.name != SERVER_CRASH, change.warning)
+}
+
+/// A case that used to pass matters more than one that fails differently.
+fn rank_of_new(change: &Change) -> (bool, bool, bool) {
+    (change.name != SERVER_CRASH, change.before.is_some(), change.warning)
 }
 
 fn is_permitted_anomaly(name: &str, evaluation: &Evaluation, permits: &dyn Fn(&str) -> bool) -> bool {

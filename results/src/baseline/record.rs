@@ -7,7 +7,9 @@ use growler_checker::anomaly::dynamodb::SERVER_CRASH;
 use growler_checker::anomaly::{NODE_CRASHED, SLO_MISSED};
 use growler_checker::finding::{Finding, Verification};
 use growler_checker::internal::CollectTree;
-use growler_checker::internal::api::{CaseFailure, CaseOutcome, CaseStatus, FailureRecord, cases_of};
+use growler_checker::internal::api::{
+    CaseFailure, CaseOutcome, CaseStatus, FailureRecord, RULES_REVISION, cases_of,
+};
 use growler_checker::internal::features::{FeatureStatus, FeatureSupport};
 use serde::{Deserialize, Serialize};
 
@@ -36,6 +38,9 @@ pub struct Record {
     #[serde(with = "case_set", skip_serializing_if = "BTreeSet::is_empty")]
     #[cfg_attr(feature = "schema", schemars(with = "Vec<String>"))]
     pub recorded: BTreeSet<String>,
+    /// The revision of the rules that judged the cases; 1 if it is absent. The results of newer rules are unrecorded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub revision: Option<u32>,
     /// The cases that must not run. An update adds those that crash the server, and removes none.
     #[serde(with = "case_set", skip_serializing_if = "BTreeSet::is_empty")]
     #[cfg_attr(feature = "schema", schemars(with = "Vec<String>"))]
@@ -67,6 +72,7 @@ impl Record {
             }
         }
 
+        record.revision = (!record.recorded.is_empty()).then_some(RULES_REVISION);
         record.suspects = crash_suspects(evaluation);
 
         let crashes =
@@ -86,11 +92,20 @@ impl Record {
     /// Adds a later run. Its cases and features replace their earlier outcomes. Anomalies accumulate, because a race need
     /// not show.
     pub fn absorb(&mut self, later: &Self) {
+        let mut failures = later.failures.clone();
+        for (id, failure) in &mut failures {
+            failure.note = self.failures.get(id).and_then(|earlier| earlier.note.clone());
+        }
+
         self.retain_outcomes(|id| !later.recorded.contains(id) && !later.unsupported.contains(id));
+        // The cases that are left were judged by the earlier rules.
+        if self.recorded.is_subset(&self.skip) {
+            self.revision = later.revision;
+        }
 
         self.anomalies.extend(later.anomalies.iter().cloned());
         self.features.extend(later.features.clone());
-        self.failures.extend(later.failures.clone());
+        self.failures.extend(failures);
         self.recorded.extend(later.recorded.iter().cloned());
         self.unsupported.extend(later.unsupported.iter().cloned());
         self.absorb_crashes(later);
@@ -108,6 +123,10 @@ impl Record {
         self.failures.retain(|id, _| keep(id));
         self.recorded.retain(|id| keep(id));
         self.unsupported.retain(|id| keep(id));
+    }
+
+    pub(super) fn rules_revision(&self) -> u32 {
+        self.revision.unwrap_or(1)
     }
 
     pub(super) fn lacks_result(&self) -> bool {

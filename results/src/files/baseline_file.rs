@@ -64,6 +64,23 @@ impl BaselineFile {
         self.others.contains_key("promises")
     }
 
+    /// The keys in the file at `path` that mean nothing to this release, such as `workloads.api.skipped`.
+    #[must_use]
+    pub fn unknown_keys(&self, path: &Path) -> Vec<String> {
+        let written: Option<Value> = read_json(path).ok().flatten().filter(|_| !self.is_audit());
+        let understood = Self { others: BTreeMap::new(), ..self.clone() };
+
+        let [mut present, mut known] = [BTreeSet::new(), BTreeSet::new()];
+        collect_keys(&written.unwrap_or_default(), "", &mut present);
+        collect_keys(&serde_json::to_value(Versioned::new(&understood)).unwrap_or_default(), "", &mut known);
+
+        let unknown = present.difference(&known).filter(|key| !key.starts_with('$'));
+        // The keys inside an unknown one say nothing more.
+        let outermost =
+            unknown.filter(|key| key.rsplit_once('.').is_none_or(|(parent, _)| known.contains(parent)));
+        outermost.cloned().collect()
+    }
+
     /// Changes the file as it is now, or creates it. Concurrent updates take turns, and readers see the old or the new file.
     ///
     /// # Errors
@@ -86,6 +103,27 @@ impl BaselineFile {
             text = text.replace('\n', "\r\n");
         }
         replace_file(&path, text.as_bytes())
+    }
+}
+
+/// Adds the path of each key, without the positions in lists. Empty values are left out, as they are when a file is written.
+fn collect_keys(value: &Value, parent: &str, keys: &mut BTreeSet<String>) {
+    for element in value.as_array().into_iter().flatten() {
+        collect_keys(element, parent, keys);
+    }
+    for (name, inner) in value.as_object().into_iter().flatten().filter(|(_, inner)| !is_empty(inner)) {
+        let key = if parent.is_empty() { name.clone() } else { format!("{parent}.{name}") };
+        collect_keys(inner, &key, keys);
+        keys.insert(key);
+    }
+}
+
+fn is_empty(value: &Value) -> bool {
+    match value {
+        Value::Null | Value::Bool(false) => true,
+        Value::Array(elements) => elements.is_empty(),
+        Value::Object(members) => members.values().all(is_empty),
+        _ => false,
     }
 }
 

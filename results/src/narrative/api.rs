@@ -3,7 +3,7 @@
 use growler_checker::finding::Facts;
 use growler_checker::history::Operation;
 use growler_checker::internal::api::{
-    Aspect, Call, Difference, KeySchema, Projection, Recorded, Request, Schema,
+    Aspect, Call, Difference, KeySchema, Projection, Recorded, Request, Schema, Style,
 };
 use growler_checker::internal::facts::api::{ApiFacts, Counterexample, headline};
 use growler_checker::internal::is_request;
@@ -109,6 +109,7 @@ impl ApiStory {
 impl RequestText {
     fn of(request: &Request) -> Self {
         let note = match &request.call {
+            _ if request.style == Style::Arn => Some("With the table's ARN in place of its name".to_owned()),
             Call::Poll(poll) => Some(format!(
                 "All shards of the stream of {}, until the records have arrived{}",
                 line(&poll.table),
@@ -175,6 +176,8 @@ pub(crate) fn subject(difference: &Difference) -> String {
         Aspect::EmptyMaps => "the number of empty maps",
         Aspect::EmptyImage => "the presence of an empty image",
         Aspect::Cursor => "the presence of a LastEvaluatedKey at Limit",
+        Aspect::RepeatedPage => "the repetition of a page and its cursor",
+        Aspect::Reasons => "the presence of a failed member in CancellationReasons",
     };
     whole.to_owned() + &difference.member.map(|at| format!(" of member {}", at + 1)).unwrap_or_default()
 }

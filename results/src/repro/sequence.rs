@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use growler_checker::internal::api::{
-    Aspect, Call, Database, Index, Irregularity, Item, Outcome, Request, Schema, Search, Table, Text,
+    Aspect, Call, Database, Index, Irregularity, Item, Outcome, Request, Schema, Search, Style, Table, Text,
 };
 use growler_checker::internal::facts::api::Counterexample;
 use serde_json::{Value, json};
@@ -23,6 +23,13 @@ const UNREPEATABLE: &str =
 pub(super) fn derive(counterexample: &Counterexample) -> Result<Vec<(&'static str, Value)>, &'static str> {
     let (tables, requests) = renamed(counterexample);
     let (difference, last) = (&counterexample.difference, requests.last().ok_or("it has no requests")?);
+    if requests.iter().any(|request| request.style == Style::Arn) {
+        return Err("it needs the ARN that the server gives its table");
+    }
+    if difference.aspect == Aspect::RepeatedPage {
+        return Err("its last read never ends");
+    }
+
     let mut model = Model::default();
     tables.iter().for_each(|schema| model.database.create(schema));
     let entries = requests.iter().enumerate().map(|(at, request)| {

@@ -8,6 +8,7 @@ mod generator;
 mod grammar;
 mod hazard;
 mod live_tables;
+mod operations;
 mod placement;
 mod random;
 mod selection;
@@ -16,12 +17,13 @@ mod simplify;
 mod sweep;
 mod tables;
 
+use std::collections::BTreeSet;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures_util::future::join_all;
-use growler_checker::internal::api::{Call, Recorded, Role, Schema, Text};
+use growler_checker::internal::api::{Call, Recorded, Request, Role, Schema, Style, Text};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -29,22 +31,24 @@ use self::concurrent::{CLIENTS_PER_ITEM, ConcurrentGenerator, REQUESTS_PER_ITEM}
 use self::execution::Execution;
 use self::generator::{ApiGenerator, Settings, invocation_of, table_name};
 use self::live_tables::LiveTables;
-use self::selection::Selection;
-use self::tables::{HASH, PLAIN, STRINGS};
+use self::selection::{Selection, Server};
+use self::tables::{PLAIN, STRINGS};
 use crate::case_plan::CasePlan;
 use crate::descriptor::prelude::*;
 use crate::set_up::features::{FeatureSupport, Features};
 use crate::tables::Tracker;
 use crate::workload::Options;
 
-/// The further tables of `api` on a local endpoint, so that several cases can run at once.
-const COPIES: [&str; 6] = [PLAIN, PLAIN, PLAIN, PLAIN, STRINGS, HASH];
-/// The most requests that `api` has open on a local endpoint.
+/// The further tables of `api`, so that several cases can run at once. With the canary and a replacement, that makes twelve.
+const COPIES: [&str; 4] = [PLAIN, PLAIN, PLAIN, STRINGS];
+/// The most requests that `api` has open on a local endpoint, without `--concurrency`.
 const LOCAL_SESSIONS: usize = 8;
+/// The operations of a run for each step of its cases. The others clean up.
+const OPERATIONS_PER_STEP: f64 = 1.2;
 /// The share of the load's part of a cap after which a run starts no new case of the sweep.
 const RECORDED_SHARE: f64 = 0.8;
 
-/// The most requests that `api` has open on a remote endpoint.
+/// The most requests that `api` has open on a remote endpoint, without `--concurrency`.
 pub const REMOTE_SESSIONS: usize = 2;
 
 const PARTIQL: [&str; 4] = ["PartiQLDelete", "PartiQLInsert", "PartiQLSelect", "PartiQLUpdate"];
@@ -67,9 +71,7 @@ pub(crate) static API: Descriptor = Descriptor {
         ),
         promised::ONE_REGION,
     ],
-    dynamodb: |shape, options| {
-        Box::new(Generated::new(&API, shape, options, logical_tables(options.is_remote)))
-    },
+    dynamodb: |shape, options| Box::new(Generated::new(&API, shape, options, logical_tables(options))),
     tables: TableKind::Generated { has_indexes: true },
     actions: &[
         "UpdateItem",
@@ -142,12 +144,30 @@ pub fn is_case(id: &str) -> bool {
     selection::find(id).is_some()
 }
 
-/// The logical tables of `api`. A remote endpoint gets no copies, since each table takes long to create.
-fn logical_tables(is_remote: bool) -> Vec<Schema> {
+/// The requests of a case of the sweep, in short.
+#[must_use]
+pub fn case_requests(id: &str) -> Vec<String> {
+    selection::find(id).iter().flat_map(|case| &case.steps).map(Request::short_summary).collect()
+}
+
+/// The operations that a healthy server gets for these cases of the sweep, or for all.
+#[must_use]
+pub fn sweep_operations(selected: Option<&BTreeSet<String>>) -> f64 {
+    let cases = sweep::cases().iter().filter(|case| selected.is_none_or(|ids| ids.contains(&case.id)));
+    cases.map(|case| case.steps.len()).sum::<usize>() as f64 * OPERATIONS_PER_STEP
+}
+
+fn sessions(options: &Options) -> usize {
+    options.cases.concurrency.unwrap_or(if options.is_remote { REMOTE_SESSIONS } else { LOCAL_SESSIONS })
+}
+
+/// The logical tables of `api`. A remote endpoint gets copies only if it can use them, since each takes long to create.
+fn logical_tables(options: &Options) -> Vec<Schema> {
     let schemas = tables::schemas();
+    let has_copies = !options.is_remote || sessions(options) > REMOTE_SESSIONS;
     let copies = COPIES
         .iter()
-        .filter(|_| !is_remote)
+        .filter(|_| has_copies)
         .filter_map(|name| schemas.iter().find(|schema| schema.name == *name));
     schemas.iter().chain(copies).cloned().collect()
 }
@@ -184,7 +204,8 @@ impl Generated {
                 plan: options.cases.clone(),
                 namespace,
                 tables,
-                sessions: if options.is_remote { REMOTE_SESSIONS } else { LOCAL_SESSIONS },
+                sessions: sessions(options),
+                server: Server { is_remote: options.is_remote, missing_operations: BTreeSet::new() },
                 has_unit_caps: false,
                 is_near_cap: Arc::default(),
             },
@@ -218,7 +239,14 @@ impl Generated {
         node: usize,
         Recorded { request, role, .. }: Recorded,
     ) -> Answer<Value> {
-        let execution = Execution { client, node, expects_missing_tables: self.has_cases() };
+        let mut execution = Execution { client, node, expects_missing_tables: self.has_cases(), arns: None };
+        if request.style == Style::Arn {
+            match LiveTables::arns(client, node, &request).await {
+                Ok(arns) => execution.arns = Some(arns),
+                Err(failure) => return Outcome::Fail(failure).into(),
+            }
+        }
+
         match (&request.call, role) {
             (Call::CreateTable(schema), Some(Role::Replace(retired))) => {
                 self.replace(client, schema, &retired).await
@@ -257,24 +285,38 @@ impl Binding for Generated {
         for features in join_all(creations).await {
             self.features.extend(features?);
         }
+
+        // A single case is sent in any event, so that its finding shows the server's response.
+        if self.has_cases() && self.settings.plan.only.is_none() {
+            let missing_table = format!("{}-missing", self.settings.namespace).into();
+            let probes = operations::probe(client, &missing_table, &mut self.features);
+            self.settings.server.missing_operations = Box::pin(probes).await;
+        }
         Ok(())
     }
 
     /// Records the tables as they were created, for the model.
     async fn probe(&mut self, _: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
-        let Settings { plan, tables, .. } = &self.settings;
+        let Settings { plan, tables, server, .. } = &self.settings;
         for (at, (_, schema)) in tables.iter().enumerate() {
             let request = Arc::new(Call::CreateTable(schema.clone()).into());
             let op = match at {
                 _ if !self.has_cases() => invocation_of(request, None).on("tables"),
-                0 => invocation_of(request, Some(Role::Start(Selection::new(plan, tables).manifest()))),
+                0 => {
+                    invocation_of(request, Some(Role::Start(Selection::new(plan, tables, server).manifest())))
+                }
                 _ => invocation_of(request, Some(Role::Upkeep)),
             };
 
             journal.begin(&op);
             journal.end(&Answer::from(Outcome::Ok(json!({}))).completion(&op));
         }
-        Ok(self.features.notes())
+
+        let mut notes = self.features.notes();
+        if self.has_cases() {
+            notes.extend(Selection::new(plan, tables, server).notes());
+        }
+        Ok(notes)
     }
 
     fn feature_support(&self) -> FeatureSupport {

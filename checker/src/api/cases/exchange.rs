@@ -76,6 +76,10 @@ impl Exchange<'_> {
         records.iter().map(|record| (&record.shard, &record.sequence_number))
     }
 
+    pub(super) fn has_repeated_page(&self) -> bool {
+        matches!(self.outcome, Outcome::Response(response) if response.reads.iter().any(|read| read.repeats))
+    }
+
     pub(super) fn has_lost_connection(&self) -> bool {
         matches!(self.error, Some("connection-lost" | "truncated-answer"))
     }

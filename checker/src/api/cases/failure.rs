@@ -117,6 +117,14 @@ impl Failure {
         !self.is_overdue && !has_new_error && (self.kind == original.kind || (is_stored && is_symptom))
     }
 
+    /// Whether it is wrong in the same way as the `original` one, as far as that is independent of keys and values.
+    #[must_use]
+    pub fn has_symptom_of(&self, original: &Self) -> bool {
+        self.reproduces(original)
+            && self.kind == original.kind
+            && outline(&self.difference) == outline(&original.difference)
+    }
+
     #[must_use]
     pub fn signature(&self) -> FailureSignature {
         FailureSignature {
@@ -171,6 +179,25 @@ impl Failure {
         abridged(format!("{}{member}: {value}", aspect.as_str().unwrap_or_default()))
     }
 
+    /// The right results in one short line. None if they depend on where the server placed the items.
+    #[must_use]
+    pub fn expected_result(&self) -> Option<String> {
+        let texts = self.difference.expected.iter().map(|value| match value {
+            Value::String(outcome) => outcome.clone(),
+            other => self.without_prefix(other.to_string()),
+        });
+        (!self.depends_on_placement()).then(|| abridged(Vec::from_iter(texts).join(" or ")))
+    }
+
+    /// Whether both sent the same requests, apart from their prefixes and tables.
+    pub(super) fn has_requests_of(&self, other: &Self) -> bool {
+        self.summaries().eq(other.summaries())
+    }
+
+    fn summaries(&self) -> impl Iterator<Item = String> {
+        self.requests.iter().map(|request| self.without_prefix(request.summary()))
+    }
+
     /// Which items a broken page or segment holds depends on the order of a Scan, or of equal index keys.
     fn depends_on_placement(&self) -> bool {
         let Some(Call::Search(search)) = self.requests.last().map(|request| &request.call) else {
@@ -203,6 +230,19 @@ impl Failure {
             None => json,
         }
     }
+}
+
+/// What is wrong, without the data: an outcome, an item that is missing, unexpected or different, or a direction.
+fn outline(difference: &Difference) -> (Aspect, &str) {
+    let expects_nothing = difference.expected.iter().all(Value::is_null);
+    let word = match &difference.actual {
+        Value::String(outcome) => outcome,
+        Value::Null => "missing",
+        _ if expects_nothing => "unexpected",
+        Value::Array(_) | Value::Number(_) => deviation(difference),
+        Value::Object(_) | Value::Bool(_) => "different",
+    };
+    (difference.aspect, word)
 }
 
 /// In which direction a list or a count is wrong.

@@ -7,7 +7,7 @@ use super::failure::Failure;
 use super::ledger::Ledger;
 use super::record::{CaseRecord, Standing};
 use super::rules::{Failing, cover};
-use super::traits::{Symptom, Trait, Traits};
+use super::traits::{Symptom, Trait, Traits, are_neighbours};
 use crate::api::feature::{Feature, Features};
 use crate::api::mismatch::Kind;
 use crate::api::role::RANDOM;
@@ -202,14 +202,6 @@ fn details(features: Features) -> Vec<Feature> {
     details
         .filter(|feature| !matches!(feature, Feature::Condition | Feature::Filter | Feature::Number))
         .collect()
-}
-
-/// Whether two ids are in the same area, and differ in one part.
-fn are_neighbours(one: &str, other: &str) -> bool {
-    let pairs = || one.split('/').zip(other.split('/'));
-    pairs().take(1).all(|(a, b)| a == b)
-        && pairs().filter(|(a, b)| a != b).count() == 1
-        && one.split('/').count() == other.split('/').count()
 }
 
 /// The simplest of the failures that have all of its features, and their number. It serves where there are no cases.

@@ -9,12 +9,13 @@ use super::outage::{Outage, Suspect};
 use super::past::Past;
 use super::record::{CaseRecord, Standing};
 use super::replay::{Ending, Replay};
-use super::traits::Traits;
+use super::traits::{Traits, are_neighbours};
 use crate::api::database::{Database, Verdict};
+use crate::api::feature::Features;
 use crate::api::mismatch::Kind;
-use crate::api::request::{Call, Request, Schema, Write};
+use crate::api::request::{Call, Poll, Request, Schema, Write};
 use crate::api::response::Outcome;
-use crate::api::role::{Attempt, Purpose, Role};
+use crate::api::role::{Attempt, Purpose, RANDOM, Role};
 use crate::api::value::{Item, Text};
 
 /// The attempts in which a server error must recur to be the failure of its case.
@@ -57,6 +58,7 @@ impl Ledger {
             Role::FinalRead => self.check_final_read(exchange).unwrap_or(Verdict::Unchecked),
             Role::Start(_) | Role::Upkeep | Role::Replace(_) => Verdict::Unchecked,
         };
+        self.inform_listeners(exchange);
         self.note_effects(exchange);
 
         if let Some(suspect) = self.outage.observe(exchange) {
@@ -70,16 +72,69 @@ impl Ledger {
         self.has_crashed = true;
     }
 
-    /// An attempt has ended once another request uses one of its tables.
+    /// An attempt has ended once another request uses one of its tables, unless it listens to the stream.
     fn hand_over(&mut self, exchange: &Exchange<'_>) {
         let number = exchange.role.attempt().map(|attempt| attempt.number);
         for name in exchange.request.tables() {
-            let earlier =
-                self.tables.get_mut(name).and_then(|past| std::mem::replace(&mut past.occupant, number));
-            if let Some(earlier) = earlier.filter(|earlier| Some(*earlier) != number) {
-                self.close(earlier);
+            let Some(past) = self.tables.get_mut(name) else { continue };
+            let earlier = std::mem::replace(&mut past.occupant, number);
+            let Some(earlier) = earlier.filter(|earlier| Some(*earlier) != number) else { continue };
+
+            match self.open.get_mut(&earlier).filter(|replay| replay.listening_step.is_some()) {
+                Some(replay) => {
+                    replay.leave(past);
+                    past.listeners.push(earlier);
+                }
+                None => _ = self.close(earlier),
             }
         }
+    }
+
+    /// Shows a poll or a write to the attempts that listen to the stream of its table.
+    fn inform_listeners(&mut self, exchange: &Exchange<'_>) {
+        for write in exchange.request.writes() {
+            let Some(past) = self.tables.get(&write.table) else { continue };
+            for number in &past.listeners {
+                if let Some(replay) = self.open.get_mut(number) {
+                    replay.allow_records_of(exchange.op, write, past);
+                }
+            }
+        }
+
+        let Call::Poll(poll) = &exchange.request.call else { return };
+        let Some(past) = self.tables.get_mut(&poll.table) else { return };
+        let mut listeners = std::mem::take(&mut past.listeners);
+        listeners.retain(|number| self.keeps_listening(*number, exchange, poll));
+        if let Some(past) = self.tables.get_mut(&poll.table) {
+            past.listeners = listeners;
+        }
+    }
+
+    /// Judges a listener on a poll of another. New iterators and unread responses may skip its records, so it then ends undecided.
+    fn keeps_listening(&mut self, number: u64, exchange: &Exchange<'_>, poll: &Poll) -> bool {
+        let Some(replay) = self.open.get_mut(&number) else { return false };
+        let Some(step) = replay.listening_step else { return false };
+
+        let is_continuation = poll.iterator.is_none() && poll.deadline.is_none();
+        let listens = match exchange.outcome {
+            Outcome::Failed => is_continuation,
+            Outcome::Response(response) if is_continuation && response.error().is_none() => {
+                let role = &Role::Step { attempt: Arc::clone(&replay.attempt), step };
+                replay.observe(&Exchange { role, ..*exchange }, step, &mut self.tables);
+                replay.listening_step.is_some()
+            }
+            Outcome::Response(_) | Outcome::Indeterminate => false,
+        };
+        if !listens {
+            self.close(number);
+        }
+        listens
+    }
+
+    /// Whether an attempt has sent all its steps, and waits for stream records.
+    #[must_use]
+    pub fn is_listening(&self, number: u64) -> bool {
+        self.open.get(&number).is_some_and(|replay| replay.listening_step.is_some())
     }
 
     fn check_step(&mut self, exchange: &Exchange<'_>, attempt: &Arc<Attempt>, step: usize) -> Verdict {
@@ -190,6 +245,20 @@ impl Ledger {
     #[must_use]
     pub fn standing(&self, case: &str) -> Standing<'_> {
         self.cases.get(case).map_or(Standing::Undecided(None), |record| record.standing(self.error_repeats()))
+    }
+
+    /// The features that a case has, and that a passing one lacks whose id differs in only one part.
+    #[must_use]
+    pub fn distinguishing_features(&self, id: &str) -> Features {
+        let Some(own) = self.cases.get(id).filter(|_| !id.starts_with(RANDOM)) else { return Features::NONE };
+
+        let mut features = Features::NONE;
+        for (other, record, standing) in self.cases() {
+            if matches!(standing, Standing::Passed) && are_neighbours(id, other) {
+                features = features.union(own.traits.tested.difference(record.traits.tested));
+            }
+        }
+        features
     }
 
     /// Sorted by id.

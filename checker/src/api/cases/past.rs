@@ -17,6 +17,8 @@ pub(super) struct Past {
     pub(super) resting: BTreeMap<Item, Resting>,
     /// The number of the last attempt that used it.
     pub(super) occupant: Option<u64>,
+    /// The numbers of the attempts that have given it up, and wait for their stream records.
+    pub(super) listeners: Vec<u64>,
 }
 
 /// An item, and the GetItem that showed it.
@@ -35,6 +37,7 @@ impl Past {
             entries: HashSet::new(),
             resting: BTreeMap::new(),
             occupant: None,
+            listeners: Vec::new(),
         }
     }
 

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use super::failure::{Failure, Severity};
 use super::replay::Ending;
-use super::signature::FailureSignature;
+use super::revision::RuleChange;
+use super::signature::{FailureSignature, StepResult};
 use super::traits::Traits;
 use crate::api::role::{Attempt, Purpose};
 
@@ -27,6 +28,8 @@ pub struct CaseRecord {
     partial_violations: BTreeMap<FailureSignature, Recurrence>,
     /// The last requests that showed its failure again.
     confirmed: Option<Failure>,
+    /// The wrong steps that an earlier revision of the rules judged differently.
+    pub(crate) revised: BTreeMap<StepResult, RuleChange>,
 }
 
 /// The same server error in the same step, in attempts on different keys.
@@ -83,6 +86,7 @@ impl CaseRecord {
         }
 
         self.expects_loss = attempt.expects_loss;
+        self.revised.extend(ending.revised.clone());
         self.is_complete |= ending.is_complete;
         // The warning of an unfinished attempt lacks the later steps.
         if ending.is_complete && ending.failure.is_some() {

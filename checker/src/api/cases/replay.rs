@@ -7,11 +7,12 @@ use std::sync::Arc;
 use super::exchange::Exchange;
 use super::failure::{Failure, Irregularity};
 use super::past::{Past, Resting};
+use super::revision::RuleChange;
 use super::signature::StepResult;
 use crate::api::database::{Database, Verdict};
 use crate::api::feature::Features;
 use crate::api::mismatch::{Aspect, Difference, Kind, Mismatch};
-use crate::api::request::{Call, Request};
+use crate::api::request::{Call, Request, Write};
 use crate::api::response::Outcome;
 use crate::api::role::{Attempt, Role};
 use crate::api::table::Table;
@@ -34,6 +35,8 @@ pub struct Ending {
     pub is_calm: bool,
     /// Whether a step stayed unjudged for a reason that passes, such as a timeout or lag.
     pub is_disturbed: bool,
+    /// The wrong steps that an earlier revision of the rules judged differently.
+    pub(super) revised: BTreeMap<StepResult, RuleChange>,
 }
 
 #[derive(Debug)]
@@ -60,8 +63,13 @@ pub(super) struct Replay {
     /// By position in `sent`.
     irregular: BTreeMap<usize, Irregularity>,
     failure: Option<Failure>,
+    revised: BTreeMap<StepResult, RuleChange>,
     may_have_done_damage: bool,
     is_calm: bool,
+    /// Its last step, while that waits for stream records which any poll may bring.
+    pub(super) listening_step: Option<usize>,
+    /// Whether other attempts have used its table since.
+    has_left_table: bool,
 }
 
 impl Replay {
@@ -77,8 +85,11 @@ impl Replay {
             warnings: BTreeMap::new(),
             irregular: BTreeMap::new(),
             failure: None,
+            revised: BTreeMap::new(),
             may_have_done_damage: false,
             is_calm: true,
+            listening_step: None,
+            has_left_table: false,
         }
     }
 
@@ -96,7 +107,13 @@ impl Replay {
         self.last_read = read_item(exchange);
         self.note_request(exchange);
         match &verdict {
-            Verdict::Mismatch(mismatch) => self.fail(self.failure_of(step, mismatch)),
+            Verdict::Mismatch(mismatch) => {
+                let failure = self.failure_of(step, mismatch);
+                if let Some(change) = RuleChange::of(mismatch.difference.aspect, exchange) {
+                    self.revised.insert(failure.step_result(), change);
+                }
+                self.fail(failure);
+            }
             Verdict::Overdue(mismatch) => {
                 self.fail(Failure { is_overdue: true, ..self.failure_of(step, mismatch) });
             }
@@ -111,7 +128,27 @@ impl Replay {
         }
 
         self.irregular.extend(irregularity(exchange, &verdict).map(|one| (self.sent.len() - 1, one)));
+
+        let is_last_poll = step + 1 == self.attempt.steps && matches!(exchange.request.call, Call::Poll(_));
+        let listens = self.attempt.shares_stream && is_last_poll && matches!(verdict, Verdict::Lagging);
+        self.listening_step = listens.then_some(step);
         verdict
+    }
+
+    /// Gives back what later attempts need to know of its table, and goes on listening.
+    pub(super) fn leave(&mut self, past: &mut Past) {
+        if let Some(table) = self.database.table_mut(&past.schema.name) {
+            past.entries = std::mem::take(&mut table.entries);
+        }
+        self.has_left_table = true;
+    }
+
+    /// The clean-up may delete its items while it listens. The records of that may come, but need not be awaited.
+    pub(super) fn allow_records_of(&mut self, op: u64, write: &Write, past: &Past) {
+        if self.partitions.contains(&past.partition(&write.key)) {
+            let request = Arc::new(Call::Write(write.clone()).into());
+            self.database.observe(op, &request, &Outcome::Indeterminate);
+        }
     }
 
     /// Adds the tables and partitions of a request to its own.
@@ -219,7 +256,9 @@ impl Replay {
         let may_have_done_damage = self.may_have_done_damage;
         for table in self.database.into_tables() {
             if let Some(past) = tables.get_mut(&table.schema.name) {
-                past.entries = table.entries;
+                if !self.has_left_table {
+                    past.entries = table.entries;
+                }
                 // What went wrong may have damaged other items too, and has been reported.
                 if may_have_done_damage {
                     past.resting.clear();
@@ -268,6 +307,7 @@ impl Replay {
             is_complete,
             is_calm: self.is_calm,
             is_disturbed,
+            revised: self.revised,
         }
     }
 }

@@ -44,6 +44,12 @@ pub struct FailureRecord {
     /// Whether it was only a warning. For an index or a stream, that means that it did not catch up.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub warning: bool,
+    /// The right result of that step. It is only for the reader.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expected: Option<String>,
+    /// The maintainer's own text, such as a link to an issue. An update keeps it while the case fails.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub note: Option<String>,
 }
 
 /// Lists the wrong steps, and then those without a result.

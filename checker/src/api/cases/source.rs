@@ -1,11 +1,14 @@
 //! Where a finding comes from.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use super::failure::Failure;
 use super::signature::{StepResult, step_list};
+use crate::api::mismatch::{Difference, Kind};
+use crate::api::request::Request;
 use crate::api::value::Text;
 
 /// The cases that a counterexample stands for.
@@ -25,17 +28,42 @@ pub struct Source {
     /// Its steps that had no result.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub steps_without_result: BTreeSet<usize>,
+    /// Its wrong step, if the counterexample was shrunk to other requests.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub original: Option<Box<OriginalStep>>,
+}
+
+/// The wrong step of a case, as it was sent.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct OriginalStep {
+    /// From 1.
+    pub step: usize,
+    /// The write that is blamed, if the step only read its result; and then the step.
+    pub requests: Vec<Arc<Request>>,
+    pub difference: Difference,
+}
+
+impl OriginalStep {
+    fn of(failure: &Failure) -> Option<Box<Self>> {
+        let (last, earlier) = failure.requests.split_last()?;
+        let blames_write = matches!(failure.kind, Kind::WrongItem | Kind::RejectedRequestApplied);
+        let write = earlier.iter().rfind(|request| blames_write && !request.writes().is_empty());
+
+        let requests = write.into_iter().chain([last]).cloned().collect();
+        Some(Box::new(Self { step: failure.step + 1, requests, difference: failure.difference.clone() }))
+    }
 }
 
 impl Source {
-    /// `failure` is that of the first case.
-    pub(crate) fn new(cases: Vec<Text>, failure: &Failure) -> Self {
+    /// `failure` is that of the first case, and `example` what it was shrunk to.
+    pub(crate) fn new(cases: Vec<Text>, failure: &Failure, example: &Failure) -> Self {
         Self {
             cases,
             traits: Vec::new(),
             neighbour: None,
             other_steps: failure.other_steps.clone(),
             steps_without_result: failure.steps_without_result.clone(),
+            original: OriginalStep::of(failure).filter(|_| !example.has_requests_of(failure)),
         }
     }
 

@@ -73,6 +73,14 @@ impl Traits {
     }
 }
 
+/// Whether two ids are in the same area, and differ in one part.
+pub(super) fn are_neighbours(one: &str, other: &str) -> bool {
+    let pairs = || one.split('/').zip(other.split('/'));
+    pairs().take(1).all(|(a, b)| a == b)
+        && pairs().filter(|(a, b)| a != b).count() == 1
+        && one.split('/').count() == other.split('/').count()
+}
+
 impl fmt::Display for Trait<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

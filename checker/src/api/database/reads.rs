@@ -57,7 +57,7 @@ impl Database {
     pub(super) fn get(&mut self, request: &Arc<Request>, response: &Response) -> Verdict {
         let is_statement_batch =
             request.syntax == Syntax::Partiql && matches!(request.call, Call::BatchGet(_));
-        let early = match is_statement_batch && response.error.is_none() {
+        let early = match is_statement_batch && response.error.is_none() && request.mistake.is_none() {
             true => self.check_statement_errors(request, response),
             false => self.check_rejection(request, response),
         };
@@ -273,10 +273,12 @@ impl Database {
         let expectation = Expectation::of_entries(table, search, request.syntax, &last.entries);
         let check = |read| expectation.check(search, request.syntax, read);
         let differences: Option<Vec<_>> = response.reads.iter().map(check).collect();
+        // No lag explains a cursor that does not advance.
+        let is_confirmed = search.rounds >= CONFIRMATIONS || response.reads.iter().all(|read| read.repeats);
         let verdict = match (last.lagging.first(), search.deadline, differences) {
             (Some(key), Some(Deadline::MaxLag), _) => Verdict::Mismatch(wrong_entry(&last, key)),
             (Some(key), Some(Deadline::CatchUp), _) => Verdict::Overdue(wrong_entry(&last, key)),
-            (_, _, Some(mut differences)) if snapshots.is_empty() && search.rounds >= CONFIRMATIONS => {
+            (_, _, Some(mut differences)) if snapshots.is_empty() && is_confirmed => {
                 Verdict::Mismatch(self.mismatch(request, (Kind::WrongReadResult, differences.swap_remove(0))))
             }
             (Some(_), ..) => Verdict::Lagging,

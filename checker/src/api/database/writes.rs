@@ -233,7 +233,7 @@ impl Database {
             None => outcome(Kind::InvalidRequestAccepted(invalid?), CANCELED),
             Some(CANCELED) if reasons.iter().all(|reason| reason.error().is_none()) => {
                 if may_fail {
-                    None
+                    Some((Kind::WrongResponseShape, Difference::new(Aspect::Reasons, [true], false)))
                 } else {
                     outcome(Kind::ValidRequestRejected, SUCCESS)
                 }

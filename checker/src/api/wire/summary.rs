@@ -4,8 +4,9 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::expression::{AND, Language, is_plain};
+use crate::api::excerpts::excerpt;
 use crate::api::expression::Path;
-use crate::api::request::{Call, Change, Get, Request, Search, Style, Syntax, Write};
+use crate::api::request::{Call, Change, Get, Mistake, Request, Search, Style, Syntax, Write};
 use crate::api::value::{AttributeValue, Item, Text};
 
 /// A longer string is shown by its start and its length.
@@ -148,8 +149,16 @@ impl Request {
         };
         let legacy = (self.syntax == Syntax::Legacy).then(|| "(legacy parameters)".to_owned());
         let token = self.token.map(|token| format!("with token {token}"));
+        let arn = (self.style == Style::Arn).then(|| "(by the table's ARN)".to_owned());
+        let mistake = self.mistake.map(Mistake::summary);
 
-        words([Some(self.operation().to_owned()), Some(details), legacy, token])
+        words([Some(self.operation().to_owned()), Some(details), legacy, token, arn, mistake])
+    }
+
+    /// The same, cut if it is long.
+    #[must_use]
+    pub fn short_summary(&self) -> String {
+        excerpt(&self.summary(), 0)
     }
 }
 

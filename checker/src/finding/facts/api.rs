@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::anomaly::Anomaly;
 use crate::api::{
-    Aspect, Difference, Excerpts, ExpectedRecord, Feature, Features, Irregularity, Kind, Request, Schema,
-    Source, excerpt, result_summary,
+    Aspect, Difference, Excerpts, ExpectedRecord, Feature, Features, Irregularity, Kind, OriginalStep,
+    Request, Schema, Source, result_summary,
 };
 use crate::finding::narrator::Narrator;
 use crate::finding::op::{Cites, facts};
@@ -54,7 +54,7 @@ impl Counterexample {
             Some(Irregularity::Rejected) => " (rejected)",
             Some(Irregularity::ServerError) => " (server error)",
         };
-        excerpt(&self.requests[at].summary(), 0) + remark
+        self.requests[at].short_summary() + remark
     }
 }
 
@@ -78,6 +78,14 @@ impl Source {
     }
 }
 
+impl OriginalStep {
+    fn sentence(&self) -> String {
+        let requests = Vec::from_iter(self.requests.iter().map(|request| request.short_summary()));
+        let difference = compare(&self.difference);
+        format!("Before shrinking, it failed at step {}: {}. {difference}.", self.step, requests.join("; "))
+    }
+}
+
 impl Cites for Kind {}
 impl Cites for Features {}
 impl Cites for Counterexample {}
@@ -97,6 +105,7 @@ impl ApiFacts {
     pub(crate) fn remarks(&self) -> Vec<String> {
         let Self::Mismatch { kind, reproduced, counterexample, .. } = self;
         let cases = counterexample.source.as_ref().and_then(Source::sentence);
+        let original = counterexample.source.as_ref().and_then(|source| source.original.as_deref());
         let other_steps = counterexample.source.as_ref().and_then(Source::other_steps_sentence);
         let lacks_result =
             counterexample.source.as_ref().is_some_and(|source| !source.steps_without_result.is_empty());
@@ -113,7 +122,9 @@ impl ApiFacts {
                 Some("This was not reproduced, so it may depend on a fault, on timing or on other requests.")
             }
         };
-        cases.into_iter().chain(other_steps).chain(certainty.map(str::to_owned)).collect()
+        let remarks =
+            [cases, original.map(OriginalStep::sentence), other_steps, certainty.map(str::to_owned)];
+        remarks.into_iter().flatten().collect()
     }
 }
 
@@ -165,6 +176,8 @@ pub(crate) fn compare(difference: &Difference) -> String {
         Aspect::EmptyMaps => "number of empty maps",
         Aspect::EmptyImage => "presence of an empty image",
         Aspect::Cursor => "presence of a LastEvaluatedKey at Limit",
+        Aspect::RepeatedPage => "repetition of a page and its cursor",
+        Aspect::Reasons => "presence of a failed member in CancellationReasons",
     };
     let member = difference.member.map(|at| format!(" for member {}", at + 1)).unwrap_or_default();
     let Excerpts { expected, actual } = Excerpts::of(difference, result_summary);

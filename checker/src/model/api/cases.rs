@@ -37,6 +37,8 @@ pub(super) fn check(history: &History<'_>, is_exact: bool) -> Result<(Report, Ca
                     group,
                     is_partial: ledger.is_partial(id),
                     signature: failure.signature(),
+                    expected: failure.expected_result(),
+                    revised: record.revised.clone().into_iter().collect(),
                     is_violation: summary.is_violation(failure),
                     finding: Some(own_finding(id, record, failure, &summary, &narrator)),
                 }))
@@ -50,8 +52,10 @@ pub(super) fn check(history: &History<'_>, is_exact: bool) -> Result<(Report, Ca
         is_random: id.starts_with(RANDOM),
         status,
     });
+    let begun = ledger.cases().filter(|(id, ..)| !id.starts_with(RANDOM)).count();
     let cases = Cases {
         sweep_size: manifest.sweep_size,
+        unreached: manifest.due.saturating_sub(begun),
         outcomes: outcomes.collect(),
         crash_suspects: ledger.crash_suspects().into_iter().map(str::to_owned).collect(),
     };
@@ -116,7 +120,7 @@ fn report_failures<'a>(ledger: &'a Ledger, summary: &mut Summary) -> BTreeMap<&'
         let source = Source {
             traits: group.traits,
             neighbour: group.neighbour.cloned(),
-            ..Source::new(cases, group.failure)
+            ..Source::new(cases, group.failure, group.example)
         };
         summary.add(group.example, group.cases.len() as u64, None, Some(source));
 
@@ -159,8 +163,9 @@ fn own_finding(
     summary: &Summary,
     narrator: &Narrator<'_, '_>,
 ) -> Finding {
-    let source = Source::new(vec![id.clone()], failure);
-    let mut finding = summary.finding(record.example(failure), None, Some(source));
+    let example = record.example(failure);
+    let source = Source::new(vec![id.clone()], failure, example);
+    let mut finding = summary.finding(example, None, Some(source));
     "api".clone_into(&mut finding.check);
     finding.explain(narrator);
     finding
@@ -194,7 +199,7 @@ fn report_coverage(cases: &Cases, summary: &mut Summary) {
         (unreached, "not reached"),
         (undecided, "undecided"),
         (skipped, "skipped"),
-        (unsupported, "without their stream or index"),
+        (unsupported, "not offered"),
     ];
     let gaps: Vec<_> =
         gaps.iter().filter(|(count, _)| *count > 0).map(|(count, why)| format!("{count} {why}")).collect();

@@ -46,6 +46,13 @@ pub(crate) enum Overlap {
     BesideExpiry,
 }
 
+/// What `api` runs if it gets no share of the time.
+#[derive(Debug)]
+pub(crate) enum ApiCases {
+    Pattern(String),
+    OfUpdate,
+}
+
 /// The runs of an audit.
 #[derive(Debug)]
 pub(crate) struct Plan {
@@ -57,6 +64,7 @@ pub(crate) struct Plan {
     last: Option<usize>,
     /// The baseline of every run.
     known: BaselineOptions,
+    cases: Option<ApiCases>,
     /// Each run's time for its load and its checks.
     load: Duration,
     check: Duration,
@@ -88,6 +96,7 @@ impl Plan {
             beside,
             last,
             known: BaselineOptions::default(),
+            cases: None,
             load: tenths(slot * 2 / 3),
             check: tenths(slot * 3 / 10),
         }
@@ -95,6 +104,10 @@ impl Plan {
 
     pub(crate) fn with_baseline(self, known: BaselineOptions) -> Self {
         Self { known, ..self }
+    }
+
+    pub(crate) fn with_cases(self, cases: Option<ApiCases>) -> Self {
+        Self { cases, ..self }
     }
 
     /// The most runs that are under load at one time.
@@ -140,6 +153,7 @@ impl Plan {
             beside: None,
             last: None,
             known: BaselineOptions::default(),
+            cases: None,
             ..*self
         })
         .suite_with((self.load, self.check), "", options, seed, None)
@@ -221,7 +235,7 @@ impl Plan {
         );
         let mut limits: Vec<_> = std::iter::once(times).chain(options.deadlines()).collect();
         let mut text = format!("name = \"audit\"\nparallel = {parallel}\n[defaults]\n");
-        writeln!(text, "time = \"{}ms\"\ncheck-time = \"{}ms\"", load.as_millis(), check.as_millis())?;
+        writeln!(text, "check-time = \"{}ms\"", check.as_millis())?;
         if options.get("plan").is_none() {
             writeln!(text, "plan = \"{}\"", crate::spec::PLAN_RANDOM)?;
         }
@@ -255,8 +269,17 @@ impl Plan {
             text.push_str(&self.special_options(name, check));
             let needed = least_load(guarantee, options);
             let part = division.map_or(load, |(_, loads)| loads[at]);
-            writeln!(text, "time = \"{}ms\"", needed.max(part).as_millis())?;
-            if needed > part {
+            let cases = self.cases.as_ref().filter(|_| name == API);
+            match cases {
+                Some(ApiCases::Pattern(pattern)) => writeln!(text, "case = {}", json!(pattern))?,
+                Some(ApiCases::OfUpdate) => {}
+                None => writeln!(text, "time = \"{}ms\"", needed.max(part).as_millis())?,
+            }
+            if cases.is_some() {
+                limits.push(format!(
+                    "{name} has no share of --time: it runs as `growler test` would without one"
+                ));
+            } else if needed > part {
                 limits.push(format!("{name} gets {needed:?} of load, which --restore-tolerance needs"));
             } else if part > load {
                 longer.push(format!("{name} ({part:.0?})"));
@@ -276,7 +299,7 @@ impl Plan {
         if PROBE_REMOVAL.contains(&workload) {
             // The run still decides its own guarantee, and the audit counts the finding.
             format!("allow = [\"{ATTRIBUTE_NOT_REMOVED}\"]\n")
-        } else if workload == API && self.known.baseline.is_some() {
+        } else if workload == API && (self.known.baseline.is_some() || self.cases.is_some()) {
             format!("check-time = \"{}ms\"\n", check.max(RECORDED_CHECK).as_millis())
         } else {
             String::new()

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use growler_workloads::internal::{Cost, Load, Spending, descriptor, spending};
+use growler_workloads::internal::{Cost, Load, Spending, descriptor, spending, sweep_operations};
 use growler_workloads::workload::Mode;
 
 use crate::clock::nanoseconds;
@@ -25,6 +25,8 @@ const SET_UP: Spending = spending(12.0, 7.0, 1.0, 4.0);
 pub(super) enum Limit {
     /// Only the server's latency, which is assumed.
     Latency,
+    /// The cases of `api`, which all run.
+    Cases,
     Option {
         flag: String,
         value: f64,
@@ -35,6 +37,7 @@ impl fmt::Display for Limit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Latency => write!(f, "assuming a latency of {LATENCY:?}; limit them with --rate"),
+            Self::Cases => f.write_str("for all cases; failures add some"),
             Self::Option { flag, value } => write!(f, "{flag} {value}"),
         }
     }
@@ -47,6 +50,9 @@ fn rate(spec: &TestSpec) -> f64 {
 
 /// The operations of the load, with its surges and the time that follows the last one.
 pub(super) fn operations(spec: &TestSpec) -> f64 {
+    if spec.ends_with_cases() {
+        return sweep_operations(spec.cases.selected.as_ref());
+    }
     let (time, Ok(plan)) = (spec.load.time, faults::plan(spec, nanoseconds(spec.load.warm_up))) else {
         return rate(spec) * spec.load.time.as_secs_f64();
     };
@@ -63,6 +69,7 @@ pub(super) fn estimate(spec: &TestSpec) -> (Spending, Limit) {
         flag: "--rate".to_owned(),
         value: (rate * 1000.0).round() / 1000.0,
     });
+    let limit = if spec.ends_with_cases() { Limit::Cases } else { limit };
     capped(uncapped(spec, operations(spec), load.time), limit, load.caps, "")
 }
 

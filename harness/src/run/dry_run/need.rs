@@ -79,7 +79,7 @@ impl<'s> Need<'s> {
         let latency = if is_distant { REMOTE_LATENCY } else { LATENCY.as_secs_f64() };
         let clients = match table_kind(spec.workload) {
             Some(TableKind::Generated { has_indexes: true }) if is_remote(spec) => {
-                load.concurrency.min(REMOTE_SESSIONS)
+                options.concurrency.unwrap_or(REMOTE_SESSIONS)
             }
             _ => load.concurrency,
         };

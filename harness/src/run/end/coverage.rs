@@ -69,7 +69,7 @@ impl Ending {
 
     fn with_requirements(&self, mut covered: Coverage) -> Coverage {
         let spec = &self.context.spec;
-        // A single case only has to finish.
+        // Chosen cases only have to finish.
         if spec.options.case.is_some() {
             return Coverage::default();
         }

@@ -15,6 +15,15 @@ impl Load {
         self.source.lock().generator.is_exhausted()
     }
 
+    pub(crate) fn owed_cases(&self) -> usize {
+        self.source.lock().generator.owed_cases()
+    }
+
+    /// The cases that it no longer owed once the load had ended.
+    pub(crate) fn dropped_cases(&self) -> usize {
+        self.source.lock().dropped_cases
+    }
+
     /// What the workload has stopped testing.
     pub(crate) fn blind_spots(&self) -> Vec<Note> {
         let spots = self.source.lock().generator.blind_spots();
@@ -23,12 +32,12 @@ impl Load {
 
     /// Waits until the final phase has gone on for `limit` without finishing a case that it owes.
     pub(crate) async fn stalls_for(&self, limit: Duration) {
-        let mut owed = self.source.lock().generator.owed_cases();
+        let mut owed = self.owed_cases();
         let mut since = Instant::now();
 
         while since.elapsed() < limit {
             sleep(LOOK_EVERY.min(limit)).await;
-            let still_owed = self.source.lock().generator.owed_cases();
+            let still_owed = self.owed_cases();
             if still_owed != owed {
                 owed = still_owed;
                 since = Instant::now();

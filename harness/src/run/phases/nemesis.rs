@@ -60,6 +60,9 @@ impl Run {
         load: &Load,
         control: &Control,
     ) -> bool {
+        if self.spec.ends_with_cases() {
+            return self.until(Duration::MAX, scene, load, control).await;
+        }
         let Some(longest) = self.spec.load.longest else {
             return self.until(planned_end, scene, load, control).await;
         };

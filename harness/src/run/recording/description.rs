@@ -90,6 +90,7 @@ fn resolved(spec: &TestSpec) -> Vec<(&'static str, Value)> {
         ("faults", json!(spec.faults.kinds)),
         ("planner", json!(spec.faults.scenarios.as_ref().map(|_| PLAN_SCENARIOS))),
         ("time", json!(time(spec.load.time))),
+        ("concurrency", json!(spec.load.concurrency)),
         ("fault-window", json!(time(spec.faults.window))),
         ("promise", json!(spec.promise)),
         ("seed", json!(spec.seeds.root())),

@@ -6,7 +6,6 @@ mod processes;
 mod quota;
 mod servers;
 
-use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::{self, JoinHandle};
@@ -15,7 +14,7 @@ use std::time::Duration;
 use growler_results::test_file::{BusyPeriod, OutsideCpu};
 
 use self::cpu_times::CpuTimes;
-use self::servers::Ports;
+use self::servers::{Ports, Search};
 use crate::clock::{RunClock, nanoseconds};
 use crate::target::System;
 
@@ -52,7 +51,8 @@ impl CpuSampler {
 fn sample(ports: &Ports, clock: RunClock, stopped: &Receiver<()>) -> OutsideCpu {
     let root = Path::new("/");
     let read = || Some((CpuTimes::read(root)?, clock.now_ns()));
-    let (mut measured, mut servers) = (OutsideCpu::default(), BTreeSet::new());
+    let mut measured = OutsideCpu::default();
+    let mut search = Search::default();
     let Some((mut before, mut from_ns)) = read() else { return measured };
     let mut is_last = false;
     while !is_last {
@@ -61,11 +61,10 @@ fn sample(ports: &Ports, clock: RunClock, stopped: &Receiver<()>) -> OutsideCpu 
             continue;
         };
         // The search costs CPU, and matters only if the servers that are known leave much of the load unexplained.
-        if now.competition_since(&before, &servers).is_none() {
+        if now.competition_since(&before, search.known()).is_none() {
             record(&mut measured, [from_ns, to_ns], None);
-        } else if let Some(found) = ports.servers(root, &now.processes) {
-            servers = found;
-            record(&mut measured, [from_ns, to_ns], now.competition_since(&before, &servers));
+        } else if let Some(servers) = search.servers(ports, root, &now.processes, clock.elapsed()) {
+            record(&mut measured, [from_ns, to_ns], now.competition_since(&before, servers));
         }
         (before, from_ns) = (now, to_ns);
     }

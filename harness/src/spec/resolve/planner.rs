@@ -86,6 +86,7 @@ fn keeps_random_planner(options: &TestOptions) -> bool {
         || !options.slo.is_empty()
         || options.bounds.min_availability.is_some()
         || options.known.baseline.is_some()
+        || options.case.is_some()
 }
 
 /// Why the faults must be known in advance, if they must.

@@ -92,6 +92,8 @@ def aspect_of(case: Json, calls: list[Call]) -> Any:
     pages = [call.response for call in calls]
     if aspect == "outcome":
         return outcome_of(case, last)
+    if aspect == "reasons" and last.error == CANCELED:
+        return any(reason.get("Code") not in (None, "None") for reason in last.response.get("CancellationReasons") or [])
     if last.error and not (aspect in ("item", "members") and last.error in (CANCELED, *MEMBER_ERRORS.values())):
         raise RuntimeError(f"the last request failed with {last.error}")
     if aspect == "item" and member is not None:

@@ -42,8 +42,21 @@ impl Case {
     }
 
     pub(super) fn polls(&self) -> bool {
-        self.steps.iter().any(|step| matches!(step.call, Call::Poll(_)))
+        self.steps.iter().any(is_poll)
     }
+
+    /// Whether it has one table, and reads its stream only in the last step, with the iterators as they are.
+    pub(super) fn only_ends_with_poll(&self) -> bool {
+        let Some((Request { call: Call::Poll(poll), .. }, earlier)) = self.steps.split_last() else {
+            return false;
+        };
+        let has_one_table = earlier.iter().flat_map(Request::tables).all(|table| *table == poll.table);
+        has_one_table && poll.iterator.is_none() && !earlier.iter().any(is_poll)
+    }
+}
+
+fn is_poll(request: &Request) -> bool {
+    matches!(request.call, Call::Poll(_))
 }
 
 /// Whether a request may return the items of any partition.

@@ -3,7 +3,9 @@
 //! A rejection for what the request says, such as a failed condition or a `ValidationException`, is the operation's result, and
 //! so is *ok*. Only a request that the server did not get to evaluate is *fail*.
 
-use growler_checker::internal::api::{Call, Poll, Request, Search, Syntax};
+use std::collections::BTreeMap;
+
+use growler_checker::internal::api::{Call, Poll, Request, Search, Syntax, Text};
 use growler_checker::internal::concerns_access;
 use serde::de::IgnoredAny;
 use serde::{Serialize, Serializer};
@@ -100,6 +102,8 @@ pub(super) struct Execution<'a> {
     pub(super) node: usize,
     /// Whether requests may name a table that does not exist. Otherwise that error is a failure.
     pub(super) expects_missing_tables: bool,
+    /// The ARN to send in place of each table's name.
+    pub(super) arns: Option<BTreeMap<Text, String>>,
 }
 
 /// The response, or why there is none.
@@ -109,14 +113,24 @@ impl Execution<'_> {
     /// `token` identifies a transaction that shares its token with no other.
     pub(super) async fn run(&self, request: &Request, token: impl FnOnce() -> String) -> Answer<Value> {
         let mut body = request.body();
-        if matches!(request.call, Call::TransactWrite(_)) && request.token.is_none() {
+        if matches!(request.call, Call::TransactWrite(_)) && body.get("ClientRequestToken").is_none() {
             body["ClientRequestToken"] = token().into();
         }
+        if let Some(arns) = &self.arns {
+            name_by_arn(&mut body, arns);
+        }
+
         let sent = match &request.call {
             Call::Search(search) => self.search(request, search, &body).await,
             _ => self.send(request, &body).await,
         };
         sent.map_or_else(|failed| failed, |response| Outcome::Ok(response.into()).into())
+    }
+
+    /// Sends a request once, for its error alone.
+    pub(super) async fn failure_of(&self, request: &Request) -> Option<Failure> {
+        let (answer, _) = send_body(self.client, self.node, request, &request.body()).await;
+        answer.outcome.failure().cloned()
     }
 
     /// A rejection is an error here too, but one whose outcome is *ok*.
@@ -147,6 +161,7 @@ impl Execution<'_> {
             ("LastEvaluatedKey", "ExclusiveStartKey")
         };
         let (mut pages, mut segment, mut items) = (Vec::new(), 0, 0);
+        let mut seen: Vec<(usize, Value)> = Vec::new();
         while pages.len() < PAGES_MAX && !dynamodb::exchange::is_full() {
             let mut page = self.send(request, &body).await?;
             let next = page.remove(cursor).filter(|next| *next != json!({}) && *next != "");
@@ -156,11 +171,23 @@ impl Execution<'_> {
                     Outcome::garbled(true, format!("a read returned more than {ITEMS_MAX} items")).into()
                 );
             }
+
+            // An opaque token may stay the same while the server moves on, but then it returns other items.
+            let is_telling =
+                request.syntax != Syntax::Partiql || page.get("Items").is_some_and(|all| *all != json!([]));
+            let repeats = seen.iter().any(|(at, known)| Some(known) == next.as_ref() && pages[*at] == page);
             pages.push(page);
             match next {
-                Some(next) => body[start] = next,
+                Some(_) if repeats && is_telling => {
+                    return Ok(json!({"Pages": pages, "Unfinished": true, "Repeats": true}));
+                }
+                Some(next) => {
+                    seen.push((pages.len() - 1, next.clone()));
+                    body[start] = next;
+                }
                 None if segment + 1 < body["TotalSegments"].as_u64().unwrap_or(0) => {
                     segment += 1;
+                    seen.clear();
                     body["Segment"] = segment.into();
                     body.as_object_mut().into_iter().for_each(|body| drop(body.remove(start)));
                 }
@@ -223,6 +250,18 @@ impl Execution<'_> {
             }
         }
         Outcome::Ok(response).into()
+    }
+}
+
+/// Replaces `TableName` in a body, and in the members of a transaction.
+fn name_by_arn(body: &mut Value, arns: &BTreeMap<Text, String>) {
+    if let Some(arn) = body.get("TableName").and_then(Value::as_str).and_then(|name| arns.get(name)) {
+        body["TableName"] = arn.as_str().into();
+    }
+
+    let members = body.get_mut("TransactItems").and_then(Value::as_array_mut).into_iter().flatten();
+    for member in members.filter_map(Value::as_object_mut).flat_map(Map::values_mut) {
+        name_by_arn(member, arns);
     }
 }
 

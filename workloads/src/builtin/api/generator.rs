@@ -3,6 +3,7 @@
 //! It runs the model as it goes, only to choose its next request. The check replays the history and decides.
 
 mod job;
+mod listeners;
 mod patience;
 mod pool;
 mod queue;
@@ -21,21 +22,23 @@ use growler_checker::internal::api::{
     self, Exchange, Ledger, Outcome, Recorded, Request, Role, Schema, Text,
 };
 
-use self::job::{Job, Shared};
+use self::job::{Ended, Job, Shared};
+use self::listeners::{Listener, Listeners};
 use self::patience::Patience;
 use self::pool::Pool;
 pub(super) use self::pool::table_name;
+use self::queue::{Rank, Task};
 use self::schedule::Schedule;
 use self::slot::State;
 use super::placement::Prefixes;
-use super::selection::Selection;
+use super::selection::{Selection, Server};
 use super::tables::PLAIN;
 use crate::case_plan::CasePlan;
 use crate::generator::prelude::*;
 use crate::generator::refused_by_cap;
 use crate::workload::Deadline;
 
-/// After the load, so many requests in a row that the server does not evaluate end the run.
+/// So many requests in a row that the server does not evaluate end a load without a time. After the load, they end the run.
 const SILENCE_MAX: u32 = 100;
 
 pub(super) fn invocation_of(request: Arc<Request>, role: Option<Role>) -> Invocation {
@@ -50,6 +53,7 @@ pub(super) struct Settings {
     pub(super) tables: Vec<(Text, Schema)>,
     /// The most requests in flight.
     pub(super) sessions: usize,
+    pub(super) server: Server,
     pub(super) has_unit_caps: bool,
     /// Set once the run has spent what a recording may spend of a cap.
     pub(super) is_near_cap: Arc<AtomicBool>,
@@ -69,6 +73,7 @@ pub(super) struct ApiGenerator {
     shared: Shared,
     waiting: VecDeque<Job>,
     sent: Vec<Sent>,
+    listeners: Listeners,
     sessions: usize,
     is_near_cap: Arc<AtomicBool>,
     /// A cap has refused a request in this phase of the run.
@@ -92,13 +97,14 @@ impl ApiGenerator {
         };
         Self {
             schedule: Schedule::new(
-                Selection::new(&settings.plan, &settings.tables),
+                Selection::new(&settings.plan, &settings.tables, &settings.server),
                 seed,
                 settings.has_unit_caps,
             ),
             shared,
             waiting: VecDeque::new(),
             sent: Vec::new(),
+            listeners: Listeners::default(),
             sessions: if settings.plan.only.is_some() { 1 } else { settings.sessions },
             is_near_cap: Arc::clone(&settings.is_near_cap),
             is_capped: false,
@@ -112,7 +118,37 @@ impl ApiGenerator {
     }
 
     fn is_idle(&self) -> bool {
-        self.jobs().next().is_none()
+        self.jobs().next().is_none() && self.listeners.tasks().next().is_none()
+    }
+
+    /// The most urgent rank in progress. Parked jobs wait for the end of the load, and do not count.
+    fn running_rank(&self) -> Option<Rank> {
+        let tasks = self.jobs().filter(|job| !job.is_parked()).filter_map(|job| job.task.as_ref());
+        tasks.chain(self.listeners.tasks()).map(|task| task.rank).min()
+    }
+
+    /// A job that polls a free table for its listeners.
+    fn due_poll(&mut self) -> Option<Job> {
+        let lag = self.shared.patience.shared_stream_lag()?;
+        let now = self.shared.now;
+        let mut slot =
+            self.shared.pool.take_if(|slot| self.listeners.is_poll_due(&slot.schema.name, lag, now))?;
+
+        self.listeners.note_poll(&slot.schema.name, now);
+        slot.poll();
+        Some(Job::new(None, vec![slot]).sharing_stream(true))
+    }
+
+    fn end_listeners(&mut self) {
+        for Listener { task, attempt, .. } in self.listeners.take_ended(&self.shared.ledger, self.shared.now)
+        {
+            let ending = self.shared.ledger.close(attempt);
+            self.schedule.complete(task, ending.as_ref(), &self.shared.ledger, self.shared.now);
+        }
+    }
+
+    fn shares_stream(&self, task: &Task) -> bool {
+        task.may_share_stream && self.shared.patience.shared_stream_lag().is_some()
     }
 
     /// A job for the final reads or the probe of a free table.
@@ -147,27 +183,36 @@ impl ApiGenerator {
             self.schedule.near_cap();
         }
 
-        let running =
-            self.jobs().filter(|job| !job.is_parked()).filter_map(|job| Some(job.task.as_ref()?.rank)).min();
-        self.schedule.refill(&self.shared.ledger, running, self.is_idle(), self.shared.now);
+        self.schedule.refill(&self.shared.ledger, self.running_rank(), self.is_idle(), self.shared.now);
 
         // Final reads must not find a cap used up, and the probe after a case that ran alone precedes its next attempt.
-        if self.jobs().any(|job| job.task.is_none()) {
+        if self.jobs().any(|job| job.task.is_none() && !job.shares_stream) {
             return None;
         }
-        let (task, slots) = self.schedule.queue.pop(&mut self.shared.pool)?;
-        Some(Job::new(Some(task), slots))
+        let has_listeners = |table: &str| self.listeners.listen_to(table);
+        let (task, slots) = self.schedule.queue.pop(&mut self.shared.pool, &has_listeners)?;
+        let shares_stream = self.shares_stream(&task);
+        Some(Job::new(Some(task), slots).sharing_stream(shares_stream))
     }
 
     fn end(&mut self, job: Job) {
-        if let Some((task, ending)) = job.end(&mut self.shared) {
-            self.schedule.complete(task, ending.as_ref(), &self.shared.ledger, self.shared.now);
+        match job.end(&mut self.shared) {
+            Some(Ended::Task(task, ending)) => {
+                self.schedule.complete(task, ending.as_ref(), &self.shared.ledger, self.shared.now);
+            }
+            Some(Ended::Listener(listener)) => self.listeners.add(listener, self.shared.now),
+            None => {}
         }
     }
 
+    fn next_job(&mut self) -> Option<Job> {
+        self.due_reads().or_else(|| self.resumed_job()).or_else(|| self.due_poll()).or_else(|| self.new_job())
+    }
+
     fn send(&mut self) -> Option<Invocation> {
+        self.end_listeners();
         loop {
-            let mut job = self.due_reads().or_else(|| self.resumed_job()).or_else(|| self.new_job())?;
+            let mut job = self.next_job()?;
             let Some((request, role)) = job.next(&mut self.shared) else {
                 self.end(job);
                 continue;
@@ -187,7 +232,7 @@ impl ApiGenerator {
             Exchange { op, request: &request, role: &role, outcome: &outcome, error, is_calm: self.is_final };
 
         self.shared.now = self.shared.now.max(Duration::from_nanos(event.time));
-        self.silence = if exchange.is_answered() || !self.is_final { 0 } else { self.silence + 1 };
+        self.silence = if exchange.is_answered() { 0 } else { self.silence + 1 };
         self.is_capped |= refused_by_cap(event);
         job.complete(&exchange, &mut self.shared);
 
@@ -202,7 +247,7 @@ impl Generator for ApiGenerator {
             self.shared.patience.load_end.get_or_insert(context.time);
         }
 
-        if self.shared.ledger.has_crashed() || self.silence >= SILENCE_MAX {
+        if self.shared.ledger.has_crashed() || (self.is_final && self.silence >= SILENCE_MAX) {
             return Next::Done;
         }
         if self.sent.len() >= self.sessions || (self.is_capped && !self.is_final) {
@@ -237,18 +282,22 @@ impl Generator for ApiGenerator {
     }
 
     fn owed_cases(&self) -> usize {
-        self.schedule.len() + self.jobs().filter(|job| job.task.is_some()).count()
+        self.schedule.len()
+            + self.jobs().filter(|job| job.task.is_some()).count()
+            + self.listeners.tasks().count()
     }
 
     fn is_exhausted(&self) -> bool {
-        !self.schedule.draws_random_cases()
-            && self.schedule.queue.first_rank().is_none()
-            && self.jobs().all(Job::is_parked)
+        let is_dead = self.silence >= SILENCE_MAX || self.shared.ledger.has_crashed();
+        let is_probing = self.jobs().any(|job| job.task.is_none());
+        (self.schedule.is_untimed() && is_dead)
+            || (self.schedule.is_exhausted(self.running_rank()) && !is_probing)
     }
 
     fn finish(&mut self) {
         self.is_final = true;
         self.is_capped = false;
+        self.silence = 0;
         self.schedule.end_load();
     }
 }

@@ -4,16 +4,29 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use growler_checker::internal::api::{Index, Schema, Text};
+use growler_checker::internal::api::{Index, Request, Schema, Text};
 use parking_lot::Mutex;
+use serde::Serialize;
+use serde_json::Value;
 
 use crate::builtin::stream::consumer::Consumer;
 use crate::descriptor::prelude::*;
+use crate::dynamodb::request::{DescribeTable, RequestKind};
 use crate::set_up::error::is_rejection;
 use crate::set_up::features::{Feature, Features};
 use crate::tables::{Tables, stream_arn};
 
 type SharedConsumer = Arc<tokio::sync::Mutex<Consumer>>;
+
+/// DescribeTable, with every field of its response.
+#[derive(Serialize)]
+struct DescribeInFull<'a>(DescribeTable<'a>);
+
+impl crate::dynamodb::Request for DescribeInFull<'_> {
+    type Output = Value;
+    const OPERATION: &'static str = DescribeTable::OPERATION;
+    const KIND: RequestKind = DescribeTable::KIND;
+}
 
 pub(super) struct LiveTables {
     workload: &'static str,
@@ -21,15 +34,39 @@ pub(super) struct LiveTables {
     /// Every table that may exist.
     tables: Mutex<Vec<Arc<Table>>>,
     consumers: Mutex<BTreeMap<Text, SharedConsumer>>,
+    /// Held while a table and its replacement both exist.
+    replacing: tokio::sync::Mutex<()>,
 }
 
 impl LiveTables {
     pub(super) fn new(workload: &'static str, place: &Tables) -> Self {
-        Self { workload, place: place.clone(), tables: Mutex::default(), consumers: Mutex::default() }
+        Self {
+            workload,
+            place: place.clone(),
+            tables: Mutex::default(),
+            consumers: Mutex::default(),
+            replacing: tokio::sync::Mutex::default(),
+        }
     }
 
     pub(super) fn consumer(&self, table: &str) -> Option<SharedConsumer> {
         self.consumers.lock().get(table).cloned()
+    }
+
+    /// The ARN of each table of a request. A server that describes none gets one of the usual form.
+    pub(super) async fn arns(
+        client: &Client,
+        node: usize,
+        request: &Request,
+    ) -> Result<BTreeMap<Text, String>, Failure> {
+        let mut arns = BTreeMap::new();
+        for name in request.tables() {
+            let answer = client.send(node, &DescribeInFull(DescribeTable { table_name: name })).await;
+            let description = answer.outcome.into_result()?;
+            let usual = format!("arn:aws:dynamodb:us-east-1:000000000000:table/{name}");
+            arns.insert(name.clone(), description["Table"]["TableArn"].as_str().map_or(usual, str::to_owned));
+        }
+        Ok(arns)
     }
 
     async fn create(&self, client: &Client, schema: &Schema) -> Result<(), PrepareError> {
@@ -99,6 +136,7 @@ impl LiveTables {
         schema: &Schema,
         retired: &[Text],
     ) -> Result<(), String> {
+        let _turn = self.replacing.lock().await;
         let result = self.add(client, schema).await;
         let unused = if result.is_ok() { retired } else { std::slice::from_ref(&schema.name) };
 

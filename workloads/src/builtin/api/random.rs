@@ -47,6 +47,36 @@ pub(super) fn case(number: u32) -> Case {
     case
 }
 
+/// One valid request, between the puts of the items that it meets and the reads of those that it writes.
+pub(super) struct SingleRequest {
+    pub(super) tested: Request,
+    pub(super) steps: Vec<Request>,
+}
+
+/// None if the request that this number draws is a poll, a hazard or invalid, or if the model cannot predict it.
+pub(super) fn single_request(number: u32) -> Option<SingleRequest> {
+    let mut draft = Draft::new(number);
+    draft.fill_tables();
+
+    let database = &draft.database;
+    let tested = draft.round.request(&|table, key| database.table(table)?.item(key));
+    if matches!(tested.call, Call::Poll(_))
+        || hazard::may_crash(&tested)
+        || database.invalidity(&tested).is_some()
+    {
+        return None;
+    }
+
+    let puts = database.restoration(&tested).into_iter().map(Arc::unwrap_or_clone);
+    let reads = tested.writes().iter().map(read_back);
+    let steps = puts.chain([tested.clone()]).chain(reads).collect();
+    draft.push(tested.clone()).then_some(SingleRequest { tested, steps })
+}
+
+fn read_back(write: &Write) -> Request {
+    Call::Get(Get::new(&write.table, write.canonical_key())).into()
+}
+
 struct Draft {
     round: Round,
     database: Database,
@@ -99,11 +129,7 @@ impl Draft {
             self.steps.push(Call::Poll(Poll { iterator: None, ..poll.clone() }).into());
         }
 
-        let reads = request
-            .writes()
-            .iter()
-            .take(4)
-            .map(|write| Request::from(Call::Get(Get::new(&write.table, write.canonical_key()))));
+        let reads = request.writes().iter().take(4).map(read_back);
         let reads: Vec<_> = reads.filter(|read| reads_back && database.invalidity(read).is_none()).collect();
         let is_predicted = self.push(request);
         self.steps.extend(reads);

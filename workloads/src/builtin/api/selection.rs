@@ -1,21 +1,31 @@
-//! Which cases a run can send, given its plan and the tables that the server has created.
+//! Which cases a run can send, given its plan and what the server offers.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 
+use growler_checker::finding::{Note, NoteKind};
 use growler_checker::internal::IndexSort;
 use growler_checker::internal::api::{
     Call, Change, Database, Failure, FailureRecord, Kind, Manifest, Request, Schema, Text, Write,
 };
 
 use super::case::Case;
-use super::{random, sweep, tables};
-use crate::case_plan::CasePlan;
+use super::{REMOTE_SESSIONS, random, sweep, tables};
+use crate::case_plan::{CasePlan, Extent};
+
+/// What the set-up knows of the server, beside its tables.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Server {
+    pub(super) is_remote: bool,
+    pub(super) missing_operations: BTreeSet<&'static str>,
+}
 
 pub(super) struct Selection {
     pub(super) plan: CasePlan,
     /// The logical tables, without what the server rejected.
     pub(super) tables: Database,
     wanted: Vec<Schema>,
+    server: Server,
     /// Whether the baseline has a failure of an index or a stream.
     knows_loss: bool,
 }
@@ -48,21 +58,23 @@ fn changed_attributes(change: &Change) -> Vec<&str> {
 
 impl Selection {
     /// Each of the `created` tables comes with its logical name.
-    pub(super) fn new(plan: &CasePlan, created: &[(Text, Schema)]) -> Self {
+    pub(super) fn new(plan: &CasePlan, created: &[(Text, Schema)], server: &Server) -> Self {
         let mut tables = Database::default();
         for (logical, schema) in created {
             tables.create(&Schema { name: logical.clone(), ..schema.clone() });
         }
 
         let knows_loss = plan.known.values().any(may_be_loss);
-        Self { plan: plan.clone(), tables, wanted: tables::schemas(), knows_loss }
+        Self { plan: plan.clone(), tables, wanted: tables::schemas(), server: server.clone(), knows_loss }
     }
 
     pub(super) fn manifest(&self) -> Manifest {
         let mut manifest = Manifest { sweep_size: sweep::cases().len(), ..Manifest::default() };
-        for case in
-            sweep::cases().iter().filter(|case| self.plan.only.as_ref().is_none_or(|only| *only == case.id))
-        {
+        if self.plan.extent == Extent::Whole {
+            manifest.due = self.cases(0).len();
+        }
+
+        for case in self.selected() {
             if self.is_skipped(case) {
                 manifest.skipped.push(case.id.as_str().into());
             } else if !self.is_supported(case) {
@@ -72,13 +84,43 @@ impl Selection {
         manifest
     }
 
+    /// What the user may want to change on a remote endpoint.
+    pub(super) fn notes(&self) -> Vec<Note> {
+        let mut notes = Vec::new();
+        if self.selected().any(|case| self.is_withheld(case)) {
+            let text =
+                "cases that are known to crash servers (--case 'hazard/*' sends them to a remote endpoint)";
+            notes.push(Note::new(NoteKind::NotTested, text));
+        }
+        if self.server.is_remote && self.plan.concurrency.is_none() && self.plan.only.is_none() {
+            notes.push(Note::remark(format!(
+                "api had at most {REMOTE_SESSIONS} requests open on this remote endpoint; --concurrency 8 runs more cases at once"
+            )));
+        }
+        notes
+    }
+
+    /// The cases of the sweep that the user has asked for.
+    fn selected(&self) -> impl Iterator<Item = &'static Case> {
+        let CasePlan { only, selected, .. } = &self.plan;
+        sweep::cases().iter().filter(move |case| {
+            only.as_ref().is_none_or(|only| *only == case.id)
+                && selected.as_ref().is_none_or(|selected| selected.contains(&case.id))
+        })
+    }
+
     /// The cases before the random ones, in running order.
-    pub(super) fn cases(&self) -> Vec<Cow<'static, Case>> {
+    pub(super) fn cases(&self, seed: u64) -> Vec<Cow<'static, Case>> {
         let mut cases = match self.plan.only.as_deref() {
             Some(id) => Vec::from_iter(self.find(id)),
-            None => sweep::cases().iter().map(Cow::Borrowed).collect(),
+            None if self.plan.extent == Extent::Whole => self.selected().map(Cow::Borrowed).collect(),
+            // The run may not reach them all, so another seed tests others.
+            None => {
+                let (owed, others): (Vec<_>, _) = self.selected().partition(|case| self.is_owed(case));
+                owed.into_iter().chain(sweep::interleaved(others, seed)).map(Cow::Borrowed).collect()
+            }
         };
-        cases.retain(|case| self.is_supported(case) && !self.is_skipped(case));
+        cases.retain(|case| self.is_supported(case) && !self.is_skipped(case) && self.is_worth_risk(case));
         // The clean-up is not checked, so even the shortest run tests what it relies on.
         cases.index_sort_by_key(|case| !case.tests_deletion());
         cases
@@ -88,19 +130,38 @@ impl Selection {
         random::number_of(id).map(|number| Cow::Owned(self.random(number))).or_else(|| find(id))
     }
 
-    /// A random case, without the reads that the tables cannot serve.
+    /// A random case, without the requests that the server cannot serve.
     pub(super) fn random(&self, number: u32) -> Case {
         let mut case = random::case(number);
-        case.steps.retain(|step| self.can_serve(step));
+        case.steps.retain(|step| self.can_serve(step) && self.is_offered(step));
         case
     }
 
     fn is_skipped(&self, case: &Case) -> bool {
-        self.plan.only.is_none() && self.plan.skipped.contains(&case.id)
+        (self.plan.only.is_none() && self.plan.skipped.contains(&case.id)) || self.is_withheld(case)
+    }
+
+    /// Others may depend on a remote server, so nobody should crash it unawares.
+    fn is_withheld(&self, case: &Case) -> bool {
+        self.server.is_remote && case.is_hazard() && !self.plan.requests_hazards && !self.is_owed(case)
     }
 
     fn is_supported(&self, case: &Case) -> bool {
-        case.steps.iter().all(|step| self.can_serve(step)) && !self.tests_key_of_missing_index(case)
+        let is_sent =
+            |step: &Request| self.is_offered(step) || self.was_recorded_without(case, step.operation());
+        case.steps.iter().all(|step| self.can_serve(step) && is_sent(step))
+            && !self.tests_key_of_missing_index(case)
+    }
+
+    fn is_offered(&self, request: &Request) -> bool {
+        !self.server.missing_operations.contains(request.operation())
+    }
+
+    /// Earlier releases recorded the responses of a missing operation, and not whether it worked. A gate compares those.
+    fn was_recorded_without(&self, case: &Case, operation: &str) -> bool {
+        !self.plan.is_update
+            && self.plan.recorded.contains(&case.id)
+            && !self.plan.features.contains(operation)
     }
 
     /// Without its index a key accepts any value, so such a case would test nothing.
@@ -148,8 +209,8 @@ impl Selection {
     }
 
     /// A gate must not crash an unchanged server, so it sends only the hazards that its baseline records.
-    pub(super) fn risks_new_hazards(&self) -> bool {
-        self.plan.is_recording
+    fn is_worth_risk(&self, case: &Case) -> bool {
+        !self.may_crash(case) || self.is_owed(case) || self.plan.is_recording || self.plan.requests_hazards
     }
 
     pub(super) fn is_known(&self, id: &str, failure: &Failure) -> bool {
@@ -176,7 +237,7 @@ mod tests {
             schema.indexes.retain(|_| has_indexes);
             created.push((schema.name.clone(), schema));
         }
-        Selection::new(&CasePlan::default(), &created).manifest().unsupported
+        Selection::new(&CasePlan::default(), &created, &Server::default()).manifest().unsupported
     }
 
     #[test]
@@ -188,5 +249,62 @@ mod tests {
         assert!(!without_indexes.contains(&"index-read/scan/numbers/table/none/legacy".into()));
         assert!(!without_indexes.contains(&"limits/key/too-long/pk/ascii".into()));
         assert!(without_indexes.contains(&"invalid/index-key/g1-empty/update/single/legacy".into()));
+    }
+
+    fn selection(plan: &CasePlan, server: &Server) -> Selection {
+        let created =
+            Vec::from_iter(tables::schemas().into_iter().map(|schema| (schema.name.clone(), schema)));
+        Selection::new(plan, &created, server)
+    }
+
+    #[test]
+    fn a_missing_operation_is_sent_only_to_a_gate_that_recorded_its_responses() {
+        let id = "connective/or-in-not/011/filter/partiql";
+        let server = Server { missing_operations: ["ExecuteStatement"].into(), ..Server::default() };
+        // Whether the baseline has the case, and the operation as working; whether it is an update; and the result.
+        for (is_recorded, has_worked, is_update, is_sent) in [
+            (false, false, false, false),
+            (true, false, false, true),
+            (true, true, false, false),
+            (true, false, true, false),
+        ] {
+            let recorded = is_recorded.then(|| id.to_owned()).into_iter().collect();
+            let features = has_worked.then(|| "ExecuteStatement".to_owned()).into_iter().collect();
+            let selection =
+                selection(&CasePlan { recorded, features, is_update, ..CasePlan::default() }, &server);
+
+            assert_eq!(selection.cases(1).iter().any(|case| case.id == id), is_sent);
+            assert_eq!(selection.manifest().unsupported.contains(&id.into()), !is_sent);
+        }
+    }
+
+    #[test]
+    fn a_remote_endpoint_gets_hazards_only_on_request_or_from_its_baseline() {
+        let hazards = |plan: CasePlan, is_remote| {
+            let plan = CasePlan { is_recording: true, ..plan };
+            let cases = selection(&plan, &Server { is_remote, ..Server::default() }).cases(1);
+            cases.iter().filter(|case| case.is_hazard()).count()
+        };
+        let recorded = ["hazard/copy-into-itself/expression".to_owned()].into();
+
+        assert_eq!(hazards(CasePlan::default(), false), 5);
+        assert_eq!(hazards(CasePlan::default(), true), 0);
+        assert_eq!(hazards(CasePlan { recorded, ..CasePlan::default() }, true), 1);
+        assert_eq!(hazards(CasePlan { requests_hazards: true, ..CasePlan::default() }, true), 5);
+    }
+
+    #[test]
+    fn only_a_run_that_may_end_early_takes_its_order_from_the_seed() {
+        for (extent, most_shared) in [(Extent::Timed, 100), (Extent::Capped, 100), (Extent::Whole, 200)] {
+            let selection = selection(&CasePlan { extent, ..CasePlan::default() }, &Server::default());
+            let [one, other] = [1, 2].map(|seed| {
+                BTreeSet::from_iter(selection.cases(seed).iter().take(200).map(|case| case.id.clone()))
+            });
+            let shared = one.intersection(&other).count();
+            assert!(
+                shared <= most_shared && (shared == 200) == (extent == Extent::Whole),
+                "{extent:?}: {shared}"
+            );
+        }
     }
 }

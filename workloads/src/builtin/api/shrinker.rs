@@ -1,14 +1,18 @@
 //! Confirms a failing case on fresh keys, and searches for the fewest and simplest requests that still fail.
 //!
-//! It removes and simplifies requests one step at a time, until no step works or the budget ends. A trial may use keys that
-//! were used before, so the result counts only once it is confirmed too. All attempts are ordinary operations, so the caps
+//! First it locates the defect: if the unchanged requests leave a wrong item, a write is to blame, and not the read that
+//! showed it. Then it removes and simplifies requests one step at a time, until no step works or the budget ends. A server
+//! may have other defects, so a step counts only if the symptom stays the same, and the blamed request keeps what
+//! distinguishes it from passing cases.
+//!
+//! A trial may use keys that were used before, so the result counts only once it is confirmed too. All attempts are ordinary operations, so the caps
 //! apply and the check sees them.
 
 use std::collections::HashSet;
 use std::sync::Arc;
 
 use growler_checker::internal::api::{
-    Call, Database, Ending, Failure, Get, Kind, Purpose, Request, Search, Write,
+    Call, Database, Ending, Failure, Feature, Features, Get, Kind, Purpose, Request, Search, Write,
 };
 
 use super::case::{Case, Scope, reads_across_partitions};
@@ -29,6 +33,10 @@ pub(super) struct Shrinker {
     /// The simplest requests that have failed, and how they did.
     best: Sequence,
     failure: Failure,
+    /// The features that tell the case from passing ones.
+    distinguishing: Features,
+    /// So many of `steps` locate the defect. There are none once a request has been changed.
+    locating: usize,
     /// The attempt that is due, and its requests.
     purpose: Purpose,
     current: Sequence,
@@ -43,7 +51,7 @@ pub(super) struct Shrinker {
 
 impl Shrinker {
     /// Warnings and known failures are only confirmed. So are those whose trials would be slow, costly or dangerous.
-    pub(super) fn new(case: &Case, failure: &Failure, is_known: bool) -> Self {
+    pub(super) fn new(case: &Case, failure: &Failure, distinguishing: Features, is_known: bool) -> Self {
         let best: Sequence = case.steps.iter().take(failure.step + 1).cloned().map(Arc::new).collect();
         let is_unsuitable =
             failure.is_at_deadline() || case.is_large() || case.steps.iter().any(hazard::may_crash);
@@ -54,6 +62,8 @@ impl Shrinker {
             current: best.clone(),
             best,
             failure: failure.clone(),
+            distinguishing,
+            locating: 0,
             purpose: Purpose::Confirmation,
             is_last: is_known || is_unsuitable || !failure.kind.is_violation(),
             steps: Vec::new(),
@@ -81,9 +91,8 @@ impl Shrinker {
     /// Takes the result of the last attempt. Returns whether another is due. `tables` are the logical ones.
     pub(super) fn advance(&mut self, ending: Option<&Ending>, tables: &Database, has_time: bool) -> bool {
         let sound = ending.filter(|ending| !ending.is_disturbed);
-        let shown = sound
-            .and_then(|ending| ending.failure.as_ref())
-            .filter(|failure| failure.reproduces(&self.failure));
+        let shown =
+            sound.and_then(|ending| ending.failure.as_ref()).filter(|failure| self.is_same_defect(failure));
 
         if self.purpose != Purpose::Trial {
             if shown.is_none() && sound.is_none_or(|ending| ending.error.is_some()) {
@@ -101,11 +110,38 @@ impl Shrinker {
             self.failure = failure.clone();
 
             self.tried.insert(self.best.clone());
-            self.steps = steps(tables, &self.best, self.failure.kind);
+            self.list_steps(tables);
         }
 
         self.choose(has_time);
         true
+    }
+
+    /// Whether the current requests are the case's own, apart from how they end.
+    fn is_unchanged(&self) -> bool {
+        self.purpose != Purpose::Trial || self.cursor < self.locating
+    }
+
+    fn is_same_defect(&self, failure: &Failure) -> bool {
+        if self.is_unchanged() {
+            return failure.reproduces(&self.failure);
+        }
+
+        let mut kept = self.distinguishing;
+        if self.failure.kind == Kind::WrongReadResult {
+            kept = kept.union(vec![Feature::Query, Feature::Scan].into());
+        }
+        failure.has_symptom_of(&self.failure)
+            && failure.features.includes(kept.intersection(self.failure.features))
+    }
+
+    fn list_steps(&mut self, tables: &Database) {
+        let kind = self.failure.kind;
+        let is_unchanged = self.is_unchanged();
+        self.steps = if is_unchanged { locating_steps(&self.best, kind) } else { Vec::new() };
+        self.cursor = if is_unchanged { 0 } else { self.cursor - self.locating };
+        self.locating = self.steps.len();
+        self.steps.extend(simpler_steps(tables, &self.best, kind));
     }
 
     fn choose(&mut self, has_time: bool) {
@@ -135,13 +171,24 @@ impl Shrinker {
     }
 }
 
-/// The sequences that are one step simpler.
-fn steps(database: &Database, requests: &[Arc<Request>], kind: Kind) -> Vec<Sequence> {
-    let Some((last, rest)) = requests.split_last() else { return Vec::new() };
-    let mut steps = Vec::new();
-    if kind.is_violation() && kind != Kind::WrongStreamContent {
-        steps.extend(plain_endings(rest, last).into_iter().map(|ending| [rest, &ending].concat()));
+/// The sequences that end otherwise: with a look at the stored items, or with the same look one request earlier.
+fn locating_steps(requests: &[Arc<Request>], kind: Kind) -> Vec<Sequence> {
+    let Some((last, rest)) = requests.split_last().filter(|_| kind != Kind::WrongStreamContent) else {
+        return Vec::new();
+    };
+
+    let mut steps =
+        Vec::from_iter(plain_endings(rest, last).into_iter().map(|ending| [rest, &ending].concat()));
+    if let Some((_, earlier)) = rest.split_last().filter(|_| last.is_plain_read()) {
+        steps.push([earlier, std::slice::from_ref(last)].concat());
     }
+    steps
+}
+
+/// The sequences that are one step simpler.
+fn simpler_steps(database: &Database, requests: &[Arc<Request>], kind: Kind) -> Vec<Sequence> {
+    let Some((_, rest)) = requests.split_last() else { return Vec::new() };
+    let mut steps = Vec::new();
     let mut length = rest.len().next_power_of_two();
     while length > 0 {
         let without = |from: usize| [&rest[..from], &requests[rest.len().min(from + length)..]].concat();

@@ -5,6 +5,7 @@
 
 mod composite;
 mod conditions;
+mod generated;
 mod hazards;
 mod indexes;
 mod invalid;
@@ -15,6 +16,7 @@ mod members;
 mod notation;
 mod other_partitions;
 mod pages;
+mod parameters;
 mod samples;
 mod spellings;
 mod streams;
@@ -25,10 +27,14 @@ mod tokens;
 mod updates;
 mod values;
 
+use std::borrow::Borrow;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use growler_checker::internal::api::{Call, Request, Syntax};
+use rand::SeedableRng;
+use rand::rngs::ChaCha8Rng;
+use rand::seq::SliceRandom;
 
 use super::case::{Case, Scope};
 use super::tables::{BINARIES, COMPOSITE, NUMBERS};
@@ -36,6 +42,7 @@ use super::tables::{BINARIES, COMPOSITE, NUMBERS};
 const AREAS: &[fn(&mut Sweep)] = &[
     composite::add,
     conditions::add,
+    generated::add,
     hazards::add,
     indexes::add,
     invalid::add,
@@ -45,6 +52,7 @@ const AREAS: &[fn(&mut Sweep)] = &[
     members::add,
     other_partitions::add,
     pages::add,
+    parameters::add,
     spellings::add,
     streams::add,
     tokens::add,
@@ -52,12 +60,12 @@ const AREAS: &[fn(&mut Sweep)] = &[
     values::add,
 ];
 
-/// All cases, in the order in which they run.
+/// All cases, in the order in which a whole sweep runs them.
 pub(super) fn cases() -> &'static [Case] {
     static CASES: LazyLock<Vec<Case>> = LazyLock::new(|| {
         let mut sweep = Sweep::default();
         AREAS.iter().for_each(|add| add(&mut sweep));
-        interleaved(sweep.cases)
+        interleaved(sweep.cases, 0)
     });
     &CASES
 }
@@ -104,24 +112,21 @@ fn needs_whole_table(request: &Request) -> bool {
 
 /// Orders the cases so that a short run samples every topic, which is the first two parts of an identity. A topic's share
 /// grows with the square root of its size, so that the large products do not crowd out the others.
-fn interleaved(cases: Vec<Case>) -> Vec<Case> {
-    let mut topics: BTreeMap<String, Vec<Case>> = BTreeMap::new();
-    for case in cases {
-        topics.entry(case.id.split_inclusive('/').take(2).collect()).or_default().push(case);
+pub(super) fn interleaved<C: Borrow<Case>>(mut cases: Vec<C>, seed: u64) -> Vec<C> {
+    cases.shuffle(&mut ChaCha8Rng::seed_from_u64(seed));
+
+    let mut topics: BTreeMap<String, Vec<(usize, C)>> = BTreeMap::new();
+    for (place, case) in cases.into_iter().enumerate() {
+        let topic = case.borrow().id.split_inclusive('/').take(2).collect();
+        topics.entry(topic).or_default().push((place, case));
     }
 
     let mut ordered = BTreeMap::new();
-    for mut topic in topics.into_values() {
-        topic.sort_by_cached_key(shuffled);
+    for topic in topics.into_values() {
         let share = topic.len().isqrt();
-        for (rank, case) in topic.into_iter().enumerate() {
-            let is_hazard = case.id.starts_with(hazards::AREA);
-            ordered.insert((is_hazard, 1_000 * rank / share, shuffled(&case), ordered.len()), case);
+        for (rank, (place, case)) in topic.into_iter().enumerate() {
+            ordered.insert((case.borrow().is_hazard(), 1_000 * rank / share, place), case);
         }
     }
     ordered.into_values().collect()
-}
-
-fn shuffled(case: &Case) -> u32 {
-    crc32fast::hash(case.id.as_bytes())
 }

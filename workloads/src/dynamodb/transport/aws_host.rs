@@ -19,6 +19,12 @@ pub(crate) struct AwsHost {
     pub(crate) streams_url: String,
 }
 
+/// Whether a URL is one of Amazon DynamoDB's endpoints.
+#[must_use]
+pub fn is_aws_host(url: &str) -> bool {
+    AwsHost::of(url).is_some()
+}
+
 impl AwsHost {
     /// Recognizes regional, FIPS, dual-stack, account-based and VPC endpoints.
     pub(crate) fn of(url: &str) -> Option<Self> {

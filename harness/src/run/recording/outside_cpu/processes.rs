@@ -29,6 +29,10 @@ impl Processes {
         self.all.keys().copied()
     }
 
+    pub(super) fn has(&self, id: u32) -> bool {
+        self.all.contains_key(&id)
+    }
+
     /// These processes and their descendants.
     pub(super) fn tree(&self, roots: impl IntoIterator<Item = u32>) -> BTreeSet<u32> {
         let mut tree: BTreeSet<u32> = roots.into_iter().collect();

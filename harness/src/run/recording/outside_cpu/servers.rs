@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::net::IpAddr;
 use std::path::Path;
+use std::time::Duration;
 
 use growler_checker::internal::CollectTree;
 
@@ -20,6 +21,47 @@ use crate::target::System;
 /// The beginnings of the names of programs that pass connections into containers, where they cannot be followed.
 const FORWARDERS: [&str; 9] =
     ["docker", "com.docker", "rootless", "slirp4netns", "pasta", "passt", "conmon", "gvproxy", "qemu"];
+
+/// How long a search of an externally managed server holds, unless one of its processes ends.
+const SEARCH_LASTS: Duration = Duration::from_secs(20);
+
+/// The last search for the servers. One reads the descriptors of every process, which on a busy machine is costly.
+#[derive(Default)]
+pub(super) struct Search {
+    at: Option<Duration>,
+    /// What the last successful one found.
+    found: BTreeSet<u32>,
+    has_failed: bool,
+}
+
+impl Search {
+    pub(super) fn known(&self) -> &BTreeSet<u32> {
+        &self.found
+    }
+
+    /// As [`Ports::servers`].
+    pub(super) fn servers(
+        &mut self,
+        ports: &Ports,
+        root: &Path,
+        processes: &Processes,
+        now: Duration,
+    ) -> Option<&BTreeSet<u32>> {
+        if !self.is_current(ports, processes, now) {
+            let found = ports.servers(root, processes);
+            self.at = Some(now);
+            self.has_failed = found.is_none();
+            self.found = found.unwrap_or_else(|| std::mem::take(&mut self.found));
+        }
+        (!self.has_failed).then_some(&self.found)
+    }
+
+    /// Nodes that growler starts come and go with the faults, so they are searched each time.
+    fn is_current(&self, ports: &Ports, processes: &Processes, now: Duration) -> bool {
+        let is_recent = self.at.is_some_and(|at| now < at + SEARCH_LASTS);
+        ports.is_foreign && is_recent && self.found.iter().all(|id| processes.has(*id))
+    }
+}
 
 /// The loopback ports at which the nodes listen.
 pub(super) struct Ports {

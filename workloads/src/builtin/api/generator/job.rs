@@ -8,6 +8,7 @@ use growler_checker::internal::api::{
     Attempt, Call, Ending, Exchange, Item, Ledger, Request, Role, Schema, Table,
 };
 
+use super::listeners::Listener;
 use super::patience::{Patience, pause};
 use super::pool::Pool;
 use super::queue::Task;
@@ -32,11 +33,20 @@ pub(super) struct Shared {
     pub(super) now: Duration,
 }
 
+/// What is left of a job's task.
+pub(super) enum Ended {
+    /// With what its attempt showed, if that began.
+    Task(Task, Option<Ending>),
+    Listener(Listener),
+}
+
 pub(super) struct Job {
     /// None if it only sends the reads that are due on a table.
     pub(super) task: Option<Task>,
     /// It sends nothing before this time.
     pub(super) resumes: Duration,
+    /// Its task may become a listener. Without a task, it polls for the listeners.
+    pub(super) shares_stream: bool,
     slots: Vec<Slot>,
     /// The number of slots that are ready.
     ready: usize,
@@ -49,7 +59,20 @@ pub(super) struct Job {
 
 impl Job {
     pub(super) fn new(task: Option<Task>, slots: Vec<Slot>) -> Self {
-        Self { task, resumes: Duration::ZERO, slots, ready: 0, waiting_since: None, failures: 0, steps: None }
+        Self {
+            task,
+            resumes: Duration::ZERO,
+            shares_stream: false,
+            slots,
+            ready: 0,
+            waiting_since: None,
+            failures: 0,
+            steps: None,
+        }
+    }
+
+    pub(super) fn sharing_stream(self, shares_stream: bool) -> Self {
+        Self { shares_stream, ..self }
     }
 
     pub(super) fn is_parked(&self) -> bool {
@@ -63,7 +86,10 @@ impl Job {
         }
 
         while let Some(slot) = self.slots.get_mut(self.ready) {
-            let need = self.task.as_ref().map(|task| need(task, slot, &shared.ledger));
+            let mut need = self.task.as_ref().map(|task| need(task, slot, &shared.ledger));
+            if let Some(need) = &mut need {
+                need.reads_stream &= !self.shares_stream;
+            }
             match slot.upkeep(need.as_ref()) {
                 Some(Upkeep::Send(request, role)) => return Some((request, role)),
                 Some(Upkeep::Replace) => return Some(replacement(slot, &mut shared.pool)),
@@ -72,7 +98,7 @@ impl Job {
         }
 
         let task = self.task.as_ref()?;
-        let steps = self.steps.get_or_insert_with(|| begin(task, &self.slots, shared));
+        let steps = self.steps.get_or_insert_with(|| begin(task, &self.slots, self.shares_stream, shared));
         steps.next(shared.ledger.database(steps.attempt.number))
     }
 
@@ -114,9 +140,12 @@ impl Job {
         pause(waited)
     }
 
-    /// Gives its tables back. Returns its task, and what the attempt showed if it began.
-    pub(super) fn end(mut self, shared: &mut Shared) -> Option<(Task, Option<Ending>)> {
+    /// Gives its tables back.
+    pub(super) fn end(mut self, shared: &mut Shared) -> Option<Ended> {
         self.slots.iter_mut().for_each(|slot| slot.due_reads.clear());
+        if self.steps.as_ref().is_some_and(|steps| shared.ledger.is_listening(steps.attempt.number)) {
+            return self.listen(shared).map(Ended::Listener);
+        }
         let ending = self.close(&mut shared.ledger);
 
         if self.is_parked() {
@@ -125,7 +154,20 @@ impl Job {
         } else {
             self.slots.into_iter().for_each(|slot| shared.pool.give_back(slot));
         }
-        Some((self.task?, ending))
+        Some(Ended::Task(self.task?, ending))
+    }
+
+    /// Gives its only table back, and leaves its attempt open.
+    fn listen(mut self, shared: &mut Shared) -> Option<Listener> {
+        let attempt = self.steps?.attempt;
+        let task = self.task?;
+        let mut slot = self.slots.pop()?;
+        slot.note_use(known_keys(&shared.ledger, &attempt, &slot.schema), State::Used, None);
+
+        let table = slot.schema.name.clone();
+        shared.pool.give_back(slot);
+        let until = shared.now + shared.patience.brief(task.case.steps.last()?);
+        Some(Listener { task, attempt: attempt.number, table, until })
     }
 
     fn close(&mut self, ledger: &mut Ledger) -> Option<Ending> {
@@ -188,7 +230,7 @@ fn replacement(slot: &Slot, pool: &mut Pool) -> (Arc<Request>, Role) {
     (Arc::new(Call::CreateTable(schema).into()), Role::Replace(retired))
 }
 
-fn begin(task: &Task, slots: &[Slot], shared: &mut Shared) -> Steps {
+fn begin(task: &Task, slots: &[Slot], shares_stream: bool, shared: &mut Shared) -> Steps {
     let case = &task.case;
     shared.attempts += 1;
     let attempt = Attempt {
@@ -199,6 +241,7 @@ fn begin(task: &Task, slots: &[Slot], shared: &mut Shared) -> Steps {
         prefix: takes_prefix(case).then(|| shared.prefixes.fresh(&case.id)),
         is_alone: task.is_alone,
         expects_loss: task.expects_loss,
+        shares_stream,
     };
 
     let placement = Placement {

@@ -11,8 +11,12 @@ use crate::workload::Deadline;
 
 /// The brief wait on a server that has never lagged.
 const WITHOUT_LAG: Duration = Duration::from_millis(300);
-/// On others it is a few times the longest lag so far, within these bounds.
+/// On others it is a few times the longest lag so far, within these bounds, but at least twice that lag.
 const WITH_LAG: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(5)];
+/// The brief wait before any stream has caught up. Alternator delays its records by ten seconds.
+const FIRST_RECORDS: Duration = Duration::from_secs(15);
+/// Cases share a stream that lags this much.
+const SHARED_LAG: Duration = Duration::from_secs(1);
 /// Parking costs a new table.
 const PARK_AFTER: Duration = Duration::from_secs(3);
 const PARKED_MAX: usize = 4;
@@ -52,8 +56,11 @@ pub(super) struct Patience {
     pub(super) parked: usize,
 }
 
+/// The position of their follower.
+const STREAMS: usize = 1;
+
 fn follower_of(read: &Request) -> usize {
-    usize::from(matches!(read.call, Call::Poll(_)))
+    if matches!(read.call, Call::Poll(_)) { STREAMS } else { 0 }
 }
 
 pub(super) fn pause(waited: Duration) -> Duration {
@@ -67,10 +74,16 @@ impl Patience {
 
     pub(super) fn brief(&self, read: &Request) -> Duration {
         match self.followers[follower_of(read)].longest_lag {
+            None if follower_of(read) == STREAMS => FIRST_RECORDS,
             None => WITH_LAG[1],
             Some(Duration::ZERO) => WITHOUT_LAG,
-            Some(lag) => (lag * 4).clamp(WITH_LAG[0], WITH_LAG[1]),
+            Some(lag) => (lag * 4).clamp(WITH_LAG[0], WITH_LAG[1]).max(lag * 2),
         }
+    }
+
+    /// The lag of streams, if it is so long that cases should not hold their tables meanwhile.
+    pub(super) fn shared_stream_lag(&self) -> Option<Duration> {
+        self.followers[STREAMS].longest_lag.filter(|lag| *lag >= SHARED_LAG)
     }
 
     pub(super) fn note_lag(&mut self, read: &Request, lag: Duration) {

@@ -12,6 +12,8 @@ pub(super) struct Demand {
     /// Logical names.
     pub(super) tables: BTreeSet<Text>,
     pub(super) needs_empty: bool,
+    /// It replaces the iterators, which would take the records of other cases that wait for them.
+    pub(super) needs_own_stream: bool,
 }
 
 pub(super) struct Pool {
@@ -65,11 +67,19 @@ impl Pool {
     }
 
     /// Takes all tables of a demand, or else reserves the free ones, so that later demands cannot starve it.
-    pub(super) fn take(&mut self, demand: &Demand, reserved: &mut Vec<usize>) -> Option<Vec<Slot>> {
+    pub(super) fn take(
+        &mut self,
+        demand: &Demand,
+        has_listeners: &dyn Fn(&str) -> bool,
+        reserved: &mut Vec<usize>,
+    ) -> Option<Vec<Slot>> {
         let mut free = Vec::new();
         for logical in &demand.tables {
             let mut candidates = self.candidates(logical, demand.needs_empty).into_iter();
-            free.extend(candidates.find(|at| self.slots[*at].is_some() && !reserved.contains(at)));
+            free.extend(candidates.find(|at| {
+                let slot = self.slots[*at].as_ref().filter(|_| !reserved.contains(at));
+                slot.is_some_and(|slot| !(demand.needs_own_stream && has_listeners(&slot.schema.name)))
+            }));
         }
 
         if free.len() < demand.tables.len() {

@@ -35,6 +35,8 @@ pub(super) struct Task {
     pub(super) tries: u32,
     pub(super) is_alone: bool,
     pub(super) expects_loss: bool,
+    /// Whether it may give up its table while it waits for stream records.
+    pub(super) may_share_stream: bool,
     pub(super) shrinker: Option<Box<Shrinker>>,
 }
 
@@ -57,12 +59,17 @@ impl Queue {
         let demand = Demand {
             tables: named.filter(|name| tables.table(name).is_some()).cloned().collect(),
             needs_empty: needs_empty_tables(&task.case),
+            needs_own_stream: task.case.polls() && !task.may_share_stream,
         };
         self.lines.entry(demand).or_default().insert((task.rank, task.place), task);
     }
 
     /// The most urgent task whose tables are free.
-    pub(super) fn pop(&mut self, pool: &mut Pool) -> Option<(Task, Vec<Slot>)> {
+    pub(super) fn pop(
+        &mut self,
+        pool: &mut Pool,
+        has_listeners: &dyn Fn(&str) -> bool,
+    ) -> Option<(Task, Vec<Slot>)> {
         // Nothing may use up a cap before the recorded cases have started.
         let only_recorded = self.first_rank()? == Rank::Recorded;
         let heads =
@@ -72,7 +79,7 @@ impl Queue {
 
         let mut reserved = Vec::new();
         heads.into_values().find_map(|(demand, line)| {
-            let slots = pool.take(demand, &mut reserved)?;
+            let slots = pool.take(demand, has_listeners, &mut reserved)?;
             Some((line.pop_first()?.1, slots))
         })
     }

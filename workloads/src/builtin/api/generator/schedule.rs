@@ -16,8 +16,10 @@ use rand::{RngExt, SeedableRng};
 
 use super::queue::{Queue, Rank, Task};
 use crate::builtin::api::case::Case;
+use crate::builtin::api::placement::takes_prefix;
 use crate::builtin::api::selection::Selection;
 use crate::builtin::api::shrinker::Shrinker;
+use crate::case_plan::Extent;
 
 /// Attempts at an undecided case during the load.
 const TRIES: u32 = 2;
@@ -56,7 +58,7 @@ pub(super) struct Schedule {
 impl Schedule {
     /// `saves_units`: large items come last, since a cap on units then charges writes at their size.
     pub(super) fn new(selection: Selection, seed: u64, saves_units: bool) -> Self {
-        let cases = selection.cases();
+        let cases = selection.cases(seed);
 
         let mut schedule = Self {
             queue: Queue::default(),
@@ -79,10 +81,10 @@ impl Schedule {
             let task = schedule.task(case, rank);
             let may_crash = schedule.selection.may_crash(&task.case);
             let is_last = may_crash || (saves_units && task.case.is_large());
-            if !is_last {
-                schedule.push(task);
-            } else if rank == Rank::Recorded || !may_crash || schedule.selection.risks_new_hazards() {
+            if is_last {
                 schedule.last.push_back(task);
+            } else {
+                schedule.push(task);
             }
         }
 
@@ -98,7 +100,10 @@ impl Schedule {
     fn task(&mut self, case: Cow<'static, Case>, rank: Rank) -> Task {
         let is_alone = self.selection.may_crash(&case) || self.has_one_case();
         let expects_loss = self.selection.expects_loss(&case);
-        Task { case, rank, place: self.next_place(), tries: 0, is_alone, expects_loss, shrinker: None }
+        let may_share_stream =
+            case.only_ends_with_poll() && takes_prefix(&case) && !is_alone && !expects_loss;
+        let place = self.next_place();
+        Task { case, rank, place, tries: 0, is_alone, expects_loss, may_share_stream, shrinker: None }
     }
 
     fn push(&mut self, task: Task) {
@@ -109,8 +114,25 @@ impl Schedule {
         self.selection.plan.only.is_some()
     }
 
-    pub(super) fn draws_random_cases(&self) -> bool {
-        !self.has_one_case() && !self.is_saving
+    fn draws_random_cases(&self) -> bool {
+        !self.has_one_case() && !self.is_saving && !self.ends_with_sweep()
+    }
+
+    fn ends_with_sweep(&self) -> bool {
+        self.selection.plan.selected.is_some() || self.is_untimed()
+    }
+
+    /// Whether the load has nothing more to send. `running` is the most urgent rank in progress.
+    pub(super) fn is_exhausted(&self, running: Option<Rank>) -> bool {
+        let first = self.queue.first_rank().into_iter().chain(running).min();
+        // Shrinking has a limit only after the load.
+        let is_swept = self.ends_with_sweep() && first > Some(Rank::Sweep);
+        !self.draws_random_cases() && (first.is_none() || is_swept)
+    }
+
+    /// Whether only its cases end the run.
+    pub(super) fn is_untimed(&self) -> bool {
+        self.selection.plan.extent != Extent::Timed
     }
 
     /// The run has spent most of a cap. Even a gate leaves room, because its `audit.json` may be the next baseline.
@@ -135,7 +157,9 @@ impl Schedule {
 
     pub(super) fn end_load(&mut self) {
         self.is_final = true;
-        self.end_sweep();
+        if self.selection.plan.extent != Extent::Whole {
+            self.end_sweep();
+        }
         self.queue.remove(Rank::Random);
 
         for task in std::mem::take(&mut self.postponed) {
@@ -196,7 +220,7 @@ impl Schedule {
             let example = failures.clone().next();
             let new = failures.find(|(id, failure)| self.is_new(id, failure));
             for (id, failure) in example.into_iter().chain(new) {
-                self.examine(id, failure);
+                self.examine(id, failure, ledger);
             }
         }
     }
@@ -206,17 +230,23 @@ impl Schedule {
     }
 
     /// Has a failure confirmed, and shrunk unless it is known.
-    fn examine(&mut self, id: &str, failure: &Failure) {
+    fn examine(&mut self, id: &str, failure: &Failure, ledger: &Ledger) {
         let is_settled = failure.is_reproduced || failure.is_overdue || failure.kind == Kind::ServerCrash;
         if is_settled || !self.examined.insert(id.into()) {
             return;
         }
 
         let Some(case) = self.selection.find(id) else { return };
-        let shrinker = Shrinker::new(&case, failure, self.selection.is_known(id, failure));
+        let distinguishing = ledger.distinguishing_features(id);
+        let shrinker = Shrinker::new(&case, failure, distinguishing, self.selection.is_known(id, failure));
         let rank = if failure.kind.is_violation() { Rank::Violation } else { Rank::Warning };
         let task = self.task(Cow::Owned(shrinker.case()), rank);
-        self.push(Task { shrinker: Some(Box::new(shrinker)), is_alone: false, ..task });
+        self.push(Task {
+            shrinker: Some(Box::new(shrinker)),
+            is_alone: false,
+            may_share_stream: false,
+            ..task
+        });
     }
 
     /// Takes a task back, with what its attempt showed if it began.
@@ -246,7 +276,7 @@ impl Schedule {
         let is_random = task.case.id.starts_with(RANDOM) && !self.has_one_case();
         match ledger.standing(&task.case.id) {
             Standing::Failed(failure) if is_random && failure.kind.is_violation() => {
-                self.examine(&task.case.id, failure);
+                self.examine(&task.case.id, failure, ledger);
             }
             Standing::Failed(_) if !is_random => {
                 self.has_new_failures = true;
@@ -268,6 +298,7 @@ impl Schedule {
         let most = if self.is_final { FINAL_TRIES + ledger.error_repeats() } else { TRIES.max(repeats) };
         let is_random = task.rank == Rank::Random;
         task.tries += 1;
+        task.may_share_stream = false;
 
         if task.tries < most && (has_error || !is_random) {
             // A fault needs time to pass. A server error is repeated at once, to see whether it recurs.
@@ -288,6 +319,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::builtin::api::selection::Server;
     use crate::builtin::api::{sweep, tables};
     use crate::case_plan::CasePlan;
 
@@ -296,7 +328,7 @@ mod tests {
         let plan = CasePlan { recorded, ..CasePlan::default() };
         let created =
             Vec::from_iter(tables::schemas().into_iter().map(|schema| (schema.name.clone(), schema)));
-        Schedule::new(Selection::new(&plan, &created), 1, false)
+        Schedule::new(Selection::new(&plan, &created, &Server::default()), 1, false)
     }
 
     /// An attempt of Scans on an empty table, each with its step and its count or error.
@@ -371,7 +403,8 @@ mod tests {
             signature.other_steps.clear();
 
             let mut schedule = gate_of(1);
-            schedule.selection.plan.known.insert(id.clone(), FailureRecord { signature, warning: false });
+            let known = FailureRecord { signature, warning: false, expected: None, note: None };
+            schedule.selection.plan.known.insert(id.clone(), known);
             assert_eq!(schedule.is_new(id, &failure), is_new, "{step}");
         }
     }

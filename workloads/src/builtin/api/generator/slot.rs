@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use growler_checker::internal::api::{
-    AttributeValue, Call, Change, Exchange, Item, Request, Role, Schema, Search, Text, Type, Write,
+    AttributeValue, Call, Change, Exchange, Item, Poll, Request, Role, Schema, Search, Text, Type, Write,
 };
 
 use super::stream_position::StreamPosition;
@@ -27,7 +27,7 @@ pub(super) struct Need {
     pub(super) is_unused: bool,
     /// The indexes that must be empty too.
     pub(super) indexes: BTreeSet<Text>,
-    /// The case reads its stream.
+    /// The case reads its stream, with iterators of its own.
     pub(super) reads_stream: bool,
 }
 
@@ -123,6 +123,12 @@ impl Slot {
         self.due_reads.push((Arc::new(self.scan(None).into()), Role::Upkeep));
     }
 
+    /// Has its stream read next, for the cases that listen to it.
+    pub(super) fn poll(&mut self) {
+        let poll = Poll { table: self.schema.name.clone(), ..Poll::default() };
+        self.due_reads.push((Arc::new(Call::Poll(poll).into()), Role::Upkeep));
+    }
+
     /// What must happen before a case can start. None once the table is ready.
     pub(super) fn upkeep(&mut self, need: Option<&Need>) -> Option<Upkeep> {
         if let Some((request, role)) = self.due_reads.last() {
@@ -178,6 +184,7 @@ impl Slot {
     /// Takes the result of its upkeep. Returns whether it waits for an index, which has so much time `left`.
     pub(super) fn complete(&mut self, exchange: &Exchange<'_>, left: Duration) -> bool {
         if !self.due_reads.is_empty() {
+            self.stream.note_records(exchange);
             self.due_reads.pop_if(|_| exchange.is_answered());
             return false;
         }

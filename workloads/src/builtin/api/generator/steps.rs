@@ -77,6 +77,12 @@ impl Steps {
         now: Duration,
     ) -> Duration {
         match verdict {
+            // From here on it is a listener.
+            Verdict::Lagging
+                if self.attempt.shares_stream && matches!(exchange.request.call, Call::Poll(_)) =>
+            {
+                self.stop();
+            }
             Verdict::Lagging => return self.wait(patience, now),
             Verdict::Suspect => return self.confirm(patience, now),
             Verdict::Mismatch(mismatch) | Verdict::Overdue(mismatch) if mismatch.kind.is_violation() => {

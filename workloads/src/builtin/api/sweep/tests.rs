@@ -1,5 +1,7 @@
 //! What baselines and short runs rely on.
 
+mod coverage;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::internal::api::Schema;

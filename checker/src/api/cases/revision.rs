@@ -1,0 +1,32 @@
+//! The revisions of the model's rules. A baseline knows only the results of the revision that wrote it.
+//!
+//! A new rule must apply only to a response that the older ones accept, so that it hides none of their results.
+
+use serde::{Deserialize, Serialize};
+
+use super::exchange::Exchange;
+use crate::api::mismatch::Aspect;
+
+/// Raise it with each release that adds a rule, or words a result differently.
+pub const RULES_REVISION: u32 = 2;
+
+/// How a revision changed the result of a step.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum RuleChange {
+    /// Before this revision, the response was accepted.
+    Added(u32),
+    /// Before this revision, the response was wrong too, with the same name but another result.
+    Reworded(u32),
+}
+
+impl RuleChange {
+    /// For a response that is wrong in this aspect.
+    pub(super) fn of(aspect: Aspect, exchange: &Exchange<'_>) -> Option<Self> {
+        match aspect {
+            Aspect::Reasons | Aspect::RepeatedPage => Some(Self::Added(2)),
+            // Revision 1 followed the cursor for 256 pages.
+            _ => exchange.has_repeated_page().then_some(Self::Reworded(2)),
+        }
+    }
+}

@@ -1,0 +1,170 @@
+//! `--case`: which cases of `api` a run sends, and whether its time or its last case ends it.
+
+use std::collections::BTreeSet;
+
+use anyhow::{anyhow, bail, ensure};
+use growler_results::internal::{Gate, expand_case_pattern};
+use growler_workloads::internal::{CasePlan, Extent, is_aws_host, is_case, sweep_ids};
+use wildmatch::WildMatch;
+
+use crate::spec::{API, TestOptions};
+
+/// The area of the cases that are known to crash servers.
+const HAZARDS: &str = "hazard/";
+
+/// Whether `--case` has a pattern, and not the id of one case.
+pub(crate) fn is_pattern(text: &str) -> bool {
+    text.contains(['*', '{'])
+}
+
+/// The cases of the sweep that an id or a pattern names. There is at least one.
+pub(crate) fn matching_cases(pattern: &str) -> anyhow::Result<BTreeSet<String>> {
+    let expanded = expand_case_pattern(pattern).map_err(|why| anyhow!("the pattern `{pattern}` {why}"))?;
+    let (wildcards, exact): (BTreeSet<_>, BTreeSet<_>) =
+        expanded.into_iter().partition(|one| one.contains('*'));
+    let wildcards: Vec<_> = wildcards.iter().map(|wildcard| WildMatch::new(wildcard)).collect();
+
+    let mut ids = BTreeSet::new();
+    for id in sweep_ids() {
+        if exact.contains(id) || wildcards.iter().any(|wildcard| wildcard.matches(id)) {
+            ids.insert(id.to_owned());
+        }
+    }
+
+    if ids.is_empty() && is_pattern(pattern) {
+        bail!("no case matches `{pattern}`; `growler list cases` lists them");
+    }
+    ensure!(!ids.is_empty(), "there is no case `{pattern}`; {}", advice_on_id(pattern));
+    Ok(ids)
+}
+
+fn advice_on_id(id: &str) -> String {
+    let area = format!("{}/", id.trim_end_matches('/'));
+    if sweep_ids().any(|other| other.starts_with(&area)) {
+        return format!("'{area}*' selects those that begin so");
+    }
+
+    let similarities = sweep_ids().map(|other| (strsim::jaro_winkler(id, other), other));
+    let (_, nearest) = similarities.max_by(|one, other| one.0.total_cmp(&other.0)).unwrap_or_default();
+    format!("the nearest is `{nearest}`")
+}
+
+/// What the workload is told about its cases. A pattern also narrows the gate to its cases.
+pub(super) fn case_plan(options: &TestOptions, mut gate: Option<&mut Gate>) -> anyhow::Result<CasePlan> {
+    let mut plan =
+        CasePlan { extent: extent(options), concurrency: options.concurrency, ..CasePlan::default() };
+    if let Some(case) = &options.case {
+        ensure!(options.workload == API, "--case needs --workload {API}");
+        select(case, options, &mut plan)?;
+    }
+    if let Some((gate, selected)) = gate.as_deref_mut().zip(plan.selected.as_ref()) {
+        gate.select(selected);
+    }
+
+    // A run without a baseline may become one, as a part of an `audit.json`.
+    let Some(gate) = gate else { return Ok(CasePlan { is_recording: plan.only.is_none(), ..plan }) };
+
+    let working = gate.record.features.iter().filter(|(_, is_supported)| **is_supported);
+    Ok(CasePlan {
+        recorded: gate.record.recorded.clone(),
+        known: gate.record.failures.clone(),
+        skipped: gate.record.skip.clone(),
+        suspects: gate.record.suspects.clone(),
+        features: working.map(|(name, _)| name.clone()).collect(),
+        is_recording: gate.update,
+        is_update: gate.update,
+        ..plan
+    })
+}
+
+fn select(case: &str, options: &TestOptions, plan: &mut CasePlan) -> anyhow::Result<()> {
+    if is_pattern(case) {
+        plan.selected = Some(matching_cases(case).map_err(|error| anyhow!("--case: {error}"))?);
+        plan.requests_hazards = case.starts_with(HAZARDS);
+        return Ok(());
+    }
+
+    if options.faults.iter().any(|kind| kind != "none") {
+        bail!("--case runs without faults: omit --faults");
+    }
+    for (is_given, option) in
+        [(options.known.baseline.is_some(), "--baseline"), (options.plan.is_some(), "--plan")]
+    {
+        ensure!(!is_given, "--case with one id cannot be used with {option}; a pattern can");
+    }
+    if !is_case(case) {
+        matching_cases(case).map_err(|error| anyhow!("--case: {error}"))?;
+    }
+    plan.only = Some(case.to_owned());
+    Ok(())
+}
+
+/// Without `--time`, a pattern runs all its cases. So does an update, except on AWS, where nobody should pay for that unawares.
+fn extent(options: &TestOptions) -> Extent {
+    let is_on_aws = options.endpoint.iter().any(|url| is_aws_host(url));
+    let wants_all = match &options.case {
+        Some(case) => is_pattern(case),
+        None => options.known.baseline_update && !is_on_aws,
+    };
+    let has_cap = [options.max_requests, options.max_write_units, options.max_read_units] != [None; 3];
+
+    if options.workload != API || options.time.is_some() || !wants_all {
+        Extent::Timed
+    } else if has_cap {
+        Extent::Capped
+    } else {
+        Extent::Whole
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::spec::Arguments;
+
+    fn plan(words: &str) -> anyhow::Result<CasePlan> {
+        let words = Vec::from_iter(format!("--workload api {words}").split_whitespace().map(str::to_owned));
+        case_plan(&Arguments::parse(&words)?.options()?, None)
+    }
+
+    #[test]
+    fn only_an_update_or_a_pattern_without_a_time_runs_to_its_last_case() {
+        let update = "--baseline b.json --baseline-update";
+        let aws = "--endpoint https://dynamodb.eu-west-1.amazonaws.com";
+        for (words, extent) in [
+            (String::new(), Extent::Timed),
+            ("--baseline b.json".to_owned(), Extent::Timed),
+            (update.to_owned(), Extent::Whole),
+            (format!("{update} --endpoint http://10.0.0.1:8000"), Extent::Whole),
+            (format!("{update} --time 30s"), Extent::Timed),
+            (format!("{update} --max-requests 5000"), Extent::Capped),
+            (format!("{update} {aws}"), Extent::Timed),
+            (format!("{update} {aws} --case *"), Extent::Whole),
+            ("--case *".to_owned(), Extent::Whole),
+            ("--case * --time 5s".to_owned(), Extent::Timed),
+            ("--case random/1".to_owned(), Extent::Timed),
+        ] {
+            assert_eq!(plan(&words).unwrap().extent, extent, "{words}");
+        }
+    }
+
+    #[test]
+    fn a_pattern_has_wildcards_and_the_braces_of_a_baseline() {
+        assert_eq!(matching_cases("*").unwrap().len(), sweep_ids().count());
+        assert_eq!(matching_cases("hazard/*").unwrap().len(), 5);
+        assert_eq!(matching_cases("hazard/{in,begins-with}/missing-*").unwrap().len(), 2);
+
+        for (text, advice) in
+            [("hazard", "'hazard/*' selects"), ("x*", "no case matches"), ("a/{b", "needs a name")]
+        {
+            let error = matching_cases(text).unwrap_err().to_string();
+            assert!(error.contains(advice), "{error}");
+        }
+    }
+
+    #[test]
+    fn only_a_pattern_that_names_hazards_requests_them() {
+        assert!(plan("--case hazard/*").unwrap().requests_hazards);
+        assert!(!plan("--case *").unwrap().requests_hazards);
+    }
+}
