@@ -4,6 +4,14 @@
 //! *ignored* by a named rule, or *not understood*. [`understand`] finds the last kind. [`account`] adds the counts to a
 //! check's result, prevents a valid verdict if an operation is not understood, flags a check that examined nothing, and
 //! notes its blind spots.
+//!
+//! An operation that is not understood is rejected with its line in a file (exit code 254), and makes the checks of a run
+//! unknown. A check that could not have failed has `"valid": true` and the reason in `stats.not_checked`, and is skipped
+//! in JUnit.
+//!
+//! `provenance` runs for registers, counters, sets, carts, strings, queues, banks and `mutex`. Transactions, streams,
+//! logs, global tables, restores and generated requests trace their values in their own checks. `leased-mutex`,
+//! `unique-ids` and custom models have none.
 
 pub(crate) mod accesses;
 pub(crate) mod checks;

@@ -15,6 +15,16 @@
 //! They share the history's [`VersionIndex`], an index of the store's version metadata that determines which responses include
 //! which writes. [`final_state`] builds on it for the replica checks, and [`session_view`] for the session checks.
 //! `sensitivity` measures how many injected errors each check would have detected in a run.
+//!
+//! When several checks find one cause, they give it the same name, so that one `--allow` suffices:
+//!
+//! - No final read has an added element: `lost-element`, matched by `lost-write`.
+//! - A write lost to a lower timestamp: `lost-against-lww`, matched by `lost-write`.
+//! - A write is in a response's context, but not among its siblings: `sibling-lost`, matched by `lost-write`.
+//! - Some final reads have an element, and others lack it: `diverged`.
+//! - A read has a value whose write failed, came later or does not exist: `aborted-read`, `future-read`, `phantom-value`,
+//!   matched by `unexpected-element`, `causality-violated`.
+//! - A client missed its own write or read: the session guarantee's, matched by `causality-violated`.
 
 pub mod availability;
 pub mod causal;

@@ -1,4 +1,4 @@
-//! Checks in the terms of DynamoDB's API (`docs/checks/responses.md`).
+//! Checks in the terms of DynamoDB's API (`docs/reference/checks.md#responses`).
 //!
 //! [`call`] and [`item`] define what is recorded of a response, and [`projection`] how it maps onto the registers that the
 //! general engines check. [`responses`] and [`pagination`] compare responses with their requests. [`indexes`], [`stream`] and

@@ -14,6 +14,11 @@
 //!
 //! The budget is divided among keys by their number of operations, so the result does not depend on the order in which
 //! keys are checked or on the number of threads.
+//!
+//! A violation is recorded as soon as the search finds it, and no limit takes it away. Shrinking its proof has a budget
+//! proportional to the search, with a floor; beyond that, the proof stays larger than necessary. If a limit ends the
+//! search for the cause, the finding keeps the name `nonlinearizable`, and allowing or expecting a narrower name gives
+//! `unknown`.
 
 pub(crate) mod budget;
 pub(crate) mod counterexample;

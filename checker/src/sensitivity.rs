@@ -11,6 +11,11 @@
 //! [`Tally::interval`].
 //!
 //! A kind with enough sites has a second tally, such as `lost-write-at-end`, for the last tenth of them.
+//!
+//! A run samples 20 to 400 mutations of each kind, as time allows. Two kinds do not count towards its minimum: those that
+//! the isolation level allows, and `stale-read-amid-writes`, most of which are valid in another order. The last tenth
+//! counts only if it is clearly worse. It is measured because old indeterminate operations explain later losses in a
+//! bank, a counter or a queue.
 
 pub(crate) mod ending;
 mod rng;

@@ -2,6 +2,8 @@
 //!
 //! Such a response is the system's anomaly. One check reports it, and all others see its operation as indeterminate, so
 //! that they still decide the rest of the history.
+//!
+//! If no result of a function fits the model and all fit another one, the file is rejected instead.
 
 use rustc_hash::FxHashSet;
 

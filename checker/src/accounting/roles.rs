@@ -1,5 +1,13 @@
-//! The role of each operation in each check. The names of the rules appear in `stats` and in
-//! `docs/checks/core-checks.md#accounting`.
+//! The role of each operation in each check. A check's `stats` count every operation once:
+//!
+//! - `used_examined`: their responses could fail the check.
+//! - `used_as_context`: they may explain responses, as writes do.
+//! - `ignored_failed`, `ignored_unanswered_reads`: they had no effect and show nothing.
+//! - `ignored_eventual_reads`, `ignored_replica_reads`: this check does not apply to them; `provenance` checks their
+//!   values.
+//! - `ignored_index_operations`: left to `indexes`.
+//! - `ignored_by_model`: a custom model left them out.
+//! - `ignored_other_requests`: they name no API call, or are reads and steps that `restore` does not need.
 
 use crate::dynamodb::pagination::is_paged;
 use crate::dynamodb::restore::{RESTORE, RESTORE_STEP};

@@ -2,6 +2,8 @@
 //!
 //! DynamoDB bounds neither lag, but a run may. The history records which: with a bound, this read is not marked
 //! eventual, and what it lacks is a violation. Without one it is eventual, and what it lacks is undecided.
+//!
+//! The invocation of that eventual read has the value `["deadline"]`.
 
 use serde_json::{Value, json};
 

@@ -3,6 +3,10 @@
 //! This runs after verification and changes only the name and the diagnosis, never the verdict or the proof. The general
 //! name is kept ([`CheckResult::names`]), so `--allow` and `--expect` match both. A loss is only listed among the other causes
 //! where a stale response explains the finding too.
+//!
+//! The rule that tells a loss from a stale response also applies to `lost-batch-write`, `early-expiry`, `lost-increment`
+//! and `partial-transaction`. If a `stale-read` or `stale-image` lists a loss in `also_fits`, an audit counts it as that
+//! loss, unless other findings show that the server's responses are stale.
 
 mod items;
 mod transactions;

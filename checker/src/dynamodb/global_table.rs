@@ -1,9 +1,17 @@
-//! The check `global-table`: an eventually consistent global table (`docs/checks/regions-and-restores.md#global-tables`).
+//! The check `global-table`: an eventually consistent global table (`docs/reference/checks.md#global-tables`).
 //!
 //! The last writer wins, by timestamps that clients cannot see and whose error AWS does not bound. So real time orders
 //! operations only within a region: [`order`] looks for an order of a key's writes in which no region goes back.
 //! [`reversals`] reports each read that prevents one, [`agreement`] compares the final reads, and [`figures`]
 //! measures lag and conflicts.
+//!
+//! A write counts as lost, or a delete as undone, only if the region went back for good. If the region later moved on, or
+//! only one read before the deadline missed the write, the anomaly is a `stale-read`. A value is a `phantom-value` if
+//! nobody wrote it, an `aborted-read` if its write failed, and a `future-read` if its write began after the read.
+//!
+//! The result is `unknown` if a written key lacks a successful final read in some region. It is also `unknown` if regions
+//! differ but the run set no bound on lag, or an indeterminate write first appeared at the deadline. Many indeterminate
+//! deletes of one key can exhaust the search, with the same result.
 
 mod access;
 mod agreement;

@@ -3,6 +3,17 @@
 //! The API name is always recorded. Bodies are recorded only if they add to the operation's events: the pages of a table,
 //! batch results, repeated tokens, expiry times, and any response that breaks a rule. So checking a stored history finds
 //! the same as checking every response, and a plain read or write adds only a few bytes.
+//!
+//! Each completion names its API call in `api`, and has the bodies in `calls`. A request about several items of a table
+//! has one operation per item, and the first holds the calls. Without `api`, the checks of responses are noted as not
+//! applicable. Indexes and streams add these functions:
+//!
+//! - `index-read` names the index in `via`, and the partition keys in its value, or `[]` for all. It returns pages of
+//!   `[key, value]`.
+//! - `index-status` names the index to add in `via`. It returns its status, or `{"rejected": ERROR}` if the server cannot
+//!   add it.
+//! - `poll` returns records with `shard`, `sequence`, `id`, `event`, `key`, `old` and `new`, and for a new shard its
+//!   lineage in `parents`. It does so also on `fail`.
 
 use serde_json::value::to_raw_value;
 

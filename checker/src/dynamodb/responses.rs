@@ -1,4 +1,96 @@
-//! The check `responses`: each response against its request, by the rules in `docs/checks/responses.md`.
+//! The check `responses`: each response against its request, by the rules of AWS's API Reference.
+//!
+//! These are all rules for responses, also those of other checks. After the arrow comes what breaking one gives: the
+//! named anomaly; a *note*, which fails nothing; or *model*, an anomaly from the workload's consistency check.
+//!
+//! **Any call**
+//!
+//! - an item: has the requested key → `wrong-key`.
+//! - an item: has exactly the written or projected attributes, with their types → `wrong-attributes`.
+//! - an item: comes from one write → `torn-item`, `wrong-ttl`.
+//! - an item: is current, or absent → model.
+//!
+//! **PutItem, UpdateItem, DeleteItem**
+//!
+//! - `Attributes`: only with `ReturnValues`; `ALL_OLD` is the old item, `UPDATED_NEW` the updated attributes →
+//!   `wrong-return-values`, model; key attributes or a missing attribute: note.
+//! - `ConditionalCheckFailedException`: only with a false condition → `wrong-error`, model.
+//! - its `Item`: exactly if requested → `wrong-return-values`; missing: model, or note.
+//!
+//! **UpdateItem**
+//!
+//! - an absent item: is created → `item-not-created`, model.
+//! - a removed attribute: is gone → `attribute-not-removed`, from a probe of `mutex` and `index`.
+//!
+//! **PutItem, GetItem**
+//!
+//! - `ConsumedCapacity`, `ItemCollectionMetrics`: units by item size; collections only with a local index → note, from
+//!   one probe of `item`.
+//!
+//! **Query, Scan**
+//!
+//! - `Items`: satisfy the key condition and filter → `item-outside-query`.
+//! - `Items`: every item, once, over all pages and segments → `skipped-item`, `repeated-item`, `phantom-item`.
+//! - `Items`: Query: in sort key order, by `ScanIndexForward`, after `ExclusiveStartKey` → `page-out-of-order`.
+//! - `Items`: at most `Limit` are evaluated → `page-over-limit`.
+//! - `Items`: at most 1 MB → note.
+//! - `Count`, `ScannedCount`: items after and before the filter → `wrong-count`; missing, or counting the item beyond 1
+//!   MB: note.
+//! - `LastEvaluatedKey`: the key at which the page stopped → `wrong-cursor`; other attributes: note.
+//! - `LastEvaluatedKey`: of an index: has the index key too → `wrong-cursor` if that does harm: the next page is
+//!   rejected, repeats an entry, or skips entries that reads without such a cursor show. Otherwise a warning.
+//!
+//! **BatchGetItem**
+//!
+//! - `Responses`, `UnprocessedKeys`: requested tables and keys, each once → `wrong-batch-result`, `missing-batch-item`.
+//!
+//! **BatchWriteItem**
+//!
+//! - `UnprocessedItems`: exactly the requested writes that were not applied → `wrong-batch-result`, `lost-batch-write`,
+//!   `unprocessed-write-applied`.
+//!
+//! **TransactGetItems**
+//!
+//! - `Responses`: one per item, in order → `wrong-transaction-result`, `wrong-key`.
+//!
+//! **Transactions**
+//!
+//! - `CancellationReasons`: one per item, in order, not all `None`; `ConditionalCheckFailed` only with a condition →
+//!   `wrong-transaction-result`; missing, or unknown code: note.
+//!
+//! **TransactWriteItems**
+//!
+//! - outcome: one token applies once, and is rejected for another transaction → `token-applied-twice`,
+//!   `token-mismatch-accepted`, `wrong-error`.
+//!
+//! **GetRecords**
+//!
+//! - `Records`: every change once, in order per item → `lost-`, `duplicate-`, `reordered-`, `phantom-stream-record`.
+//! - `eventName`, `OldImage`: match the change → `wrong-stream-record`.
+//! - `OldImage`, `NewImage`: absent, and not empty, if there is no item → note.
+//! - `Keys`, `StreamViewType`, `SequenceNumber`, `eventID`: the images' key; as created; increasing in a shard; unique →
+//!   `wrong-stream-metadata`.
+//! - `eventSource`, `eventVersion`, `awsRegion`, `SizeBytes`, `ApproximateCreationDateTime`, `userIdentity`: present; an
+//!   identity only after expiry → note.
+//!
+//! **GetRecords, GetShardIterator**
+//!
+//! - iterators: lead to the remaining records → through the records.
+//!
+//! **DescribeStream**
+//!
+//! - `StreamArn`, `StreamViewType`, `Shards`: as requested; each shard once → `wrong-stream-metadata`.
+//! - `ParentShardId`: of two shards with records of one item, one descends from the other → `wrong-stream-metadata`.
+//!
+//! **CreateTable, DescribeTable, UpdateTable, DescribeStream, UpdateTimeToLive**
+//!
+//! - name, keys, indexes, stream and TTL settings: as requested → note.
+//!
+//! Each rule is checked on its own, so `--allow` of one name hides no other. One error in a response is reported only
+//! once: for example, growler removes a repeated item before it checks the page's order, counts and cursor.
+//!
+//! Not checked: unknown fields, error messages, the order of a Scan, and statuses, sizes, times, ARNs and sequence ranges
+//! in descriptions. Nor are the responses to recovery probes and to clean-up (DeleteTable, ListTables).
 
 mod attributes;
 mod batch;

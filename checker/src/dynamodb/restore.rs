@@ -1,7 +1,19 @@
-//! The check `restore`: restored tables against the writes to their source (`docs/checks/regions-and-restores.md#restores`).
+//! The check `restore`: restored tables against the writes to their source (`docs/reference/checks.md#restores`).
 //!
 //! AWS promises no consistent cut, so each item is checked by itself: it must have been current at some instant of the
 //! restore's window. Unlike other checks, this one compares the times of events, since a restore names a time.
+//!
+//! Each restore has a window: the requested time, or the duration of the `CreateBackup` call, widened on both sides by
+//! `--restore-tolerance`. The window of an indeterminate backup has no end. A restore that the server accepts is checked
+//! against its window, even if the server advertises other restorable times.
+//!
+//! An item that appears twice is a `restore-phantom` too. A transaction is torn if one item shows it, and another shows
+//! neither that transaction nor a write that can have followed it.
+//!
+//! Transactions are checked only if the store declares whole ones (`--restore-transactions`), and two items at a time. An
+//! item that is wrongly absent could mean a missing put, or a delete from after the window. Growler assumes the delete if
+//! the same restore also has a put from after the window. The items of one restore with the same anomaly are one finding,
+//! with their count.
 
 mod format;
 mod table;

@@ -2,6 +2,10 @@
 //!
 //! One consumer polls, so the order of its polls is the order of delivery. A record that has not arrived is lost only once
 //! a later change of the same item has, or after a poll that is not marked eventual: the one at a bounded deadline.
+//!
+//! A lost, repeated or reordered record also disturbs old images and sequence numbers. Those are not reported again, and
+//! all others are still checked. If an item's records are reordered, sequence numbers have to increase only within each
+//! item.
 
 mod changes;
 mod lineage;

@@ -1,4 +1,8 @@
 //! Diagnoses a report's findings, and keeps its list and counts true to their new names.
+//!
+//! Only the first 1,000 findings of one name are examined for a more specific name. If there are 1,500 of `stale-read`,
+//! and the first 1,000 turn out to be `skipped-item`, then `--allow skipped-item` gives `unknown`, because the other 500
+//! may have another cause. `--allow stale-read` accepts them all.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,6 +1,33 @@
 //! Names the cause of a wrong response, in every data model.
 //!
-//! A model collects [`Evidence`], and [`causes`] decides. It is the table in `docs/checks/core-checks.md#names`.
+//! A model collects [`Evidence`], and [`causes`] decides. The first row that fits gives the name.
+//!
+//! | name | the wrong state | and |
+//! |---|---|---|
+//! | `stale-read` | is not permanent | it once existed, and no write acted on it |
+//! | `aborted-read` | is not temporary | a failed write explains it |
+//! | `resurrected` | is not temporary | it lacks a delete or a remove |
+//! | `double-apply` | is not temporary | it repeats an observed write that was retried or not acknowledged |
+//! | `lost-write` | is not temporary | it lacks another write |
+//! | `double-apply` | is not temporary | a repeated write explains it |
+//! | `nonlinearizable` | | none of these fits |
+//!
+//! A state is *temporary* if a later response is right again. It is *permanent* if a write acted on it, or if the history
+//! ends with two reads that miss the write, at least three times as long after it as other reads have lagged, or 5 s
+//! after it and the last heal. After writes of 1 and 2, the reads 1, 2 are a `stale-read`, and the reads 1, 1 a
+//! `lost-write`. With less evidence, `also_fits` lists the loss, and if only the delay was too short,
+//! `--allow stale-read` gives `unknown`. A final read is `diverged` if another one disagrees, and otherwise permanent.
+//! Some models have their own names, such as `lost-increment`. Transactions name most stale reads after their cycle. A
+//! custom model has only `nonlinearizable`.
+//!
+//! Growler also checks the object again as if reads could lag. If that explains everything, all its findings are stale
+//! reads. If each read fits by itself but no order of the writes gives them all, `--allow stale-read` gives `unknown`.
+//!
+//! Sometimes a read contradicts only a condition or an old image, and either could be the wrong one. Growler blames the
+//! read if stale reads explain the key's whole history, and no other key has a wrong condition or image.
+//!
+//! Equal increments cannot be told apart, so a finding names any one that fits. In a string or `multi-register`, growler
+//! finds a cause other than lag only if values are unique.
 
 use crate::anomaly::{
     ABORTED_READ, DIVERGED, DOUBLE_APPLY, LOST_WRITE, NONLINEARIZABLE, RESURRECTED, STALE_READ,

@@ -9,6 +9,22 @@
 //! simpler explanation. Both only collect evidence, from which `finding::cause` names the findings.
 //!
 //! Eventual reads and reads of a global index guarantee none of this.
+//!
+//! If the search for one order gives up, the result is unknown. If only that of a single account does, a note reports a
+//! blind spot. The searches are hard when many transfers overlap on very few accounts or before the first read, and when
+//! many indeterminate transfers take effect late. The totals and the bounds are checked even then. Further limits:
+//!
+//! - Without `--initial`, an early loss in a bank of very few accounts may also fit other initial balances and stale
+//!   reads.
+//! - Faults with the same effect cannot be told apart, such as a lost transfer and a repeated one in the other direction.
+//!   The finding lists both.
+//! - The later reads are `unknown` if no single faulty transfer explains a series of wrong reads, or after 32 faulty
+//!   transfers.
+//! - A wrong total is reported by `bank`. If the total stays wrong, `transfers` looks for a half-applied transfer that
+//!   explains it, and continues. If it finds none, it checks only step 1: a balance outside its bounds is a `lost-write`,
+//!   and the rest is `unknown`.
+//! - An indeterminate transfer can hide a lost one in the same bank. A lost transfer of 10 from a to b looks like a
+//!   timed-out one of 10 from b to a that took effect. Sensitivity measures how often that would happen.
 
 mod blind_spots;
 mod bounds;

@@ -18,6 +18,13 @@
 //!
 //! A clock fault can end any lease while it is active. A rejected or indeterminate `acquire` proves nothing.
 //! The check takes O(n log n).
+//!
+//! If the history does not say when the injection of a clock fault began, the fault counts from 5 s before its event. In
+//! a history without times, only tokens are checked.
+//!
+//! Here and in `mutex`, tokens are compared if they are integers of up to 64 bits. Any other number prevents a pass. A
+//! string, even of digits, only names the holder, and a note counts such grants. EDN's big integers are read as such
+//! strings.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;

@@ -1,6 +1,24 @@
-//! The model `log`: append-only logs whose records have offsets (`docs/checks/logs-queues-and-locks.md#logs`).
+//! The model `log`: append-only logs whose records have offsets (`docs/reference/checks.md#logs`).
 //!
 //! Responses state the order, so nothing is searched: the check takes O(n log n) for n records in all responses.
+//!
+//! - `append`: a value, unique within its log. It returns `[offset, value]`; the offset is null if the system does not
+//!   tell it.
+//! - `poll`: the first offset wanted, or null if that is unknown. It returns `[[offset, value], …]`.
+//!
+//! Offsets are integers from 0, and may have gaps. The consistency model, `append-only`, requires one log that explains
+//! every response:
+//!
+//! - It has each acknowledged append once, at its offset. It has an indeterminate append at most once, and nothing else.
+//! - An append gets a higher offset than every record that was acknowledged or polled before it began.
+//! - A poll returns the first records at or after its offset, in order. It may stop early or return nothing, so polls may
+//!   lag.
+//! - An empty final poll (`"via": "final"`) says that its node's log ends there, unless the node returns more later. As
+//!   in every model, each node's last read decides: a record that was seen before is lost if no node ends with it and no
+//!   later response has it. A poll during a fault proves no loss.
+//!
+//! A log is `diverged` if one node's log ends before a record that another node ends with. An append without an offset
+//! that no poll returns is checked only for loss. Final polls that do not read a log from 0 to its end count as failed.
 
 mod final_polls;
 mod misses;

@@ -2,6 +2,13 @@
 //!
 //! Lost writes, rolled-back writes and misordered lists cause further anomalies, and keep others from being seen. So they
 //! are reported first and removed, and the rest is analyzed again. Then the [`Prefixes`] in which they still existed are added.
+//!
+//! In a list, `double-apply` means that all reads agree on both copies of an append, and `duplicate-element` matches it.
+//! In a register, it means that the value went back for good to an indeterminate write that had been read, and
+//! `lost-write` matches it. `nonserializable` matches every cycle and `lost-write`.
+//!
+//! A finding's count is the number of wrong responses. Where blind writes require a search, the first few stale values
+//! get a finding each, and further stale reads are counted with the first.
 
 pub(crate) mod attribution;
 mod findings;

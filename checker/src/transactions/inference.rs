@@ -2,6 +2,11 @@
 //!
 //! Levels are tried from the strongest down, because one that holds settles all below it, and real time makes the search local.
 //! The weakest levels that fail are reported, so that allowing a mild anomaly does not hide a worse one.
+//!
+//! Read committed, read atomic and causal take polynomial time. Snapshot isolation and serializability are NP-complete,
+//! and are searched with clause learning. The cost is close to linear if commits roughly follow real time. A finding then
+//! has one cycle for each possible order of the writes involved. The reads at fault are excluded and the search is
+//! repeated, up to 12 times.
 
 pub(crate) mod clauses;
 pub(crate) mod dag;

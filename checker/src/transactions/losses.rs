@@ -2,6 +2,21 @@
 //!
 //! [`lists`] and [`registers`] collect the evidence about each, from which [`causes`](crate::finding::cause::causes) tells a
 //! loss from lag. This only names violations. Whether there is one is decided by the dependency graph.
+//!
+//! Example: 1 and then 2 are appended to a list.
+//!
+//! - One transaction reads `[1]`. The finding is the cycle, `G-single-key-realtime`, and `also_fits` lists `stale-read`
+//!   and `lost-write`.
+//! - Two transactions read `[1]`. That is a `lost-write`.
+//! - 3 is appended, a transaction reads `[1, 3]`, and none ever read 2. That is a `lost-write` too.
+//!
+//! A read of a list's tail counts as a read of the elements before that tail. In a register that held 1 and then 2, the
+//! write of 2 is lost if two later transactions read 1 and nothing overwrites 2. It is also lost if one transaction reads
+//! 1, a write of 3 replaces that 1, and a second transaction reads the key.
+//!
+//! A transaction that read the write before it was lost may have an anomaly of its own, so growler still checks such
+//! reads. It does so for up to 64 losses on a key, and fewer in very long histories. If reads are left unchecked,
+//! `--allow` gives `unknown`.
 
 mod dependents;
 mod lists;

@@ -4,6 +4,10 @@
 //! and Alvaro, VLDB 2020) classify cycles by their anti-dependencies; each phenomenon here is a special case of all that
 //! follow it. A cycle may also need session or real-time edges, which only stronger levels respect. So a level is a pair:
 //! the mildest phenomenon that it forbids, and an order.
+//!
+//! `dynamodb-region` is serializability with real time between transactions that share an item. Elle has no equivalent.
+//! The suffixes `-process`, `-key-realtime` and `-realtime` name the order that closes a cycle. The check's `stats` list
+//! each level as `refuted`, `allowed` or `undecided`, and name those that the history could not have violated.
 
 use super::graph::Relation;
 use crate::anomaly;

@@ -12,6 +12,9 @@
 //!    observation among them is excluded and the rest is checked again, so that allowing one anomaly hides no other.
 //!
 //! An indeterminate write is the last operation of its process. It takes effect anywhere after the others, or never.
+//!
+//! At most 10 violations are named. If there are more, `--allow` gives `unknown`. Eventually consistent reads are
+//! ignored. A history in which no process has two operations and no write has a condition is vacuous.
 
 mod counterexample;
 mod solver;

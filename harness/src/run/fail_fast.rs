@@ -12,6 +12,18 @@
 //! The monitor reads register histories. Other workloads are checked periodically ([`periodic_check`]).
 //!
 //! It never produces a finding: silence proves nothing, and an alarm is only a reason to check now.
+//!
+//! The monitor has these limits:
+//!
+//! - The option is rejected under `eventual`, `sessions`, `causal` and `sequential`, which can be checked only at the
+//!   end. That includes `set` with its default model.
+//! - Some names are decided only at the end, so the monitor could stop for an anomaly that you allow. Growler therefore
+//!   rejects `--fail-fast` if `--allow` has such a name, for example `skipped-item` or `lost-increment`. On a register,
+//!   that includes `stale-read` and every other case of `nonlinearizable`.
+//! - In other workloads you may allow a stale read or a lost write. The two look the same at first, so if you allow
+//!   either, the monitor stops for neither.
+//! - If you allow `lost-write` or `double-apply`, the monitor of transactions never stops the run.
+//! - Response fields and global indexes are checked only at the end.
 
 mod live_keys;
 mod periodic_check;

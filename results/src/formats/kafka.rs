@@ -1,6 +1,9 @@
 //! Turns a history of Maelstrom's `kafka` workload into one of the model `log`.
 //!
 //! [`calls`] translates each operation, and [`final_polls`] finds the polls that must show the ends of the logs.
+//!
+//! A poll of several keys becomes one poll for each, so events are renumbered. Where the first offset of a poll is
+//! unknown, the check cannot see whether it skipped records at its start.
 
 mod calls;
 mod final_polls;

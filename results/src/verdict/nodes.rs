@@ -1,4 +1,4 @@
-//! The one judge of what happened to a run's nodes (`docs/checks/core-checks.md#crashes-and-outages`).
+//! The one judge of what happened to a run's nodes (`docs/reference/checks.md#crashes-and-outages`).
 //!
 //! [`crashes`] has the rules for exits and alarms, and [`outages`] those for probes that were not served. Both ask who controls
 //! a node, never how the target was named. What is not the system's fault becomes an [`Excuse`] for some nodes and a period.

@@ -2,6 +2,8 @@
 //!
 //! Small limits end the pages of the load. Before it, one partition is filled beyond 1 MB, so that the server has to end a
 //! page by itself.
+//!
+//! That takes five items of 300 KB and about 3,000 write units, so it is skipped with `--table` or a cap on units.
 
 use growler_checker::dynamodb::item::LARGE;
 use growler_checker::internal::concerns_access;

@@ -204,7 +204,7 @@ fn a_workload_s_rows_are_those_that_can_count() {
 
 #[test]
 fn the_page_of_promises_has_every_row() {
-    let page = include_str!("../../../docs/checks/consistency-models.md");
+    let page = include_str!("../../../docs/reference/checks.md");
     let has = |promise: &str, when: &str, why: &str| {
         page.lines().any(|line| {
             let line = line.replace('`', "");

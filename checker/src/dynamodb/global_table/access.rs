@@ -1,4 +1,12 @@
 //! The writes and successful reads of one key, each with its region.
+//!
+//! `growler check --model global-table` reads these functions, from JSON only. Each operation has a `key`, and names its
+//! region in `region` or `via`. Keys start absent.
+//!
+//! - `write`: a value that is unique for the key; null deletes.
+//! - `read`: the result of a strongly consistent read.
+//! - `final-read`: the same, after the key's last write. With `"consistency": "eventual"`, the regions still have time to
+//!   converge. The last one in each region counts.
 
 use std::collections::BTreeSet;
 

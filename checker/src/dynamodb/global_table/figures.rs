@@ -1,4 +1,16 @@
 //! Replication lag, and the acknowledged writes that lost a conflict. Neither is a violation.
+//!
+//! They cover keys without violations. The check's `stats` have:
+//!
+//! - `lag`: for each ordered pair of regions, the time from a put's acknowledgement to the last read that missed it
+//!   (`at_least_ns`), and to the first that showed it (`at_most_ns`, without final reads); `over_time` has the longest of
+//!   each in 60 periods of `period_ns`, from the first event.
+//! - `conflicts_without_skew`, `conflicts_with_skew`: acknowledged writes that were overwritten from another region by a
+//!   concurrent write (`to_concurrent`), or by one that had completed before they began (`to_earlier`); the first 50 are
+//!   `listed`.
+//!
+//! A conflict counts as skewed if a `clock` or `region-clock` fault was active during either write. Only conflicts that a
+//! read reveals are counted.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -4,6 +4,9 @@
 //! second began, or if the second returned the first as its old image. Times are positions in the history.
 //!
 //! Example: a write of 1 runs during 1..2, and a write of 2 during 3..4. A read that begins after 4 must not show 1.
+//!
+//! Versions are compared pair by pair, and longer chains of inference are not followed. After an indeterminate delete,
+//! its item's entry may be missing.
 
 use rustc_hash::FxHashMap;
 

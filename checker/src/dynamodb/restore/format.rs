@@ -1,6 +1,18 @@
 //! How backups and restores appear in a history.
 //!
 //! A restore's argument and result are lists of one object, since only a list may be completed with another value.
+//!
+//! The table starts empty, and the functions are:
+//!
+//! - `write`: a value that is unique for the `key`; null deletes.
+//! - `txn`: `[["w", key, value], …]`.
+//! - `backup`: a unique number.
+//! - `restore`: invoked with `[{"source": S, "tolerance_ns": N, "transactions": true}]`, where S is `{"backup": 3}` or
+//!   `{"time_ns": T}`; completed with `[{"items": ROWS, "index": ROWS}]`.
+//! - `read`, `restore-step`: ignored.
+//!
+//! A row is `[key, value]`, and may have further elements. The index must have the same rows as the table, or be null if
+//! it was not scanned.
 
 use std::time::Duration;
 

@@ -6,6 +6,13 @@
 //!
 //! Example: from 10 in each account, one transfer moves 1 from a to b, and another 2 from c to d. One snapshot shows only
 //! the first, and another only the second. Each has the right total, and no order leads through both.
+//!
+//! Without an order, the finding is `nonserializable`, under a session level `nonsequential`, and under a real-time level
+//! `nonlinearizable` or its cause. The order does not consider whether an account could afford a transfer.
+//!
+//! `--allow` hides nothing else. After `nonsequential`, the history is also checked against `serializable`. Under the
+//! real-time levels, the other snapshots must have an order given the causes that were found. Snapshots after a lasting
+//! wrong total must have one among themselves, or the rest is `unknown`.
 
 use std::collections::BTreeSet;
 

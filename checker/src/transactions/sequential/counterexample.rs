@@ -1,4 +1,12 @@
 //! Minimises and names a set of steps that has no order.
+//!
+//! A finding is `nonsequential`, unless it concerns one key and has one of these shapes:
+//!
+//! - `read-your-writes-violated`: one process wrote, and then read an older value.
+//! - `monotonic-reads-violated`: one process's reads went back in the order of the writes.
+//! - `lost-update`: two writes replaced the same value.
+//! - `phantom-value`, `aborted-read`: a value was never written, or only by a write that failed.
+//! - `condition-failed-though-it-held`, `condition-held-though-it-failed`: a condition's outcome is wrong in every order.
 
 use super::solver::{Answer, solve};
 use super::steps::{Step, Steps, Writers};

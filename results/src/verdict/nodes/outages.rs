@@ -1,4 +1,28 @@
 //! Decides who is to blame for probes that were not served in time. [`cause`] has the rules.
+//!
+//! For a node that missed a probe, the first that matches applies:
+//!
+//! - It had an excuse: a failed heal, a lost host, a failing client, a corrupted leader, or a lack of disk space or file
+//!   descriptors. That is `environment`.
+//! - A fault had reached it since it last served, and before it crashed or stalled. That is `not-recovered`.
+//! - It was down after a crash. That is only `node-crashed`.
+//! - It is growler's own: one of the bundled store, or one with `run`. That is `not-recovered`.
+//! - Otherwise somebody else may have stopped or overloaded it. That is `environment`.
+//!
+//! In detail:
+//!
+//! - A fault of the clients' traffic reaches only its targets, and explains no closed port. Any other fault reaches all
+//!   nodes. No fault explains throttling by a node that is not growler's own.
+//! - A node has stalled before a fault if its reads, writes or health probes had gone unserved for half a second, or
+//!   twice their last wait if that is longer, and none was served until the heal. A failure that is closer to the fault,
+//!   or that no request met, counts as the fault's.
+//! - A node with `run` that is not back within `deadline` is left running. It gives `not-recovered` if it misses a probe,
+//!   and otherwise `environment`.
+//! - An excuse covers its own node and period. While one node is excused or was stopped by somebody else, another is
+//!   blamed only if a third served the same request.
+//! - On a busy machine, `not-recovered` becomes `vacuous` (3) after timeouts and retryable errors, and `unknown` (2)
+//!   after others. The verdict quotes the most frequent error, and never interprets its message.
+//! - Unless a fault explains the outage, final reads follow only under strong consistency. Nothing excuses wrong data.
 
 use std::collections::{BTreeMap, BTreeSet};
 
