@@ -3,6 +3,10 @@
 //! Work runs in other threads while the main one watches the resident size, so it can report a verdict before the kernel
 //! kills the process. The [`allocator`] keeps the abandoned work from growing meanwhile. Under an rlimit the kernel refuses
 //! memory instead: then the allocator stops the thread that asked.
+//!
+//! The default is 90 % of what the machine, the cgroup and the rlimits leave. A limit should be at least 100 MB. A
+//! command that reaches it keeps the violations found so far, and is otherwise `unknown`. A run still writes
+//! `results.json`, and a report without operations.
 
 mod allocator;
 mod available;

@@ -5,6 +5,10 @@
 //!
 //! Where reads may lag, one node does not show that the replicas converged. So the result is unknown if, for more than one
 //! object in twenty, other nodes were asked for a final read and none of them answered.
+//!
+//! In a history from another tool, final reads are due once those of some key have failed. A `drain` counts as a final
+//! read. An unmarked read that fails, or that must follow real time, counts only if it began 5 s after the last write of
+//! any key.
 
 use std::collections::BTreeSet;
 use std::fmt;

@@ -2,6 +2,9 @@
 //!
 //! Growler writes two events for a fault. Their `value` has its number, as `fault`, and its `effects`. Other events are grouped
 //! into [`mod@actions`], and understood by their [`names`].
+//!
+//! Faults of clocks and files (`bitflip`, `truncate`) need no end. Neither do faults with unknown names, if the final
+//! reads are marked. Each action of the nemesis may be written once, or twice as Jepsen does.
 
 mod actions;
 mod names;

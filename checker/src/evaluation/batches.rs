@@ -1,9 +1,21 @@
-//! Evaluates a history that is not in memory (`docs/reference/history-files.md#long-histories`).
+//! Evaluates a history that is not in memory (`docs/guides/checking-a-history.md#long-histories`).
 //!
 //! Checks that treat keys independently get batches of whole [groups of keys](crate::history::key_groups), and their reports
 //! are merged. The others get the whole history. If that or a single group does not fit, a prefix of it is checked, which can
 //! refute it and never prove it. An isolation level that [does not compose](crate::transactions::composition) gets both: the
 //! batches can refute it, and only the whole history can prove it.
+//!
+//! Each check's descriptor in `accounting/checks.rs` says whether it takes batches, and whether a prefix can refute it. A
+//! history with index reads is not divided. The results differ from those of a history in memory:
+//!
+//! - Percentiles may be 0.05 % too high, and 2 % in charts. Contention and the number of sessions may be too low.
+//! - `isolation` may list a level with session order as `undecided`, and count related cycles separately.
+//! - Sensitivity is measured on the largest batch, if all checks take batches.
+//! - A malformed operation may give `unknown` and its index, instead of a usage error. Only a file of JSON Lines gives
+//!   its line.
+//! - Each batch has the whole search budget. Beyond 2,000 findings, a check lists only new kinds, and counts the rest.
+//! - The report's charts and tables cover all operations, but its timeline holds only the beginning and those near
+//!   findings. It omits diagrams that need more.
 
 mod across_keys;
 mod divisibility;

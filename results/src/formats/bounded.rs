@@ -2,6 +2,9 @@
 //!
 //! JSON Lines in real-time order are streamed. Any other history can only be interpreted as a whole, so it is read as far
 //! as it fits.
+//!
+//! With `--order time`, that part is the earliest events of JSON Lines. In another format, it ends at the earliest event
+//! that did not fit.
 
 use std::io::BufRead;
 use std::path::Path;

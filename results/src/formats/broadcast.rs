@@ -1,6 +1,9 @@
 //! Maelstrom's `broadcast` histories, which are those of a set: `broadcast` adds a message, and `read` lists them.
 //!
 //! The readers leave these names alone, because a user's own model may have them too.
+//!
+//! They are checked under `eventual` by default. A run without a successful read is invalid to Maelstrom, and `unknown`
+//! or `vacuous` here. Maelstrom's `echo` has no model.
 
 use growler_checker::history::{Event, Process};
 

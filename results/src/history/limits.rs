@@ -1,4 +1,8 @@
 //! How much of a history is kept in memory. Bytes are sums of [`footprint`]s.
+//!
+//! A history is long if it has over 300,000 operations, or would take over 512 MB or a third of the available memory. One
+//! that some check needs as a whole, or whose transactions form one large group, is not long while it takes under a
+//! quarter of the available memory.
 
 use growler_checker::history::Event;
 use growler_checker::internal::batches::footprint;

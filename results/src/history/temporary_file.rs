@@ -2,6 +2,8 @@
 //!
 //! If a disk fills up, all blocks move to the next directory, and at last to memory. That also gives the space back, which
 //! the results may need.
+//!
+//! The directories are `$TMPDIR`, that of the history, `/var/tmp` and `/tmp`, in this order.
 
 use std::fs::File;
 use std::io::{self, ErrorKind};

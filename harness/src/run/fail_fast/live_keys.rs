@@ -1,4 +1,7 @@
 //! Which keys a monitor still follows. Workloads retire their keys, so a long run need not remember most of them.
+//!
+//! The keys that have been idle for longest are forgotten. If the checks need all keys, monitoring stops at 128 MB, and a
+//! warning says so.
 
 use std::collections::{HashMap, HashSet};
 
