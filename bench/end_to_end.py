@@ -5,7 +5,7 @@
 
 Builds growler and the program `histories`, writes a simulated run's history.jsonl (of items, and of transactions), and
 checks each some times over, on all cores (with --one-core, also on one). The medians of wall-clock time and CPU time, and the
-greatest peak of memory, are printed, and with --write put into docs/reference/benchmarks.md. With --baseline, another
+greatest peak of memory, are printed, and with --write put into bench/README.md. With --baseline, another
 growler checks the same files in turns, and the table has the ratios to it: below 1 is better.
 """
 
@@ -59,7 +59,7 @@ def arguments():
     parser.add_argument("--one-core", action="store_true", help="also check each history on one core")
     parser.add_argument("--only", default="", help="only the histories with this text in their names")
     parser.add_argument("--histories", type=Path, help="the program; it is built if not given")
-    parser.add_argument("--write", action="store_true", help="rewrite the section of docs/reference/benchmarks.md")
+    parser.add_argument("--write", action="store_true", help="rewrite the section of bench/README.md")
     return parser.parse_args()
 
 

@@ -64,7 +64,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--passes", type=int, default=3, help="checks of each history (default 3)")
     parser.add_argument("--max-growth", type=float, default=math.inf, metavar="FACTOR", help="default: no limit")
-    parser.add_argument("--write", action="store_true", help="rewrite the section of docs/reference/benchmarks.md")
+    parser.add_argument("--write", action="store_true", help="rewrite the section of bench/README.md")
     return parser.parse_args()
 
 

@@ -8,7 +8,7 @@ from collections import namedtuple
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
-PAGE = ROOT / "docs" / "reference" / "benchmarks.md"
+PAGE = ROOT / "bench" / "README.md"
 
 # What a process printed, its exit code, the seconds that it took, and its greatest memory in bytes.
 Ended = namedtuple("Ended", "out errors code wall_s cpu_s peak")
@@ -37,7 +37,7 @@ def run(command, cores=None):
 
 
 def write(name, text):
-    """Replaces a section of docs/reference/benchmarks.md."""
+    """Replaces a section of bench/README.md."""
     begin, end = f"<!-- {name}: measured, do not edit -->\n", f"<!-- {name}: end -->"
     before, _, rest = PAGE.read_text().partition(begin)
     _, found, after = rest.partition(end)

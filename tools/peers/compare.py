@@ -7,7 +7,7 @@ Every history is judged by one program after the other, each in a process of its
 a limit on processor time and on memory. Of growler it is `cargo run -p growler-bench --bin linearize`; a peer is
 any program that takes paths of such histories and prints a line of JSON for each: README.md says how.
 
-What is printed, and with --write put into docs/reference/benchmarks.md: the processor seconds from parsed operations
+What is printed, and with --write put into bench/README.md: the processor seconds from parsed operations
 to the verdict, the wall-clock time of it, the peak of the whole process's memory, and the verdict.
 """
 
@@ -45,7 +45,7 @@ def arguments():
     parser.add_argument("--gigabytes", type=float, default=8, help="address space per process (default 8)")
     parser.add_argument("--core", type=int, default=0, help="which core (default 0)")
     parser.add_argument("--bin", type=Path, help="where `histories` and `linearize` are; they are built if not given")
-    parser.add_argument("--write", action="store_true", help="rewrite the section of docs/reference/benchmarks.md")
+    parser.add_argument("--write", action="store_true", help="rewrite the section of bench/README.md")
     return parser.parse_args()
 
 

@@ -31,7 +31,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--growler", type=Path, help="the binary (default: a release build of this checkout)")
     parser.add_argument("--transactions", type=int, default=100_000)
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--write", action="store_true", help="rewrite the section of docs/reference/benchmarks.md")
+    parser.add_argument("--write", action="store_true", help="rewrite the section of bench/README.md")
     return parser.parse_args()
 
 

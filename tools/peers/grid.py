@@ -273,7 +273,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--seconds", type=int, default=10, help="CPU limit of a check (default 10)")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--keep", type=Path, metavar="DIR", help="keep the histories here, and reuse them")
-    parser.add_argument("--write", action="store_true", help="rewrite the section of docs/reference/benchmarks.md")
+    parser.add_argument("--write", action="store_true", help="rewrite the section of bench/README.md")
     options = parser.parse_args()
     options.name, _, options.driver = options.peer.partition("=")
     if not options.driver:

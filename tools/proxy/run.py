@@ -2,7 +2,7 @@
 """What does growler find in a server that is not its own?
 
 Tests the healthy bundled store through a proxy that injects one kind of error (a lie). Each run ends at its first violation.
-Prints a Markdown table, which docs/reference/detection.md summarises, and each run on standard error.
+Prints a Markdown table, which bench/README.md summarises, and each run on standard error.
 
 Exits 1 if a run without a lie did not pass, if a lie was found in fewer than nine of ten runs or never under its expected name,
 or if a rejected request shape was not reported as untested. A run that passed with fewer than three times ONE_IN attempts is
