@@ -1,5 +1,7 @@
 //! Faults that hit all current members of one failure domain: a zone, a cell or a region. Evidence: that of the fault that
 //! hits them, which is `kill` for the loss of a domain.
+//!
+//! `region-delay` adds 20 to 80 ms each way, and `region-clock` moves the clocks by 0.2 to 5 s.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -5,6 +5,9 @@
 //!
 //! Each epoch is a bank, whose accounts are spread over a few partition keys of its own, the branches. So most transfers span
 //! two partitions. The Query of a branch has small pages, so that it needs several.
+//!
+//! In a history, each epoch is a key: `b0`, `b1` and so on. While writes keep failing, new banks get fewer accounts.
+//! Under a `strong-session-*` level there is a single epoch.
 
 mod accounts;
 mod openings;

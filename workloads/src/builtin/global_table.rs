@@ -1,6 +1,9 @@
 //! The workload `global-table`: registers in an eventually consistent global table, written in several regions at once.
 //!
 //! Each operation records its region in `via`. [`generator`] makes the load, and [`agreement`] the final reads.
+//!
+//! A client stays in its region under faults. Faults that do not hit a whole region choose among the nodes of all
+//! regions. `membership` is rejected, because regions cannot add nodes.
 
 mod agreement;
 mod generator;

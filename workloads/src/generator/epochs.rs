@@ -3,6 +3,9 @@
 //! So old indeterminate writes explain no later response, and a long history can be checked a few epochs at a time. An epoch
 //! begins when the one before is half over, so that both have data when a fault strikes. They take turns, which keeps the
 //! contention of a single one. Retired keys are left to the final reads.
+//!
+//! `bank`, the transactional workloads, `item`, `scan`, `batch` and `index` have epochs. One lasts for some thousand
+//! requests, or until it has had a number of indeterminate writes: four transfers in `bank`, and some dozens elsewhere.
 
 /// Consecutive operations in one epoch: several times the usual number of clients.
 const TURN: u64 = 200;
