@@ -2,6 +2,9 @@
 //!
 //! Each workload creates its tables, tries every operation that it needs, and deletes the tables: a few dozen requests. An
 //! interruption ends this between two workloads and leaves nothing behind; a second one ends it at once.
+//!
+//! `doctor` gives up (4) after `--deadline`. It then has ten seconds to delete its tables, and otherwise prints the
+//! command that does.
 
 use std::path::Path;
 use std::time::{Duration, Instant};

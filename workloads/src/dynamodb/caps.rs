@@ -8,6 +8,8 @@
 //! The load leaves a part of each cap for the final phase, and both leave what deleting the run's items from an existing
 //! table will cost. That clean-up and the canary count towards the units but are never rejected: the first would leave
 //! items behind, and the second would report a healthy system as down.
+//!
+//! A `GetRecords` call counts as one read unit. Heartbeats and recovery probes do not count as requests.
 
 mod cost;
 

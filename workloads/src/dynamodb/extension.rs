@@ -3,6 +3,9 @@
 //!
 //! The bundled quorum store supports them; other servers ignore them and send none. An unreadable or oversized header
 //! counts as absent: a check that needs it then says so, and does not guess.
+//!
+//! Without `x-growler-version`, replicas are checked by repeated reads, and `cart` ends with `usage`. Without
+//! `x-growler-partition`, recovery treats the table as one partition.
 
 use std::collections::BTreeMap;
 

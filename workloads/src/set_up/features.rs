@@ -1,4 +1,12 @@
 //! Optional request shapes. One that the server rejects is left out, and the rest is still tested.
+//!
+//! A probe counts as rejected only after three rejections. Probes are recorded and checked like other operations, but do
+//! not count towards `--min-ok` or `--min-exposure`. Some workloads adapt further, each time with a `not tested:` note:
+//!
+//! - A workload on whole items or counters does without old images if three tries return none.
+//! - `scan` leaves out large pages if a large item or page fails three times, for any reason.
+//! - If `REMOVE` is rejected, or ignored in three tries, `mutex` releases a lock by `SET`, and `index` writes by PutItem.
+//!   An ignored one is also the finding `attribute-not-removed`.
 
 use std::collections::BTreeMap;
 

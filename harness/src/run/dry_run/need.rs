@@ -1,6 +1,9 @@
 //! The least load and caps with which a run on a healthy system can be expected to reach a verdict.
 //!
 //! The latency is unknown before a run, so the figures hold for the least favourable one, and include a margin.
+//!
+//! They assume the default keys and clients, and any latency up to 5 ms, or 90 ms with `--allow-remote`. So a smaller run
+//! may still pass.
 
 use std::fmt;
 use std::time::Duration;

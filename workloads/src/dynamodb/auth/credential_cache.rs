@@ -2,6 +2,10 @@
 //!
 //! Requests drive the refresh, and one runs at a time. Requests wait for it only while there are no valid credentials.
 //! A rejected request is never sent again.
+//!
+//! Credentials from the CLI are refreshed five minutes before they expire. After an `ExpiredTokenException`, growler
+//! calls the CLI or reads the profile again; the rejected operation is recorded as `fail` and is not retried. If three
+//! refreshes do not help, the run ends as `environment` (4).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -2,6 +2,16 @@
 //!
 //! Static keys are read here, and every other source is left to the CLI. The CLI may contact AWS, so for loopback
 //! endpoints only `--profile` makes growler call it, and never with access to a metadata service.
+//!
+//! The first source of credentials that applies is used:
+//!
+//! - `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY` and `AWS_SESSION_TOKEN`, unless `--profile` is given.
+//! - The profile named by `--profile` or `AWS_PROFILE`, or `default`, if it has static keys and no role, single sign-on
+//!   or web identity applies. As in the AWS CLI, `credential_process` and `aws login` come before keys in
+//!   `~/.aws/config`, but after keys in `~/.aws/credentials`.
+//! - `aws configure export-credentials`, which needs the AWS CLI version 2 and may take 60 s. It covers single sign-on,
+//!   assumed roles, web identity (OIDC), `credential_process`, containers and instance profiles. The container image
+//!   includes the CLI. Without it, growler runs a `credential_process` itself, with `sh`.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
