@@ -2,6 +2,13 @@
 //!
 //! The nemesis writes the file. These types read it and ignore unknown fields, so that runs of other versions can be
 //! reported.
+//!
+//! A plan that ends within its first millisecond is rejected, because its times are probably not nanoseconds. The
+//! exception is `[0, 1]`. A fault that the run did not last to is skipped with the evidence `{"reached": false}`. A fault
+//! of a scenario names it in `detail.scenario`, and `shape` is only a label.
+//!
+//! A `grudge` or `links` decides what a fault hits: if `targets` disagrees, the run records the nodes that were hit, and
+//! the planned ones as `instead_of`. With a `crash_point`, it records the node that got there as `reached_by`.
 
 use std::collections::BTreeSet;
 

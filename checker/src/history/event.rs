@@ -1,4 +1,36 @@
 //! An invocation or completion, as `docs/reference/interface.md#histories` defines it. `json_line` has its JSON form.
+//!
+//! `error` is a name, or an array that starts with one. Capitalized names are the server's: a write is `fail` if DynamoDB
+//! documents that it was not applied, and `info` otherwise. A read without a response is always `fail`.
+//!
+//! - `condition-failed`: the condition was false. A write is `fail`.
+//! - `unprocessed`: a batch returned it as unprocessed. A write is `fail`.
+//! - `cap-reached`, `unsendable`, `connection-refused`, `connect-timeout`, `untrusted-certificate`, `not-connected`,
+//!   `connection-closed`: never sent. A write is `fail`.
+//! - `used-token`: a different transaction deliberately reused a token, and was correctly rejected. A write is `fail`.
+//! - `unsent`: such a transaction was skipped because there was no token to reuse. A write is `fail`.
+//! - `connection-lost`, `timeout`, `truncated-answer`, `oversized-answer`, `wrong-checksum`, `garbled-answer`: no
+//!   trustworthy response. A write is `info`.
+//! - `http-500`, `http-503`, other `http-…`: server failure or unknown error. A write is `info`.
+//! - `duplicate-delivery`: a fault duplicated the request. A write is `info`.
+//! - `expiry`: the item or lock may expire at any later time. A write is `info`.
+//! - `poll-limit`: a stream poll stopped at 4,000 records; the next one continues.
+//!
+//! `via` says how an operation was sent:
+//!
+//! - `get`, `query`, `scan`, `batch`, `txn`, `lsi`, `gsi`: the call or index used.
+//! - `at-once`, `again`, `later`: when a transaction was resent with its token.
+//! - `used-token`: a transaction with another one's token.
+//! - `lasting`, `expires-soon`, `renewed`: a `ttl` write with no, a near or an extended expiry.
+//!
+//! Each fault has two nemesis events, such as `partition` and `heal-partition`, `kill` and `start`, `pause` and `resume`,
+//! or `clock` and `reset-clock`. They carry `detail`, `targets` and the plan index `fault`. The first follows the
+//! injection, which took `injection_ns`, and lists the fault's `effects`, if any: `moves-clocks` or `destroys-data`.
+//! `growler mark` writes `told` and `end-told`, with `text`. If a fault's lease expired, its second event adds
+//! `lease_expired_ns`, when growler knew that, and `ended_ns`, when the fault really ended.
+//!
+//! Under eventual consistency, any model also has the function `replica-read`: the final value and `version` on `node`. A
+//! read of a cart merges `siblings` versions.
 
 use std::fmt;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};

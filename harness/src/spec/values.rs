@@ -1,4 +1,7 @@
 //! Parses and serialises the values of options: times, numbers, shares, lists, pairs, paths, the popularity of keys.
+//!
+//! A comma is a decimal sign, as in `1,5s`. Before exactly three digits, as in `1,800s`, it is ambiguous and rejected. In
+//! `--seeds` it separates seeds. A `--time` above 50 years counts as 50 years.
 
 use std::error::Error as _;
 use std::ffi::OsStr;

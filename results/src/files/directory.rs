@@ -1,4 +1,7 @@
 //! Result directories: which command wrote one, and which files are its own. Every command asks here.
+//!
+//! `export --out` refuses to replace a baseline, or the files of a run, a suite, an audit or an application's test (254).
+//! So do `compare --html` and `check --page`, except for `index.html`.
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};

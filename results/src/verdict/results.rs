@@ -1,6 +1,19 @@
 //! `results.json`: the verdict as a file (`docs/reference/interface.md#verdicts`).
 //!
 //! The same input gives the same bytes: maps are ordered, and nothing here reads a clock.
+//!
+//! It follows from the history, the options and the run's other files, with two exceptions that depend on the machine: a
+//! check may reach a limit on time or memory and become `unknown`, and a run samples as many mutations for its
+//! sensitivity as time allows.
+//!
+//! A check's `anomalies` have at least one finding of every name. Depending on the check, they are limited to ten of each
+//! name, or to about 1,000 that are divided among the keys, with at least one for each key.
+//!
+//! In facts, an operation is its invocation index, or `"initial"` for the state that `--initial` gives. The family is
+//! `unstated` for a check of your own, and `run` for crashes, recovery, placement and objectives.
+//!
+//! Integers beyond 64 bits are strings that end in `N`, such as `"18446744073709551617N"`. A string that already looks
+//! like that gets a second `N`.
 
 use std::collections::{BTreeMap, BTreeSet};
 

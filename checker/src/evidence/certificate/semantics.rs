@@ -17,6 +17,16 @@
 //! keeps its interval if another operation that did not fail writes the same value. Reads have no weak form.
 //!
 //! Like `register_semantics`, this expects a validated history, and ignores operations that the model does not define.
+//!
+//! In a register, a write is free and keeps its condition, and a delete is in time. An indeterminate dequeue of an
+//! `unordered-queue` is in time. A `queue` of unique elements is weakened like an `unordered-queue`, unless the anomaly
+//! is `nonlinearizable` and nothing drains the queue.
+//!
+//! Outside registers, `dropped` has two more effects on later proofs. A failed operation that was found to be applied
+//! counts as indeterminate. An operation that was applied twice (`double-apply`) is not weakened, and may take effect
+//! once more.
+//!
+//! If a finding is left out of the list, a listed one carries the `dropped` entries that later proofs need.
 
 use std::collections::{HashMap, HashSet};
 

@@ -1,6 +1,9 @@
 //! `growler check` of a suite or an audit: checks each of its runs again, and changes no file.
 //!
 //! Each run gets its own process, because a check keeps its history in memory until its process ends.
+//!
+//! A run whose models, verdict and anomaly names are unchanged counts as it did, so an audit's known violations still
+//! pass. Any other run counts by its new verdict.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
