@@ -3,6 +3,11 @@
 //! A [`Finding`] has a name, a proof and [`Facts`]: the rule that was broken, the operations concerned, and the values that
 //! were expected and observed. Its sentence is derived from these after it is verified and diagnosed, and nothing reads
 //! that sentence. [`Anomaly`] is the view of a finding that earlier releases had.
+//!
+//! To add a rule, or change a sentence, start at `checker/src/finding/facts/`.
+//!
+//! To name a cause, start at `checker/src/finding/cause.rs`; its evidence comes from `classify/missed_write.rs`,
+//! `causes/missed_writes.rs` and `modelled/lag.rs`.
 
 pub(crate) mod api_parts;
 pub(crate) mod cause;

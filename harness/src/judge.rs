@@ -6,6 +6,13 @@
 //!
 //! [`verdict`] joins the result with the run's record. Nothing here may touch the system under test, or know whether there
 //! still is one.
+//!
+//! To follow a verdict, read `judge/terms.rs` (settings), `checker/src/evaluation.rs` (checks and verification),
+//! `evaluation/obstacles.rs` (pass or not), `run/record.rs` and `judge/verdict.rs` (the run's part), `verdict/reasons.rs`
+//! (exit code).
+//!
+//! To follow a baseline, read `spec/baseline.rs` (options), `baseline/gate.rs` and `baseline/case_rules.rs` (what is
+//! new), `judge/baseline.rs` (updates), `files/baseline_file.rs`.
 
 pub(crate) mod baseline;
 mod checks;

@@ -3,6 +3,12 @@
 //! Rust computes the numbers, texts and positions. The templates under `page/` draw them, and escape every value, because
 //! values come from the system under test. Charts and counterexamples are inline SVG and need no script. The scripts show
 //! one view at a time, and add zoom, search and the timeline of operations. The output depends only on the run's files.
+//!
+//! To draw a kind of finding, start at `checker/src/finding/details.rs`, `results/src/report/diagram.rs`; the scripts are
+//! ES modules that `report/script.rs` joins.
+//!
+//! To add a section to the report, start at its view's template, listed in `report/page/page.html`;
+//! `explorer/navigation.js` shows one view at a time.
 
 mod axis;
 mod cause;

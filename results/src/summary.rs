@@ -1,4 +1,7 @@
 //! The summary of a verdict, as `summary.md` for pull requests.
+//!
+//! To change what the terminal shows, start at `results/src/summary/run.rs`, or `summary.rs` of `suite/`, `audit/` and
+//! `app/`; `summary/text.rs` lays it out.
 
 // One `Summary` per command is the source of the terminal's text, the Markdown, the JUnit file and the head of the page.
 // Suites, audits and applications build theirs in their own modules.

@@ -3,9 +3,21 @@
 //! The store reads the time, opens files, dials sockets, draws random numbers and starts tasks only through its [`World`]. A
 //! real process gets the host's parts ([`HostClock`], [`HostDisk`] or [`VolatileDisk`], [`TokioNet`], [`TokioSpawn`]). A
 //! test gets simulated ones ([`ManualClock`], [`SimDisk`], [`SimNet`], [`OneThread`]), so a whole cluster runs in one
-//! process, in virtual time. ARCHITECTURE.md lists what a seed does not repeat.
+//! process, in virtual time.
 //!
 //! A part must not keep global state or bypass another part, as a disk that read the host's clock would.
+//!
+//! # Simulation
+//!
+//! A seed does not repeat a simulated run byte for byte, for these reasons:
+//!
+//! - Secrets and handshake challenges must use system randomness.
+//! - Tokio wakes `watch` receivers in random order, seedable only with `--cfg tokio_unstable`. This reorders openraft's
+//!   messages.
+//! - Hyper takes the `Date` header from the host clock.
+//! - Openraft uses `tokio::spawn`, so the runtime must be single-threaded.
+//!
+//! With system randomness and the date fixed externally, runs send identical bytes. Hash seeds play no part.
 
 mod clock;
 mod clock_page;

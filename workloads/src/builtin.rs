@@ -1,4 +1,9 @@
 //! The built-in workloads, one module for each workload or family of workloads.
+//!
+//! To follow a generated request, read `api/sweep.rs` or `api/random.rs`, `generator/schedule.rs`, `generator/job.rs`,
+//! `api/wire.rs`, `cases/ledger.rs`, `api/database.rs`.
+//!
+//! To follow a failing case, read `cases/record.rs`, `cases/grouping.rs`, `api/shrinker.rs`, `model/api/cases.rs`.
 
 pub(crate) mod api;
 mod append;

@@ -7,6 +7,9 @@
 //!
 //! A [`Rule`] applies one [`Effect`] to requests of one [`Shape`]. The proxy either lists a run's calls, or applies given
 //! rules, or deviates at random ([`Policy`]). A [`Survey`] of two lists shows what is random, and which rules to try.
+//!
+//! To follow an application's test, read `deviation/survey.rs`, `campaign/app/search.rs`, `campaign/app/runner.rs`,
+//! `deviation/rule.rs`, `deviation/proxy.rs`.
 
 mod catalogue;
 mod compat;

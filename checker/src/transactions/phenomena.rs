@@ -8,6 +8,8 @@
 //! `dynamodb-region` is serializability with real time between transactions that share an item. Elle has no equivalent.
 //! The suffixes `-process`, `-key-realtime` and `-realtime` name the order that closes a cycle. The check's `stats` list
 //! each level as `refuted`, `allowed` or `undecided`, and name those that the history could not have violated.
+//!
+//! To name a cycle, start at this module, `diagnosis/proof.rs`.
 
 use super::graph::Relation;
 use crate::anomaly;

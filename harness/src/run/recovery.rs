@@ -8,6 +8,9 @@
 //!
 //! Corrupted nodes, non-members and the endpoints that a watch avoids are left out.
 //! The canary items have their own table, and are not in the history.
+//!
+//! To follow a recovery, read this module and `recovery/health.rs` (the probes), `recording/stalls.rs`,
+//! `recording/node_log.rs`, `nodes/outages.rs` (the decision), `verdict/service.rs` (the finding).
 
 mod health;
 

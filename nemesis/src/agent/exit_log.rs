@@ -1,4 +1,7 @@
 //! Derives the exits of a node from the statuses of its agents. The harness decides which of them are crashes.
+//!
+//! To follow a crash on another host, read this module (what agents saw), `target/interventions.rs` (what commands ran),
+//! `cluster/events.rs`, `nodes/crashes.rs` (the decision).
 
 use std::time::{Duration, Instant};
 

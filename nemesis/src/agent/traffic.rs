@@ -5,6 +5,8 @@
 //!
 //! The agents list their nodes' ports four times a second, and so may miss a socket that lives for one datagram. A
 //! translation that changes source ports leaves no evidence.
+//!
+//! To follow the evidence of a partition, read this module, `network/cut_links.rs`, `trial/link_notes.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};

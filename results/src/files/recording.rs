@@ -1,4 +1,8 @@
 //! A history as commands hold it: in memory if it is short, and otherwise in a temporary file.
+//!
+//! To follow a long history, read this module, `history/long.rs`, `history/temporary_file.rs`, `evaluation/batches.rs`;
+//! `history/key_groups.rs`, `transactions/composition.rs` and `accounting/checks.rs` say what may be divided or cut;
+//! `end/guard.rs`, `files/write_permit.rs`.
 
 use std::borrow::Cow;
 use std::path::{Path, PathBuf};

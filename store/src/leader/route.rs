@@ -6,6 +6,9 @@
 //!
 //! The router caches the partition map. A stale map leads to a node without the group, or to a sealed partition; neither does
 //! anything, and the router then asks its peers for a newer map.
+//!
+//! To follow a store write, read this module, `raft/log_store.rs`, `raft/pipeline.rs`, `state_machine/machine.rs`,
+//! `engine/tables/buffer.rs`.
 
 mod maps;
 pub(crate) mod partitions;

@@ -1,4 +1,6 @@
 //! The leader mode as a backend of the API: the operations on tables and streams. Those on items are in [`super::item_store`].
+//!
+//! To follow a table's deletion, read this module, `leader/tables.rs`, `backup/deletion.rs`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

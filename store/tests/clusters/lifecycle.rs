@@ -6,7 +6,7 @@
 //! and responses. Beside the owners, [`races`] sends conflicting control-plane requests at once.
 //!
 //! `LIFECYCLE_SEEDS=1-500`, or a single number, selects other seeds. A seed repeats its scenario but not every interleaving
-//! (see "Simulation" in ARCHITECTURE.md), so list it several times to reproduce a failure: `LIFECYCLE_SEEDS=7,7,7`.
+//! (see "Simulation" in `src/world.rs`), so list it several times to reproduce a failure: `LIFECYCLE_SEEDS=7,7,7`.
 
 mod history;
 mod items;

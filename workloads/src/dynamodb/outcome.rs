@@ -3,6 +3,8 @@
 //! A write is *fail* only if it certainly has no effect, now or later; otherwise it is *info*. [`TABLE`] has one row for
 //! each possible result, with DynamoDB's documented meaning, and nothing else decides an outcome. A read has no effect, so
 //! each of its failures is *fail*. An error that is not in the table is *info*.
+//!
+//! To follow a response, read this module (`ok`, `fail` or `info`), `run/load.rs`, `history/writer.rs`.
 
 pub use growler_checker::history::CONDITION_FAILED;
 use growler_checker::history::EventType;

@@ -6,6 +6,9 @@
 //!
 //! If it stays stuck, a second one joins, which ranks by timing. Only the one with fewer steps per return runs while it
 //! advances. The other gets as many steps as a sweep, so it costs little where it does not suit the model.
+//!
+//! To follow the search for an order, read this module, `general/witness.rs`, `general/witness/ranking.rs`,
+//! `general/witness/depth_first.rs`, `general/sweep.rs`.
 
 use super::sweep::{Mode, Sweep};
 use super::witness::{Progress, Ranking, Witness, depth_first};

@@ -7,6 +7,8 @@
 //!   not show the injection either: the fault counts because `begin` succeeded, and the verdict has a note.
 //! - `end` is absent, or is just `:` or `true`. If `begin` uses `duration` or an external target is unavailable, as in a
 //!   reboot, growler still waits up to `deadline` for `proof` to fail.
+//!
+//! To follow a custom fault, read this module (what verifies its heal), `command_runner/custom.rs`.
 
 use anyhow::ensure;
 use serde::Deserialize;

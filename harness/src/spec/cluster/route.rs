@@ -7,6 +7,9 @@
 //! A file that gives all nodes the same `endpoint` gets the same final reads and health checks. But its operations keep
 //! their nodes' names, `--min-availability` and `convergence` count by those, and the endpoint shows the state of a node
 //! without `status` or an agent.
+//!
+//! To follow a client's route, read this module, `route/leader.rs`, `load/routing.rs`, `load/followers.rs`;
+//! `cluster/health.rs` probes each node.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;

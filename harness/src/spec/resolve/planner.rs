@@ -10,6 +10,9 @@
 //! Without `--time`, externally managed nodes get more than 30 s if their `failover` leaves no room for one fault of each
 //! kind. A plan file with scenarios ends after the last one, once the run has met `--min-ok` and `--min-exposure`, or after
 //! five minutes.
+//!
+//! To follow a scenario, read this module (whether), `scenario/agenda.rs` (which), `scenario/execution.rs` (its steps),
+//! `faults/host.rs` (observations), `load/witnesses.rs`.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,4 +1,7 @@
 //! The nodes of a cluster file with `agent`: connects to their agents, and gives the nemesis their links, clocks and processes.
+//!
+//! To follow a fault to another host, read this module, `agent/remote_node.rs`, `agent/server.rs`, `agent/host.rs`;
+//! `run/leases.rs` ends it early.
 
 mod clocks;
 mod identity;

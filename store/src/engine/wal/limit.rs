@@ -1,6 +1,8 @@
 //! The limit on the bytes of log entries in a node's memory, over all its groups.
 //!
 //! The log cannot drop an entry by itself. It tells each group how much to purge, and when to take no more.
+//!
+//! To follow the log's compaction, read this module, `raft/compaction.rs`, `quorum/replica/log.rs`.
 
 use std::pin::pin;
 

@@ -1,4 +1,7 @@
 //! The backup operations of DynamoDB's API. The archive is the only record of backups, so a new cluster finds them too.
+//!
+//! To follow a backup, read this module, `backup/archiver.rs`, `backup/consistent_cut.rs`; `backup/recovery.rs`,
+//! `archive/selection.rs`, `backup/restorer.rs`.
 
 use async_trait::async_trait;
 

@@ -4,6 +4,8 @@
 //! are applied in batches. A batch and its position become visible atomically, and only then do its writers get their
 //! replies. A snapshot is the state itself: building one makes the tables durable so that the log can be purged, sending one
 //! reads it chunk by chunk, and installing one replaces the state atomically.
+//!
+//! To follow an index update, read this module, `background/index_updater.rs`, `state_machine/index_entries.rs`.
 
 use std::io;
 use std::sync::Arc;

@@ -11,6 +11,8 @@
 //! A move starts only if a majority of the future replicas is reachable; a move for zones or balance needs all of them. If a
 //! partition takes more than half of `snapshot-entries` writes, or more than its log may keep, while its snapshot is sent,
 //! the new replica may need another one.
+//!
+//! To follow a move, read this module, `topology/placement.rs`, `protocol/reconfiguration.rs`, `topology/hosting.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -16,6 +16,8 @@
 //! From the seal until the children serve, requests wait, and fail without effect if that takes too long. The parent deletes
 //! its items once both children serve. It leaves the map when it has sent all index updates and its stream records have
 //! expired. Pagination cursors and idempotency tokens stay valid.
+//!
+//! To follow a split, read this module, `state_machine/seal.rs`, `state_machine/seeding.rs`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -18,6 +18,8 @@
 //!
 //! The client gets a success only after every participant has applied its changes, so no later read sees an old item.
 //! [`crate::leader::transactions`] has the full argument.
+//!
+//! To follow a transaction, read this module, `state_machine/participant.rs`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

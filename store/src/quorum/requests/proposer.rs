@@ -9,6 +9,8 @@
 //! Without a majority, a call fails after three request timeouts, with 503 or 500. After a 500, the table may still appear,
 //! at the latest when `CreateTable` is next called with its name. A founder with an empty directory cannot tell a new
 //! cluster from a lost disk, so it votes only after it has once reached all its peers.
+//!
+//! To follow a quorum table's creation, read this module, `quorum/paxos.rs`, `quorum/tables.rs`.
 
 use std::collections::BTreeSet;
 use std::io;

@@ -3,6 +3,9 @@
 //! Each item is a multi-value register. A write supersedes the versions that its region has, and carries a version vector that
 //! says so. Versions of which neither supersedes the other are all kept, at most one per region, and the table's resolution
 //! makes the visible item of them. Merging is idempotent and commutative, so regions converge in any order of delivery.
+//!
+//! To follow a write to another region, read this module, `global/replicator.rs`, `state_machine/imports.rs`; in strong
+//! mode `global/paxos.rs`, `global_items/register.rs`.
 
 use std::collections::BTreeMap;
 use std::io;
