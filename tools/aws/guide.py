@@ -48,7 +48,7 @@ COMPLAINTS = ("warning: this run may not", "warning: this audit may", "LEFT BEHI
 def guide_commands() -> list[str]:
     """The lines of the shell blocks on Amazon DynamoDB, Alternator and its model, without comments and with variables expanded."""
     _, sections = GUIDE.read_text().split("\n## Amazon DynamoDB\n")
-    _, model = (ROOT / "CONTRIBUTING.md").read_text().split("\n### The model of Alternator\n")
+    _, model = (ROOT / "tools/README.md").read_text().split("\n### The model of Alternator\n")
     variables: dict[str, str] = {}
     commands = []
     for block in re.findall(r"```sh\n(.*?)```", sections + model, re.DOTALL):

@@ -8,7 +8,7 @@ use std::process::Stdio;
 use crate::support::{code, growler, run, stderr, stdout};
 use serde_json::Value;
 
-/// The directory of other tools' histories (CONTRIBUTING.md has its layout).
+/// The directory of other tools' histories (tools/README.md has its layout).
 fn corpora() -> PathBuf {
     std::env::var_os("GROWLER_CORPORA").expect("GROWLER_CORPORA must name the corpus directory").into()
 }
