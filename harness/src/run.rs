@@ -12,6 +12,10 @@
 //! Whatever happens in one of them, the run goes on to the tear-down: what was broken is healed, what was started is
 //! stopped, and what was recorded stays. What happens to the nodes goes into the [`NodeLog`], and the rest into [`Notes`].
 //! Both end in one [`record`]. Then [`mod@end`] reads the history back from its file: what is judged is exactly what was kept.
+//!
+//! Running out of file descriptors or disk space is an `environment` verdict, never a finding. Growler raises its
+//! open-file limit as far as the system allows, and rejects a run that could need more. A run continues if stdout or
+//! stderr is closed.
 
 mod control;
 mod custom;

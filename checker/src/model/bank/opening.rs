@@ -2,6 +2,10 @@
 //!
 //! The checks of a single bank assume that all accounts exist from the start, so a bank may be used only once all its
 //! openings are acknowledged. A read may still [lag](super::early_reads) behind them.
+//!
+//! Without openings, the balances come from `--initial 100` or `--initial '{"a": 60, "b": 40}'`, or else from the reads,
+//! which takes a longer search. With several banks, each has its own object under its key. An account that is opened
+//! twice makes the result unknown.
 
 use std::collections::BTreeMap;
 

@@ -2,6 +2,9 @@
 //!
 //! A step is either JSON or packed by the history parser (`history::fields::steps`), so that the lists of a million reads
 //! never become JSON values.
+//!
+//! A read of a list may return only its tail, including the transaction's own appends:
+//! `["r", key, {"length": 17, "last": [5, 9]}]`. A position that no read covers makes an otherwise valid result unknown.
 
 use serde_json::Value;
 
