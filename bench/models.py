@@ -29,7 +29,7 @@ class Row(NamedTuple):
     promise: str
     subject: type[simulator.Object]
     note: str = ""
-    # Whether docs/checks/core-checks.md names it as a hard case.
+    # Whether docs/reference/checks.md names it as a hard case.
     is_hard: bool = False
 
 

@@ -2,7 +2,7 @@
 //!
 //! A [`Fault`] is one entry of a plan. It is injected, polled for evidence while it is active, and healed. It acts on the
 //! cluster only through a [`Stage`](crate::stage::Stage), so that faults can overlap. Its parameters are the entry's
-//! `targets` and `detail`; see `docs/reference/interface.md#plans`.
+//! `targets` and `detail`; see `docs/reference/faults.md#timed-faults`.
 
 mod clock;
 mod custom;

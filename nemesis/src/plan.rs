@@ -32,7 +32,7 @@ pub struct PlannedFault {
     /// The nodes that it breaks. Empty before the run where the target is a role; see `detail`.
     #[serde(default)]
     pub targets: Vec<NodeName>,
-    /// What exactly is done: `docs/reference/interface.md#plans` has the fields of each kind.
+    /// What exactly is done: `docs/reference/faults.md#timed-faults` has the fields of each kind.
     #[serde(default)]
     pub detail: Value,
     /// When it should begin and end, in nanoseconds since the run began.

@@ -1,4 +1,4 @@
-//! The faults of a run: `plan.json` (`docs/reference/interface.md#plans`).
+//! The faults of a run: `plan.json` (`docs/reference/faults.md#timed-faults`).
 //!
 //! The nemesis writes the file. These types read it and ignore unknown fields, so that runs of other versions can be
 //! reported.

@@ -117,7 +117,7 @@ fn hold(schema: &Schema, value: &Value, required: &[&str], whose: &str) {
 fn schemas_are_those_of_the_types_that_are_written() {
     let files = [
         ("test", derived::<TestFile>("test.json", "docs/reference/interface.md#run-directory")),
-        ("plan", derived::<StoredPlan>("plan.json", "docs/reference/interface.md#plans")),
+        ("plan", derived::<StoredPlan>("plan.json", "docs/reference/faults.md#timed-faults")),
         ("results", derived::<Results>("results.json", "docs/reference/interface.md#verdicts")),
         (
             "exchanges",

@@ -7,7 +7,7 @@
 //! | `dequeue`, ok → null; any `drain`, ok | and then there was nothing |
 //! | `dequeue`, `drain`, info | one of those inside is gone; any number of them |
 //!
-//! A `drain` is as many dequeues, each at a moment of its own (`docs/checks/logs-queues-and-locks.md#queues`).
+//! A `drain` is as many dequeues, each at a moment of its own (`docs/reference/checks.md#queues`).
 //!
 //! Elements are independent, except that none is inside when the queue is found empty. So only members are ordered, and weak
 //! operations are used where a member needs them:

@@ -1,4 +1,4 @@
-//! The recorded pages of one Query or Scan (`docs/checks/responses.md`), and the place among them of an item that they lack.
+//! The recorded pages of one Query or Scan, and the place among them of an item that they lack.
 
 use std::collections::BTreeMap;
 
