@@ -21,7 +21,7 @@
 //! - The later reads are `unknown` if no single faulty transfer explains a series of wrong reads, or after 32 faulty
 //!   transfers.
 //! - A wrong total is reported by `bank`. If the total stays wrong, `transfers` looks for a half-applied transfer that
-//!   explains it, and continues. If it finds none, it checks only step 1: a balance outside its bounds is a `lost-write`,
+//!   explains it, and continues. If it finds none, it checks only the bounds: a balance outside them is a `lost-write`,
 //!   and the rest is `unknown`.
 //! - An indeterminate transfer can hide a lost one in the same bank. A lost transfer of 10 from a to b looks like a
 //!   timed-out one of 10 from b to a that took effect. Sensitivity measures how often that would happen.

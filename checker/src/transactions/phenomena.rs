@@ -9,7 +9,7 @@
 //! The suffixes `-process`, `-key-realtime` and `-realtime` name the order that closes a cycle. The check's `stats` list
 //! each level as `refuted`, `allowed` or `undecided`, and name those that the history could not have violated.
 //!
-//! To name a cycle, start at this module, `diagnosis/proof.rs`.
+//! To name a cycle, read this module and `diagnosis/proof.rs`.
 
 use super::graph::Relation;
 use crate::anomaly;
