@@ -1,6 +1,6 @@
 //! Compares the CPU time of the workload `api`'s generator and model with that of the server, with one client.
 //!
-//! `api_cost URL SERVER_PID SECONDS SEED`. `docs/reference/benchmarks.md` has the method.
+//! `api_cost URL SERVER_PID SECONDS SEED`. `bench/README.md` has the method.
 
 #![allow(clippy::print_stdout, reason = "it is a command")]
 
