@@ -101,9 +101,15 @@ impl Reason {
         }
     }
 
-    /// Whether it says nothing about the request, like a conflict or throttling.
-    pub(super) fn is_transient(&self) -> bool {
+    /// Whether the member failed, but for no reason that the model knows.
+    pub(super) fn is_unexplained(&self) -> bool {
         self.error().is_none() && self.code.as_deref().is_some_and(|code| code != "None")
+    }
+
+    /// Whether a cancellation says nothing about the request, like a conflict or throttling. Another code would come again.
+    pub(super) fn is_transient(&self) -> bool {
+        const PASSING: [&str; 6] = ["Conflict", "Throttl", "Exceeded", "Internal", "Unavailable", "Timeout"];
+        self.code.as_deref().is_some_and(|code| PASSING.iter().any(|part| code.contains(part)))
     }
 }
 

@@ -358,3 +358,21 @@ fn a_case_that_shares_its_stream_is_judged_on_the_polls_of_others() {
         assert_eq!(run.outcome("b"), "Passed");
     }
 }
+
+#[test]
+fn a_cancellation_needs_a_reason_that_dynamodb_gives() {
+    for (reasons, expected) in [
+        (r#"["ConditionalCheckFailed"]"#, "Passed"),
+        (r#"["TransactionConflict"]"#, "Undecided"),
+        (r#"["KeyError"]"#, "1 wrong-response-shape: reasons: false"),
+        (r#"["None"]"#, "1 wrong-response-shape: reasons: false"),
+        ("[]", "1 wrong-response-shape: reasons: false"),
+    ] {
+        let reasons: Vec<String> = serde_json::from_str(reasons).unwrap();
+        let reasons = Vec::from_iter(reasons.iter().map(|code| json!({"Code": code})));
+        let response = json!({"Error": "TransactionCanceledException", "CancellationReasons": reasons});
+        let step =
+            format!(r#"{{"transact_write": [{{"delete": 1, "if": ["exists", "$a"]}}]}} => {response}"#);
+        assert_eq!(Run::new().case("a", &[&step]).outcome("a"), expected, "{response}");
+    }
+}

@@ -1,15 +1,17 @@
 //! What follows from a verdict for its baseline and its cases: the update, and the command that reruns one case.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use growler_checker::Evaluation;
 use growler_checker::finding::{Facts, Finding};
 use growler_checker::internal::api::{CaseStatus, cases_of};
 use growler_checker::internal::facts::api::ApiFacts;
-use growler_results::internal::{BaselineFile, Gate, case_outcomes};
+use growler_results::internal::{BaselineFile, Gate, Record, case_outcomes};
 use growler_results::run::RunError;
 use growler_results::test_file::command_line;
 use growler_results::{Results, TestFile, Verdict};
+use growler_workloads::internal::is_hazard;
 
 use crate::spec::{Arguments, is_pattern, sweep_of};
 use crate::terminal::counted;
@@ -33,9 +35,18 @@ pub(crate) fn update(path: &Path, gate: &mut Gate, results: &Results) -> Result<
         let record = file.workloads.entry(gate.workload.clone()).or_default();
         record.retain_outcomes(|id| sweep.contains(id));
         record.absorb(&results.observed);
+        skip_remaining_hazards(record, &results.observed, &sweep);
     })?;
     gate.written = true;
     Ok(())
+}
+
+/// Each further hazard could cost a restart and another update, so a server that crashed on one is spared the rest.
+fn skip_remaining_hazards(record: &mut Record, observed: &Record, sweep: &BTreeSet<&str>) {
+    if observed.skip.iter().any(|id| is_hazard(id)) {
+        let remaining = sweep.iter().filter(|id| is_hazard(id) && !record.recorded.contains(**id));
+        record.skip.extend(remaining.map(|id| (*id).to_owned()));
+    }
 }
 
 /// A run whose server crashed does not pass, and no later one would unless it avoids the cause.

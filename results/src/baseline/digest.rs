@@ -256,13 +256,19 @@ fn notes_on_cases(run: &Changes) -> Vec<String> {
             "unrecorded violations fail the gate {when} the baseline has the whole sweep and no violation"
         ));
     }
-    if run.new.iter().chain(&run.added).chain(&run.unrecorded).any(|change| change.name == SERVER_CRASH) {
-        notes.push(
-            "a case crashed the server, which needs a restart; --baseline-update makes later runs skip it"
-                .to_owned(),
-        );
+    let has_crashed =
+        run.new.iter().chain(&run.added).chain(&run.unrecorded).any(|one| one.name == SERVER_CRASH);
+    if has_crashed {
+        let remedy = if run.written {
+            "later runs skip it, and any hazards after it"
+        } else {
+            "--baseline-update makes later runs skip it"
+        };
+        notes.push(format!("a case crashed the server, which needs a restart; {remedy}"));
     }
-    if run.lacking > 0 {
+    // Otherwise the other notes account for them.
+    let is_explained = run.written && (has_crashed || run.lacking <= run.unfinished.len());
+    if run.lacking > 0 && !is_explained {
         notes.push(format!(
             "the baseline lacks {} of {}; an update without --time and caps adds them (on AWS, with --case '*')",
             count(run.lacking as u64),

@@ -27,6 +27,7 @@ use growler_checker::internal::api::{Call, Recorded, Request, Role, Schema, Styl
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+pub use self::case::is_hazard;
 use self::concurrent::{CLIENTS_PER_ITEM, ConcurrentGenerator, REQUESTS_PER_ITEM};
 use self::execution::Execution;
 use self::generator::{ApiGenerator, Settings, invocation_of, table_name};

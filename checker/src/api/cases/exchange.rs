@@ -48,7 +48,7 @@ impl Exchange<'_> {
     fn has_undecided_statement(&self) -> bool {
         let Outcome::Response(response) = self.outcome else { return false };
         let Some(Responses::ByMember(members)) = &response.responses else { return false };
-        members.iter().filter_map(|member| member.error.as_ref()).any(Reason::is_transient)
+        members.iter().filter_map(|member| member.error.as_ref()).any(Reason::is_unexplained)
     }
 
     /// The number of a batch's members that the server left out.

@@ -55,7 +55,8 @@ pub(super) fn check(history: &History<'_>, is_exact: bool) -> Result<(Report, Ca
     let begun = ledger.cases().filter(|(id, ..)| !id.starts_with(RANDOM)).count();
     let cases = Cases {
         sweep_size: manifest.sweep_size,
-        unreached: manifest.due.saturating_sub(begun),
+        // A crash that is blamed on a case explains the rest.
+        unreached: if ledger.has_crashed() { 0 } else { manifest.due.saturating_sub(begun) },
         outcomes: outcomes.collect(),
         crash_suspects: ledger.crash_suspects().into_iter().map(str::to_owned).collect(),
     };

@@ -4,13 +4,10 @@ use std::collections::BTreeSet;
 
 use anyhow::{anyhow, bail, ensure};
 use growler_results::internal::{Gate, expand_case_pattern};
-use growler_workloads::internal::{CasePlan, Extent, is_aws_host, is_case, sweep_ids};
+use growler_workloads::internal::{CasePlan, Extent, is_aws_host, is_case, is_hazard, sweep_ids};
 use wildmatch::WildMatch;
 
 use crate::spec::{API, TestOptions};
-
-/// The area of the cases that are known to crash servers.
-const HAZARDS: &str = "hazard/";
 
 /// Whether `--case` has a pattern, and not the id of one case.
 pub(crate) fn is_pattern(text: &str) -> bool {
@@ -80,7 +77,7 @@ pub(super) fn case_plan(options: &TestOptions, mut gate: Option<&mut Gate>) -> a
 fn select(case: &str, options: &TestOptions, plan: &mut CasePlan) -> anyhow::Result<()> {
     if is_pattern(case) {
         plan.selected = Some(matching_cases(case).map_err(|error| anyhow!("--case: {error}"))?);
-        plan.requests_hazards = case.starts_with(HAZARDS);
+        plan.requests_hazards = is_hazard(case);
         return Ok(());
     }
 

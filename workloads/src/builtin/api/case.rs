@@ -23,7 +23,7 @@ pub(super) enum Scope {
 impl Case {
     /// Whether it is known to crash some server.
     pub(super) fn is_hazard(&self) -> bool {
-        self.id.starts_with("hazard/")
+        is_hazard(&self.id)
     }
 
     /// Whether its items cost hundreds of capacity units.
@@ -53,6 +53,12 @@ impl Case {
         let has_one_table = earlier.iter().flat_map(Request::tables).all(|table| *table == poll.table);
         has_one_table && poll.iterator.is_none() && !earlier.iter().any(is_poll)
     }
+}
+
+/// Whether the case with this id is known to crash some server. For a pattern, whether all its cases are.
+#[must_use]
+pub fn is_hazard(id: &str) -> bool {
+    id.starts_with("hazard/")
 }
 
 fn is_poll(request: &Request) -> bool {
