@@ -337,7 +337,7 @@ fn only_a_lost_server_leaves_a_run_undecided_whose_recorded_cases_are_decided() 
         let mut run = run_with(
             "api",
             Vec::new(),
-            Some(Cases { sweep_size: 3, unreached: 0, outcomes, crash_suspects }),
+            Some(Cases { sweep_size: 3, outcomes, crash_suspects, ..Cases::default() }),
         );
         run.add_check("api", Report::undecided("another case did not finish"));
         assert_eq!(gate(&cases("a"), run, &SWEEP).verdict, verdict);
@@ -373,6 +373,7 @@ fn an_update_replaces_cases_and_accumulates_races() {
         "anomalies": ["lost-write", "stale-read"],
         "failures": [{"name": "wrong-item", "result": "1", "step": 2, "cases": ["b"]}],
         "recorded": ["a", "b"],
+        "revision": 2,
         "unsupported": ["c"],
     });
     assert_eq!(json!(stored), expected);
@@ -403,7 +404,8 @@ fn the_file_groups_cases_and_keeps_what_others_wrote() {
       ],
       "recorded": [
         "x/{a,b}/{1,2}"
-      ]
+      ],
+      "revision": 2
     }
   },
   "zone": 1

@@ -108,7 +108,8 @@ impl Reason {
 
     /// Whether a cancellation says nothing about the request, like a conflict or throttling. Another code would come again.
     pub(super) fn is_transient(&self) -> bool {
-        const PASSING: [&str; 6] = ["Conflict", "Throttl", "Exceeded", "Internal", "Unavailable", "Timeout"];
+        const PASSING: [&str; 8] =
+            ["Abort", "InProgress", "Conflict", "Throttl", "Exceeded", "Internal", "Unavailable", "Timeout"];
         self.code.as_deref().is_some_and(|code| PASSING.iter().any(|part| code.contains(part)))
     }
 }

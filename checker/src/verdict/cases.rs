@@ -10,7 +10,9 @@ use crate::finding::Finding;
 pub struct Cases {
     /// The number of cases in the sweep of the release that wrote the history.
     pub sweep_size: usize,
-    /// How many of them the run had to reach, and did not begin.
+    /// Whether only its last case could end the run.
+    pub is_whole: bool,
+    /// How many cases it then did not begin.
     pub unreached: usize,
     /// Sorted by id. A case that the run did not reach is absent.
     pub outcomes: Vec<CaseOutcome>,

@@ -341,8 +341,8 @@ fn a_case_that_shares_its_stream_is_judged_on_the_polls_of_others() {
         (true, vec![poll("")], "Undecided"),
         (false, vec![poll(INSERT)], "Undecided"),
         (true, vec![poll(r#"[1, null, {"sk": 1, "a": 2}]"#)], "2 wrong-stream-content"),
-        (true, vec![clean_up.clone(), poll(INSERT)], "Passed"),
-        (true, vec![clean_up, removal.clone()], "Passed"),
+        (true, vec![poll(INSERT), clean_up.clone(), removal.clone()], "Passed"),
+        (true, vec![clean_up, removal.clone()], "Undecided"),
         (true, vec![removal], "2 wrong-stream-content"),
         // These may skip its record, which is no fault of the server.
         (true, vec![r#"{"poll": true, "iterator": "LATEST"} => ok"#.to_owned(), poll("")], "Undecided"),

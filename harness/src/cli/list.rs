@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use crate::error::{Blame, CommandError};
 use crate::judge::needs_whole_history;
-use crate::spec::{What, matching_cases};
+use crate::spec::{What, is_pattern, matching_cases};
 use crate::terminal::{is_verbose, is_watched, say};
 
 /// Options of `growler list`.
@@ -61,7 +61,7 @@ impl ListCommand {
         let ids = matching_cases(self.name.as_deref().unwrap_or("*")).usage()?;
         if self.json {
             super::print_json(&Vec::from_iter(ids.iter().map(|id| case(id)))).internal()?;
-        } else if self.details || ids.len() == 1 || is_verbose() {
+        } else if self.details || self.name.as_deref().is_some_and(|name| !is_pattern(name)) || is_verbose() {
             super::print_lines(ids.iter().flat_map(|id| case_lines(id)));
         } else {
             super::print_lines(ids);

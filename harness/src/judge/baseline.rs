@@ -121,16 +121,20 @@ pub(crate) fn unfinished_cases(test: &TestFile, evaluation: &Evaluation) -> Opti
         return Some(format!("the run ended before it reached {}", counted(cases.unreached, "case")));
     }
 
-    let pattern = test.values_of("case").pop()?;
-    let mut statuses = cases.outcomes.iter().map(|case| &case.status);
-    if !statuses.any(|status| matches!(status, CaseStatus::Passed | CaseStatus::Failed(_))) {
+    let has_decided =
+        cases.outcomes.iter().any(|case| matches!(case.status, CaseStatus::Passed | CaseStatus::Failed(_)));
+    if let Some(pattern) = test.values_of("case").pop().filter(|_| !has_decided) {
         return Some(format!("no case of `{pattern}` finished"));
     }
 
     // A gate knows itself which cases had to be decided.
-    let undecided = Vec::from_iter(cases.outcomes.iter().filter(|case| case.status == CaseStatus::Undecided));
-    let first = undecided.first().filter(|_| test.baseline.is_none())?;
-    Some(format!("{} did not finish, such as {}", counted(undecided.len(), "case"), first.id))
+    let is_update = test.baseline.as_ref().map(|gate| gate.update);
+    let undecided = Vec::from_iter(cases.outcomes.iter().filter(|case| case.status.is_undecided()));
+    let first = undecided.first().filter(|_| cases.is_whole && is_update != Some(false))?;
+
+    let remedy = if is_update.is_some() { ", or list them under `skip` in the baseline" } else { "" };
+    let count = counted(undecided.len(), "case");
+    Some(format!("{count} did not finish, such as {}; raise --timeout{remedy}", first.id))
 }
 
 fn unfinished_case(id: &str, evaluation: &Evaluation) -> Option<String> {

@@ -48,6 +48,9 @@ pub struct Changes {
     pub skipped: usize,
     /// How many of its cases are not in this release's sweep.
     pub retired: usize,
+    /// Whether its cases were judged by earlier rules, so that it protects no result of the newer ones.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub outdated: bool,
     /// The workload.
     pub workload: String,
     /// Whether the baseline had results of the workload.

@@ -279,6 +279,12 @@ fn notes_on_cases(run: &Changes) -> Vec<String> {
         notes
             .push(format!("not recorded: {}", left_undecided(&counted(run.unfinished.len(), "case"), first)));
     }
+    if run.outdated {
+        notes.push(
+            "the baseline is from an earlier release; an update of all its cases adds the newer rules"
+                .to_owned(),
+        );
+    }
     if run.skipped > 0 {
         notes.push(format!("the baseline skips {}", counted(run.skipped, "case")));
     }

@@ -198,7 +198,9 @@ impl Gate {
             missing.partition(|id| observed.unsupported.contains(id));
         // Revision 1 recorded the cases of a missing operation as failures.
         unsupported.retain(|id| !self.update || !self.record.failures.contains_key(id));
-        let is_whole = lacking == 0 && self.unselected == 0 && self.record.rules_revision() >= RULES_REVISION;
+        let is_outdated = self.record.rules_revision() < RULES_REVISION;
+        let is_whole = lacking == 0 && self.unselected == 0 && !is_outdated;
+        let is_renewed = self.written && self.unselected == 0;
 
         Changes {
             unsupported,
@@ -208,6 +210,7 @@ impl Gate {
             lacking,
             skipped: skip.len(),
             retired: self.retired,
+            outdated: is_outdated && !recorded.is_empty() && !is_renewed,
             workload: self.workload.clone(),
             recorded: self.recorded,
             file: self.file.clone(),

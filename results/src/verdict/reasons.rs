@@ -189,8 +189,10 @@ fn regressions(changes: &Changes) -> Vec<Reason> {
 /// Why the comparison of the cases proves too little, if it does.
 fn gap_of_baseline(changes: &Changes) -> Option<Reason> {
     if changes.sweep > 0 && !changes.recorded && !changes.update {
-        let text =
-            format!("the baseline has no case of {}: record them with --baseline-update", changes.workload);
+        let text = format!(
+            "the baseline has no case of {} to compare: record them with --baseline-update",
+            changes.workload
+        );
         return Some(Reason::new(Verdict::Vacuous, text));
     }
 

@@ -93,11 +93,9 @@ impl Ledger {
     /// Shows a poll or a write to the attempts that listen to the stream of its table.
     fn inform_listeners(&mut self, exchange: &Exchange<'_>) {
         for write in exchange.request.writes() {
-            let Some(past) = self.tables.get(&write.table) else { continue };
-            for number in &past.listeners {
-                if let Some(replay) = self.open.get_mut(number) {
-                    replay.allow_records_of(exchange.op, write, past);
-                }
+            // The record of another's write would be taken for its own, so it ends undecided.
+            if let Some(number) = self.listening_owner(write) {
+                self.close(number);
             }
         }
 
@@ -108,6 +106,12 @@ impl Ledger {
         if let Some(past) = self.tables.get_mut(&poll.table) {
             past.listeners = listeners;
         }
+    }
+
+    fn listening_owner(&self, write: &Write) -> Option<u64> {
+        let past = self.tables.get(&write.table)?;
+        let mut listeners = past.listeners.iter().copied();
+        listeners.find(|number| self.open.get(number).is_some_and(|replay| replay.owns(write, past)))
     }
 
     /// Judges a listener on a poll of another. New iterators and unread responses may skip its records, so it then ends undecided.

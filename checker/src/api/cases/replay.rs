@@ -109,7 +109,7 @@ impl Replay {
         match &verdict {
             Verdict::Mismatch(mismatch) => {
                 let failure = self.failure_of(step, mismatch);
-                if let Some(change) = RuleChange::of(mismatch.difference.aspect, exchange) {
+                if let Some(change) = RuleChange::of(mismatch, exchange) {
                     self.revised.insert(failure.step_result(), change);
                 }
                 self.fail(failure);
@@ -143,12 +143,8 @@ impl Replay {
         self.has_left_table = true;
     }
 
-    /// The clean-up may delete its items while it listens. The records of that may come, but need not be awaited.
-    pub(super) fn allow_records_of(&mut self, op: u64, write: &Write, past: &Past) {
-        if self.partitions.contains(&past.partition(&write.key)) {
-            let request = Arc::new(Call::Write(write.clone()).into());
-            self.database.observe(op, &request, &Outcome::Indeterminate);
-        }
+    pub(super) fn owns(&self, write: &Write, past: &Past) -> bool {
+        self.partitions.contains(&past.partition(&write.key))
     }
 
     /// Adds the tables and partitions of a request to its own.

@@ -5,7 +5,9 @@
 use serde::{Deserialize, Serialize};
 
 use super::exchange::Exchange;
-use crate::api::mismatch::Aspect;
+use crate::api::feature::Feature;
+use crate::api::mismatch::{Aspect, Kind, Mismatch};
+use crate::api::response::VALIDATION;
 
 /// Raise it with each release that adds a rule, or words a result differently.
 pub const RULES_REVISION: u32 = 2;
@@ -21,12 +23,19 @@ pub enum RuleChange {
 }
 
 impl RuleChange {
-    /// For a response that is wrong in this aspect.
-    pub(super) fn of(aspect: Aspect, exchange: &Exchange<'_>) -> Option<Self> {
-        match aspect {
+    /// For a response with this mismatch.
+    pub(super) fn of(mismatch: &Mismatch, exchange: &Exchange<'_>) -> Option<Self> {
+        match mismatch.difference.aspect {
             Aspect::Reasons | Aspect::RepeatedPage => Some(Self::Added(2)),
+            Aspect::Outcome if rejects_in_of_booleans(mismatch) => Some(Self::Added(2)),
             // Revision 1 followed the cursor for 256 pages.
             _ => exchange.has_repeated_page().then_some(Self::Reworded(2)),
         }
     }
+}
+
+fn rejects_in_of_booleans(mismatch: &Mismatch) -> bool {
+    let is_rejection =
+        mismatch.kind == Kind::ValidRequestRejected && mismatch.difference.actual == VALIDATION;
+    is_rejection && mismatch.features.has(Feature::In) && mismatch.features.has(Feature::Bool)
 }

@@ -11,7 +11,7 @@ use crate::history::{Event, History, Operation, Outcome};
 use crate::provenance::causes::counter::{EarlierSum, earlier_sums, sum};
 use crate::verdict::Validity;
 
-/// This many of the last reads are searched for lag.
+/// This many of the first and of the last wrong reads are searched for lag.
 const PROBED_READS: usize = 64;
 
 /// How lag explains every response of the counter that `cited` read, if it does.
@@ -32,8 +32,8 @@ pub(super) fn explain_by_lag<'h>(
     let needed_ns = quiet.lag_that_explains(&last_read, since_ns)?;
 
     // The last read has everything that these lacked, so they count as recovered.
-    let earlier = reads.iter().rev().filter(|read| Some(operations[read.place].call) < missed.ret);
-    let lag_ns = earlier.take(PROBED_READS).filter_map(|read| lag_ns(read, &operations)).max()?;
+    let earlier = &reads[..reads.partition_point(|read| Some(operations[read.place].call) < missed.ret)];
+    let lag_ns = steady_lag_ns(earlier, &operations)?;
     if lag_ns < needed_ns || !are_increments_valid(history, &operations, examine) {
         return None;
     }
@@ -69,6 +69,24 @@ pub(super) fn oldest_missed_increment<'h>(
         }
     }
     None
+}
+
+/// The lag that both the first and the last of the wrong reads show. Each loss would widen the difference.
+///
+/// None if the counter was right at first, and then fell behind for good: the history had shown no lag.
+fn steady_lag_ns(reads: &[EarlierSum], operations: &[Operation<'_>]) -> Option<u64> {
+    let behind = &reads[reads.iter().position(|read| read.difference != 0)?..];
+    let missed = oldest_missed_increment(&operations[behind[0].place], behind[0].difference, operations)?;
+    let first = operations.iter().find(|add| add.f() == "add" && add.outcome() == Outcome::Ok)?;
+    let has_caught_up = behind.windows(2).any(|pair| pair[1].difference.abs() < pair[0].difference.abs());
+    if missed.index != first.index && !has_caught_up {
+        return None;
+    }
+
+    let probed = PROBED_READS.min(behind.len().div_ceil(4));
+    let early_ns = behind.iter().take(probed).filter_map(|read| lag_ns(read, operations)).max();
+    let late_ns = behind.iter().rev().take(probed).filter_map(|read| lag_ns(read, operations)).max();
+    early_ns.min(late_ns)
 }
 
 fn lag_ns(earlier: &EarlierSum, operations: &[Operation<'_>]) -> Option<u64> {

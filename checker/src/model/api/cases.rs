@@ -55,6 +55,7 @@ pub(super) fn check(history: &History<'_>, is_exact: bool) -> Result<(Report, Ca
     let begun = ledger.cases().filter(|(id, ..)| !id.starts_with(RANDOM)).count();
     let cases = Cases {
         sweep_size: manifest.sweep_size,
+        is_whole: manifest.due > 0,
         // A crash that is blamed on a case explains the rest.
         unreached: if ledger.has_crashed() { 0 } else { manifest.due.saturating_sub(begun) },
         outcomes: outcomes.collect(),

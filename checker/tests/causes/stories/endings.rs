@@ -235,6 +235,21 @@ fn a_counter_that_stays_behind_has_lost_an_increment_if_lag_cannot_explain_it() 
 }
 
 #[test]
+fn a_counter_that_falls_behind_for_good_has_lost_increments() {
+    // After how many increments the first is lost, and how often another.
+    for (first, every) in [(5, 1_000), (5, 4), (0, 2)] {
+        let mut story = Story::new("counter");
+        let mut kept = Vec::new();
+        for done in 0..80 {
+            story.write(3, &kept, EventType::Ok);
+            kept.extend((done < first || (done - first) % every != 0).then_some(3));
+            story.read(&kept);
+        }
+        assert_eq!(outcome(&story.evaluate("bounded")), "lost-write", "{first}, {every}");
+    }
+}
+
+#[test]
 fn a_write_that_acted_on_the_older_state_proves_a_loss_within_the_lag() {
     for model in ["cas-register", "kv", "counter", "set", "bank", "list-append"] {
         let mut story = Story::new(model);

@@ -73,7 +73,6 @@ pub(super) struct ApiGenerator {
     shared: Shared,
     waiting: VecDeque<Job>,
     sent: Vec<Sent>,
-    listeners: Listeners,
     sessions: usize,
     is_near_cap: Arc<AtomicBool>,
     /// A cap has refused a request in this phase of the run.
@@ -91,6 +90,7 @@ impl ApiGenerator {
             ledger,
             pool: Pool::new(&settings.namespace, &settings.tables),
             patience: Patience::new(deadline),
+            listeners: Listeners::default(),
             prefixes: Prefixes::default(),
             attempts: 0,
             now: Duration::ZERO,
@@ -104,7 +104,6 @@ impl ApiGenerator {
             shared,
             waiting: VecDeque::new(),
             sent: Vec::new(),
-            listeners: Listeners::default(),
             sessions: if settings.plan.only.is_some() { 1 } else { settings.sessions },
             is_near_cap: Arc::clone(&settings.is_near_cap),
             is_capped: false,
@@ -118,29 +117,32 @@ impl ApiGenerator {
     }
 
     fn is_idle(&self) -> bool {
-        self.jobs().next().is_none() && self.listeners.tasks().next().is_none()
+        self.jobs().next().is_none() && self.shared.listeners.tasks().next().is_none()
     }
 
     /// The most urgent rank in progress. Parked jobs wait for the end of the load, and do not count.
     fn running_rank(&self) -> Option<Rank> {
         let tasks = self.jobs().filter(|job| !job.is_parked()).filter_map(|job| job.task.as_ref());
-        tasks.chain(self.listeners.tasks()).map(|task| task.rank).min()
+        tasks.chain(self.shared.listeners.tasks()).map(|task| task.rank).min()
     }
 
     /// A job that polls a free table for its listeners.
     fn due_poll(&mut self) -> Option<Job> {
         let lag = self.shared.patience.shared_stream_lag()?;
         let now = self.shared.now;
-        let mut slot =
-            self.shared.pool.take_if(|slot| self.listeners.is_poll_due(&slot.schema.name, lag, now))?;
+        let mut slot = self
+            .shared
+            .pool
+            .take_if(|slot| self.shared.listeners.is_poll_due(&slot.schema.name, lag, now))?;
 
-        self.listeners.note_poll(&slot.schema.name, now);
+        self.shared.listeners.note_poll(&slot.schema.name, now);
         slot.poll();
         Some(Job::new(None, vec![slot]).sharing_stream(true))
     }
 
     fn end_listeners(&mut self) {
-        for Listener { task, attempt, .. } in self.listeners.take_ended(&self.shared.ledger, self.shared.now)
+        for Listener { task, attempt, .. } in
+            self.shared.listeners.take_ended(&self.shared.ledger, self.shared.now)
         {
             let ending = self.shared.ledger.close(attempt);
             self.schedule.complete(task, ending.as_ref(), &self.shared.ledger, self.shared.now);
@@ -189,7 +191,7 @@ impl ApiGenerator {
         if self.jobs().any(|job| job.task.is_none() && !job.shares_stream) {
             return None;
         }
-        let has_listeners = |table: &str| self.listeners.listen_to(table);
+        let has_listeners = |table: &str| self.shared.listeners.listen_to(table);
         let (task, slots) = self.schedule.queue.pop(&mut self.shared.pool, &has_listeners)?;
         let shares_stream = self.shares_stream(&task);
         Some(Job::new(Some(task), slots).sharing_stream(shares_stream))
@@ -200,7 +202,7 @@ impl ApiGenerator {
             Some(Ended::Task(task, ending)) => {
                 self.schedule.complete(task, ending.as_ref(), &self.shared.ledger, self.shared.now);
             }
-            Some(Ended::Listener(listener)) => self.listeners.add(listener, self.shared.now),
+            Some(Ended::Listener(listener)) => self.shared.listeners.add(listener, self.shared.now),
             None => {}
         }
     }
@@ -284,7 +286,7 @@ impl Generator for ApiGenerator {
     fn owed_cases(&self) -> usize {
         self.schedule.len()
             + self.jobs().filter(|job| job.task.is_some()).count()
-            + self.listeners.tasks().count()
+            + self.shared.listeners.tasks().count()
     }
 
     fn is_exhausted(&self) -> bool {
@@ -296,7 +298,9 @@ impl Generator for ApiGenerator {
 
     fn finish(&mut self) {
         self.is_final = true;
-        self.is_capped = false;
+        if std::mem::take(&mut self.is_capped) {
+            self.schedule.end_sweep();
+        }
         self.silence = 0;
         self.schedule.end_load();
     }

@@ -3,11 +3,11 @@
 //! Each probe names a table that does not exist, and so has no effect. Only the server's statement that it lacks the
 //! operation counts.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::internal::api::{
-    Action, AttributeValue, Call, Change, Condition, Get, Item, Operand, Path, Request, Search, Syntax, Text,
-    Write,
+    Action, AttributeValue, Call, Change, Condition, Get, Item, Operand, Path, Request, Search, Support,
+    Syntax, Text, Write,
 };
 
 use super::execution::Execution;
@@ -20,12 +20,20 @@ const TRIES: u32 = 3;
 
 /// Records each optional operation whose probe got a response. Returns the missing ones.
 pub(super) async fn probe(client: &Client, table: &Text, features: &mut Features) -> BTreeSet<&'static str> {
-    let mut missing = BTreeSet::new();
+    // An operation is offered if any of its forms is.
+    let mut results: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for request in requests(table) {
-        let Some(is_offered) = is_offered(client, &request).await else { continue };
-        let operation = request.operation();
-        features.record(Feature::Call(operation), (!is_offered).then(|| "not offered".to_owned()));
-        missing.extend((!is_offered).then_some(operation));
+        results.entry(request.operation()).or_default().push(is_offered(client, &request).await);
+    }
+
+    let mut missing = BTreeSet::new();
+    for (operation, forms) in results {
+        if forms.contains(&Some(true)) {
+            features.record(Feature::Call(operation), None);
+        } else if !forms.contains(&None) {
+            features.record(Feature::Call(operation), Some("not offered".to_owned()));
+            missing.insert(operation);
+        }
     }
     missing
 }
@@ -44,10 +52,10 @@ async fn is_offered(client: &Client, request: &Request) -> Option<bool> {
 
 /// Whether the server evaluated the request, unlike after a timeout or throttling.
 fn is_servers_own(failure: &Failure) -> bool {
-    failure.is_refusal() || growler_checker::internal::api::Support::is_server_error(&failure.error)
+    failure.is_refusal() || Support::is_server_error(&failure.error)
 }
 
-/// The plainest request of each operation that the workload can do without.
+/// The plainest requests of each operation that the workload can do without.
 fn requests(table: &Text) -> Vec<Request> {
     let value = AttributeValue::S("probe".into());
     let key = Item::from([("pk".into(), value.clone())]);
@@ -58,13 +66,15 @@ fn requests(table: &Text) -> Vec<Request> {
     let native = [
         Call::Write(Write::new(table, key, update)),
         Call::Search(Search { key: vec![Condition::equals(&"pk".into(), value)], ..Search::scan(table) }),
+    ];
+    let of_members = [
         Call::BatchGet(vec![get.clone()]),
         Call::BatchWrite(vec![delete.clone()]),
         Call::TransactGet(vec![get.clone()]),
-        Call::TransactWrite(vec![delete]),
+        Call::TransactWrite(vec![delete.clone()]),
     ];
-    let statements =
-        [Call::Get(get.clone()), Call::BatchGet(vec![get.clone()]), Call::TransactGet(vec![get])];
+
+    let statements = [Call::Get(get), Call::Write(delete)].into_iter().chain(of_members.clone());
     let statements = statements.map(|call| Request { syntax: Syntax::Partiql, ..call.into() });
-    native.map(Request::from).into_iter().chain(statements).collect()
+    native.into_iter().chain(of_members).map(Request::from).chain(statements).collect()
 }

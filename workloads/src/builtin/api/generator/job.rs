@@ -8,7 +8,7 @@ use growler_checker::internal::api::{
     Attempt, Call, Ending, Exchange, Item, Ledger, Request, Role, Schema, Table,
 };
 
-use super::listeners::Listener;
+use super::listeners::{Listener, Listeners};
 use super::patience::{Patience, pause};
 use super::pool::Pool;
 use super::queue::Task;
@@ -28,6 +28,7 @@ pub(super) struct Shared {
     pub(super) ledger: Ledger,
     pub(super) pool: Pool,
     pub(super) patience: Patience,
+    pub(super) listeners: Listeners,
     pub(super) prefixes: Prefixes,
     pub(super) attempts: u64,
     pub(super) now: Duration,
@@ -86,10 +87,7 @@ impl Job {
         }
 
         while let Some(slot) = self.slots.get_mut(self.ready) {
-            let mut need = self.task.as_ref().map(|task| need(task, slot, &shared.ledger));
-            if let Some(need) = &mut need {
-                need.reads_stream &= !self.shares_stream;
-            }
+            let need = self.task.as_ref().map(|task| need(task, slot, self.shares_stream, shared));
             match slot.upkeep(need.as_ref()) {
                 Some(Upkeep::Send(request, role)) => return Some((request, role)),
                 Some(Upkeep::Replace) => return Some(replacement(slot, &mut shared.pool)),
@@ -198,7 +196,7 @@ fn may_leave_strays(ending: &Ending) -> bool {
     ending.may_have_done_damage || failed_request.is_some_and(|request| !request.writes().is_empty())
 }
 
-fn need(task: &Task, slot: &Slot, ledger: &Ledger) -> Need {
+fn need(task: &Task, slot: &Slot, shares_stream: bool, shared: &Shared) -> Need {
     let case = &task.case;
     let mut need = Need { is_empty: needs_empty_tables(case), ..Need::default() };
     for step in &case.steps {
@@ -216,9 +214,11 @@ fn need(task: &Task, slot: &Slot, ledger: &Ledger) -> Need {
     let mut writes = case.steps.iter().flat_map(Request::writes);
     let reuses_keys = is_remembered
         && !takes_prefix(case)
-        && writes.any(|write| ledger.has_written(&slot.schema.name, write));
+        && writes.any(|write| shared.ledger.has_written(&slot.schema.name, write));
 
     need.is_unused = reuses_keys || (uses_whole_tables(case) && task.purpose().needs_fresh_keys());
+    need.reads_stream &= !shares_stream;
+    need.has_listeners = shared.listeners.listen_to(&slot.schema.name);
     need
 }
 

@@ -16,6 +16,13 @@ pub(super) struct Demand {
     pub(super) needs_own_stream: bool,
 }
 
+impl Demand {
+    /// Emptying a table would add records to those that its listeners wait for.
+    fn disturbs_listeners(&self) -> bool {
+        self.needs_own_stream || self.needs_empty
+    }
+}
+
 pub(super) struct Pool {
     /// The start of every real name.
     pub(super) namespace: String,
@@ -78,7 +85,7 @@ impl Pool {
             let mut candidates = self.candidates(logical, demand.needs_empty).into_iter();
             free.extend(candidates.find(|at| {
                 let slot = self.slots[*at].as_ref().filter(|_| !reserved.contains(at));
-                slot.is_some_and(|slot| !(demand.needs_own_stream && has_listeners(&slot.schema.name)))
+                slot.is_some_and(|slot| !(demand.disturbs_listeners() && has_listeners(&slot.schema.name)))
             }));
         }
 

@@ -146,7 +146,7 @@ impl Schedule {
     }
 
     /// Starts no further case of the sweep, except recorded ones.
-    fn end_sweep(&mut self) {
+    pub(super) fn end_sweep(&mut self) {
         let (begun, unreached): (Vec<_>, Vec<_>) =
             self.queue.remove(Rank::Sweep).into_iter().partition(|task| task.tries > 0);
         self.postponed.extend(begun);
@@ -157,7 +157,7 @@ impl Schedule {
 
     pub(super) fn end_load(&mut self) {
         self.is_final = true;
-        if self.selection.plan.extent != Extent::Whole {
+        if !self.is_untimed() {
             self.end_sweep();
         }
         self.queue.remove(Rank::Random);

@@ -29,6 +29,8 @@ pub(super) struct Need {
     pub(super) indexes: BTreeSet<Text>,
     /// The case reads its stream, with iterators of its own.
     pub(super) reads_stream: bool,
+    /// Other cases wait for the stream records of their items, which must not be deleted yet.
+    pub(super) has_listeners: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -150,12 +152,13 @@ impl Slot {
 
     fn clean_up(&self, need: &Need) -> Option<Call> {
         let must_verify = self.state > State::Used || (self.state == State::Used && need.is_empty);
+        let has_full_batch = self.leftovers.len() >= BATCH && !need.has_listeners;
         let unverified =
             need.indexes.difference(&self.empty_indexes).next().filter(|_| self.state != State::Unused);
 
         if let Some(key) = self.strays.last() {
             Some(Call::Write(self.delete(key)))
-        } else if self.leftovers.len() >= BATCH || (must_verify && !self.leftovers.is_empty()) {
+        } else if has_full_batch || (must_verify && !self.leftovers.is_empty()) {
             Some(Call::BatchWrite(self.leftovers.iter().take(BATCH).map(|key| self.delete(key)).collect()))
         } else if must_verify {
             Some(self.scan(None))
