@@ -48,7 +48,7 @@ pub use request::{
     Recorded, Request, ReturnValues, Schema, Search, Select, Style, Syntax, Trial, ViewType, Write,
 };
 pub use response::{Outcome, Response};
-pub use role::{Attempt, Manifest, Purpose, RANDOM, Role};
+pub use role::{Attempt, GENERATED, Manifest, Purpose, RANDOM, Role};
 pub use search::CONFIRMATIONS;
 pub use stream::{ExpectedRecord, Record};
 pub use support::Support;

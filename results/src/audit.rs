@@ -58,6 +58,9 @@ pub struct Audit {
     /// The numbers of its cases: `sweep` in all, `run`, `failed`, `undecided`, `skipped` and `unsupported` of those, and `random`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub cases: BTreeMap<String, u64>,
+    /// The operations and the features of tables that the server does not offer to `api`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub missing_features: Vec<String>,
     /// Each run's share of the time and the caps, and the deadlines of its waits, as sentences.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub limits: Vec<String>,
@@ -82,6 +85,7 @@ impl From<AuditFile> for Audit {
             unlisted: Vec::new(),
             features: BTreeMap::new(),
             cases: BTreeMap::new(),
+            missing_features: Vec::new(),
             limits: Vec::new(),
             baseline: None,
         }

@@ -10,6 +10,9 @@ use super::value::Text;
 /// The start of the id of each random case.
 pub const RANDOM: &str = "random/";
 
+/// The same for the cases of the sweep that were once drawn at random.
+pub const GENERATED: &str = "generated/";
+
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Role {

@@ -85,6 +85,7 @@ pub(crate) fn evaluate(
         }
     }
     audit.cases = outcomes.iter().flat_map(Outcome::cases).collect_tree();
+    audit.missing_features = outcomes.iter().flat_map(Outcome::missing_features).collect();
     audit.features = outcomes.iter().flat_map(Outcome::features).collect_tree();
     let gated = outcomes
         .iter()

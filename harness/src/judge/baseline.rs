@@ -95,7 +95,9 @@ fn case_to_rerun(results: &Results) -> Option<(&str, bool)> {
         return Some((change.case.as_deref()?, change.warning));
     }
 
-    let violations = changes.unrecorded.iter().filter(|change| !change.warning);
+    // An unrecorded case would distract from what the server has lost.
+    let has_losses = !changes.unsupported.is_empty() || !changes.lost_features.is_empty();
+    let violations = changes.unrecorded.iter().filter(|change| !change.warning && !has_losses);
     let cases: Vec<_> = changes.new.iter().chain(violations).filter(|change| change.case.is_some()).collect();
     let change = cases.iter().find(|change| change.case.as_deref() == shown).or(cases.first())?;
     Some((change.case.as_deref()?, change.warning))
@@ -124,7 +126,7 @@ pub(crate) fn unfinished_cases(test: &TestFile, evaluation: &Evaluation) -> Opti
     let has_decided =
         cases.outcomes.iter().any(|case| matches!(case.status, CaseStatus::Passed | CaseStatus::Failed(_)));
     if let Some(pattern) = test.values_of("case").pop().filter(|_| !has_decided) {
-        return Some(format!("no case of `{pattern}` finished"));
+        return Some(format!("no case of `{pattern}` finished: each is skipped, not offered or undecided"));
     }
 
     // A gate knows itself which cases had to be decided.

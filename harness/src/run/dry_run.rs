@@ -52,6 +52,7 @@ pub(crate) fn outlook(spec: &TestSpec) -> Result<String, CommandError> {
         ),
         format!("checked against: {}", spec.promise),
     ];
+    lines.extend(baseline(spec));
     lines.extend(history_size::batches(spec));
     lines.extend(spec.client.as_ref().map(|client| {
         let secrets = spec.target.cluster().map(|file| file.vars.secrets()).unwrap_or_default();
@@ -93,6 +94,15 @@ pub(crate) fn outlook(spec: &TestSpec) -> Result<String, CommandError> {
     lines.extend(spec.faults.warnings.iter().cloned());
     lines.extend(super::shape::widened_tolerance(spec, &plan));
     Ok(lines.join("\n"))
+}
+
+fn baseline(spec: &TestSpec) -> Option<String> {
+    let gate = spec.baseline.as_ref()?;
+    let role = if gate.update { "updated" } else { "compared" };
+    let recorded = gate.record.recorded.len();
+    let owed = (recorded > 0 && !spec.ends_with_cases())
+        .then(|| format!("; its {} run first, beyond that time if need be", counted(recorded, "case")));
+    Some(format!("baseline: {} is {role}{}", gate.file, owed.unwrap_or_default()))
 }
 
 fn selected_cases(spec: &TestSpec) -> usize {

@@ -82,13 +82,28 @@ impl BaselineOptions {
         let Ok(Some(file)) = BaselineFile::read(path) else { return };
 
         for key in file.unknown_keys(path) {
+            let fate = if key.contains('.') { "ignored, and removed by an update" } else { "ignored" };
             let (name, key) = (path.display(), key.escape_debug());
-            crate::terminal::warn(&format!("warning: {name} has the unknown key `{key}`, which is ignored"));
+            crate::terminal::warn(&format!("warning: {name} has the unknown key `{key}`, which is {fate}"));
         }
     }
 
     pub(super) fn gate(&self, workload: &str) -> anyhow::Result<Option<Gate>> {
         let Some((mut file, path)) = self.read()?.zip(self.baseline.as_ref()) else { return Ok(None) };
+
+        let lacks_cases = file.workloads.get(API).is_some_and(|record| record.recorded.is_empty());
+        if workload == API && lacks_cases {
+            // Without that list, the gate would protect no passing case.
+            let section = format!("workloads.{API}.");
+            let unknown = file.unknown_keys(path).into_iter().find(|key| key.starts_with(&section));
+            if let Some(key) = unknown {
+                bail!(
+                    "--baseline: {} has no `recorded` cases, but the unknown key `{}`",
+                    path.display(),
+                    key.escape_debug()
+                );
+            }
+        }
 
         let stored = file.workloads.remove(workload);
         let mut gate = Gate::new(path.display().to_string(), workload, stored, &sweep_of(workload));

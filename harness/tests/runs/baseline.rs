@@ -324,3 +324,40 @@ fn a_gate_needs_no_more_requests_than_its_recorded_cases() {
     let first_update = exits_with(3, here, &format!("{test} --baseline new.json --baseline-update"));
     assert!(first_update.contains("--min-ok requires 500"), "{first_update}");
 }
+
+#[test]
+fn a_pattern_runs_its_cases_to_their_end_and_updates_only_those() {
+    let directory = tempfile::tempdir().unwrap();
+    let here = directory.path();
+    let store = defective_store();
+    let test = format!("test --endpoint {} --workload api --baseline b.json {FLOORS}", store.url());
+
+    let listed = exits_with(0, here, "list cases nested-filter/{member,deep}/*");
+    exits_with(0, here, &format!("{test} --case nested-filter/{{member,deep}}/* --baseline-update"));
+    let recorded = api_record(&here.join("b.json")).recorded;
+    assert_eq!(
+        (Vec::from_iter(listed.lines()), recorded.len()),
+        (recorded.iter().map(String::as_str).collect(), 16)
+    );
+
+    exits_with(0, here, &format!("{test} --case parameter/valid/* --baseline-update"));
+    assert!(api_record(&here.join("b.json")).recorded.is_superset(&recorded));
+
+    let mistyped = fs::read_to_string(here.join("b.json")).unwrap().replace("\"recorded\"", "\"recoded\"");
+    fs::write(here.join("b.json"), mistyped).unwrap();
+    assert!(exits_with(254, here, &test).contains("`workloads.api.recoded`"));
+}
+
+#[test]
+#[ignore = "long"]
+fn an_update_without_a_time_records_the_whole_sweep_which_the_store_passes() {
+    let directory = tempfile::tempdir().unwrap();
+    let here = directory.path();
+    let store = Store::start(&["--nodes", "1"]);
+    let test = format!("test --endpoint {} --workload api --baseline b.json {FLOORS}", store.url());
+
+    exits_with(0, here, &format!("{test} --baseline-update --max-requests 50000"));
+    let record = api_record(&here.join("b.json"));
+    assert_eq!(record.recorded.len(), exits_with(0, here, "list cases").lines().count());
+    assert!(record.failures.is_empty(), "{:#?}", record.failures);
+}

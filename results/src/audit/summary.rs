@@ -51,6 +51,10 @@ impl Summary {
     fn add_coverage(&mut self, audit: &Audit) {
         let list = if self.baseline.is_some() { &mut self.details } else { &mut self.outcomes };
         list.extend(audit.exercised().map(|line| Fact::new("coverage", line)));
+
+        if !audit.missing_features.is_empty() {
+            self.outcomes.push(Fact::new("not offered to api", audit.missing_features.join(", ")));
+        }
     }
 
     /// What was not tested or was left behind is a note. The many other remarks of the runs are details.

@@ -71,7 +71,11 @@ impl Gate {
         let all = self.record.recorded.union(&self.record.unsupported);
         self.unselected = all.filter(|id| !selected.contains(*id)).count();
         self.record.retain_outcomes(|id| selected.contains(id));
-        self.recorded &= !self.record.recorded.is_empty();
+
+        // An update would add nothing to cases that are skipped or unsupported.
+        let Record { recorded, skip, unsupported, .. } = &self.record;
+        let are_left_out = selected.iter().all(|id| skip.contains(id) || unsupported.contains(id));
+        self.recorded &= !recorded.is_empty() || are_left_out;
     }
 
     /// Marks the findings of a run that `observed` this, and lists the changes. What `permits` accepts by name is not listed.

@@ -183,6 +183,8 @@ struct Generated {
     tracker: Option<Tracker>,
     /// What the server's tables have and lack.
     features: Features,
+    /// The optional operations that it has and lacks. They share one note.
+    operations: Features,
     /// The last idempotency token. They start at a number that is unique to the run.
     token: AtomicU64,
 }
@@ -213,6 +215,7 @@ impl Generated {
             live: LiveTables::new(workload, &shape.tables),
             tracker: None,
             features: Features::default(),
+            operations: Features::default(),
             token: BuildHasherDefault::<DefaultHasher>::default().hash_one(&shape.tables.prefix).into(),
         }
     }
@@ -290,7 +293,7 @@ impl Binding for Generated {
         // A single case is sent in any event, so that its finding shows the server's response.
         if self.has_cases() && self.settings.plan.only.is_none() {
             let missing_table = format!("{}-missing", self.settings.namespace).into();
-            let probes = operations::probe(client, &missing_table, &mut self.features);
+            let probes = operations::probe(client, &missing_table, &mut self.operations);
             self.settings.server.missing_operations = Box::pin(probes).await;
         }
         Ok(())
@@ -321,7 +324,9 @@ impl Binding for Generated {
     }
 
     fn feature_support(&self) -> FeatureSupport {
-        self.features.support()
+        let mut support = self.features.support();
+        support.extend(self.operations.support());
+        support
     }
 
     fn generator(&self, shape: &Shape, deadline: Deadline) -> Box<dyn Generator> {

@@ -11,10 +11,12 @@ use serde_json::{Value, json};
 
 use super::signature::{FailureSignature, StepResult};
 use crate::api::database::Database;
+use crate::api::excerpts::Excerpts;
 use crate::api::feature::Features;
 use crate::api::mismatch::{Aspect, Difference, Kind, Mismatch};
 use crate::api::request::{Call, Request, Schema};
 use crate::api::value::Text;
+use crate::api::wire::result_summary;
 
 /// Characters of a wrong result that are kept. A digest stands for the rest.
 const RESULT_MAX: usize = 100;
@@ -179,14 +181,15 @@ impl Failure {
         abridged(format!("{}{member}: {value}", aspect.as_str().unwrap_or_default()))
     }
 
-    /// The right results in one short line. None if they depend on where the server placed the items.
+    /// The right results, cut to where the actual one differs. None if they depend on where the server placed the items.
     #[must_use]
     pub fn expected_result(&self) -> Option<String> {
-        let texts = self.difference.expected.iter().map(|value| match value {
-            Value::String(outcome) => outcome.clone(),
-            other => self.without_prefix(other.to_string()),
-        });
-        (!self.depends_on_placement()).then(|| abridged(Vec::from_iter(texts).join(" or ")))
+        if self.depends_on_placement() {
+            return None;
+        }
+        let difference =
+            serde_json::from_str(&self.without_prefix(json!(self.difference).to_string())).ok()?;
+        Some(Excerpts::of(&difference, result_summary).expected)
     }
 
     /// Whether both sent the same requests, apart from their prefixes and tables.

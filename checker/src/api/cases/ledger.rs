@@ -15,7 +15,7 @@ use crate::api::feature::Features;
 use crate::api::mismatch::Kind;
 use crate::api::request::{Call, Poll, Request, Schema, Write};
 use crate::api::response::Outcome;
-use crate::api::role::{Attempt, Purpose, RANDOM, Role};
+use crate::api::role::{Attempt, Purpose, Role};
 use crate::api::value::{Item, Text};
 
 /// The attempts in which a server error must recur to be the failure of its case.
@@ -254,7 +254,7 @@ impl Ledger {
     /// The features that a case has, and that a passing one lacks whose id differs in only one part.
     #[must_use]
     pub fn distinguishing_features(&self, id: &str) -> Features {
-        let Some(own) = self.cases.get(id).filter(|_| !id.starts_with(RANDOM)) else { return Features::NONE };
+        let Some(own) = self.cases.get(id) else { return Features::NONE };
 
         let mut features = Features::NONE;
         for (other, record, standing) in self.cases() {

@@ -7,6 +7,7 @@ use super::failure::Failure;
 use crate::api::feature::{Feature, Features};
 use crate::api::mismatch::{Aspect, Kind};
 use crate::api::request::{Call, Change, Request, Syntax, Write};
+use crate::api::role::{GENERATED, RANDOM};
 
 /// The features of a case's requests.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -73,10 +74,12 @@ impl Traits {
     }
 }
 
-/// Whether two ids are in the same area, and differ in one part.
+/// Whether two ids are in the same area, and differ in one part. The ids of drawn cases say nothing of their requests.
 pub(super) fn are_neighbours(one: &str, other: &str) -> bool {
     let pairs = || one.split('/').zip(other.split('/'));
-    pairs().take(1).all(|(a, b)| a == b)
+    !one.starts_with(RANDOM)
+        && !one.starts_with(GENERATED)
+        && pairs().take(1).all(|(a, b)| a == b)
         && pairs().filter(|(a, b)| a != b).count() == 1
         && one.split('/').count() == other.split('/').count()
 }

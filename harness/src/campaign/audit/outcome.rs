@@ -105,6 +105,13 @@ impl Outcome {
         counts.filter_map(|(name, count)| Some((name.clone(), count.as_u64()?))).collect_tree()
     }
 
+    /// What the server does not offer. Empty for other workloads than `api`.
+    pub(super) fn missing_features(&self) -> Vec<String> {
+        let results = self.results.iter().filter(|_| self.guarantee.workload == API);
+        let features = results.flat_map(|results| &results.observed.features);
+        features.filter(|(_, is_offered)| !**is_offered).map(|(name, _)| name.clone()).collect()
+    }
+
     /// How the run counts, given the findings of all runs.
     pub(super) fn verdict(&self, findings: &[Finding<'_>]) -> Verdict {
         let workload = self.guarantee.workload;

@@ -48,11 +48,16 @@ fn rate(spec: &TestSpec) -> f64 {
     spec.load.rate.unwrap_or(spec.load.concurrency as f64 / LATENCY.as_secs_f64())
 }
 
-/// The operations of the load, with its surges and the time that follows the last one.
+/// The operations of the load, with its surges and the time that follows the last one, or those of its cases.
 pub(super) fn operations(spec: &TestSpec) -> f64 {
     if spec.ends_with_cases() {
         return sweep_operations(spec.cases.selected.as_ref());
     }
+    let recorded = spec.has_recorded_cases().then(|| sweep_operations(Some(&spec.cases.recorded)));
+    timed_operations(spec).max(recorded.unwrap_or(0.0))
+}
+
+fn timed_operations(spec: &TestSpec) -> f64 {
     let (time, Ok(plan)) = (spec.load.time, faults::plan(spec, nanoseconds(spec.load.warm_up))) else {
         return rate(spec) * spec.load.time.as_secs_f64();
     };

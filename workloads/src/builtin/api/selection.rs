@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use growler_checker::finding::{Note, NoteKind};
 use growler_checker::internal::IndexSort;
 use growler_checker::internal::api::{
-    Call, Change, Database, Failure, FailureRecord, Kind, Manifest, Request, Schema, Text, Write,
+    Call, Change, Database, Failure, FailureRecord, Kind, Manifest, RANDOM, Request, Schema, Text, Write,
 };
 
 use super::case::Case;
@@ -28,6 +28,8 @@ pub(super) struct Selection {
     server: Server,
     /// Whether the baseline has a failure of an index or a stream.
     knows_loss: bool,
+    /// Whether it has a violation. No random case can then fail the gate.
+    knows_violation: bool,
 }
 
 /// The case with this id, in the sweep or random.
@@ -65,7 +67,15 @@ impl Selection {
         }
 
         let knows_loss = plan.known.values().any(may_be_loss);
-        Self { plan: plan.clone(), tables, wanted: tables::schemas(), server: server.clone(), knows_loss }
+        let knows_violation = plan.known.values().any(|known| !known.warning);
+        Self {
+            plan: plan.clone(),
+            tables,
+            wanted: tables::schemas(),
+            server: server.clone(),
+            knows_loss,
+            knows_violation,
+        }
     }
 
     pub(super) fn manifest(&self) -> Manifest {
@@ -84,9 +94,13 @@ impl Selection {
         manifest
     }
 
-    /// What the user may want to change on a remote endpoint.
+    /// What the run leaves out, and what the user may want to change on a remote endpoint.
     pub(super) fn notes(&self) -> Vec<Note> {
         let mut notes = Vec::new();
+        if !self.server.missing_operations.is_empty() {
+            let operations = Vec::from_iter(self.server.missing_operations.iter().copied());
+            notes.push(Note::new(NoteKind::NotTested, format!("{} (not offered)", operations.join(", "))));
+        }
         if self.selected().any(|case| self.is_withheld(case)) {
             let text =
                 "cases that are known to crash servers (--case 'hazard/*' sends them to a remote endpoint)";
@@ -222,6 +236,7 @@ impl Selection {
     pub(super) fn expects_loss(&self, case: &Case) -> bool {
         match self.plan.known.get(&case.id) {
             Some(known) => known.warning && may_be_loss(known),
+            None if case.id.starts_with(RANDOM) && self.knows_violation => true,
             None => self.knows_loss && !self.is_owed(case),
         }
     }
