@@ -64,7 +64,8 @@ pub use {builtin::register::neighbours, observer::Observer, shared_table::Shared
 pub mod internal {
     pub use crate::builtin::WORKLOADS;
     pub use crate::builtin::api::{
-        REMOTE_SESSIONS, case_requests, is_case, is_hazard, sweep_ids, sweep_operations, with_cases,
+        LOCAL_SESSIONS, REMOTE_SESSIONS, case_requests, is_case, is_hazard, sweep_ids, sweep_operations,
+        with_cases,
     };
     pub use crate::case_plan::{CasePlan, Extent};
     pub use crate::descriptor::cost::{Contribution, Cost, Footprint, Load, Spending, spending};

@@ -10,10 +10,11 @@ use std::time::Duration;
 use clap::Args;
 use growler_results::objective::Objective;
 use growler_store::node::Style;
+use growler_workloads::internal::LOCAL_SESSIONS;
 use serde::Serialize;
 
 use super::aws::AwsOptions;
-use super::baseline::BaselineOptions;
+use super::baseline::{API, BaselineOptions};
 use super::bounds::Bounds;
 use super::values::{
     KeyPopularity, a_share, as_optional_path, as_path, as_table, as_text, as_texts, duration, key_value,
@@ -179,9 +180,9 @@ pub(crate) struct TestOptions {
     #[arg(help_heading = LOAD)]
     pub(crate) time: Option<Duration>,
 
-    /// Number of concurrent clients [default: 24]
+    /// Number of concurrent clients [default: 24, or 8 for api]
     ///
-    /// Without it, `api` has at most 8 requests open, or 2 on a remote endpoint.
+    /// Without it, `api` has only 2 requests open on a remote endpoint.
     #[arg(long, value_name = "N")]
     #[arg(help_heading = LOAD)]
     pub(crate) concurrency: Option<usize>,
@@ -391,7 +392,8 @@ pub(crate) struct TestOptions {
 
 impl TestOptions {
     pub(super) fn concurrency_or_default(&self) -> usize {
-        self.concurrency.unwrap_or(CONCURRENCY_DEFAULT)
+        // Further clients of `api` would only wake up to find nothing to send.
+        self.concurrency.unwrap_or(if self.workload == API { LOCAL_SESSIONS } else { CONCURRENCY_DEFAULT })
     }
 
     pub(super) fn time_or_default(&self) -> Duration {

@@ -43,7 +43,7 @@ use crate::workload::Options;
 /// The further tables of `api`, so that several cases can run at once. With the canary and a replacement, that makes twelve.
 const COPIES: [&str; 4] = [PLAIN, PLAIN, PLAIN, STRINGS];
 /// The most requests that `api` has open on a local endpoint, without `--concurrency`.
-const LOCAL_SESSIONS: usize = 8;
+pub const LOCAL_SESSIONS: usize = 8;
 /// The operations of a run for each step of its cases. The others clean up.
 const OPERATIONS_PER_STEP: f64 = 1.2;
 /// The share of the load's part of a cap after which a run starts no new case of the sweep.

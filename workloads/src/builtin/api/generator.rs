@@ -79,6 +79,8 @@ pub(super) struct ApiGenerator {
     is_capped: bool,
     is_final: bool,
     silence: u32,
+    /// It has nothing to send until then, unless a request completes. Every idle worker asks after each completion.
+    idle_until: Duration,
 }
 
 impl ApiGenerator {
@@ -109,6 +111,7 @@ impl ApiGenerator {
             is_capped: false,
             is_final: false,
             silence: 0,
+            idle_until: Duration::ZERO,
         }
     }
 
@@ -236,6 +239,7 @@ impl ApiGenerator {
         self.shared.now = self.shared.now.max(Duration::from_nanos(event.time));
         self.silence = if exchange.is_answered() { 0 } else { self.silence + 1 };
         self.is_capped |= refused_by_cap(event);
+        self.idle_until = Duration::ZERO;
         job.complete(&exchange, &mut self.shared);
 
         if self.is_final && refused_by_cap(event) { self.end(job) } else { self.waiting.push_back(job) }
@@ -256,15 +260,18 @@ impl Generator for ApiGenerator {
             return Next::Wait(IDLE);
         }
 
+        if context.time < self.idle_until {
+            return Next::Wait(self.idle_until.saturating_sub(context.time));
+        }
+
         match self.send() {
             Some(invocation) => Next::Op(invocation),
             None if self.is_final && self.is_idle() => Next::Done,
-            None => Next::Wait(
-                self.waiting
-                    .iter()
-                    .map(|job| job.resumes.saturating_sub(context.time))
-                    .fold(IDLE, Duration::min),
-            ),
+            None => {
+                let resumptions = self.waiting.iter().map(|job| job.resumes);
+                self.idle_until = resumptions.fold(context.time + IDLE, Duration::min);
+                Next::Wait(self.idle_until.saturating_sub(context.time))
+            }
         }
     }
 
@@ -302,6 +309,7 @@ impl Generator for ApiGenerator {
             self.schedule.end_sweep();
         }
         self.silence = 0;
+        self.idle_until = Duration::ZERO;
         self.schedule.end_load();
     }
 }

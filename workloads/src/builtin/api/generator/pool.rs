@@ -1,13 +1,13 @@
 //! The real tables of a run. Each serves one case at a time, so a server's races cannot change an outcome.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::internal::api::{Schema, Text};
 
 use super::slot::Slot;
 
 /// The tables that a case needs.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Demand {
     /// Logical names.
     pub(super) tables: BTreeSet<Text>,
@@ -26,8 +26,8 @@ impl Demand {
 pub(super) struct Pool {
     /// The start of every real name.
     pub(super) namespace: String,
-    /// The logical name at each position.
-    logical: Vec<Text>,
+    /// The positions of the copies of each logical table.
+    positions: BTreeMap<Text, Vec<usize>>,
     /// None while a job has it.
     slots: Vec<Option<Slot>>,
     /// The tables that were named so far.
@@ -44,13 +44,18 @@ pub(in super::super) fn table_name(namespace: &str, number: usize) -> Text {
 impl Pool {
     /// Each table comes with its logical name.
     pub(super) fn new(namespace: &str, tables: &[(Text, Schema)]) -> Self {
+        let mut positions: BTreeMap<Text, Vec<usize>> = BTreeMap::new();
+        for (position, (logical, _)) in tables.iter().enumerate() {
+            positions.entry(logical.clone()).or_default().push(position);
+        }
+
         let slots = tables
             .iter()
             .enumerate()
             .map(|(position, (logical, schema))| Some(Slot::new(position, logical, schema)));
         Self {
             namespace: namespace.to_owned(),
-            logical: tables.iter().map(|(logical, _)| logical.clone()).collect(),
+            positions,
             slots: slots.collect(),
             named: tables.len(),
             retired: Vec::new(),
@@ -63,14 +68,11 @@ impl Pool {
     }
 
     /// Cases that need an empty table take its first copy, and so follow each other in the same order in every run.
-    fn candidates(&self, logical: &Text, needs_empty: bool) -> Vec<usize> {
-        let mut copies: Vec<_> = (0..self.logical.len()).filter(|at| self.logical[*at] == *logical).collect();
-        if needs_empty {
-            copies.truncate(1);
-        } else if copies.len() > 1 {
-            copies.remove(0);
+    fn candidates(&self, logical: &Text, needs_empty: bool) -> &[usize] {
+        match self.positions.get(logical).map_or(&[][..], Vec::as_slice) {
+            [_, others @ ..] if !needs_empty && !others.is_empty() => others,
+            copies => &copies[..copies.len().min(1)],
         }
-        copies
     }
 
     /// Takes all tables of a demand, or else reserves the free ones, so that later demands cannot starve it.
@@ -82,7 +84,7 @@ impl Pool {
     ) -> Option<Vec<Slot>> {
         let mut free = Vec::new();
         for logical in &demand.tables {
-            let mut candidates = self.candidates(logical, demand.needs_empty).into_iter();
+            let mut candidates = self.candidates(logical, demand.needs_empty).iter().copied();
             free.extend(candidates.find(|at| {
                 let slot = self.slots[*at].as_ref().filter(|_| !reserved.contains(at));
                 slot.is_some_and(|slot| !(demand.disturbs_listeners() && has_listeners(&slot.schema.name)))

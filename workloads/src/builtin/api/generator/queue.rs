@@ -3,7 +3,6 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use growler_checker::internal::CollectTree;
 use growler_checker::internal::api::{Database, Purpose, Request};
 
 use super::pool::{Demand, Pool};
@@ -49,7 +48,18 @@ impl Task {
 /// Tasks with the same demand wait in one line, so that finding the next one does not depend on their number.
 #[derive(Default)]
 pub(super) struct Queue {
-    lines: BTreeMap<Demand, BTreeMap<(Rank, u64), Task>>,
+    /// None is empty, and the one with the most urgent task comes first.
+    lines: Vec<Line>,
+}
+
+/// A task's rank and place.
+type Priority = (Rank, u64);
+
+struct Line {
+    demand: Demand,
+    tasks: BTreeMap<Priority, Task>,
+    /// That of its first task.
+    priority: Priority,
 }
 
 impl Queue {
@@ -61,7 +71,20 @@ impl Queue {
             needs_empty: needs_empty_tables(&task.case),
             needs_own_stream: task.case.polls() && !task.may_share_stream,
         };
-        self.lines.entry(demand).or_default().insert((task.rank, task.place), task);
+
+        let priority = (task.rank, task.place);
+        let mut line = match self.lines.iter().position(|line| line.demand == demand) {
+            Some(at) => self.lines.remove(at),
+            None => Line { demand, tasks: BTreeMap::new(), priority },
+        };
+        line.tasks.insert(priority, task);
+        self.put_back(line);
+    }
+
+    fn put_back(&mut self, mut line: Line) {
+        let Some((&priority, _)) = line.tasks.first_key_value() else { return };
+        line.priority = priority;
+        self.lines.insert(self.lines.partition_point(|other| other.priority < priority), line);
     }
 
     /// The most urgent task whose tables are free.
@@ -72,31 +95,34 @@ impl Queue {
     ) -> Option<(Task, Vec<Slot>)> {
         // Nothing may use up a cap before the recorded cases have started.
         let only_recorded = self.first_rank()? == Rank::Recorded;
-        let heads =
-            self.lines.iter_mut().filter_map(|(demand, line)| Some((*line.keys().next()?, (demand, line))));
-        let heads: BTreeMap<_, _> =
-            heads.filter(|((rank, _), _)| !only_recorded || *rank == Rank::Recorded).collect_tree();
+        let due = self.lines.iter().take_while(|line| !only_recorded || line.priority.0 == Rank::Recorded);
 
         let mut reserved = Vec::new();
-        heads.into_values().find_map(|(demand, line)| {
-            let slots = pool.take(demand, has_listeners, &mut reserved)?;
-            Some((line.pop_first()?.1, slots))
-        })
+        let (at, slots) = due
+            .enumerate()
+            .find_map(|(at, line)| Some((at, pool.take(&line.demand, has_listeners, &mut reserved)?)))?;
+
+        let mut line = self.lines.remove(at);
+        let (_, task) = line.tasks.pop_first()?;
+        self.put_back(line);
+        Some((task, slots))
     }
 
     pub(super) fn first_rank(&self) -> Option<Rank> {
-        self.lines.values().filter_map(|line| line.keys().next()).map(|(rank, _)| *rank).min()
+        self.lines.first().map(|line| line.priority.0)
     }
 
     pub(super) fn len(&self) -> usize {
-        self.lines.values().map(BTreeMap::len).sum()
+        self.lines.iter().map(|line| line.tasks.len()).sum()
     }
 
     pub(super) fn remove(&mut self, rank: Rank) -> Vec<Task> {
-        let lines = self.lines.values_mut();
-        lines
-            .flat_map(|line| line.extract_if((rank, 0)..=(rank, u64::MAX), |_, _| true))
-            .map(|(_, task)| task)
-            .collect()
+        let mut removed = Vec::new();
+        for mut line in std::mem::take(&mut self.lines) {
+            let of_rank = line.tasks.extract_if((rank, 0)..=(rank, u64::MAX), |_, _| true);
+            removed.extend(of_rank.map(|(_, task)| task));
+            self.put_back(line);
+        }
+        removed
     }
 }
