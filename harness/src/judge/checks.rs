@@ -42,7 +42,7 @@ pub(crate) struct Checks {
 /// What the checking thread reports about the current check.
 enum Step {
     Found(Violations),
-    Finished(Finished),
+    Finished(Box<Finished>),
 }
 
 /// The violations of a running check, not yet verified.
@@ -113,7 +113,7 @@ impl Progress for Reporter {
                 .remarks
                 .push(Note::remark(format!("searches had a reduced memory budget: {}", memory.advice())));
         }
-        let _ = self.steps.send(Step::Finished(outcome));
+        let _ = self.steps.send(Step::Finished(Box::new(outcome)));
     }
 }
 
@@ -194,7 +194,7 @@ impl Checks {
                     biased;
                     step = received.recv() => match step {
                         Some(Step::Found(violations)) => found = Some(violations),
-                        Some(Step::Finished(outcome)) => break outcome,
+                        Some(Step::Finished(outcome)) => break *outcome,
                         None => {
                             evaluation.defects.push(format!("the check {name} crashed"));
                             stopped = Some("it did not finish".to_owned());

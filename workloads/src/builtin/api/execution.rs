@@ -113,8 +113,10 @@ impl Execution<'_> {
     /// `token` identifies a transaction that shares its token with no other.
     pub(super) async fn run(&self, request: &Request, token: impl FnOnce() -> String) -> Answer<Value> {
         let mut body = request.body();
-        if matches!(request.call, Call::TransactWrite(_)) && body.get("ClientRequestToken").is_none() {
-            body["ClientRequestToken"] = token().into();
+        if matches!(request.call, Call::TransactWrite(_)) && request.token.is_none() {
+            // A mistake may have made it too long. A server that accepts that would remember it in the next run.
+            let length = body["ClientRequestToken"].as_str().map_or(0, str::len);
+            body["ClientRequestToken"] = format!("{:t<length$}", token()).into();
         }
         if let Some(arns) = &self.arns {
             name_by_arn(&mut body, arns);

@@ -203,7 +203,7 @@ impl ApiGenerator {
     fn end(&mut self, job: Job) {
         match job.end(&mut self.shared) {
             Some(Ended::Task(task, ending)) => {
-                self.schedule.complete(task, ending.as_ref(), &self.shared.ledger, self.shared.now);
+                self.schedule.complete(task, ending.as_deref(), &self.shared.ledger, self.shared.now);
             }
             Some(Ended::Listener(listener)) => self.shared.listeners.add(listener, self.shared.now),
             None => {}

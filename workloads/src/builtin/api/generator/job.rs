@@ -37,7 +37,7 @@ pub(super) struct Shared {
 /// What is left of a job's task.
 pub(super) enum Ended {
     /// With what its attempt showed, if that began.
-    Task(Task, Option<Ending>),
+    Task(Task, Option<Box<Ending>>),
     Listener(Listener),
 }
 
@@ -152,7 +152,7 @@ impl Job {
         } else {
             self.slots.into_iter().for_each(|slot| shared.pool.give_back(slot));
         }
-        Some(Ended::Task(self.task?, ending))
+        Some(Ended::Task(self.task?, ending.map(Box::new)))
     }
 
     /// Gives its only table back, and leaves its attempt open.

@@ -201,7 +201,7 @@ fn each_parameter_is_sent_with_an_invalid_value_or_listed() {
         let mut sent = BTreeSet::new();
         match request.mistake {
             Some(mistake) => {
-                collect("", &serde_json::json!({mistake.parameter(): mistake.value()}), &mut sent)
+                collect("", &serde_json::json!({mistake.parameter(): mistake.value()}), &mut sent);
             }
             None => collect("", &request.body(), &mut sent),
         }
