@@ -41,7 +41,7 @@ pub(crate) struct Checks {
 
 /// What the checking thread reports about the current check.
 enum Step {
-    Found(Violations),
+    Found(Box<Violations>),
     Finished(Box<Finished>),
 }
 
@@ -95,13 +95,13 @@ impl Progress for Reporter {
 
     fn refuted(&mut self, check: &'static str, report: &dyn Fn() -> Report) {
         info!("{check}: a violation found after {:.1?}", self.began.elapsed());
-        let _ = self.steps.send(Step::Found(Violations { report: report(), is_complete: false }));
+        let _ = self.steps.send(Step::Found(Box::new(Violations { report: report(), is_complete: false })));
     }
 
     fn found(&mut self, check: &'static str, report: &dyn Fn() -> Report) {
         info!("{check}: violations found in {:.1?}", self.began.elapsed());
         // Nobody listens once the time is over.
-        let _ = self.steps.send(Step::Found(Violations { report: report(), is_complete: true }));
+        let _ = self.steps.send(Step::Found(Box::new(Violations { report: report(), is_complete: true })));
     }
 
     fn finished(&mut self, check: &'static str, mut outcome: Finished) {
@@ -193,7 +193,7 @@ impl Checks {
                 tokio::select! {
                     biased;
                     step = received.recv() => match step {
-                        Some(Step::Found(violations)) => found = Some(violations),
+                        Some(Step::Found(violations)) => found = Some(*violations),
                         Some(Step::Finished(outcome)) => break *outcome,
                         None => {
                             evaluation.defects.push(format!("the check {name} crashed"));
