@@ -125,18 +125,22 @@ pub(crate) fn unfinished_cases(test: &TestFile, evaluation: &Evaluation) -> Opti
 
     let has_decided =
         cases.outcomes.iter().any(|case| matches!(case.status, CaseStatus::Passed | CaseStatus::Failed(_)));
-    if let Some(pattern) = test.values_of("case").pop().filter(|_| !has_decided) {
+    let pattern = test.values_of("case").pop();
+    if let Some(pattern) = pattern.as_ref().filter(|_| !has_decided) {
         return Some(format!("no case of `{pattern}` finished: each is skipped, not offered or undecided"));
     }
 
-    // A gate knows itself which cases had to be decided.
-    let is_update = test.baseline.as_ref().map(|gate| gate.update);
+    // A gate knows itself which cases had to be decided, and an update with a limit adds what it can.
+    let must_decide_all = match &test.baseline {
+        Some(gate) => gate.update && cases.is_whole,
+        None => pattern.is_some(),
+    };
     let undecided = Vec::from_iter(cases.outcomes.iter().filter(|case| case.status.is_undecided()));
-    let first = undecided.first().filter(|_| cases.is_whole && is_update != Some(false))?;
+    let first = undecided.first().filter(|_| must_decide_all)?;
 
-    let remedy = if is_update.is_some() { ", or list them under `skip` in the baseline" } else { "" };
     let count = counted(undecided.len(), "case");
-    Some(format!("{count} did not finish, such as {}; raise --timeout{remedy}", first.id))
+    let remedy = if test.baseline.is_some() { "; with --time, an update records the others" } else { "" };
+    Some(format!("timeouts, errors or a cap left {count} undecided, such as {}{remedy}", first.id))
 }
 
 fn unfinished_case(id: &str, evaluation: &Evaluation) -> Option<String> {

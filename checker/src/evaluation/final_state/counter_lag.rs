@@ -79,7 +79,8 @@ fn steady_lag_ns(reads: &[EarlierSum], operations: &[Operation<'_>]) -> Option<u
     let missed = oldest_missed_increment(&operations[behind[0].place], behind[0].difference, operations)?;
     let first = operations.iter().find(|add| add.f() == "add" && add.outcome() == Outcome::Ok)?;
     let has_caught_up = behind.windows(2).any(|pair| pair[1].difference.abs() < pair[0].difference.abs());
-    if missed.index != first.index && !has_caught_up {
+    let was_right = behind.len() < reads.len() && missed.index != first.index;
+    if was_right && !has_caught_up {
         return None;
     }
 

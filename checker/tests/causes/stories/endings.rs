@@ -235,6 +235,19 @@ fn a_counter_that_stays_behind_has_lost_an_increment_if_lag_cannot_explain_it() 
 }
 
 #[test]
+fn a_counter_may_lag_from_before_its_first_read() {
+    let state = [3; 60];
+    let mut story = Story::new("counter");
+    for done in 1..=state.len() {
+        story.write(3, &state[..done - 1], EventType::Ok);
+        if done % 5 == 0 {
+            story.read(&state[..done - 3]);
+        }
+    }
+    assert_eq!(outcome(&story.evaluate("bounded")), "stale-read");
+}
+
+#[test]
 fn a_counter_that_falls_behind_for_good_has_lost_increments() {
     // After how many increments the first is lost, and how often another.
     for (first, every) in [(5, 1_000), (5, 4), (0, 2)] {

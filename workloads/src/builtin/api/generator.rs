@@ -38,8 +38,10 @@ use crate::generator::prelude::*;
 use crate::generator::refused_by_cap;
 use crate::workload::Deadline;
 
-/// So many requests in a row that the server does not evaluate end a load without a time. After the load, they end the run.
+/// After the load, so many requests in a row that the server does not evaluate end the run.
 const SILENCE_MAX: u32 = 100;
+/// They end a load without a time too, if they last this long. A burst of throttling passes sooner.
+const SILENCE_LASTS: Duration = Duration::from_secs(10);
 
 pub(super) fn invocation_of(request: Arc<Request>, role: Option<Role>) -> Invocation {
     invocation(request.operation(), json!(Recorded { request, trial: None, role }))
@@ -79,6 +81,7 @@ pub(super) struct ApiGenerator {
     is_capped: bool,
     is_final: bool,
     silence: u32,
+    last_response: Duration,
     /// It has nothing to send until then, unless a request completes. Every idle worker asks after each completion.
     idle_until: Duration,
 }
@@ -111,6 +114,7 @@ impl ApiGenerator {
             is_capped: false,
             is_final: false,
             silence: 0,
+            last_response: Duration::ZERO,
             idle_until: Duration::ZERO,
         }
     }
@@ -238,6 +242,9 @@ impl ApiGenerator {
 
         self.shared.now = self.shared.now.max(Duration::from_nanos(event.time));
         self.silence = if exchange.is_answered() { 0 } else { self.silence + 1 };
+        if exchange.is_answered() {
+            self.last_response = self.shared.now;
+        }
         self.is_capped |= refused_by_cap(event);
         self.idle_until = Duration::ZERO;
         job.complete(&exchange, &mut self.shared);
@@ -297,7 +304,8 @@ impl Generator for ApiGenerator {
     }
 
     fn is_exhausted(&self) -> bool {
-        let is_dead = self.silence >= SILENCE_MAX || self.shared.ledger.has_crashed();
+        let is_silent = self.silence >= SILENCE_MAX && self.shared.now >= self.last_response + SILENCE_LASTS;
+        let is_dead = is_silent || self.shared.ledger.has_crashed();
         let is_probing = self.jobs().any(|job| job.task.is_none());
         (self.schedule.is_untimed() && is_dead)
             || (self.schedule.is_exhausted(self.running_rank()) && !is_probing)
