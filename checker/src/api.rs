@@ -1,4 +1,4 @@
-//! A reference model of DynamoDB's data plane (`docs/checks/generated-requests.md`).
+//! A reference model of DynamoDB's data plane (`docs/guides/generated-requests.md`).
 //!
 //! A history records each [`Request`] in structured form, so the model needs no parser; [`wire`] gives the JSON that is
 //! sent. A [`Database`] follows one client's requests, and compares each response with what [`validation`] and
@@ -7,6 +7,8 @@
 //!
 //! The model asserts only what AWS documents or public test suites recorded. Elsewhere it accepts any response, and learns
 //! the result from the next Scan. It shares no code with the store, and imports nothing from this crate.
+//!
+//! `checker/RULES.md` lists the rules with their sources, and the format of histories.
 
 #![allow(missing_docs, reason = "internal, and most names are DynamoDB's")]
 

@@ -88,7 +88,7 @@ fn every_anomaly_has_a_scenario_and_is_in_the_manual() {
         let has_case = include_str!("api/cases.rs").contains(&format!("{name}: "));
         assert!(has_case || SCENARIOS.iter().any(|file| file.contains(&format!("{name}: "))), "{name}");
         assert!(
-            include_str!("../../docs/checks/generated-requests.md").contains(&format!("| `{name}` |")),
+            include_str!("../../docs/guides/generated-requests.md").contains(&format!("| `{name}` |")),
             "{name}"
         );
     }

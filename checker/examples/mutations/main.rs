@@ -138,7 +138,7 @@ const ISOLATION: &str = "isolation::";
 /// The files outside the checker that its tests include.
 const INCLUDED: [&str; 3] = [
     "bench/src/simulation_replicas.rs",
-    "docs/checks/generated-requests.md",
+    "docs/guides/generated-requests.md",
     "tools/test-support/oracle_scale.rs",
 ];
 

@@ -1,4 +1,8 @@
 //! A response that the model does not allow.
+//!
+//! `wrong-response-shape` means that an empty map stands for none or the reverse, that a full page has no cursor, that a
+//! page exceeds 1 MB, or that the `CancellationReasons` of a transaction are missing or name no failure.
+//! `valid-request-rejected` includes an ignored `ReturnValuesOnConditionCheckFailure`.
 
 use std::sync::Arc;
 

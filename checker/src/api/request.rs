@@ -1,4 +1,4 @@
-//! Tables and requests, as a history records them (`docs/checks/generated-requests.md#histories`).
+//! Tables and requests, as a history records them (`checker/RULES.md#histories`).
 
 mod mistake;
 

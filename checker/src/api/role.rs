@@ -1,4 +1,4 @@
-//! Why the workload `api` sent a request, as a history records it (`docs/checks/generated-requests.md#histories`).
+//! Why the workload `api` sent a request, as a history records it (`checker/RULES.md#histories`).
 
 use std::ops::Not;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The ways in which clients spell the same request (`docs/checks/generated-requests.md#spellings`).
+//! The ways in which clients spell the same request (`checker/RULES.md#spellings`).
 
 use serde::{Deserialize, Serialize};
 

@@ -79,7 +79,7 @@ fn request(operation: &Operation<'_>, model: &'static str) -> Result<Recorded, V
         index: operation.index,
         f: operation.f().to_owned(),
         model,
-        expected: "a request (docs/checks/generated-requests.md)",
+        expected: "a request (checker/RULES.md#histories)",
         found: format!("this value ({error})"),
     })
 }

@@ -1,4 +1,4 @@
-//! The rules of `docs/checks/generated-requests.md#rules-and-their-sources`: DynamoDB's response is accepted, and another is not.
+//! The rules of `checker/RULES.md#rules-and-their-sources`: DynamoDB's response is accepted, and another is not.
 
 use serde_json::{Value, json};
 

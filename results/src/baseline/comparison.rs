@@ -2,6 +2,12 @@
 //!
 //! A step without a result may hide a failure, and changes what the later steps can show. So a slower or faster machine can
 //! give another failure on an unchanged server.
+//!
+//! If only the run lacks the result, the case is undecided. Earlier steps are compared as usual. A later violation is
+//! new, unless the baseline has one at its step or before it.
+//!
+//! If only the baseline lacks the result, a new wrong result from that step on is unrecorded, and the verdict is
+//! `unknown` until the baseline is updated. A crash is always new. Without a new wrong result, the case counts as fixed.
 
 use growler_checker::anomaly::dynamodb::SERVER_CRASH;
 use growler_checker::internal::api::{CaseFailure, FailureSignature, StepResult};

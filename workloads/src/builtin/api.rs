@@ -1,5 +1,18 @@
 //! The workloads `api` and `api-concurrent`: generated requests, checked against a model of DynamoDB
-//! (`docs/checks/generated-requests.md`).
+//! (`docs/guides/generated-requests.md`).
+//!
+//! | area | features |
+//! |---|---|
+//! | tables | S, N and B keys, with and without a sort key; local and global indexes with each projection; index keys of several attributes; each stream view type |
+//! | values | all ten types, nested; 38 digits, fractions and several spellings of a number; Unicode, separators and empty values |
+//! | writes | PutItem, UpdateItem, DeleteItem; all actions, functions and conditions; every `ReturnValues` |
+//! | reads | GetItem, Query and Scan, with filters, projections, `Select`, `Limit`, both directions, start keys and segments |
+//! | several items | batches and transactions, across tables; repeated idempotency tokens |
+//! | syntax | expressions, with and without placeholders; legacy parameters such as `Expected`; PartiQL; the spellings of real clients |
+//! | limits | the size and depth of an item, the size of a page, the length of keys, the number of members and operands |
+//! | streams | all four iterator types |
+//! | parameters | every one of the data plane, except those that the manual lists as left out; a table's ARN as its name |
+//! | invalid requests | bad keys, values, expressions and parameters, also in one member of a batch or transaction |
 
 mod case;
 mod concurrent;

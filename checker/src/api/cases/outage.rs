@@ -1,4 +1,7 @@
 //! Tells a crash of the server from a connection that merely broke.
+//!
+//! Only a case that runs alone is blamed for a `server-crash`. If the server goes away during other cases, someone may
+//! have stopped it. The run then does not pass, and names the cases in flight.
 
 use std::sync::Arc;
 

@@ -1,4 +1,14 @@
 //! The outcome of a case, from all attempts at it.
+//!
+//! The outcome of a failing case is its first violation, or else its first warning: the step, the name and the wrong
+//! result. It also lists the warnings of other steps. A violation after an undecided step is reported, but a baseline
+//! records the case only once a repeat has decided that step and shown the same violation, an earlier one or none.
+//!
+//! A server error is a warning if the same step gets it in three attempts, at least one of them without a fault. On a
+//! server whose errors also come and go, in one attempt of 50, it takes eight attempts, four of them without a fault.
+//!
+//! A write that always times out leaves its case undecided, unless a violation follows. The outcome then lists it under
+//! `steps_without_result`. The timeout must recur as a server error must, but in at least six attempts.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,7 @@
 //! The check `linearizable` for items whose sequential specification is the reference model.
+//!
+//! The result is unknown if the server rejects every UpdateItem or GetItem, or if the history is linearizable only
+//! because the server accepted invalid updates.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

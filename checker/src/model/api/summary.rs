@@ -1,4 +1,7 @@
 //! Turns the failures of the check `api` into findings and notes.
+//!
+//! In `results.json`, `checks.api.stats.cases` counts the cases, and `checks.api.stats.features` the served requests for
+//! each feature. A finding's `count` is the number of its cases, and `facts.counterexample.source.cases` lists them.
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,8 @@
 //! The generator of the workload `api-concurrent`: generated requests on a few shared items.
 //!
 //! Each item has a round of its own, and is replaced by a fresh one before its history gets hard to search.
+//!
+//! About four clients share an item. It is replaced after three indeterminate writes or 100 requests.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -1,6 +1,9 @@
 //! Moves the requests of a case to real tables, and to partitions of its own.
 //!
 //! A prefix keeps a key's type and spelling, and the order and collisions among the keys of one case.
+//!
+//! Most cases get a prefix of nine digits on `pk`. A case that scans, queries in PartiQL, reads a global index or needs
+//! its exact keys gets an empty table instead.
 
 use std::collections::{BTreeMap, HashSet};
 

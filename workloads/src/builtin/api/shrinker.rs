@@ -7,6 +7,10 @@
 //!
 //! A trial may use keys that were used before, so the result counts only once it is confirmed too. All attempts are ordinary operations, so the caps
 //! apply and the check sees them.
+//!
+//! One case of each group is confirmed, and a violation that recurs is shrunk by up to 200 trials. Warnings and the known
+//! failures of a baseline are only confirmed. A mismatch that does not recur stays a violation, with `"reproduced":
+//! false` and the requests of its case. There is one such finding for each anomaly name.
 
 use std::collections::HashSet;
 use std::sync::Arc;

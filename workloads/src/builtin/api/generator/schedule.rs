@@ -2,6 +2,10 @@
 //!
 //! After the load come the recorded cases that are left, those that stayed undecided, the remaining confirmations, and last
 //! the hazards. So shrinking never takes time from the sweep, and a crash hides nothing else.
+//!
+//! No new case of the sweep starts after about 70 % of a cap, which leaves room for later runs that have this one as
+//! their baseline. Under a cap on units, cases with large items run with the hazards. Hazards run only if the run reached
+//! the end of the sweep. Shrinking ends 10 s after the load and the cases that are due.
 
 use std::borrow::Cow;
 use std::collections::{BTreeSet, VecDeque};

@@ -1,4 +1,9 @@
 //! Sends the steps of one attempt. It goes on after a warning or an error, and stops at a violation.
+//!
+//! A request that the server declines, as by a conflict or throttling, is repeated, and otherwise leaves its case
+//! undecided. A write without a response may be applied at any later time. Reads of its item may then return the old or
+//! the new state, but never the old one after the new. The case does not write that key again, stays undecided, and is
+//! repeated on fresh keys.
 
 use std::sync::Arc;
 use std::time::Duration;
