@@ -3,6 +3,14 @@
 //! An audit is a suite ([`crate::campaign::suite`]) with one run for each guarantee. [`growler_workloads::audit`] lists the guarantees and
 //! decides which of them a finding breaks. [`evaluate`] decides how each run counts and records that in the suite, so the
 //! audit and its suite have one verdict.
+//!
+//! On an endpoint or a cluster, `api` runs last and alone, because a request may crash the server. Before its load, `ttl`
+//! waits until the server deletes an expired item. The other runs go ahead during that wait, except on a cluster that
+//! growler does not start.
+//!
+//! With `--require`, a guarantee that is not offered is a violation, and one that cannot be tested is vacuous. In
+//! `junit.xml`, an untested guarantee that does not fail the audit is a skipped case. An internal error of growler always
+//! fails the audit.
 
 mod baseline;
 mod budget;

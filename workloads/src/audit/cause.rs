@@ -1,4 +1,28 @@
 //! The kinds of defect by which an audit groups its findings.
+//!
+//! | cause | breaks |
+//! |---|---|
+//! | `requests` | `api` |
+//! | `lost-writes`, `reads`, `stale-images`, `return-values` | `register` |
+//! | `conditions` | `cas-register`; also `upsert` or `mutex` if found there |
+//! | `isolation` | `list-append`; also `ring` or `long-fork` if found there |
+//! | `tokens` | `list-append` |
+//! | `atomicity` | `bank` |
+//! | `transaction-conditions` | `rw-register` |
+//! | `cancellation` | `cancel` |
+//! | `locks` | `mutex` |
+//! | `counters` | `counter` |
+//! | `torn-items` | `item` |
+//! | `pagination` | `scan` |
+//! | `convergence` | `set` |
+//! | `batch-writes`, `batch-reads` | `batch` |
+//! | `indexes` | `index` |
+//! | `streams` | `stream` |
+//! | `expiry` | `ttl` |
+//! | `replication` | `global-table` |
+//! | `strong-replication` | `global-table-strong` |
+//! | `restores` | `restore` |
+//! | `availability`, `responses`, `other` | no guarantee, but they fail the audit |
 
 use growler_checker::anomaly::descriptor::Defect;
 

@@ -1,4 +1,6 @@
 //! The cause that one finding suggests by itself: from its name or, if that is general, from its API calls.
+//!
+//! For example, a `stale-read` by GetItem breaks `register`, and one by Scan breaks `scan`.
 
 use growler_checker::anomaly::descriptor::{CauseRule, Defect, Descriptor};
 use growler_checker::anomaly::{Anomaly, Facet, LOST_WRITE};

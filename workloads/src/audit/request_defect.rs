@@ -2,6 +2,9 @@
 //!
 //! If `SET n = n + :d` computes the wrong sum, lost increments prove no race. But a wrong `list_append` says nothing about
 //! counters. So a defect explains a finding only if the finding's workload sends a request with all of the defect's features.
+//!
+//! A guarantee that the defect itself contradicts is still broken: an ignored condition breaks `cas-register` too.
+//! Features are coarse, so a defect can hide a real race in the same kind of request until it is fixed.
 
 use growler_checker::finding::{Facts, Finding};
 use growler_checker::history::INDEX_READ;

@@ -1,4 +1,6 @@
 //! The baseline of an audit. Each run compares and updates its own part; this is what only the whole audit knows.
+//!
+//! A selected guarantee that the baseline has must still be offered and testable, until an update removes it.
 
 use std::collections::BTreeMap;
 use std::path::Path;

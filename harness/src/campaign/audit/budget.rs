@@ -1,4 +1,8 @@
 //! Divides an audit's load time and caps among its runs by what each needs for a verdict.
+//!
+//! Time is divided equally, but a run that needs more load for a verdict takes time from the others. If too little is
+//! left for the faults, or less than one second of load per run, the audit takes longer and says so. Caps are divided in
+//! advance, and a run's unused part is not passed on.
 
 use std::time::Duration;
 
