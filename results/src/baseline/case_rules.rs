@@ -1,4 +1,8 @@
 //! What a gate makes of each case of a run.
+//!
+//! A failure is *unrecorded* if the file lacks its case or step, or is older than its rule. That passes, with two
+//! exceptions. A violation fails the gate if the file has every step of the sweep, no violation and no skipped case. A
+//! step that had no result in the baseline makes the verdict unknown.
 
 use growler_checker::Evaluation;
 use growler_checker::finding::{BaselineStatus, Finding};

@@ -1,4 +1,9 @@
 //! Compares a run with its baseline. Only this module and its [`CaseRules`] decide what is new.
+//!
+//! Every recorded case must finish, and the run then needs no other requests, unless `--min-ok` is given. A gate on `api`
+//! without any recorded case is vacuous. A run that shows a known anomaly need not reach `--min-exposure` or
+//! `--min-sensitivity`. A feature that the run's options leave out is not compared. A run stores its part of the
+//! baseline, so `growler check` needs no other file.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,7 @@
 //! What a baseline holds about one workload, and how an update changes that.
+//!
+//! Retired cases are ignored, and an update removes them. If the server goes away, the cases in flight become `suspects`.
+//! The next update runs each alone after the other cases, and moves one that crashes the server to `skip`.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,6 @@
 //! Which rows of a suite get the baseline options of its command line.
+//!
+//! Rows with `expect`, `expect-verdict` or `judge = false` do not.
 
 use anyhow::{bail, ensure};
 

@@ -3,6 +3,9 @@
 //!
 //! A row's options are those of `[defaults]`, overridden by those of the test, its combination and the command line.
 //! Settings of the store and variables of a cluster file are merged one by one, and named `set.NAME` and `var.NAME` here.
+//!
+//! With `--endpoint`, a row is rejected if it has a cluster file, options of the bundled store, a matrix of endpoints, or
+//! both `endpoint` and `streams-endpoint`.
 
 use std::collections::{BTreeMap, BTreeSet};
 

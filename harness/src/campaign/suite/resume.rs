@@ -1,4 +1,7 @@
 //! Finds the suite that `--resume` continues, and keeps every other process out of it.
+//!
+//! Changed rows, seeds, shard count or `parallel`, and another build of growler, are usage errors. A `suite.json` that
+//! names no build is resumed and merged with a warning. With nothing to repeat, resuming returns the suite's verdict.
 
 use std::fs::{File, TryLockError};
 use std::io;

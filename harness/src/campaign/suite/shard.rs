@@ -1,4 +1,7 @@
 //! Assigns the runs of a suite to shards, from the suite's file alone, so that every machine agrees.
+//!
+//! Shards are balanced by each run's `time`. A shard may be empty. Its verdict covers only its own runs, and it has no
+//! map.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
