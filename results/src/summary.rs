@@ -2,6 +2,22 @@
 //!
 //! To change what the terminal shows, start at `results/src/summary/run.rs`, or `summary.rs` of `suite/`, `audit/` and
 //! `app/`; `summary/text.rs` lays it out.
+//!
+//! | part | contents |
+//! |---|---|
+//! | `verdict:` | the verdict, and below it the reasons that are not findings |
+//! | `target:`, `tested:` | the system; the workload, the consistency model, and the kinds of fault that took effect |
+//! | findings | one of each kind that fails the command, the most severe first. Those that a baseline knows, or that are allowed, are only counted |
+//! | results | a line for each check and for each objective; the rows of a suite; the guarantees of an audit |
+//! | `note:` | what limits the verdict, such as a blind spot or a feature that was not tested |
+//! | `next, to …:` | a command that follows from the verdict |
+//!
+//! The terminal shows up to three findings in full, and the others by their headings. `-v` shows all of them. It adds why
+//! operations failed, latency, contention, sensitivity, the notes that do not limit the verdict, the checks that do not
+//! apply, and a suite's rows that passed. `summary.md` has ten findings and all these details.
+//!
+//! Text wraps at the width of the terminal, or at `COLUMNS` if that is set. In a pipe, findings wrap at 100 columns, and
+//! other lines stay whole so that you can search them. A command is never wrapped.
 
 // One `Summary` per command is the source of the terminal's text, the Markdown, the JUnit file and the head of the page.
 // Suites, audits and applications build theirs in their own modules.

@@ -1,4 +1,7 @@
 //! `growler replay`: repeats a recorded run, once or many times.
+//!
+//! The exit code is that of the most severe verdict. Scenarios are repeated step by step, so on nodes that growler runs,
+//! a replay may be shorter or longer than its original.
 
 use anyhow::anyhow;
 use clap::{Args, value_parser};

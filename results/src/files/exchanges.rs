@@ -2,6 +2,19 @@
 //!
 //! During a run every exchange goes to the [`ExchangeLog`]. After the checks, [`collect()`] copies those of the findings
 //! to `exchanges.json`, and the log is discarded.
+//!
+//! A finding has the exchanges of its operations, and of up to six writes to the same items that overlapped or preceded
+//! them. Bodies are kept as text. Padding is abbreviated: `⟨1000×-⟩` stands for 1000 hyphens. No header other than the
+//! request id is kept. Credentials and signatures that a server echoes become `(redacted)`.
+//!
+//! | limit | what is kept beyond it |
+//! |---|---|
+//! | during the run: 256 MiB compressed, or a quarter of the free disk space | the start and the end of the run, half each |
+//! | `exchanges.json`: 100 findings, 12 MiB | the first findings, which include one of each type before a second of any |
+//! | a finding: 60 operations, about 512 KiB | the proof before its context |
+//! | an operation: 16 calls | the pages closest to the finding's key |
+//! | a page: 16 KiB | its first and last entry, those of the finding's key, and their neighbours |
+//! | a body: 65,536 characters | its start |
 
 use growler_checker::verdict::Anomaly;
 use serde::{Deserialize, Serialize};

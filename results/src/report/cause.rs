@@ -1,4 +1,8 @@
 //! The context of a finding: the faults, the leaders and the nodes' log lines at its time.
+//!
+//! It lists the faults that were active or healed in the 5 s before. Two claims to lead are no violation by themselves:
+//! an isolated leader keeps its claim until it hears of its successor. Log lines are merged in the order of capture, so
+//! skewed clocks do not matter. Logs without capture times are only linked.
 
 mod excerpt;
 mod links;

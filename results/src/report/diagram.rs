@@ -1,5 +1,16 @@
 //! The diagram for each kind of finding. A diagram quotes the history and marks the contradiction that a check found. It
 //! does no checking of its own.
+//!
+//! | finding | picture |
+//! |---|---|
+//! | a mismatch with DynamoDB | the tables, the requests as JSON, and the expected beside the actual response, with each value that differs |
+//! | a cycle of transactions | a graph, with only the steps involved and a sentence for each ww, wr, rw, real-time or session edge |
+//! | a counter or balance | the value against the range that acknowledged and indeterminate changes allow; both sides of a half-applied transfer |
+//! | a set or cart | expected against returned elements, and when the wrong one was added, last seen and first missed |
+//! | a Query or Scan | the pages around the fault. A skipped item is drawn in its gap; for a Scan, only if another Scan shows its place |
+//! | a stream | an item's records beside its writes |
+//! | an index | one item in the table and in the index, over time |
+//! | any other, of at most 60 operations | the operations in exact order, by client |
 
 mod api;
 mod cycle;

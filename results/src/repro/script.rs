@@ -1,4 +1,51 @@
 //! Prints a case and the Python modules that it needs as one file. Recorded text appears only inside string literals.
+//!
+//! # Findings of `api`
+//!
+//! The script creates the tables of the counterexample under new names, sends exactly its requests, prints them with
+//! their responses, and deletes the tables. It exits with 1 if the part of the last response that was wrong is not one of
+//! the expected values, and prints both. It exits with 2 if an earlier write that must succeed fails, or an invalid one
+//! is accepted. boto3's validation is off, and numbers and binary values are sent as they are written in `CASE`.
+//!
+//! | request | what the script adds |
+//! |---|---|
+//! | Query, Scan, SELECT | It follows all pages and segments. |
+//! | a batch | It sends unprocessed members again. |
+//! | a read of a global index | It scans the index until that matches the table, for up to `--settle`. The bug counts as reproduced if the read is then wrong 12 times in a row. An index that is still wrong after `--settle` reproduces `wrong-index-entry`. |
+//! | GetRecords | It reads all shards until the records of the writes have arrived, and compares each item's records with them. |
+//!
+//! If one client did not reproduce the finding during the run, the bug report says so, and the script will probably not
+//! either. There is no script for `api-concurrent`, or if AWS does not document a result that the script would wait for.
+//!
+//! # Other findings
+//!
+//! A script creates a table like the run's, writes the items that the finding started from, repeats up to 16 of the
+//! finding's requests in rounds, and deletes the table. SDK retries are off. The requests are in `CASE`, at the top of
+//! the file.
+//!
+//! A race does not show every time, so the rounds vary. Every third is sequential, and the others send concurrently what
+//! overlapped in the run. Some rounds send several copies of each racing request, leave out nearby writes, or go through
+//! the requests twice. Reads are strongly consistent except on a global index.
+//!
+//! Any timeout or HTTP 5xx is an error, because a write with an unknown outcome could take effect in a later round. A
+//! stream may lag four times as long as `--settle`.
+//!
+//! A script computes the correct responses from the requests that it sends, never from the recorded responses. On a
+//! server with several bugs, it may therefore report a different violation by the same requests. It accepts the
+//! nonstandard responses that growler accepts, such as a table without a status, an empty item for none, or a server that
+//! returns no old images.
+//!
+//! | findings about | the script exits with 1 if |
+//! |---|---|
+//! | conditions, return values, lost writes and increments, torn items, batches, transactions, tokens | no order of the requests, consistent with real time on each item, explains all responses and the final items |
+//! | Query, Scan, local indexes | a page has the wrong limit, count, order or cursor, or an item is missing, repeated or outdated. Items that are written during an index read are exempt. For skipped and repeated items, some rounds delete the item at `LastEvaluatedKey`, after one of the first three pages. |
+//! | `item-not-created` | an update that works on an existing item leaves an absent one absent |
+//! | global indexes | an entry is wrong for `--settle`, a later write to the same partition reaches the index, and the entry stays wrong for `--settle` again. AWS gives no bound on the lag, so this check assumes one. |
+//! | streams | a later write's record has arrived, and no order of the item's writes explains the records before it |
+//! | TTL | an item changes, or disappears more than a second before its time by both the local clock and the server's `Date` header |
+//!
+//! There is no script for findings without exchanges, crashes, missed recovery deadlines, stream metadata or the quorum
+//! store. Nor is there one for behaviour that DynamoDB permits, such as session anomalies and `vanished-index-entry`.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;

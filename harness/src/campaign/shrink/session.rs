@@ -1,4 +1,8 @@
 //! The directory and the child processes of one `growler replay` or `growler shrink`.
+//!
+//! The plan file of the best command and one failing run stay in `runs/shrink/`. Other runs of a search are deleted, and
+//! `runs/latest` does not change. No run starts that is expected to exceed `--budget`, and Ctrl-C prints the best command
+//! so far.
 
 use std::path::{Path, PathBuf};
 

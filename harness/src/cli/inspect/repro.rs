@@ -1,5 +1,8 @@
 //! `growler repro`: writes a bug report and a boto3 script for one finding of a run, or for each distinct finding of an audit
 //! or a suite.
+//!
+//! The files of a suite go to `repro/ROW/`, or to `repro/ROW/seed-N/` if the row has several seeds. The command exits
+//! with 0 if it wrote a bug report, 254 if the run or finding does not exist, and 4 if it cannot write.
 
 use std::path::{Path, PathBuf};
 
