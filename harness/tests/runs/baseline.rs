@@ -356,7 +356,7 @@ fn an_update_without_a_time_records_the_whole_sweep_which_the_store_passes() {
     let store = Store::start(&["--nodes", "1"]);
     let test = format!("test --endpoint {} --workload api --baseline b.json {FLOORS}", store.url());
 
-    exits_with(0, here, &format!("{test} --baseline-update --max-requests 50000"));
+    exits_with(0, here, &format!("{test} --baseline-update"));
     let record = api_record(&here.join("b.json"));
     assert_eq!(record.recorded.len(), exits_with(0, here, "list cases").lines().count());
     assert!(record.failures.is_empty(), "{:#?}", record.failures);

@@ -36,14 +36,15 @@ pub(crate) fn matching_cases(pattern: &str) -> anyhow::Result<BTreeSet<String>> 
 }
 
 fn advice_on_id(id: &str) -> String {
-    let area = format!("{}/", id.trim_end_matches('/'));
-    if sweep_ids().any(|other| other.starts_with(&area)) {
-        return format!("'{area}*' selects those that begin so");
-    }
-
     let similarities = sweep_ids().map(|other| (strsim::jaro_winkler(id, other), other));
     let (_, nearest) = similarities.max_by(|one, other| one.0.total_cmp(&other.0)).unwrap_or_default();
-    format!("the nearest is `{nearest}`")
+
+    let area = format!("{}/", id.trim_end_matches('/'));
+    if sweep_ids().any(|other| other.starts_with(&area)) {
+        format!("the nearest is `{nearest}`, and '{area}*' selects all that begin so")
+    } else {
+        format!("the nearest is `{nearest}`")
+    }
 }
 
 /// What the workload is told about its cases. A pattern also narrows the gate to its cases.
