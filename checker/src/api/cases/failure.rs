@@ -42,6 +42,8 @@ pub struct Failure {
     pub prefix: Option<Text>,
     /// An index or stream lacked something at a deadline that is no bound.
     pub is_overdue: bool,
+    /// Its read got a page again with the same cursor.
+    pub has_repeated_page: bool,
     /// It is a violation, and a step before it was not judged.
     pub(crate) follows_undecided_step: bool,
     /// These requests showed it again on fresh keys.
@@ -87,6 +89,7 @@ impl Failure {
             steps_without_result: BTreeSet::new(),
             prefix: None,
             is_overdue: false,
+            has_repeated_page: false,
             follows_undecided_step: false,
             is_reproduced: false,
             is_minimal: false,

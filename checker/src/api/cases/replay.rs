@@ -108,7 +108,8 @@ impl Replay {
         self.note_request(exchange);
         match &verdict {
             Verdict::Mismatch(mismatch) => {
-                let failure = self.failure_of(step, mismatch);
+                let has_repeated_page = exchange.has_repeated_page();
+                let failure = Failure { has_repeated_page, ..self.failure_of(step, mismatch) };
                 if let Some(change) = RuleChange::of(mismatch, exchange) {
                     self.revised.insert(failure.step_result(), change);
                 }

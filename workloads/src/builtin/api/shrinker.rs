@@ -57,8 +57,10 @@ impl Shrinker {
     /// Warnings and known failures are only confirmed. So are those whose trials would be slow, costly or dangerous.
     pub(super) fn new(case: &Case, failure: &Failure, distinguishing: Features, is_known: bool) -> Self {
         let best: Sequence = case.steps.iter().take(failure.step + 1).cloned().map(Arc::new).collect();
-        let is_unsuitable =
-            failure.is_at_deadline() || case.is_large() || case.steps.iter().any(hazard::may_crash);
+        let is_unsuitable = failure.is_at_deadline()
+            || failure.has_repeated_page
+            || case.is_large()
+            || case.steps.iter().any(hazard::may_crash);
 
         Self {
             id: case.id.clone(),
