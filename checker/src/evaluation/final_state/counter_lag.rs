@@ -1,7 +1,10 @@
-//! Tells a counter that lags throughout from one that lost increments.
+//! Tells a counter that lags until its history ends from one that lost increments.
 //!
 //! If reads are always a few increments behind, the difference never shrinks, and the checks call it a loss. They list no
 //! stale read, so the lag is measured here: a read lags since the oldest of the latest increments that make up its difference.
+//!
+//! The rule: lag explains a counter if every read has an earlier sum, and the lag does not grow. It may begin at any time.
+//! With equal amounts at a steady rate, one lost increment gives the same responses, so only a settled read can prove it.
 
 use super::Examine;
 use crate::convergence::final_reads::QuietPeriods;
@@ -72,17 +75,8 @@ pub(super) fn oldest_missed_increment<'h>(
 }
 
 /// The lag that both the first and the last of the wrong reads show. Each loss would widen the difference.
-///
-/// None if the counter was right at first, and then fell behind for good: the history had shown no lag.
 fn steady_lag_ns(reads: &[EarlierSum], operations: &[Operation<'_>]) -> Option<u64> {
     let behind = &reads[reads.iter().position(|read| read.difference != 0)?..];
-    let missed = oldest_missed_increment(&operations[behind[0].place], behind[0].difference, operations)?;
-    let first = operations.iter().find(|add| add.f() == "add" && add.outcome() == Outcome::Ok)?;
-    let has_caught_up = behind.windows(2).any(|pair| pair[1].difference.abs() < pair[0].difference.abs());
-    let was_right = behind.len() < reads.len() && missed.index != first.index;
-    if was_right && !has_caught_up {
-        return None;
-    }
 
     let probed = PROBED_READS.min(behind.len().div_ceil(4));
     let early_ns = behind.iter().take(probed).filter_map(|read| lag_ns(read, operations)).max();

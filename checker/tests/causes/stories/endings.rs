@@ -247,18 +247,57 @@ fn a_counter_may_lag_from_before_its_first_read() {
     assert_eq!(outcome(&story.evaluate("bounded")), "stale-read");
 }
 
+/// How a counter's reads are wrong, from some increment on.
+#[derive(Debug, Clone, Copy)]
+enum Defect {
+    OneBehind,
+    LosesOne,
+    LosesEveryFourth,
+}
+
 #[test]
-fn a_counter_that_falls_behind_for_good_has_lost_increments() {
-    // After how many increments the first is lost, and how often another.
-    for (first, every) in [(5, 1_000), (5, 4), (0, 2)] {
-        let mut story = Story::new("counter");
-        let mut kept = Vec::new();
-        for done in 0..80 {
-            story.write(3, &kept, EventType::Ok);
-            kept.extend((done < first || (done - first) % every != 0).then_some(3));
-            story.read(&kept);
+fn a_counter_has_lost_increments_unless_steady_lag_gives_the_same_reads() {
+    let equal: fn(usize) -> u64 = |_| PLANTED;
+    let varied: fn(usize) -> u64 = |done| PLANTED * (1 + done as u64 * 7 % 5);
+    let doubling: fn(usize) -> u64 = |done| PLANTED << done;
+    // The amounts, the defect, and the cause without and with a final read.
+    let table = [
+        (equal, Defect::OneBehind, ["stale-read", "lost-write"]),
+        (varied, Defect::OneBehind, ["stale-read", "lost-write"]),
+        (doubling, Defect::OneBehind, ["stale-read", "lost-write"]),
+        (equal, Defect::LosesOne, ["stale-read", "lost-write"]),
+        (varied, Defect::LosesOne, ["lost-write"; 2]),
+        (doubling, Defect::LosesOne, ["lost-write"; 2]),
+        (equal, Defect::LosesEveryFourth, ["lost-write"; 2]),
+        (varied, Defect::LosesEveryFourth, ["lost-write"; 2]),
+        (doubling, Defect::LosesEveryFourth, ["lost-write"; 2]),
+    ];
+
+    for (row, (amount, defect, expected)) in table.into_iter().enumerate() {
+        for (onset, has_final_read) in [(0, false), (0, true), (5, false), (5, true)] {
+            let mut story = Story::new("counter");
+            let mut shown = Vec::new();
+            for done in 0..40 {
+                story.write(amount(done), &shown, EventType::Ok);
+                shown.extend(match defect {
+                    _ if done < onset => Some(amount(done)),
+                    _ if done == onset => None,
+                    Defect::OneBehind => Some(amount(done - 1)),
+                    Defect::LosesEveryFourth if (done - onset) % 4 == 0 => None,
+                    Defect::LosesOne | Defect::LosesEveryFourth => Some(amount(done)),
+                });
+                story.read(&shown);
+            }
+            if has_final_read {
+                story.final_read("n0", Some(&shown));
+            }
+
+            let found = outcome(&story.evaluate("bounded"));
+            let expected = expected[usize::from(has_final_read)];
+            let is_loss = found.contains("lost-");
+            assert_eq!(is_loss, expected == "lost-write", "row {row}, {onset}, {has_final_read}: {found}");
+            assert!(is_loss || found == expected, "row {row}, {onset}: {found}");
         }
-        assert_eq!(outcome(&story.evaluate("bounded")), "lost-write", "{first}, {every}");
     }
 }
 
