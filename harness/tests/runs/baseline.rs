@@ -243,7 +243,11 @@ fn a_lost_server_leaves_suspects_which_the_next_update_runs_alone() {
         printed.contains("went away during these cases") && !printed.contains("server-crash"),
         "{printed}"
     );
-    assert!(first.suspects.iter().any(|case| case.contains("pend")), "{:?}", first.suspects);
+    // A generated case may append too, so its name does not tell.
+    let history = report(here, "history.jsonl");
+    let is_suspect = |line: &str| first.suspects.iter().any(|case| line.contains(&format!("\"{case}\"")));
+    let mut appends = history.lines().filter(|line| line.contains("list_append"));
+    assert!(appends.any(is_suspect), "{:?}", first.suspects);
     assert!(first.recorded.is_empty() && first.skip.is_empty());
 
     let test = format!("test --endpoint {} --workload api --time 1s {FLOORS}", store.url());
