@@ -232,6 +232,11 @@ fn is_atom(value: &Value) -> bool {
 }
 
 fn push_string(string: &str, text: &mut String) {
+    // Most are names of fields, which need no escape.
+    if string.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_') {
+        text.extend(["\"", string, "\""]);
+        return;
+    }
     text.push_str(&visible(&Value::from(string).to_string()));
 }
 
