@@ -10,7 +10,7 @@ mod text;
 pub use failure::AppFailure;
 pub use file::{
     AppFile, AppFinding, Baseline, CallFilter, CommandResult, Coverage, DeviationRecord, ExchangeRecord,
-    FindingStatus, FixedNames, RuleScope, Tally,
+    FindingStatus, FixedNames, RuleScope, SetAsideTest, Tally,
 };
 pub use reports::AppFolder;
-pub use test_results::{FailedTest, failed_tests};
+pub use test_results::{ReportedTest, TestOutcome, reported_tests};

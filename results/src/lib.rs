@@ -75,8 +75,8 @@ pub mod internal {
     pub use crate::analysis::objective::sequential::{Decision, SequentialTest};
     pub use crate::app::{
         AppFailure, AppFile, AppFinding, AppFolder, Baseline, CallFilter, CommandResult, Coverage,
-        DeviationRecord, ExchangeRecord, FailedTest, FindingStatus, FixedNames, RuleScope, Tally,
-        failed_tests,
+        DeviationRecord, ExchangeRecord, FindingStatus, FixedNames, ReportedTest, RuleScope, SetAsideTest,
+        Tally, TestOutcome, reported_tests,
     };
     pub use crate::baseline::{Change, Changes, Digest, Gate, Record, case_outcomes, expand_case_pattern};
     pub use crate::files::baseline_file::{BaselineFile, KnownFinding};

@@ -14,6 +14,7 @@
 mod catalogue;
 mod compat;
 mod context;
+mod effect;
 mod expression;
 mod items;
 mod journal;
@@ -33,7 +34,8 @@ mod survey;
 mod tables;
 mod values;
 
-pub use catalogue::{Effect, Kind};
+pub use catalogue::Kind;
+pub use effect::Effect;
 pub use journal::{Applied, Exchange, Journal};
 pub use names::Names;
 pub use policy::{Policy, Precedent};

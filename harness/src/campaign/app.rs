@@ -13,16 +13,21 @@ mod baseline;
 mod batch;
 mod diagnosis;
 mod environment;
+mod finding;
 mod gate;
 mod process;
 mod records;
 mod redaction;
 mod replay;
+mod roster;
+mod run;
 mod runner;
 mod schedule;
 mod search;
+mod test_report;
 mod verdict;
 
+use std::cell::RefCell;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -37,9 +42,12 @@ pub(crate) use gate::Gate;
 pub(crate) use replay::Replay;
 pub(crate) use runner::Application;
 
-use self::runner::{Run, Runner, Stop};
+use self::finding::Finding;
+use self::roster::Roster;
+use self::run::Run;
+use self::runner::{Runner, Stop};
 use self::schedule::{SAMPLING_ROUNDS, Schedule};
-use self::search::{Finding, Search};
+use self::search::{Experiment, Search};
 use self::verdict::conclude;
 use crate::error::{Blame, CommandError};
 use crate::spec::What;
@@ -63,10 +71,23 @@ pub(crate) fn kinds(names: &[String]) -> anyhow::Result<Vec<&'static Kind>> {
     Ok(Kind::ALL.into_iter().filter(is_named).collect())
 }
 
+/// Removes the kinds that only `all` selected, and that are later than a baseline of this `revision`. Returns them.
+pub(crate) fn take_unrecorded(
+    kinds: &mut Vec<&'static Kind>,
+    names: &[String],
+    revision: Option<u32>,
+) -> Vec<&'static str> {
+    let is_later =
+        |kind: &Kind| kind.revision > revision.unwrap_or(1) && !names.iter().any(|name| name == kind.name);
+    kinds.extract_if(.., |kind| is_later(kind)).map(|kind| kind.name).collect()
+}
+
 /// What `growler app` was asked to do.
 pub(crate) struct AppTest {
     pub(crate) application: Application,
     pub(crate) kinds: Vec<&'static Kind>,
+    /// The kinds that are left out, because the baseline is older.
+    pub(crate) unrecorded: Vec<&'static str>,
     pub(crate) gate: Gate,
     pub(crate) baseline: Option<PathBuf>,
     pub(crate) time: Duration,
@@ -93,6 +114,8 @@ impl AppTest {
             verdict
         });
         file.notes.append(&mut runner.notes);
+        file.notes.extend(self.notes(&file));
+        file.reasons.extend(runner.junit_problem.take().filter(|why| !file.reasons.contains(why)));
         (file.verdict, file.runs) = (Some(verdict), runner.runs);
         file.took_ms = milliseconds(began.elapsed());
         let step_summary = std::env::var_os("GITHUB_STEP_SUMMARY").map(PathBuf::from);
@@ -106,24 +129,13 @@ impl AppTest {
     /// An error is the verdict and its reason.
     fn test(&self, runner: &mut Runner<'_>, file: &mut AppFile) -> Result<Verdict, (Verdict, String)> {
         let began = Instant::now();
-        let first = self.first_run(runner, file)?;
-        let timeout = self.timeout(first.took)?;
-        runner.timeout = Some(timeout);
-        file.timeout_ms = Some(milliseconds(timeout));
-
-        let second = match runner.run(self.observation()) {
-            Ok(run) if run.has_failed() => {
-                file.findings.push(records::finding(&Finding::new(run), &self.gate, &runner.secrets));
-                return Err((
-                    Verdict::Unknown,
-                    "the command is flaky: its second clean run failed".to_owned(),
-                ));
-            }
-            Ok(run) => run,
-            // The search ends at once, and says how much time it needs.
-            Err(Stop::Time(_) | Stop::Interrupted) => first.clone(),
-            Err(Stop::Failed(why, _)) => return Err((Verdict::Environment, why)),
-        };
+        let [first, second] = self.clean_runs(runner, file)?;
+        let roster = Roster::new(&[&first, &second], self.gate.set_aside.clone());
+        let failed = roster.failures(&second);
+        if !failed.is_empty() {
+            file.findings.push(records::finding(&Finding::new(second, failed), &self.gate, &runner.secrets));
+            return Err((Verdict::Unknown, "the command is flaky: its second clean run failed".to_owned()));
+        }
 
         let kept: Vec<_> = self.gate.allowed.iter().filter_map(Allowance::table).collect();
         let survey = Survey::of([&first.journal.calls, &second.journal.calls], &kept, &|name| {
@@ -142,13 +154,67 @@ impl AppTest {
 
         let gate = self.gate.adapted(&survey);
         let schedule = Schedule::new(&survey, &gate, self.seed);
-        let mut search = Search::new(schedule, &gate, first.journal.requests);
-        let stop = search.run(&mut |plan| run_plan(runner, plan)).err();
+        let runner = RefCell::new(runner);
+        let mut oracle = |plan: &[Rule]| run_plan(&mut runner.borrow_mut(), plan);
+        let mut search =
+            Search::new(Experiment::new(schedule, roster, &gate, &mut oracle), first.journal.requests);
+        let stop = search.run().err();
 
-        self.report(&search, runner, file);
-        let verdict = conclude(file, stop, &search.schedule.gaps(), began.elapsed());
+        let runner = runner.borrow();
+        self.report(&search, &runner, file);
+        let mut verdict = conclude(file, stop, &search.experiment.schedule.gaps(), began.elapsed());
+
+        let is_exhausted = search.experiment.roster.is_exhausted();
+        let exhaustion = is_exhausted.then(|| "every test was set aside".to_owned());
+        for reason in runner.junit_problem.clone().into_iter().chain(exhaustion) {
+            verdict = verdict.combine(Verdict::Unknown);
+            file.reasons.push(reason);
+        }
         self.apply_baseline(&search, verdict, file)?;
         Ok(verdict)
+    }
+
+    fn clean_runs(&self, runner: &mut Runner<'_>, file: &mut AppFile) -> Result<[Run; 2], (Verdict, String)> {
+        let first = self.first_run(runner, file)?;
+        let timeout = self.timeout(first.took)?;
+        runner.timeout = Some(timeout);
+        file.timeout_ms = Some(milliseconds(timeout));
+
+        let second = match runner.run(self.observation()) {
+            Ok(run) => run,
+            // The search ends at once, and says how much time it needs.
+            Err(Stop::Time(_) | Stop::Interrupted) => first.clone(),
+            Err(Stop::Failed(why, _)) => return Err((Verdict::Environment, why)),
+        };
+
+        runner.ignores_suites = first.report.has_other_suites(&second.report);
+        let mut runs = [first, second];
+        if runner.ignores_suites {
+            runs.iter_mut().for_each(|run| run.report = run.report.without_suites());
+            file.notes.push(
+                "the names of the suites differ between runs, so tests of the same name count as one"
+                    .to_owned(),
+            );
+        }
+        Ok(runs)
+    }
+
+    fn notes(&self, file: &AppFile) -> Vec<String> {
+        let mut notes = Vec::new();
+        if !self.unrecorded.is_empty() {
+            let kinds = self.unrecorded.join(", ");
+            notes.push(format!("unrecorded in the baseline, and left out until --baseline-update: {kinds}"));
+        }
+
+        let has_failed = !file.findings.is_empty()
+            || file
+                .baseline
+                .as_ref()
+                .is_some_and(|clean| clean.requests > 0 && clean.result.exit_code != Some(0));
+        if self.application.junit.is_none() && has_failed {
+            notes.push(advice::for_junit(&self.application.command));
+        }
+        notes
     }
 
     fn observation(&self) -> Policy {
@@ -169,7 +235,7 @@ impl AppTest {
         Ok(timeout)
     }
 
-    /// Runs the command without deviations. It must pass, and send requests.
+    /// Runs the command without deviations. It must send requests, and pass, or name tests that pass.
     fn first_run(&self, runner: &mut Runner<'_>, file: &mut AppFile) -> Result<Run, (Verdict, String)> {
         let run = runner.run(self.observation()).map_err(|stop| {
             let (verdict, reason, result) = match stop {
@@ -198,6 +264,10 @@ impl AppTest {
                          that --port names";
         if run.has_failed() {
             file.notes.extend(advice::for_clean_run(&run.output));
+        }
+        let can_go_on =
+            !run.report.failed.is_empty() && !run.report.passed.is_empty() && journal.requests > 0;
+        if run.has_failed() && !can_go_on {
             let hint = if journal.requests == 0 { format!("; {elsewhere}") } else { String::new() };
             return Err((
                 Verdict::Environment,
@@ -208,25 +278,24 @@ impl AppTest {
             return Err((Verdict::Vacuous, elsewhere.to_owned()));
         }
 
-        for (count, which) in
-            [(journal.statements, "that used PartiQL"), (journal.unlisted, "beyond the limit on calls")]
-        {
+        for (count, which) in [
+            (journal.statements, "that used PartiQL, which needs --deviations all,"),
+            (journal.unlisted, "beyond the limit on calls"),
+        ] {
             file.notes.extend((count > 0).then(|| format!("requests {which} did not deviate: {count}")));
         }
-        say(&format!("clean run: passed in {:.1?}", run.took));
+        say(&format!("clean run: {} in {:.1?}", records::outcome(&run), run.took));
         Ok(run)
     }
 
     fn report(&self, search: &Search<'_>, runner: &Runner<'_>, file: &mut AppFile) {
         file.runs = runner.runs;
-        file.findings = search
-            .findings
-            .iter()
-            .map(|found| records::finding(found, search.gate, &runner.secrets))
-            .collect();
-        file.coverage = self.kinds.iter().map(|kind| search.schedule.coverage(kind)).collect();
+        let Experiment { schedule, roster, gate, .. } = &search.experiment;
+        file.findings = records::findings(&search.findings, gate, &runner.secrets);
+        file.set_aside_tests = roster.set_aside_tests(gate.is_update);
+        file.coverage = self.kinds.iter().map(|kind| schedule.coverage(kind)).collect();
 
-        if let Some((rounds, case)) = search.schedule.least_sampled() {
+        if let Some((rounds, case)) = schedule.least_sampled() {
             file.notes.push(format!(
                 "calls of {} look alike and change their order, so they were sampled for {rounds} of {SAMPLING_ROUNDS} rounds",
                 case.shape
@@ -249,6 +318,7 @@ impl AppTest {
         let Some(path) = &self.baseline else { return Ok(()) };
 
         file.notes.extend(baseline::absent(search));
+        file.notes.extend(baseline::recovered(search));
         if !self.gate.is_update {
             file.notes.extend(baseline::notes(search));
         } else if verdict == Verdict::Pass {
@@ -259,6 +329,7 @@ impl AppTest {
             file.notes.push(format!("findings in the baseline {}: {changes}{caveat}", path.display()));
         } else {
             file.findings.iter_mut().for_each(|finding| finding.recorded = false);
+            file.set_aside_tests = search.experiment.roster.set_aside_tests(false);
             file.notes.push(format!("the baseline {} was not updated", path.display()));
         }
         Ok(())
@@ -268,8 +339,7 @@ impl AppTest {
 fn run_plan(runner: &mut Runner<'_>, plan: &[Rule]) -> Result<Run, Stop> {
     let run = runner.run(Policy::Plan(plan.to_vec()))?;
 
-    let outcome = if run.has_failed() { &run.result.ending } else { "passed" };
-    say(&format!("run {}: {}, {outcome}", runner.runs, records::summary(&run)));
+    say(&format!("run {}: {}, {}", runner.runs, records::summary(&run), records::outcome(&run)));
     Ok(run)
 }
 

@@ -9,7 +9,7 @@ use growler_results::internal::Summary;
 use growler_results::schema::Versioned;
 use growler_results::verdict::Verdict;
 
-use crate::campaign::app::{Allowance, AppTest, Application, Gate, kinds};
+use crate::campaign::app::{Allowance, AppTest, Application, Gate, kinds, take_unrecorded};
 use crate::error::{Blame, CommandError};
 use crate::spec::{BaselineOptions, any_seed, duration, listed_name};
 
@@ -43,7 +43,7 @@ pub(crate) struct AppCommand {
     #[arg(long, value_name = "TIME", value_parser = duration)]
     timeout: Option<Duration>,
 
-    /// The JUnit XML file, or directory, that the command writes; findings then name the tests that failed
+    /// The JUnit XML file, or directory, that the command writes; each test then has its own result
     #[arg(long, value_name = "FILE")]
     junit: Option<PathBuf>,
 
@@ -80,8 +80,15 @@ impl AppCommand {
         let allowed =
             self.allow.iter().map(|text| Allowance::parse(text)).collect::<anyhow::Result<_>>().usage()?;
         self.baseline.warn_of_unknown_keys();
-        let known = self.baseline.read().usage()?.unwrap_or_default().app;
-        let gate = Gate::new(allowed, &known, self.baseline.baseline_update, self.junit.is_some());
+        let known = self.baseline.read().usage()?;
+        let is_update = self.baseline.baseline_update;
+
+        let mut kinds = kinds(&self.deviations).usage()?;
+        let unrecorded = match &known {
+            Some(file) if !is_update => take_unrecorded(&mut kinds, &self.deviations, file.app_revision),
+            _ => Vec::new(),
+        };
+        let gate = Gate::new(allowed, &known.unwrap_or_default(), is_update, self.junit.is_some());
 
         let test = AppTest {
             application: Application {
@@ -90,7 +97,8 @@ impl AppCommand {
                 port: self.port,
                 junit: self.junit,
             },
-            kinds: kinds(&self.deviations).usage()?,
+            kinds,
+            unrecorded,
             gate,
             baseline: self.baseline.baseline,
             time: self.time,

@@ -43,8 +43,27 @@ pub struct AppFile {
     pub baseline: Option<Baseline>,
     /// The failures, in the order in which they were found.
     pub findings: Vec<AppFinding>,
+    /// The tests that fail by themselves, and so decided nothing.
+    #[serde(default)]
+    pub set_aside_tests: Vec<SetAsideTest>,
     /// What was tried, for each selected kind.
     pub coverage: Vec<Coverage>,
+}
+
+/// A test that failed without deviations, or whose failure did not repeat.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct SetAsideTest {
+    /// Its suites, class and name, as a baseline has them.
+    pub name: String,
+    /// Whether the baseline accepts it.
+    pub allowed: bool,
+    /// The runs with deviations.
+    pub with: Tally,
+    /// The runs without any.
+    pub without: Tally,
+    /// Its first failure.
+    pub failure: AppFailure,
 }
 
 /// The first clean run, which has no deviations.
@@ -91,6 +110,9 @@ pub struct CommandResult {
     /// Where and why it failed: the first failed tests, or what its output shows.
     #[serde(default)]
     pub failures: Vec<AppFailure>,
+    /// If the set-up or the first clean run failed, the last of its requests that the store rejected, with the reasons.
+    #[serde(default)]
+    pub rejections: Vec<String>,
     /// The last lines of its output.
     pub output: Vec<String>,
 }
@@ -100,7 +122,7 @@ pub struct CommandResult {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum FindingStatus {
-    /// The command failed in every run with the deviations, and in none without.
+    /// The command, or a test, failed in every run with the deviations, and in none without.
     Confirmed,
     /// It also passed with them, or failed without them.
     Flaky,
@@ -132,13 +154,16 @@ pub struct AppFinding {
     /// If the baseline has this finding, the failed tests that it does not list.
     #[serde(default)]
     pub new_tests: Vec<String>,
+    /// The number, from 1, of an earlier finding of this kind at the same line of the application. Reports show it there.
+    #[serde(default)]
+    pub merged_into: Option<usize>,
     /// Its cause: usually one deviation, and otherwise several that are all needed.
     pub deviations: Vec<DeviationRecord>,
-    /// The runs with exactly these deviations.
+    /// The runs with these deviations. Those for other tests may have been applied too.
     pub with: Tally,
     /// The runs without any, apart from the clean runs that passed.
     pub without: Tally,
-    /// The last run that failed.
+    /// A run that failed, with only the tests that these deviations fail.
     pub result: CommandResult,
 }
 
@@ -227,6 +252,9 @@ pub struct Coverage {
     pub needs: String,
     /// The first shapes of request on which it was possible, but never applied.
     pub untested: Vec<String>,
+    /// The first shapes of request on which more data would have made it possible.
+    #[serde(default)]
+    pub too_little_data: Vec<String>,
     /// Those that the requests of the clean runs allow.
     pub possible: usize,
     /// Applied in a run that passed.

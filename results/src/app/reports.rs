@@ -7,7 +7,7 @@ use minijinja::value::Serde;
 use minijinja::{Value, context};
 use quick_junit::{NonSuccessKind, TestCase, TestCaseStatus, TestSuite};
 
-use super::file::{AppFile, AppFinding, CommandResult, DeviationRecord, FindingStatus};
+use super::file::{AppFile, AppFinding, CommandResult, DeviationRecord, FindingStatus, SetAsideTest};
 use super::summary::diagnostics;
 use crate::files::contents::ReportError;
 use crate::files::directory::ResultDirectory;
@@ -125,6 +125,9 @@ fn junit_xml(file: &AppFile, summary: &Summary) -> Result<String, ReportError> {
         let status = if is_incomplete { skipped(&kind.describe()) } else { TestCaseStatus::success() };
         add(&kind.kind, status, &[vec![kind.describe()], kind.untested_lines()].concat());
     }
+    for test in &file.set_aside_tests {
+        add(&format!("set aside: {}", test.name), skipped(&test.describe()), &test.failure.message);
+    }
     let output = file.clean_run_problem().map(CommandResult::lines).unwrap_or_default();
     let verdict = file.verdict.filter(|&verdict| verdict != Verdict::Violation).unwrap_or(Verdict::Pass);
     add("run", verdict_status(verdict, &[file.reasons.clone(), output].concat()), &file.notes);
@@ -137,6 +140,7 @@ fn result_context(result: &CommandResult) -> Value {
         failures => Value::from(Serde(result.failures.clone())),
         other_tests => result.other_tests(&result.failures),
         has_frames => result.has_frames(),
+        rejections => result.rejections.clone(),
         output => result.output.clone(),
     }
 }
@@ -159,6 +163,8 @@ fn page(file: &AppFile, summary: &Summary) -> Result<String, ReportError> {
     };
     let finding = |(number, finding): (usize, &AppFinding)| {
         context! {
+            number,
+            merged => file.merged_lines(number),
             title => finding.title(),
             evidence => finding.evidence(),
             new_tests => finding.new_tests.clone(),
@@ -167,13 +173,18 @@ fn page(file: &AppFile, summary: &Summary) -> Result<String, ReportError> {
             replay => file.replay(number),
         }
     };
-    let coverage = file.coverage.iter().map(|kind| Value::from(Serde((kind.clone(), kind.describe()))));
+    let shown = (1..).zip(&file.findings).filter(|(_, finding)| !file.is_merged(finding));
+    let set_aside = |test: &SetAsideTest| Value::from(Serde((test.describe(), test.failure.clone())));
+    let coverage = file.coverage.iter();
+    let coverage =
+        coverage.map(|kind| Value::from(Serde((kind.clone(), kind.describe(), kind.data_remedy()))));
     let page = context! {
         style => Value::from_safe_string(STYLE.to_owned()),
         started => moment(&file.started),
         figures => Value::from(Serde(file.figures())),
         clean_run => file.clean_run_problem().map(result_context),
-        findings => (1..).zip(&file.findings).map(finding).collect::<Vec<_>>(),
+        findings => shown.map(finding).collect::<Vec<_>>(),
+        set_aside => file.set_aside_tests.iter().map(set_aside).collect::<Vec<_>>(),
         coverage => coverage.collect::<Vec<_>>(),
     };
     render_page(&TEMPLATES, summary, page)

@@ -1,6 +1,7 @@
 //! The summary of an application's test.
 
-use super::file::{AppFile, AppFinding, CommandResult, Coverage};
+use super::file::{AppFile, AppFinding, CommandResult, Coverage, SetAsideTest};
+use super::text::abridged;
 use crate::summary::data::{Fact, Summary, accepted_totals};
 use crate::summary::diagnostic::Diagnostic;
 use crate::text::words::{counted, join_and};
@@ -11,11 +12,12 @@ impl Summary {
     #[must_use]
     pub fn of_app(file: &AppFile) -> Self {
         let (accepted, failing): (Vec<_>, Vec<_>) =
-            diagnostics(file).into_iter().partition(Diagnostic::is_accepted);
+            merged_diagnostics(file).into_iter().partition(Diagnostic::is_accepted);
         let clean_run = file.clean_run_problem().map(clean_run);
 
         let mut outcomes = accepted_totals(&accepted);
         let (untested, tested) = coverage(file);
+        outcomes.extend(set_aside(&file.set_aside_tests));
         outcomes.extend(untested);
         outcomes.extend(file.figures().into_iter().map(|(label, text)| Fact::new(label, text)));
 
@@ -37,6 +39,9 @@ impl Summary {
 
 fn lead(file: &AppFile) -> &'static str {
     match file.verdict {
+        Some(Verdict::Pass) if file.findings.is_empty() && !file.set_aside_tests.is_empty() => {
+            "The tests that were not set aside passed under every deviation that was tried."
+        }
         Some(Verdict::Pass) if file.findings.is_empty() => {
             "The command passed under every deviation that was tried."
         }
@@ -72,6 +77,15 @@ fn clean_run(result: &CommandResult) -> Fact {
     }
 }
 
+fn set_aside(tests: &[SetAsideTest]) -> Option<Fact> {
+    let mut tests: Vec<_> = tests.iter().collect();
+    tests.sort_by_key(|test| test.allowed);
+
+    let lines: Vec<_> = tests.iter().map(|test| test.describe()).collect();
+    let fact = Fact { parts: abridged(&lines), ..Fact::new("set aside", counted(tests.len(), "test")) };
+    (!tests.is_empty()).then_some(fact)
+}
+
 /// The lines about the kinds that were not tested in full, and those about all kinds.
 fn coverage(file: &AppFile) -> (Vec<Fact>, Vec<Fact>) {
     let mut untested = Vec::new();
@@ -81,10 +95,34 @@ fn coverage(file: &AppFile) -> (Vec<Fact>, Vec<Fact>) {
         list.push(Fact { parts: kind.untested_lines(), ..Fact::new(&kind.kind, kind.describe()) });
     }
 
+    for kind in file.coverage.iter().filter(|kind| !kind.too_little_data.is_empty()) {
+        let fact = Fact::new("too little data", kind.data_remedy());
+        untested.push(Fact { parts: abridged(&kind.too_little_data), ..fact });
+    }
+
     let impossible = file.coverage.iter().filter(|kind| kind.possible == 0);
     let impossible: Vec<&str> = impossible.map(|kind| kind.kind.as_str()).collect();
     untested.extend((!impossible.is_empty()).then(|| Fact::new("no chance to occur", impossible.join(", "))));
     (untested, details)
+}
+
+/// One for each kind and line of the application.
+fn merged_diagnostics(file: &AppFile) -> Vec<Diagnostic> {
+    let mut shown = Vec::new();
+    for ((number, finding), mut diagnostic) in (1..).zip(&file.findings).zip(diagnostics(file)) {
+        if file.is_merged(finding) {
+            continue;
+        }
+
+        let merged = file.merged_lines(number);
+        diagnostic.count += merged.len() as u64;
+        for (at, line) in abridged(&merged).into_iter().enumerate() {
+            let label = if at == 0 { "same line" } else { "" };
+            diagnostic.evidence.push(vec![label.to_owned(), line]);
+        }
+        shown.push(diagnostic);
+    }
+    shown
 }
 
 /// One for each finding, in the order of their numbers.

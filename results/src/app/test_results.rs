@@ -1,9 +1,8 @@
-//! Reads the failed tests from an application's own JUnit XML.
+//! Reads the tests in an application's own JUnit XML.
 
-use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Read;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use quick_xml::Reader;
@@ -14,43 +13,84 @@ use crate::text::words::clip;
 const FILE_BYTES_MAX: u64 = 64 << 20;
 const NAME_CHARS_MAX: usize = 300;
 
-/// A test case with a failure or an error.
-#[derive(Debug)]
-pub struct FailedTest {
+/// Directories and suites are not followed any deeper.
+const DEPTH_MAX: usize = 32;
+
+/// A test case in a report.
+#[derive(Debug, PartialEq, Eq)]
+pub struct ReportedTest {
+    /// The suites that enclose it, outermost first.
+    pub suites: Vec<String>,
     /// Its class and name.
     pub name: String,
-    /// The `message` attribute of its first failure.
-    pub message: String,
-    /// That failure's text, which is usually a stack trace.
-    pub trace: String,
+    /// How it ended.
+    pub outcome: TestOutcome,
 }
 
-/// The failed tests in a file, or in the `.xml` files of a directory, sorted by name and each once.
-/// Files from before `since` are an earlier run's.
+/// How a test case ended.
+#[derive(Debug, PartialEq, Eq)]
+pub enum TestOutcome {
+    /// It ran without a failure.
+    Passed,
+    /// It did not run to its end, and did not fail.
+    Skipped,
+    /// With a failure or an error.
+    Failed {
+        /// The `message` attribute of its first failure.
+        message: String,
+        /// That failure's text, which is usually a stack trace.
+        trace: String,
+    },
+}
+
+/// The tests in a file, or in the `.xml` files under a directory. None if there is no report. Files from before `since` are
+/// an earlier run's.
 ///
 /// # Errors
-/// Why there is no such file, or it cannot be read.
-pub fn failed_tests(path: &Path, since: SystemTime) -> Result<Vec<FailedTest>, String> {
-    let mut files = match path.read_dir() {
-        Ok(entries) => {
-            let paths = entries.filter_map(|entry| Some(entry.ok()?.path()));
-            paths.filter(|path| path.extension().is_some_and(|extension| extension == "xml")).collect()
-        }
-        Err(_) => vec![path.to_owned()],
-    };
-    files.retain(|file| {
-        file.metadata().is_ok_and(|found| found.is_file() && found.modified().is_ok_and(|at| at >= since))
-    });
-    if files.is_empty() {
-        return Err(format!("the command did not write {}", path.display()));
-    }
+/// Why a report cannot be read.
+pub fn reported_tests(path: &Path, since: SystemTime) -> Result<Option<Vec<ReportedTest>>, String> {
+    let is_directory = path.is_dir();
+    let mut files = if is_directory { xml_files(path, DEPTH_MAX)? } else { vec![path.to_owned()] };
+    files.retain(|file| is_written_since(file, since));
     files.sort();
-    let mut failed = BTreeMap::new();
+
+    let mut all: Option<Vec<ReportedTest>> = None;
     for file in files {
-        let read = text_of(&file).and_then(|xml| add_failures(&xml, &mut failed));
-        read.map_err(|why| format!("cannot read {}: {why}", file.display()))?;
+        let read = text_of(&file).and_then(|xml| tests_in(&xml));
+        match read.map_err(|why| unreadable(&file, &why))? {
+            Some(tests) => all.get_or_insert_default().extend(tests),
+            // Build tools put other XML beside their reports.
+            None if is_directory => {}
+            None => return Err(unreadable(&file, "it is not JUnit XML")),
+        }
     }
-    Ok(failed.into_values().collect())
+    Ok(all)
+}
+
+fn unreadable(path: &Path, why: &str) -> String {
+    format!("cannot read {}: {why}", path.display())
+}
+
+fn is_written_since(file: &Path, since: SystemTime) -> bool {
+    file.metadata().is_ok_and(|found| found.is_file() && found.modified().is_ok_and(|at| at >= since))
+}
+
+/// Links to directories are not followed, since they may form a cycle.
+fn xml_files(directory: &Path, depth: usize) -> Result<Vec<PathBuf>, String> {
+    let failed = |error: std::io::Error| unreadable(directory, &error.to_string());
+    let deeper = depth.checked_sub(1).ok_or_else(|| unreadable(directory, "it is nested too deeply"))?;
+
+    let mut files = Vec::new();
+    for entry in directory.read_dir().map_err(failed)? {
+        let entry = entry.map_err(failed)?;
+        let path = entry.path();
+        if entry.file_type().map_err(failed)?.is_dir() {
+            files.extend(xml_files(&path, deeper)?);
+        } else if path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("xml")) {
+            files.push(path);
+        }
+    }
+    Ok(files)
 }
 
 fn text_of(path: &Path) -> Result<String, String> {
@@ -71,29 +111,58 @@ fn text_of(path: &Path) -> Result<String, String> {
     })
 }
 
-fn add_failures(xml: &str, failed: &mut BTreeMap<String, FailedTest>) -> Result<(), String> {
+/// None if it is a whole XML document of another kind.
+fn tests_in(xml: &str) -> Result<Option<Vec<ReportedTest>>, String> {
     let mut reader = Reader::from_str(xml);
     reader.config_mut().expand_empty_elements = true;
-    let mut case = None;
-    let mut is_junit = false;
 
+    let mut tests = Vec::new();
+    let mut suites = Vec::new();
+    let mut case: Option<ReportedTest> = None;
+    let mut is_junit = false;
+    let mut open_elements = 0_usize;
+    let mut has_root = false;
     loop {
         match reader.read_event().map_err(|error| error.to_string())? {
-            Event::End(tag) if tag.local_name().as_ref() == b"testcase" => case = None,
-            Event::Start(tag) => match tag.local_name().as_ref() {
-                b"testcase" => case = Some(name_of(&tag)),
-                b"failure" | b"error" => {
-                    let Some(name) = case.take() else { continue };
-                    let message = attribute(&tag, "message");
-                    let trace = content(&mut reader, &tag)?;
-                    failed.entry(name.clone()).or_insert(FailedTest { name, message, trace });
+            Event::Start(tag) => {
+                open_elements += 1;
+                has_root = true;
+                is_junit |= tag.local_name().as_ref().starts_with(b"testsuite");
+
+                let unfailed =
+                    case.as_mut().filter(|case| !matches!(case.outcome, TestOutcome::Failed { .. }));
+                match (tag.local_name().as_ref(), unfailed) {
+                    (b"testsuite", _) => suites.push(clip(attribute(&tag, "name").trim(), NAME_CHARS_MAX)),
+                    (b"testcase", _) => tests.extend(case.replace(test_of(&tag, &suites))),
+                    (b"skipped", Some(case)) => case.outcome = TestOutcome::Skipped,
+                    (b"failure" | b"error", Some(case)) => {
+                        let message = attribute(&tag, "message");
+                        let trace = content(&mut reader, &tag)?;
+                        case.outcome = TestOutcome::Failed { message, trace };
+                        open_elements -= 1;
+                    }
+                    _ => {}
                 }
-                name => is_junit |= name.starts_with(b"testsuite"),
-            },
-            Event::Eof => return if is_junit { Ok(()) } else { Err("it is not JUnit XML".to_owned()) },
+            }
+            Event::End(tag) => {
+                open_elements = open_elements.saturating_sub(1);
+                match tag.local_name().as_ref() {
+                    b"testsuite" => drop(suites.pop()),
+                    b"testcase" => tests.extend(case.take()),
+                    _ => {}
+                }
+            }
+            Event::Eof if !has_root => return Err("it is not JUnit XML".to_owned()),
+            Event::Eof if open_elements > 0 => return Err("it is cut short".to_owned()),
+            Event::Eof => return Ok(is_junit.then_some(tests)),
             _ => {}
         }
     }
+}
+
+fn test_of(case: &BytesStart<'_>, suites: &[String]) -> ReportedTest {
+    let suites = suites.iter().take(DEPTH_MAX).filter(|suite| !suite.is_empty());
+    ReportedTest { suites: suites.cloned().collect(), name: name_of(case), outcome: TestOutcome::Passed }
 }
 
 /// Reads the text up to the end of an element.
@@ -142,8 +211,16 @@ mod tests {
         <testcase classname="shop" name="skipped"><skipped/></testcase>
         <testcase classname="a b" name="a b"><error/></testcase></testsuite></testsuites>"#;
 
+    fn read(path: &Path) -> Result<Option<Vec<ReportedTest>>, String> {
+        reported_tests(path, SystemTime::UNIX_EPOCH)
+    }
+
+    fn failed(message: &str, trace: &str) -> TestOutcome {
+        TestOutcome::Failed { message: message.to_owned(), trace: trace.to_owned() }
+    }
+
     #[test]
-    fn failed_tests_are_named_in_any_common_encoding() {
+    fn tests_are_named_in_any_common_encoding() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("report.xml");
         let utf16 =
@@ -152,24 +229,54 @@ mod tests {
         let with_bom = format!("\u{feff}{}", XML.replace('\n', "\r\n")).into();
         let encodings: [Vec<u8>; 5] =
             [XML.into(), with_bom, utf16(u16::to_le_bytes), utf16(u16::to_be_bytes), latin1];
+        let expected = [
+            ("shop: passes", TestOutcome::Passed),
+            ("shop: café & bar", failed("no", "x <\n&y")),
+            ("shop: skipped", TestOutcome::Skipped),
+            ("a b", failed("", "")),
+        ];
+        let expected = expected.map(|(name, outcome)| ReportedTest {
+            suites: vec!["s".to_owned()],
+            name: name.to_owned(),
+            outcome,
+        });
+
         for bytes in encodings {
             std::fs::write(&path, bytes).unwrap();
             for named in [&path, directory.path()] {
-                let tests = failed_tests(named, SystemTime::UNIX_EPOCH).unwrap();
-                let fields =
-                    Vec::from_iter(tests.into_iter().map(|test| [test.name, test.message, test.trace]));
-                assert_eq!(fields, [["a b", "", ""], ["shop: café & bar", "no", "x <\n&y"]]);
+                assert_eq!(read(named).unwrap().unwrap(), expected);
             }
         }
     }
 
     #[test]
-    fn an_earlier_or_foreign_file_is_an_error() {
-        let file = tempfile::NamedTempFile::new().unwrap();
-        std::fs::write(&file, XML).unwrap();
+    fn reports_in_subdirectories_are_read_with_their_suites_and_other_xml_is_passed_over() {
+        let directory = tempfile::tempdir().unwrap();
+        let inner = directory.path().join("test/unit");
+        std::fs::create_dir_all(&inner).unwrap();
+        std::fs::write(directory.path().join("coverage.xml"), "<coverage><line/></coverage>").unwrap();
+        assert_eq!(read(directory.path()), Ok(None));
+
+        let nested = r#"<testsuite name="a"><testsuite name="b"><testcase name="t"/></testsuite><testcase name="t"/></testsuite>"#;
+        std::fs::write(inner.join("TEST-shop.xml"), nested).unwrap();
+        let tests = read(directory.path()).unwrap().unwrap();
+        assert_eq!(Vec::from_iter(tests.iter().map(|test| test.suites.join("/"))), ["a/b", "a"]);
+    }
+
+    #[test]
+    fn an_earlier_file_is_no_report_and_a_damaged_one_is_an_error() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("report.xml");
+        std::fs::write(&path, XML).unwrap();
         let later = SystemTime::now() + std::time::Duration::from_secs(60);
-        assert!(failed_tests(file.path(), later).unwrap_err().contains("did not write"));
-        std::fs::write(&file, "{}").unwrap();
-        assert!(failed_tests(file.path(), SystemTime::UNIX_EPOCH).unwrap_err().contains("not JUnit"));
+        assert_eq!(reported_tests(&path, later), Ok(None));
+
+        let cut = XML.strip_suffix("</testsuite></testsuites>").unwrap();
+        for (text, why) in [("{}", "not JUnit"), ("", "not JUnit"), (cut, "cut short")] {
+            std::fs::write(&path, text).unwrap();
+            for named in [&path, directory.path()] {
+                assert!(read(named).unwrap_err().contains(why), "{text}");
+            }
+        }
     }
 }

@@ -3,6 +3,7 @@
 use super::failure::AppFailure;
 use super::file::{
     AppFile, AppFinding, CommandResult, Coverage, DeviationRecord, ExchangeRecord, FindingStatus,
+    SetAsideTest, Tally,
 };
 use crate::files::test_file::command_line;
 use crate::text::words::{clip, counted, duration, join_and};
@@ -41,7 +42,8 @@ impl DeviationRecord {
         if self.is_of_tables() {
             return format!("{}: {tables}", self.kind);
         }
-        format!("{}: {} on {tables}", self.kind, self.operation)
+        let on = if tables.is_empty() { "" } else { " on " };
+        format!("{}: {}{on}{tables}", self.kind, self.operation)
     }
 
     /// Whether the store applied it to whole tables, and not the proxy to requests.
@@ -104,7 +106,7 @@ impl CommandResult {
     /// All the text that came from the command, and so may hold a secret.
     pub fn texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
         let failures = self.failures.iter_mut().flat_map(AppFailure::texts_mut);
-        self.output.iter_mut().chain(&mut self.failed_tests).chain(failures)
+        self.output.iter_mut().chain(&mut self.failed_tests).chain(&mut self.rejections).chain(failures)
     }
 
     /// Whether a failure leads to the code, so that the output is of less interest.
@@ -133,6 +135,7 @@ impl CommandResult {
 
         let mut facts: Vec<_> = shown.iter().flat_map(AppFailure::facts).collect();
         facts.extend(abridged(&self.other_tests(&shown)).into_iter().map(|test| ("failed", test)));
+        facts.extend(self.rejections.iter().map(|rejection| ("rejected", rejection.clone())));
         if !self.has_frames() {
             facts.extend(output.iter().map(|line| ("output", format!("| {line}"))));
         }
@@ -159,7 +162,7 @@ fn adds_information(failure: &AppFailure, shown: &[AppFailure], output: &[String
 }
 
 /// The first names of a list, and the number of the others.
-fn abridged(names: &[String]) -> Vec<String> {
+pub(super) fn abridged(names: &[String]) -> Vec<String> {
     let (first, rest) = names.split_at(names.len().min(NAMES));
     let more = (!rest.is_empty()).then(|| format!("and {} more", rest.len()));
     first.iter().cloned().chain(more).collect()
@@ -224,17 +227,23 @@ impl AppFinding {
     /// How the command ended, and how often.
     pub(super) fn evidence(&self) -> String {
         let these = if self.deviations.len() == 1 { "this deviation" } else { "these deviations" };
-        let tallies = [(self.with, format!("with {these}")), (self.without, "without any".to_owned())];
-        let tallies = tallies.iter().filter(|(tally, _)| tally.runs > 0);
-        let counts: Vec<_> = tallies
-            .map(|(tally, which)| format!("{} of {} {which}", tally.failed, counted(tally.runs, "run")))
-            .collect();
-        let often = if counts.is_empty() {
-            String::new()
-        } else {
-            format!(" It failed in {}.", counts.join(", and in "))
-        };
-        format!("The command {}.{often}", self.result.ending)
+        let counts = failure_counts(self.with, these, self.without);
+        let often = if counts.is_empty() { String::new() } else { format!(" It failed in {counts}.") };
+        match self.result.failed_tests.len() {
+            0 => format!("The command {}.{often}", self.result.ending),
+            _ if counts.is_empty() => format!("The command {}.", self.result.ending),
+            1 => format!("The test failed in {counts}."),
+            _ => format!("The first of the tests failed in {counts}."),
+        }
+    }
+
+    /// Its request and its tests, for the finding into which it is merged.
+    pub(super) fn brief(&self) -> String {
+        let shapes: Vec<_> = self.deviations.iter().map(|deviation| deviation.shape.as_str()).collect();
+        let tests = abridged(&self.result.failed_tests).join(", ");
+        let parts = [self.cause(), shapes.join(", "), tests];
+        let parts: Vec<_> = parts.into_iter().filter(|part| !part.is_empty()).collect();
+        parts.join("; ")
     }
 
     /// What was done, what followed, and what to do.
@@ -252,7 +261,36 @@ impl AppFinding {
     }
 }
 
+/// Such as `3 of 3 runs with this deviation, and in 0 of 1 run without any`.
+fn failure_counts(with: Tally, deviations: &str, without: Tally) -> String {
+    let mut counts = Vec::new();
+    for (tally, which) in [(with, format!("with {deviations}")), (without, "without any".to_owned())] {
+        if tally.runs > 0 {
+            counts.push(format!("{} of {} {which}", tally.failed, counted(tally.runs, "run")));
+        }
+    }
+    counts.join(", and in ")
+}
+
+impl SetAsideTest {
+    /// Its name, and how often it failed.
+    pub(super) fn describe(&self) -> String {
+        let standing = if self.allowed { " (in the baseline)" } else { "" };
+        format!(
+            "{}{standing}: failed in {}",
+            self.name,
+            failure_counts(self.with, "deviations", self.without)
+        )
+    }
+}
+
 impl Coverage {
+    /// How to test the shapes that had too little data.
+    pub(super) fn data_remedy(&self) -> String {
+        let shapes = counted(self.too_little_data.len(), "shape");
+        format!("{} could not occur on {shapes}; let a test use two items or more there", self.kind)
+    }
+
     /// The first shapes that never met the kind.
     pub(super) fn untested_lines(&self) -> Vec<String> {
         let mut shapes: Vec<_> =
@@ -298,7 +336,22 @@ impl AppFile {
     /// The clean run's result, if it explains the verdict.
     pub(super) fn clean_run_problem(&self) -> Option<&CommandResult> {
         let baseline = self.baseline.as_ref()?;
-        (baseline.result.exit_code != Some(0) || baseline.requests == 0).then_some(&baseline.result)
+        let is_accepted =
+            !self.set_aside_tests.is_empty() && self.set_aside_tests.iter().all(|test| test.allowed);
+        let has_failed = baseline.result.exit_code != Some(0) && !is_accepted;
+        (has_failed || baseline.requests == 0).then_some(&baseline.result)
+    }
+
+    /// The findings that are merged into the one of this number, each in a line.
+    pub(super) fn merged_lines(&self, number: usize) -> Vec<String> {
+        let merged = (1..).zip(&self.findings).filter(|(_, finding)| finding.merged_into == Some(number));
+        merged.map(|(own, finding): (usize, _)| format!("{own}. {}", finding.brief())).collect()
+    }
+
+    /// Whether a finding is shown under another.
+    pub(super) fn is_merged(&self, finding: &AppFinding) -> bool {
+        let first = finding.merged_into.and_then(|number| self.findings.get(number.checked_sub(1)?));
+        first.is_some_and(|first| first.merged_into.is_none())
     }
 
     pub(super) fn figures(&self) -> Vec<Fact> {

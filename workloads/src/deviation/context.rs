@@ -8,9 +8,9 @@ use bytes::Bytes;
 use http::Response;
 use serde_json::Value;
 
-use super::catalogue::Effect;
+use super::effect::Effect;
 use super::node::Node;
-use super::pagination::page_id;
+use super::pagination::{lists, page_id};
 use super::request::{Action, ApiRequest, Call, elements, members, table_name};
 use super::tables::{Table, Tables, hash};
 use crate::relay::{Broken, json};
@@ -54,6 +54,7 @@ impl<'r> Context<'r> {
         }
         let subjects = match request.call {
             Call::Search => vec![page_id(request)],
+            _ if !request.is_for_items() => vec![lists::page_id(request)],
             _ => actions.iter().map(|(action, table)| hash((table.id, table.item_id(action.item)))).collect(),
         };
         Ok(Self { request, actions, subjects })
@@ -84,8 +85,16 @@ impl<'r> Context<'r> {
         match effect {
             Effect::ErrorAfterWrite | Effect::NoResponse => request.is_write(),
             Effect::InternalError | Effect::Unavailable | Effect::Throttled | Effect::PersistentError => {
-                !request.is_creation()
+                request.is_for_items()
             }
+            Effect::TableInternalError | Effect::TableThrottled => request.is_for_tables(),
+            Effect::StreamInternalError | Effect::StreamThrottled | Effect::ShortStreamPage => {
+                request.call == Call::Streams
+            }
+            Effect::StatementInternalError | Effect::StatementThrottled => request.call == Call::Statement,
+            Effect::FewerTables => request.operation == "ListTables",
+            Effect::ShortStatementPage => request.operation == "ExecuteStatement",
+            Effect::NoRecordsYet | Effect::LastRecords => request.operation == "GetRecords",
             Effect::ThroughputExceeded => {
                 !request.is_transaction() && self.actions.iter().any(|(_, table)| table.is_provisioned)
             }
@@ -103,6 +112,19 @@ impl<'r> Context<'r> {
             Effect::StaleTable => request.is_eventual() && !is_global(),
             Effect::StaleIndex => request.is_eventual() && is_global(),
             Effect::Rollover => request.is_write() && self.actions.iter().any(|(_, table)| table.has_stream),
+        }
+    }
+
+    /// Whether more items would let the request have this effect, given its `usual` response.
+    pub(super) fn lacks_data_for(&self, effect: Effect, usual: &Value) -> bool {
+        match (effect, self.request.call, &self.actions[..]) {
+            (Effect::FirstUnprocessed, Call::BatchGet | Call::BatchWrite, [_]) => true,
+            (Effect::EarlyEnd, Call::Search, [(_, table)]) => {
+                self.request.may_reach_a_megabyte()
+                    && !names_one_item(self.request, table)
+                    && usual["ScannedCount"].as_u64() < Some(2)
+            }
+            _ => false,
         }
     }
 
@@ -136,6 +158,15 @@ impl<'r> Context<'r> {
         }
         is_failed_condition(&body).then_some(TtlEvidence::FailedCondition)
     }
+}
+
+/// Whether a Query compares each key of its table for equality, so that it can never have two items.
+fn names_one_item(request: &ApiRequest, table: &Table) -> bool {
+    let condition = request.body["KeyConditionExpression"].as_str().unwrap_or_default();
+    let in_expression = condition.replace("<=", "").replace(">=", "").matches('=').count();
+    let legacy = members(&request.body["KeyConditions"]).filter(|(_, one)| one["ComparisonOperator"] == "EQ");
+
+    request.body.get("IndexName").is_none() && in_expression + legacy.count() >= table.keys.len()
 }
 
 /// Whether this response rejects a write or a transaction that is valid.

@@ -40,7 +40,7 @@ pub struct Applied {
     pub is_recovered: bool,
     /// Its tables, by their names in this run.
     pub tables: BTreeSet<String>,
-    /// The request, and then the next ones on its tables. Kept only if a run has few rules.
+    /// The request, and then the next ones on its tables. Kept only for a run's first deviations.
     pub exchanges: Vec<Exchange>,
 }
 
@@ -49,7 +49,7 @@ pub struct Applied {
 pub struct Journal {
     /// The number of requests of any kind.
     pub requests: u64,
-    /// How many of them were PartiQL statements, which never deviate.
+    /// How many of them were PartiQL statements that no selected kind applies to.
     pub statements: u64,
     /// How many were beyond the limit on calls.
     pub unlisted: u64,
@@ -61,6 +61,8 @@ pub struct Journal {
     pub applied: Vec<Applied>,
     /// How many calls passed each rule's filter.
     pub twins: HashMap<Arc<Rule>, u32>,
+    /// The last different requests of the set-up or a clean run that the store rejected, each with the reason.
+    pub rejections: Vec<String>,
     /// Why the store could not be reached, if that happened.
     pub failure: Option<String>,
 }

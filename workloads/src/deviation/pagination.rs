@@ -1,10 +1,12 @@
 //! Short and empty pages. The store cuts a page itself when the proxy lowers the `Limit`, so the cursor is a real one.
 
+pub(super) mod lists;
+
 use bytes::Bytes;
 use http::Response;
 use serde_json::Value;
 
-use super::catalogue::Effect;
+use super::effect::Effect;
 use super::node::Node;
 use super::request::ApiRequest;
 use super::tables::hash;
@@ -15,9 +17,6 @@ const CURSOR: &str = "LastEvaluatedKey";
 
 /// Only a result of at most so many items is cut into single ones.
 const SINGLES_MAX: u64 = 32;
-
-/// An item has at most 400 KB, so a page with this `Limit` or less never ends early.
-const ITEMS_IN_A_MEGABYTE: u64 = 3;
 
 /// Identifies the page that a search asks for. A later page is known by its cursor, since a filter's values may change.
 pub(super) fn page_id(request: &ApiRequest) -> u64 {
@@ -32,8 +31,7 @@ fn page_after(request: &ApiRequest, start: &Value) -> u64 {
 fn limit_for(effect: Effect, request: &ApiRequest, whole: &Value) -> Option<u64> {
     let scanned = whole["ScannedCount"].as_u64()?;
     let is_partly_filtered = (1..scanned).contains(&whole["Count"].as_u64()?);
-    let may_end_early =
-        scanned >= 2 && request.body["Limit"].as_u64().is_none_or(|limit| limit > ITEMS_IN_A_MEGABYTE);
+    let may_end_early = scanned >= 2 && request.may_reach_a_megabyte();
 
     match effect {
         Effect::EarlyEnd => may_end_early.then_some(scanned / 2),

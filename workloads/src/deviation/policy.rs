@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::catalogue::Effect;
+use super::effect::Effect;
 use super::names::Names;
 use super::rule::Rule;
 

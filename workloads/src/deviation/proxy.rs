@@ -3,6 +3,7 @@
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -12,11 +13,12 @@ use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::task::JoinSet;
 
-use super::catalogue::Effect;
 use super::context::{Context, is_failed_condition};
+use super::effect::Effect;
 use super::journal::Journal;
 use super::node::Node;
 use super::pagination::cut;
+use super::pagination::lists::{self, ShardRest};
 use super::policy::{Policy, Precedent};
 use super::recorder::{Arrival, Recorder};
 use super::replica::Replica;
@@ -69,6 +71,7 @@ impl DeviationProxy {
             policy: options.policy,
             tables: Tables::default(),
             slow_tables: SlowTables::default(),
+            has_closed_shards: AtomicBool::new(false),
         });
         let mut tasks = JoinSet::new();
         let address = relay::listen((Ipv4Addr::LOCALHOST, options.port).into(), service.clone(), &mut tasks)?;
@@ -112,6 +115,7 @@ struct Service {
     policy: Policy,
     tables: Tables,
     slow_tables: SlowTables,
+    has_closed_shards: AtomicBool,
     recorder: Mutex<Recorder>,
 }
 
@@ -157,6 +161,7 @@ impl Service {
         }
         if let (Policy::Observe(_), Some(mut call), Some(response)) = (&self.policy, call, &response) {
             call.effects = self.possible(&call.effects, &context, response).await?;
+            call.lacks_data_for = self.lacks_data_for(&context, response);
             self.recorder.lock().list(&context, call);
         }
 
@@ -192,7 +197,14 @@ impl Service {
         for &effect in effects {
             let is_possible = match effect {
                 Effect::Conflict | Effect::CancelledForThrottling | Effect::PersistentError => is_valid,
-                _ if effect.is_transient() => is_valid,
+                // A program that asks whether a table exists must not take an error for the answer.
+                _ if effect.is_transient() => is_valid || request.operation == "DescribeTable",
+                _ if effect.cuts_lists() => lists::halve(&self.store, request, &body).await?.is_some(),
+                Effect::NoRecordsYet => lists::has_records(&body),
+                Effect::LastRecords => {
+                    lists::has_records(&body)
+                        && lists::rest_of_shard(&self.store, request, &body).await? != ShardRest::Records
+                }
                 _ if effect.cuts_pages() => cut(&self.store, effect, request, &body).await?.is_some(),
                 Effect::StaleTable | Effect::StaleIndex => self.stale(request, usual).await?.is_some(),
                 _ => is_ok,
@@ -200,6 +212,11 @@ impl Service {
             possible.extend(is_possible.then_some(effect));
         }
         Ok(possible)
+    }
+
+    fn lacks_data_for(&self, context: &Context<'_>, usual: &Response<Bytes>) -> Option<Effect> {
+        let body = usual.status().is_success().then(|| json(usual))?;
+        Effect::ALL.into_iter().find(|&effect| context.lacks_data_for(effect, &body))
     }
 
     async fn stale(
@@ -216,12 +233,19 @@ impl Service {
         let again = |response| Outcome::Deviated(response, context.subjects.clone());
         let rejected = |body| again(Some(response(StatusCode::BAD_REQUEST, &body)));
         Ok(match effect {
-            Effect::InternalError | Effect::PersistentError => again(Some(internal_error())),
+            Effect::InternalError
+            | Effect::PersistentError
+            | Effect::TableInternalError
+            | Effect::StreamInternalError
+            | Effect::StatementInternalError => again(Some(internal_error())),
             Effect::Unavailable => {
                 let body = responses::error("ServiceUnavailable", MESSAGE);
                 again(Some(response(StatusCode::SERVICE_UNAVAILABLE, &body)))
             }
-            Effect::Throttled => rejected(responses::throttled(MESSAGE)),
+            Effect::Throttled
+            | Effect::TableThrottled
+            | Effect::StreamThrottled
+            | Effect::StatementThrottled => rejected(responses::throttled(MESSAGE)),
             Effect::ThroughputExceeded => {
                 rejected(responses::error("ProvisionedThroughputExceededException", MESSAGE))
             }
@@ -243,6 +267,18 @@ impl Service {
                     None => Outcome::Usual(usual),
                 }
             }
+            Effect::FewerTables | Effect::ShortStreamPage | Effect::ShortStatementPage => {
+                let usual = self.send(request).await?;
+                match lists::halve(&self.store, request, &json(&usual)).await? {
+                    Some((page, next)) => Outcome::Deviated(Some(page), vec![next]),
+                    None => Outcome::Usual(usual),
+                }
+            }
+            Effect::NoRecordsYet => match self.send(request).await? {
+                usual if lists::has_records(&json(&usual)) => again(Some(lists::without_records(request))),
+                usual => Outcome::Usual(usual),
+            },
+            Effect::LastRecords => self.end_shard(request).await?,
             Effect::StaleTable | Effect::StaleIndex => {
                 let usual = self.send(request).await?;
                 self.stale(request, &usual).await?.map_or(Outcome::Usual(usual), |stale| again(Some(stale)))
@@ -251,6 +287,27 @@ impl Service {
                 Outcome::Deviated(Some(self.send(request).await?), Vec::new())
             }
             Effect::Rollover | Effect::ExpiredItemsStay => Outcome::Usual(self.send(request).await?),
+        })
+    }
+
+    /// Drops the iterator from a closed shard's last records. Shards are closed once, since that doubles the partitions.
+    async fn end_shard(&self, request: &ApiRequest) -> Result<Outcome, Broken> {
+        let usual = self.send(request).await?;
+        let page = json(&usual);
+        if !lists::has_records(&page) {
+            return Ok(Outcome::Usual(usual));
+        }
+
+        let mut rest = lists::rest_of_shard(&self.store, request, &page).await?;
+        if rest == ShardRest::Open
+            && !self.has_closed_shards.swap(true, Ordering::Relaxed)
+            && (self.roll_over)().await
+        {
+            rest = lists::rest_of_shard(&self.store, request, &page).await?;
+        }
+        Ok(match rest {
+            ShardRest::Closed => Outcome::Deviated(Some(lists::without_iterator(&page)), Vec::new()),
+            ShardRest::Records | ShardRest::Open => Outcome::Usual(usual),
         })
     }
 

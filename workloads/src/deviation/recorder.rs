@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use http::Response;
+use serde_json::Value;
 
-use super::catalogue::Effect;
 use super::compat::Aliases;
-use super::context::{Context, TtlEvidence, unix_seconds};
+use super::context::{Context, TtlEvidence, is_failed_condition, unix_seconds};
+use super::effect::Effect;
 use super::items::Items;
 use super::journal::{Applied, Exchange, Journal};
 use super::names::Names;
@@ -19,6 +20,7 @@ use super::rule::{CallRecord, Hit, Matcher, Rule};
 use super::shape::{Outline, Shape};
 use super::tables::hash;
 use super::values::Values;
+use crate::relay::json;
 
 /// These bound the memory. Beyond the first, a clean run lists only calls with a new outline.
 const CALLS_MAX: usize = 20_000;
@@ -27,8 +29,11 @@ const NAMES_MAX: usize = 10_000;
 /// How many hits are recorded of a rule for every request, which may meet an endless loop.
 const HITS_MAX: usize = 256;
 
-/// Exchanges are kept for a plan of at most this many rules.
-const DETAILED: usize = 4;
+/// Exchanges are kept for this many deviations.
+const DETAILED: usize = 1_024;
+
+/// How many rejected requests are kept.
+const REJECTIONS_MAX: usize = 5;
 
 /// How many later requests are kept with a deviation.
 const NEXT_MAX: usize = 3;
@@ -91,10 +96,20 @@ impl Recorder {
         }
 
         self.journal.requests += 1;
-        self.journal.statements += u64::from(request.call == Call::Statement);
         self.reads_streams |= request.call == Call::Streams;
         self.delays += usize::from(retry.is_some_and(|retry| retry.fails));
-        if !request.may_deviate() {
+
+        let mut effects: Vec<_> =
+            Effect::ALL.into_iter().filter(|&effect| self.allows(policy, context, effect)).collect();
+        // Otherwise the records would never come.
+        effects.retain(|&effect| effect != Effect::NoRecordsYet || retry.is_none());
+        // Which calls are listed decides the names in shapes, and baselines store those.
+        if effects.is_empty()
+            && !request.is_for_items()
+            && !request.is_creation()
+            && !matches!(policy, Policy::Plan(_))
+        {
+            self.journal.statements += u64::from(request.call == Call::Statement);
             return Arrival { retry, ..Arrival::default() };
         }
 
@@ -108,7 +123,8 @@ impl Recorder {
             written: if self.aliases.is_some() { Vec::new() } else { written },
             neighbours: Vec::new(),
             fresh_keys: if is_fresh { context.keys() } else { Vec::new() },
-            effects: Effect::ALL.into_iter().filter(|&effect| self.allows(policy, context, effect)).collect(),
+            effects,
+            lacks_data_for: None,
         };
         let hit = match policy {
             Policy::Plan(_) => self.choose(request, &call, retry),
@@ -211,7 +227,7 @@ impl Recorder {
         if let Policy::Random { announce, .. } = policy {
             announce(&hit.rule);
         } else if earlier < HITS_MAX || !effect.is_blanket() {
-            let is_detailed = policy.rules().len() <= DETAILED && earlier < HITS_MAX;
+            let is_detailed = applied.len() < DETAILED && earlier < HITS_MAX;
             let exchanges = Vec::from_iter(is_detailed.then(|| Exchange::new(request, response, false)));
             index = Some(applied.len());
             applied.push(Applied { hit, is_recovered: false, tables: request.tables(), exchanges });
@@ -251,6 +267,7 @@ impl Recorder {
             self.ttl_evidence = Some((Exchange::new(request, Some(response), false), evidence));
         }
         if !response.status().is_success() {
+            self.note_rejection(request, &json(response));
             return;
         }
 
@@ -263,6 +280,26 @@ impl Recorder {
                 let earliest = self.expiries.entry(table.to_owned()).or_insert(expiry);
                 *earliest = earliest.min(expiry);
             }
+        }
+    }
+
+    fn note_rejection(&mut self, request: &ApiRequest, body: &Value) {
+        let error = body["__type"].as_str().and_then(|name| name.rsplit('#').next()).unwrap_or_default();
+        // Programs ask for a table to learn whether it exists.
+        let is_probe = error == "ResourceNotFoundException" && request.is_for_tables();
+        if is_probe || is_failed_condition(body) || !self.journal.applied.is_empty() {
+            return;
+        }
+
+        let shape = Outline::bare(&request.operation, request.named_tables()).shape(None);
+        let message = body["message"].as_str().or(body["Message"].as_str()).unwrap_or_default();
+        let rejection = format!("{shape}: {error}: {message}");
+
+        let rejections = &mut self.journal.rejections;
+        rejections.retain(|earlier| *earlier != rejection);
+        rejections.push(rejection);
+        if rejections.len() > REJECTIONS_MAX {
+            rejections.remove(0);
         }
     }
 

@@ -11,6 +11,9 @@ use serde_json::Value;
 const TARGET: &str = "x-amz-target";
 const API: &str = "DynamoDB_20120810";
 
+/// An item has at most 400 KB, so a page with this `Limit` or less never ends early.
+const ITEMS_IN_A_MEGABYTE: u64 = 3;
+
 /// What a request does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Call {
@@ -22,9 +25,10 @@ pub(super) enum Call {
     TransactWrite,
     /// A Query or a Scan.
     Search,
-    /// The remaining ones never deviate, except for CreateTable.
     Statement,
     TableChange,
+    /// Any other request about tables, such as `DescribeTable` or `TagResource`.
+    TableMetadata,
     Streams,
     Other,
 }
@@ -61,6 +65,8 @@ impl ApiRequest {
         let body = serde_json::from_slice(http.body()).ok().filter(Value::is_object).unwrap_or_default();
         let call = match operation {
             _ if api.starts_with("DynamoDBStreams") => Call::Streams,
+            // The SDKs send it by themselves.
+            "DescribeEndpoints" => Call::Other,
             _ if api != API || body.is_null() => Call::Other,
             "GetItem" => Call::Get,
             "PutItem" | "UpdateItem" | "DeleteItem" => Call::Write,
@@ -71,7 +77,7 @@ impl ApiRequest {
             "Query" | "Scan" => Call::Search,
             "ExecuteStatement" | "BatchExecuteStatement" | "ExecuteTransaction" => Call::Statement,
             "CreateTable" | "UpdateTable" | "DeleteTable" | "UpdateTimeToLive" => Call::TableChange,
-            _ => Call::Other,
+            _ => Call::TableMetadata,
         };
         Self { operation: operation.to_owned(), call, body, http, arrived: Instant::now() }
     }
@@ -90,12 +96,42 @@ impl ApiRequest {
     pub(super) fn setting(&self, member: &str, value: Value) -> Self {
         let mut body = self.body.as_object().cloned().unwrap_or_default();
         body.insert(member.to_owned(), value);
-        self.with(&self.operation, &body.into())
+
+        let mut http = self.http.clone();
+        *http.body_mut() = Value::from(body).to_string().into();
+        Self::new(http)
     }
 
-    pub(super) fn may_deviate(&self) -> bool {
-        self.is_creation()
-            || !matches!(self.call, Call::Statement | Call::TableChange | Call::Streams | Call::Other)
+    /// Whether it reads or writes items, other than by PartiQL.
+    pub(super) fn is_for_items(&self) -> bool {
+        self.is_write() || matches!(self.call, Call::Get | Call::BatchGet | Call::TransactGet | Call::Search)
+    }
+
+    pub(super) fn is_for_tables(&self) -> bool {
+        matches!(self.call, Call::TableChange | Call::TableMetadata)
+    }
+
+    /// Whether its page may end before its `Limit`.
+    pub(super) fn may_reach_a_megabyte(&self) -> bool {
+        self.body["Limit"].as_u64().is_none_or(|limit| limit > ITEMS_IN_A_MEGABYTE)
+    }
+
+    /// The texts of its PartiQL statements.
+    pub(super) fn statements(&self) -> impl Iterator<Item = &str> {
+        let lists =
+            ["Statements", "TransactStatements"].into_iter().flat_map(|name| elements(&self.body[name]));
+        lists.chain([&self.body]).filter_map(|one| one["Statement"].as_str())
+    }
+
+    /// Its tables, also those that only a statement or an ARN names.
+    pub(super) fn named_tables(&self) -> BTreeSet<String> {
+        let arns = ["StreamArn", "ResourceArn"].into_iter().filter_map(|name| self.body[name].as_str());
+        let of_arns = arns.filter_map(|arn| table_name(arn).split('/').next());
+        let of_statements = self.statements().filter_map(table_of_statement);
+
+        let mut tables = self.tables();
+        tables.extend(of_arns.chain(of_statements).map(str::to_owned));
+        tables
     }
 
     pub(super) fn is_creation(&self) -> bool {
@@ -170,13 +206,26 @@ impl ApiRequest {
                 all.map(|(verb, parameters)| action(table_of(parameters), verb, parameters)).collect()
             }
             Call::Get | Call::Write | Call::Search => vec![action(self.table(), "", &self.body)],
-            Call::Statement | Call::TableChange | Call::Streams | Call::Other => Vec::new(),
+            Call::Statement | Call::TableChange | Call::TableMetadata | Call::Streams | Call::Other => {
+                Vec::new()
+            }
         }
     }
 }
 
 fn table_of(parameters: &Value) -> &str {
     table_name(parameters["TableName"].as_str().unwrap_or_default())
+}
+
+/// The name after the first `FROM`, `INTO` or `UPDATE`, without an index.
+fn table_of_statement(statement: &str) -> Option<&str> {
+    let is_keyword =
+        |word: &&str| ["FROM", "INTO", "UPDATE"].iter().any(|keyword| word.eq_ignore_ascii_case(keyword));
+    let name = statement.split_whitespace().skip_while(|word| !is_keyword(word)).nth(1)?;
+    match name.strip_prefix('"') {
+        Some(quoted) => quoted.split('"').next(),
+        None => name.split(['.', ';', ')']).next(),
+    }
 }
 
 /// A request may name a table by its ARN.

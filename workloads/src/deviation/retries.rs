@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 
 use http::HeaderValue;
 
-use super::catalogue::Effect;
+use super::effect::Effect;
 use super::request::ApiRequest;
 
 /// How many deviated requests are remembered.

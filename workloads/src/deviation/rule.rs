@@ -6,7 +6,7 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use super::catalogue::Effect;
+use super::effect::Effect;
 use super::shape::{Outline, Shape};
 use super::values::{Fields, Values};
 
@@ -51,6 +51,8 @@ pub struct CallRecord {
     pub fresh_keys: Vec<u64>,
     /// The effects that it allows.
     pub effects: Vec<Effect>,
+    /// The effect that it would allow with more items.
+    pub lacks_data_for: Option<Effect>,
 }
 
 /// Counts how often each item gets the same write.

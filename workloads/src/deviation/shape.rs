@@ -86,7 +86,8 @@ fn covers(pattern: &str, table: &str) -> bool {
 impl fmt::Display for Shape {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let colon = if self.detail.is_empty() { "" } else { ": " };
-        write!(f, "{} on {}{colon}{}", self.operation, self.tables.join(", "), self.detail)
+        let on = if self.tables.is_empty() { "" } else { " on " };
+        write!(f, "{}{on}{}{colon}{}", self.operation, self.tables.join(", "), self.detail)
     }
 }
 
@@ -106,8 +107,9 @@ impl Outline {
     }
 
     pub(super) fn of(request: &ApiRequest) -> Self {
-        let actions = request.actions().iter().map(ActionOutline::of).collect();
-        Self { actions, ..Self::bare(&request.operation, request.tables()) }
+        let mut actions: BTreeSet<_> = request.actions().iter().map(ActionOutline::of).collect();
+        actions.extend(request.statements().map(ActionOutline::of_statement));
+        Self { actions, ..Self::bare(&request.operation, request.named_tables()) }
     }
 
     /// Without `names`, all names are fixed.
@@ -162,6 +164,13 @@ impl ActionOutline {
         parts.retain(|(_, tokens)| !tokens.is_empty());
 
         Self { verb: action.verb.to_owned(), parts, is_consistent: parameters["ConsistentRead"] == true }
+    }
+
+    /// Only the verb counts, since a statement's text has values in it.
+    fn of_statement(statement: &str) -> Self {
+        let verb =
+            statement.trim_start().split(|c: char| !c.is_ascii_alphabetic()).next().unwrap_or_default();
+        Self { verb: verb.to_ascii_uppercase(), parts: Vec::new(), is_consistent: false }
     }
 
     fn describe(&self, names: Option<&Names>) -> String {

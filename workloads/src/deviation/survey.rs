@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
-use super::catalogue::Effect;
+use super::catalogue::Kind;
+use super::effect::Effect;
 use super::names::Names;
 use super::rule::{CallRecord, Filter, Repeats, Rule};
 use super::shape::Shape;
@@ -40,6 +41,8 @@ pub struct Survey {
     pub calls: HashMap<Arc<Shape>, u32>,
     /// The shapes that only one run had.
     pub sporadic: HashSet<Arc<Shape>>,
+    /// The kinds that no call of a shape allowed, though more items would have.
+    pub too_little_data: Vec<(&'static Kind, Arc<Shape>)>,
     /// Whether the calls came in the same order.
     pub is_ordered: bool,
     /// The writes that an item gets repeatedly, on a table whose calls change their order. By shape and digest.
@@ -104,6 +107,10 @@ impl Survey {
         }
 
         let effects: BTreeSet<_> = calls.iter().flatten().flat_map(|call| &call.effects).collect();
+        let lacking = calls.iter().flatten().find_map(|call| call.lacks_data_for).map(Effect::kind);
+        if let Some(kind) = lacking.filter(|&kind| effects.iter().all(|effect| effect.kind() != kind)) {
+            self.too_little_data.push((kind, Arc::clone(shape)));
+        }
 
         for &effect in effects {
             let rule = Rule { effect, shape: Arc::clone(shape), filter: None, numbers: Vec::new() };

@@ -120,7 +120,7 @@ impl SlowTables {
 
         let name = request.tables().into_iter().find(|name| tables.contains_key(name))?;
         match request.call {
-            Call::Other | Call::Streams => None,
+            Call::Other | Call::TableMetadata | Call::Streams => None,
             Call::TableChange => {
                 Some(responses::error("ResourceInUseException", &format!("Table is being created: {name}")))
             }

@@ -5,7 +5,7 @@ use growler_workloads::internal::{Kind, Rule};
 use crate::spec::What;
 use crate::spec::hint::proposal;
 
-const OPERATIONS: [&str; 11] = [
+const OPERATIONS: [&str; 26] = [
     "GetItem",
     "PutItem",
     "UpdateItem",
@@ -17,6 +17,21 @@ const OPERATIONS: [&str; 11] = [
     "Query",
     "Scan",
     "CreateTable",
+    "DescribeTable",
+    "UpdateTable",
+    "DeleteTable",
+    "ListTables",
+    "UpdateTimeToLive",
+    "DescribeTimeToLive",
+    "TagResource",
+    "ListTagsOfResource",
+    "ListStreams",
+    "DescribeStream",
+    "GetShardIterator",
+    "GetRecords",
+    "ExecuteStatement",
+    "BatchExecuteStatement",
+    "ExecuteTransaction",
 ];
 
 #[derive(Debug, Clone)]
@@ -59,5 +74,8 @@ impl Allowance {
 /// Whether a rule is allowed on each of its tables.
 pub(super) fn is_allowed(allowed: &[Allowance], rule: &Rule) -> bool {
     let tables = &rule.shape.tables;
-    !tables.is_empty() && tables.iter().all(|table| allowed.iter().any(|one| one.covers(rule, table)))
+    if tables.is_empty() {
+        return allowed.iter().any(|one| one.covers(rule, ""));
+    }
+    tables.iter().all(|table| allowed.iter().any(|one| one.covers(rule, table)))
 }

@@ -4,15 +4,18 @@ use std::path::Path;
 
 use growler_results::internal::{BaselineFile, KnownFinding};
 use growler_results::run::RunError;
+use growler_workloads::internal::Kind;
 
+use super::finding::Finding;
 use super::gate::Case;
-use super::search::{Finding, Search};
+use super::search::Search;
+use super::test_report::Test;
 use crate::terminal::counted;
 
 pub(super) fn notes(search: &Search<'_>) -> Vec<String> {
-    let gate = search.gate;
+    let gate = search.experiment.gate;
     let mut notes = vec![format!("the baseline has {}", counted(gate.known.len(), "known finding"))];
-    for Case { kind, shape } in gate.known.keys().filter(|case| search.schedule.has_passed(case)) {
+    for Case { kind, shape } in gate.known.keys().filter(|case| search.experiment.schedule.has_passed(case)) {
         notes.push(format!("{kind} no longer fails {shape}; --baseline-update removes it"));
     }
     for (number, finding) in (1..).zip(&search.findings) {
@@ -25,8 +28,9 @@ pub(super) fn notes(search: &Search<'_>) -> Vec<String> {
 
 /// A fix usually changes the request's shape. Its entry would then let the bug return.
 pub(super) fn absent(search: &Search<'_>) -> Option<String> {
-    let shapes = &search.schedule.survey.calls;
-    let absent: Vec<_> = search.gate.known.keys().filter(|case| !shapes.contains_key(&case.shape)).collect();
+    let shapes = &search.experiment.schedule.survey.calls;
+    let absent: Vec<_> =
+        search.experiment.gate.known.keys().filter(|case| !shapes.contains_key(&case.shape)).collect();
     let Case { kind, shape } = absent.first()?;
 
     let findings = counted(absent.len(), "known finding");
@@ -35,20 +39,37 @@ pub(super) fn absent(search: &Search<'_>) -> Option<String> {
     ))
 }
 
+/// A rare failure looks like a fix, so an update does not remove these.
+pub(super) fn recovered(search: &Search<'_>) -> Option<String> {
+    let names = search.experiment.roster.recovered();
+    let example = &names.first()?.full;
+
+    let tests = counted(names.len(), "test");
+    Some(format!(
+        "the baseline sets aside {tests} that never failed, such as `{example}`; delete what is fixed from its app_set_aside"
+    ))
+}
+
 /// Adds the findings, and removes those that passed. What was not tried stays, since it may be another command's.
 /// Returns the changes in words.
 pub(super) fn update(path: &Path, search: &Search<'_>) -> Result<String, RunError> {
-    let gate = search.gate;
+    let gate = search.experiment.gate;
     let mut changes = String::new();
     BaselineFile::update(path, |file| {
         let before = file.app.len();
-        file.app.retain(|known| !Case::read(known).is_some_and(|case| search.schedule.has_passed(&case)));
+        file.app.retain(|known| {
+            !Case::read(known).is_some_and(|case| search.experiment.schedule.has_passed(&case))
+        });
         let kept = file.app.len();
 
         for finding in search.findings.iter().filter(|finding| finding.is_recorded(gate)) {
             add(&mut file.app, finding, gate.has_junit);
         }
         file.app.sort();
+
+        let set_aside = search.experiment.roster.set_aside_tests(true);
+        file.app_set_aside.extend(set_aside.into_iter().map(|test| test.name));
+        file.app_revision = file.app_revision.max(Some(Kind::REVISION));
         changes = format!("{} added, {} removed, {kept} kept", file.app.len() - kept, before - kept);
     })?;
     Ok(changes)
@@ -57,15 +78,24 @@ pub(super) fn update(path: &Path, search: &Search<'_>) -> Result<String, RunErro
 fn add(baseline: &mut Vec<KnownFinding>, finding: &Finding, has_junit: bool) {
     let Some(Case { kind, shape }) = &finding.case else { return };
 
+    // A crash names no test, and hides which of them fail.
+    let has_crashed = finding.tests.contains(&Test::Command);
+    let names: Vec<_> = finding.tests.iter().filter_map(Test::name).filter(|_| !has_crashed).collect();
+    let full_names = names.iter().map(|name| name.full.clone());
+
     match baseline.iter_mut().find(|known| Case::read(known) == finding.case) {
-        Some(known) if has_junit && finding.tests.is_empty() => known.tests.clear(),
-        Some(known) => known.tests.extend(finding.tests.iter().cloned()),
+        Some(known) if has_junit && has_crashed => known.tests.clear(),
+        Some(known) => {
+            // A name without its suites would also accept another test.
+            known.tests.retain(|listed| names.iter().all(|name| name.short != *listed));
+            known.tests.extend(full_names);
+        }
         None => baseline.push(KnownFinding {
             kind: (*kind).to_owned(),
             operation: shape.operation.clone(),
             tables: shape.tables.clone(),
             shape: shape.detail.clone(),
-            tests: finding.tests.clone(),
+            tests: full_names.collect(),
         }),
     }
 }

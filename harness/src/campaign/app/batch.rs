@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use growler_workloads::internal::{Effect, Filter, Rule, Shape, Target};
+use growler_workloads::internal::{Applied, Effect, Filter, Rule, Shape, Target};
 
 /// Any test is expected to survive so many retries.
 pub(super) const RETRIES_TOLERATED: usize = 3;
@@ -14,6 +14,36 @@ const ROLLOVERS_MAX: usize = 4;
 /// Whether the application, or its SDK, waits and tries again.
 pub(super) fn causes_retry(effect: Effect) -> bool {
     !effect.is_blanket() && !effect.is_stale() && effect != Effect::Rollover
+}
+
+/// The waits that some deviations caused.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Retries {
+    succeeded: usize,
+    /// Whether any did not succeed. Each such one usually ends its test, so those do not add up.
+    has_failed: bool,
+}
+
+impl Retries {
+    pub(super) fn of<'a>(deviations: impl Iterator<Item = &'a Applied>) -> Self {
+        let retried = deviations.filter(|applied| causes_retry(applied.hit.rule.effect));
+        retried
+            .map(|applied| Self { succeeded: applied.is_recovered.into(), has_failed: !applied.is_recovered })
+            .sum()
+    }
+
+    pub(super) fn are_tolerated(self) -> bool {
+        self.succeeded + usize::from(self.has_failed) <= RETRIES_TOLERATED
+    }
+}
+
+impl std::iter::Sum for Retries {
+    fn sum<I: Iterator<Item = Self>>(all: I) -> Self {
+        all.fold(Self::default(), |total, one| Self {
+            succeeded: total.succeeded + one.succeeded,
+            has_failed: total.has_failed || one.has_failed,
+        })
+    }
 }
 
 #[derive(Default)]

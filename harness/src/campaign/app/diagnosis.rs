@@ -8,13 +8,12 @@ mod messages;
 mod tests;
 
 use std::collections::HashSet;
-use std::path::Path;
-use std::time::SystemTime;
 
-use growler_results::internal::{AppFailure, CommandResult, FailedTest, failed_tests};
+use growler_results::internal::{AppFailure, CommandResult, ReportedTest, TestOutcome};
 
 use self::frames::{Frame, stack};
 use self::messages::{ends_section, error_message, final_lines, first_lines, heading};
+use super::test_report::{TestName, TestReport};
 use crate::spec::{Secrets, redacted};
 
 /// What is kept of the output.
@@ -31,32 +30,23 @@ pub(super) struct Diagnosis {
 }
 
 impl Diagnosis {
-    /// Adds the failed tests and the failures to the result of a run that began at `since`. An error says why the JUnit
-    /// file could not be read; the failures then come from the output.
+    /// Adds the failed tests and the failures to the result of a run. Without a stack in the report, they come from the output.
     pub(super) fn explain(
         &mut self,
         result: &mut CommandResult,
         output: &str,
-        junit: Option<&Path>,
-        since: SystemTime,
+        report: &TestReport,
         secrets: &Secrets,
-    ) -> Result<(), String> {
-        let junit = junit.filter(|_| result.exit_code.is_some());
-        let read = junit.map_or(Ok(Vec::new()), |path| failed_tests(path, since));
-        let tests = read.as_deref().unwrap_or_default();
-        result.failed_tests = tests.iter().map(|test| secrets.redact(&test.name)).collect();
-
+    ) {
         if result.exit_code == Some(0) {
             self.clean_lines.get_or_insert_with(|| patterns(output, secrets));
-            return read.map(drop);
+            return;
         }
 
-        result.failures = tests.iter().take(FAILURES_MAX).map(|test| from_junit(test, secrets)).collect();
-        result.failures.retain(has_details);
+        list_failures(result, report.failed.values());
         if result.failures.iter().all(|failure| failure.frames.is_empty()) {
             result.failures.extend(from_output(&self.new_lines(output, secrets)));
         }
-        read.map(drop)
     }
 
     fn new_lines(&self, output: &str, secrets: &Secrets) -> Vec<String> {
@@ -68,6 +58,42 @@ impl Diagnosis {
     }
 }
 
+/// Replaces the failed tests of a result.
+pub(super) fn list_failures<'f>(
+    result: &mut CommandResult,
+    failures: impl Iterator<Item = &'f AppFailure> + Clone,
+) {
+    result.failed_tests = failures.clone().filter_map(|failure| failure.test.clone()).collect();
+    result.failures = failures.take(FAILURES_MAX).filter(|failure| has_details(failure)).cloned().collect();
+}
+
+/// The tests of a run, without secrets. The exit status decides: none has failed unless the command has.
+pub(super) fn test_report(tests: Vec<ReportedTest>, has_failed: bool, secrets: &Secrets) -> TestReport {
+    let mut report = TestReport::default();
+    for test in tests {
+        let TestName { full, short } = TestName::of(&test);
+        let name = TestName { full: secrets.redact(&full), short: secrets.redact(&short) };
+        match &test.outcome {
+            TestOutcome::Failed { message, trace } if has_failed => {
+                report.failure_order.push(name.clone());
+                report.failed.entry(name).or_insert_with(|| from_junit(message, trace, secrets));
+            }
+            TestOutcome::Passed => drop(report.passed.insert(name)),
+            _ => drop(report.skipped.insert(name)),
+        }
+    }
+
+    report.passed.retain(|name| !report.failed.contains_key(name));
+    report.label_failures();
+    report
+}
+
+/// The line of the application at which a result's first test failed.
+pub(super) fn line_of_failure(result: &CommandResult) -> Option<&String> {
+    let innermost = result.failures.iter().find_map(|failure| failure.frames.first())?;
+    Frame::parse(innermost).filter(|frame| !frame.is_in_library()).map(|_| innermost)
+}
+
 /// The last lines of the output, without colours and secrets.
 pub(super) fn last_lines(output: &str, secrets: &Secrets) -> Vec<String> {
     let output = secrets.redact(output);
@@ -76,7 +102,7 @@ pub(super) fn last_lines(output: &str, secrets: &Secrets) -> Vec<String> {
 }
 
 /// A line without colours and secrets. A progress bar keeps its last state.
-fn plain(line: &str, secrets: &Secrets) -> String {
+pub(super) fn plain(line: &str, secrets: &Secrets) -> String {
     let last = line.trim_end().rsplit('\r').next().unwrap_or_default();
     let text = anstream::adapter::strip_str(last).to_string().replace('\t', "    ");
     redacted(&secrets.redact(&text)).chars().take(LINE_CHARS).collect()
@@ -118,11 +144,11 @@ fn has_details(failure: &AppFailure) -> bool {
     !failure.message.is_empty() || !failure.frames.is_empty()
 }
 
-fn from_junit(test: &FailedTest, secrets: &Secrets) -> AppFailure {
-    let mut failure = from_section(&secrets.redact(&test.name), &trace_lines(&test.trace, secrets));
+fn from_junit(message: &str, trace: &str, secrets: &Secrets) -> AppFailure {
+    let mut failure = from_section(None, &trace_lines(trace, secrets));
 
     // Go's converters write "Failed" for every test.
-    let message = first_lines(&trace_lines(&test.message, secrets));
+    let message = first_lines(&trace_lines(message, secrets));
     if !message.is_empty() && message != ["Failed"] {
         failure.message = message;
     }
@@ -130,9 +156,9 @@ fn from_junit(test: &FailedTest, secrets: &Secrets) -> AppFailure {
 }
 
 /// The failure in the lines that are about one test.
-fn from_section(test: &str, lines: &[String]) -> AppFailure {
+fn from_section(test: Option<&str>, lines: &[String]) -> AppFailure {
     AppFailure {
-        test: Some(test.to_owned()),
+        test: test.map(str::to_owned),
         message: error_message(lines).unwrap_or_else(|| first_lines(lines)),
         frames: stack(lines),
     }
@@ -143,7 +169,7 @@ fn from_output(lines: &[String]) -> Vec<AppFailure> {
     let mut failures = Vec::new();
     for section in lines.chunk_by(|_, next| heading(next).is_none() && !ends_section(next)) {
         let Some(test) = heading(&section[0]) else { continue };
-        let failure = from_section(test, &section[1..]);
+        let failure = from_section(Some(test), &section[1..]);
 
         // Jest repeats the failures in its summary.
         if !failure.frames.is_empty() && !failures.contains(&failure) && failures.len() < FAILURES_MAX {

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use growler_results::internal::KnownFinding;
+use growler_results::internal::{BaselineFile, KnownFinding};
 use growler_workloads::internal::{Kind, Rule, Shape, Survey};
 
 use super::allowance::{Allowance, is_allowed};
-use super::runner::Run;
+use super::test_report::Test;
 
 /// A kind of deviation on a shape. It has at most one finding.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -48,6 +48,8 @@ pub(crate) struct Gate {
     pub(super) allowed: Vec<Allowance>,
     /// The tests that each known case fails. If there is none, any may.
     pub(super) known: BTreeMap<Case, BTreeSet<String>>,
+    /// The tests that the baseline sets aside.
+    pub(super) set_aside: BTreeSet<String>,
     pub(super) is_update: bool,
     pub(super) has_junit: bool,
 }
@@ -55,12 +57,13 @@ pub(crate) struct Gate {
 impl Gate {
     pub(crate) fn new(
         allowed: Vec<Allowance>,
-        baseline: &[KnownFinding],
+        baseline: &BaselineFile,
         is_update: bool,
         has_junit: bool,
     ) -> Self {
-        let mut gate = Self { allowed, known: BTreeMap::new(), is_update, has_junit };
-        for finding in baseline {
+        let set_aside = baseline.app_set_aside.clone();
+        let mut gate = Self { allowed, known: BTreeMap::new(), set_aside, is_update, has_junit };
+        for finding in &baseline.app {
             let Some(case) = Case::read(finding) else { continue };
             gate.known.entry(case).or_default().extend(finding.tests.iter().filter(|_| has_junit).cloned());
         }
@@ -94,14 +97,9 @@ impl Gate {
         }
     }
 
-    /// Whether the baseline explains the whole failure of a run.
-    pub(super) fn expects(&self, run: &Run) -> bool {
-        let known: Vec<_> = run.rules().iter().filter_map(|rule| self.known.get(&Case::of(rule))).collect();
-        let failed = &run.result.failed_tests;
-
-        // A crash or a hang names no test.
-        let is_listed =
-            !failed.is_empty() && failed.iter().all(|test| known.iter().any(|tests| tests.contains(test)));
-        !self.is_update && (is_listed || known.iter().any(|tests| tests.is_empty()))
+    /// Whether the baseline lets this rule fail this test. A crash or a hang is new wherever tests are listed.
+    pub(super) fn lists(&self, rule: &Rule, test: &Test) -> bool {
+        let Some(tests) = self.known.get(&Case::of(rule)) else { return false };
+        tests.is_empty() || test.name().is_some_and(|name| name.is_in(tests))
     }
 }

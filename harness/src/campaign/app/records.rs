@@ -1,20 +1,24 @@
 //! Converts runs and findings to the records of `app.json`, without secrets, and recorded deviations back.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use anyhow::Context;
 use growler_results::internal::{
-    AppFile, AppFinding, CallFilter, DeviationRecord, ExchangeRecord, FixedNames, RuleScope,
+    AppFailure, AppFile, AppFinding, CallFilter, DeviationRecord, ExchangeRecord, FixedNames, RuleScope,
     redacted_arguments,
 };
 use growler_workloads::internal::{Effect, Exchange, Fields, Filter, Names, Precedent, Rule, Shape};
 use serde_json::Value;
 
+use super::diagnosis::{line_of_failure, list_failures};
+use super::finding::Finding;
 use super::gate::Gate;
 use super::redaction::{redact_json, secrets_in};
-use super::runner::{Application, Run};
-use super::search::{Finding, suspicion};
+use super::run::{Run, suspicion};
+use super::runner::Application;
+use super::test_report::Test;
 use crate::spec::{Secrets, redacted};
 use crate::terminal::counted;
 
@@ -36,6 +40,15 @@ pub(super) fn description(application: &Application, secrets: &Secrets) -> AppFi
     }
 }
 
+/// How a run ended, in a few words.
+pub(super) fn outcome(run: &Run) -> String {
+    match run.report.failed.len() {
+        _ if !run.has_failed() => "passed".to_owned(),
+        0 => run.result.ending.clone(),
+        count => format!("{} failed", counted(count, "test")),
+    }
+}
+
 /// A run's deviations in a few words.
 pub(super) fn summary(run: &Run) -> String {
     match &run.rules()[..] {
@@ -45,18 +58,59 @@ pub(super) fn summary(run: &Run) -> String {
     }
 }
 
+/// The records of the findings. Those of one kind at one line of the application are merged, for the reader.
+pub(super) fn findings(found: &[Finding], gate: &Gate, secrets: &Secrets) -> Vec<AppFinding> {
+    let mut records: Vec<AppFinding> = Vec::new();
+    for one in found {
+        let mut record = finding(one, gate, secrets);
+        record.merged_into =
+            records.iter().position(|earlier| is_same_bug(earlier, &record)).map(|at| at + 1);
+        records.push(record);
+    }
+    records
+}
+
+fn is_same_bug(one: &AppFinding, other: &AppFinding) -> bool {
+    let ([own], [theirs]) = (&one.deviations[..], &other.deviations[..]) else { return false };
+    let standing = |finding: &AppFinding| {
+        (finding.status, finding.allowed, finding.recorded, finding.new_tests.is_empty())
+    };
+
+    let line = line_of_failure(&one.result);
+    own.kind == theirs.kind
+        && standing(one) == standing(other)
+        && line.is_some()
+        && line == line_of_failure(&other.result)
+}
+
+/// The failures of these tests in a run.
+fn failures_of<'r>(tests: &BTreeSet<Test>, run: &'r Run) -> Vec<&'r AppFailure> {
+    tests.iter().filter_map(|test| run.report.failed.get(test.name()?)).collect()
+}
+
 pub(super) fn finding(found: &Finding, gate: &Gate, secrets: &Secrets) -> AppFinding {
     let run = &found.run;
     let exchanges = run.journal.applied.iter().flat_map(|applied| &applied.exchanges);
     let secrets = &secrets.and(exchanges.flat_map(secrets_in));
 
     let mut result = run.result.clone();
+    let failures = failures_of(&found.tests, run);
+    if !failures.iter().map(|failure| failure.test.as_ref()).eq(result.failed_tests.iter().map(Some)) {
+        list_failures(&mut result, failures.into_iter());
+    }
     result.texts_mut().for_each(|text| *text = secrets.redact(text));
+
+    let new_tests = failures_of(&found.new_tests(gate).unwrap_or_default(), run);
     AppFinding {
         status: found.status,
         allowed: found.is_allowed(gate),
         recorded: found.is_recorded(gate),
-        new_tests: found.new_tests(gate).into_iter().flatten().map(|test| secrets.redact(test)).collect(),
+        new_tests: new_tests
+            .iter()
+            .flat_map(|failure| &failure.test)
+            .map(|test| secrets.redact(test))
+            .collect(),
+        merged_into: None,
         deviations: run.rules().iter().filter_map(|rule| record(rule, run, secrets)).collect(),
         with: found.with,
         without: found.without,

@@ -1,5 +1,6 @@
 //! Repeats one finding of an application's test, with only its deviations.
 
+use std::collections::BTreeSet;
 use std::io::IsTerminal;
 use std::time::Duration;
 
@@ -8,10 +9,11 @@ use growler_results::internal::{AppFile, AppFinding, FindingStatus, Tally};
 use growler_results::verdict::Verdict;
 use growler_workloads::internal::{Policy, Precedent, Rule};
 
+use super::finding::Finding;
 use super::gate::Gate;
 use super::records;
+use super::roster::Roster;
 use super::runner::{Application, Runner, Stop};
-use super::search::Finding;
 use crate::error::CommandError;
 
 pub(crate) struct Replay {
@@ -20,6 +22,8 @@ pub(crate) struct Replay {
     pub(crate) kind: String,
     plan: Vec<Rule>,
     precedent: Precedent,
+    /// The tests that fail by themselves.
+    set_aside: BTreeSet<String>,
     timeout: Option<Duration>,
     /// Whether a debugger may be waiting for its user.
     is_attached: bool,
@@ -59,6 +63,7 @@ impl Replay {
             kind: last.kind.clone(),
             plan: finding.deviations.iter().map(records::rule).collect::<anyhow::Result<_>>()?,
             precedent: records::precedent(file),
+            set_aside: set_aside_tests(file, finding),
             timeout: file.timeout_ms.map(Duration::from_millis),
             is_attached,
         })
@@ -69,6 +74,7 @@ impl Replay {
         let mut runner = Runner::new(&self.application, self.is_attached)?;
         runner.precedent = self.precedent.clone();
         runner.timeout = self.timeout.filter(|_| !self.is_attached);
+        let roster = Roster::new(&[], self.set_aside.clone());
         Ok(move || {
             let run = match runner.run(Policy::Plan(self.plan.clone())) {
                 Ok(run) => run,
@@ -80,6 +86,7 @@ impl Replay {
                     );
                 }
             };
+            let failed = roster.failures(&run);
             if run.rules().len() < self.plan.len() {
                 let has_come = run
                     .journal
@@ -92,17 +99,36 @@ impl Replay {
                     "without sending the request that should deviate; if that has changed,"
                 };
                 let why = format!("the command {} {what} run `growler app` again", run.result.ending);
-                let verdict = if run.has_failed() { Verdict::Environment } else { Verdict::Vacuous };
+                let verdict = if failed.is_empty() { Verdict::Vacuous } else { Verdict::Environment };
                 return (verdict, [vec![why], run.result.lines()].concat());
             }
             if !run.has_failed() {
                 return (Verdict::Pass, vec!["the deviation was applied, and the command exited with 0 (as a debugger may after a failure)".to_owned()]);
             }
-            let found =
-                Finding { status: FindingStatus::Confirmed, with: Tally::default(), ..Finding::new(run) };
+            if failed.is_empty() {
+                return (
+                    Verdict::Pass,
+                    vec!["the deviation was applied, and only tests that were set aside failed".to_owned()],
+                );
+            }
+            let found = Finding {
+                status: FindingStatus::Confirmed,
+                with: Tally::default(),
+                ..Finding::new(run, failed)
+            };
             (Verdict::Violation, records::finding(&found, &Gate::default(), &runner.secrets).lines())
         })
     }
+}
+
+/// A test that is set aside may still have a finding that repeats reliably.
+fn set_aside_tests(file: &AppFile, finding: &AppFinding) -> BTreeSet<String> {
+    let own = &finding.result.failed_tests;
+    let others = file
+        .set_aside_tests
+        .iter()
+        .filter(|test| !own.iter().any(|name| test.failure.test.as_ref() == Some(name)));
+    others.map(|test| test.name.clone()).collect()
 }
 
 fn choose<'f>(

@@ -1,6 +1,5 @@
 //! One run of the application: a new store and proxy, the set-up, and then the command.
 
-use std::collections::HashSet;
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
@@ -8,17 +7,19 @@ use std::process::ExitStatus;
 use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::{Context, anyhow};
-use growler_results::internal::CommandResult;
-use growler_workloads::internal::{Applied, DeviationProxy, Journal, Policy, Precedent, Rule};
+use growler_results::internal::{CommandResult, reported_tests};
+use growler_workloads::internal::{DeviationProxy, Policy, Precedent};
 use nix::sys::signal::Signal;
 use tokio::process::Command;
 use tokio::runtime::{Builder, Runtime};
 use tokio::time::sleep;
 
 use super::backend::{Backend, start_store, store_settings};
-use super::diagnosis::{Diagnosis, last_lines};
+use super::diagnosis::{Diagnosis, last_lines, plain, test_report};
 use super::environment::Environment;
 use super::process::Processes;
+use super::run::Run;
+use super::test_report::TestReport;
 use crate::error::{Blame, CommandError};
 use crate::interrupt::Interrupt;
 use crate::spec::Secrets;
@@ -57,33 +58,6 @@ impl Application {
     }
 }
 
-#[derive(Debug, Clone, Default)]
-pub(super) struct Run {
-    pub(super) result: CommandResult,
-    /// The end of the output, with any secrets.
-    pub(super) output: String,
-    pub(super) journal: Journal,
-    /// The command's own time.
-    pub(super) took: Duration,
-}
-
-impl Run {
-    pub(super) fn has_failed(&self) -> bool {
-        self.result.exit_code != Some(0)
-    }
-
-    /// The rules that were applied, in the order of their first hits.
-    pub(super) fn rules(&self) -> Vec<Rule> {
-        let mut seen = HashSet::new();
-        let rules = self.journal.applied.iter().map(|applied| &*applied.hit.rule);
-        rules.filter(|&rule| seen.insert(rule)).cloned().collect()
-    }
-
-    pub(super) fn hits(&self, rule: &Rule) -> impl Iterator<Item = &Applied> {
-        self.journal.applied.iter().filter(move |applied| *applied.hit.rule == *rule)
-    }
-}
-
 /// Why a run has no result, and no other can follow. It has the output, if a command had started.
 #[derive(Debug)]
 pub(super) enum Stop {
@@ -108,7 +82,10 @@ pub(super) struct Runner<'a> {
     interrupt: Interrupt,
     environment: Environment,
     diagnosis: Diagnosis,
-    has_missed_junit: bool,
+    /// Why a JUnit report could not be read, the first time.
+    pub(super) junit_problem: Option<String>,
+    /// Whether the names of suites differ between runs, and so are left out.
+    pub(super) ignores_suites: bool,
     pub(super) secrets: Secrets,
     /// The end of `--time`.
     pub(super) deadline: Option<Instant>,
@@ -141,7 +118,8 @@ impl<'a> Runner<'a> {
             notes: environment.notes(),
             environment,
             diagnosis: Diagnosis::default(),
-            has_missed_junit: false,
+            junit_problem: None,
+            ignores_suites: false,
         })
     }
 
@@ -158,17 +136,33 @@ impl<'a> Runner<'a> {
             served.map_err(|error| Stop::Failed(self.secrets.redact(&format!("{error:#}")), None))??;
         self.runs += 1;
 
-        let junit = self.application.junit.as_deref();
-        let read = self.diagnosis.explain(&mut run.result, &run.output, junit, since, &self.secrets);
-        if let Err(why) = read
-            && !std::mem::replace(&mut self.has_missed_junit, true)
-        {
-            self.notes.push(format!("--junit: in run {}, {why}", self.runs));
+        match self.read_report(&run, since) {
+            Ok(report) if self.ignores_suites => run.report = report.without_suites(),
+            Ok(report) => run.report = report,
+            Err(why) => {
+                self.junit_problem.get_or_insert(format!("--junit: in run {}, {why}", self.runs));
+            }
         }
+        self.diagnosis.explain(&mut run.result, &run.output, &run.report, &self.secrets);
         Ok(run)
     }
 
+    /// The report of a run that began at `since`.
+    fn read_report(&self, run: &Run, since: SystemTime) -> Result<TestReport, String> {
+        let Some(path) = self.application.junit.as_deref().filter(|_| run.result.exit_code.is_some()) else {
+            return Ok(TestReport::default());
+        };
+
+        let may_have_crashed = run.has_failed() && !run.journal.applied.is_empty();
+        match reported_tests(path, since).map_err(|why| self.secrets.redact(&why))? {
+            Some(tests) => Ok(test_report(tests, run.has_failed(), &self.secrets)),
+            None if may_have_crashed => Ok(TestReport::default()),
+            None => Err(format!("the command did not write {}", path.display())),
+        }
+    }
+
     async fn serve(&self, policy: Policy) -> anyhow::Result<Result<Run, Stop>> {
+        let is_clean = matches!(policy, Policy::Observe(_));
         let store = start_store(store_settings(&policy)).await?;
         let port = self.application.port.unwrap_or(0);
         let backend = Backend::start(&store, policy, port, self.precedent.clone()).await?;
@@ -182,9 +176,12 @@ impl<'a> Runner<'a> {
             return Err(anyhow!("the bundled store failed: {why}"));
         }
         let (ending, took) = executed?;
+        let rejections = journal.rejections.iter().filter(|_| is_clean || took.is_none());
+        let rejections: Vec<_> = rejections.map(|rejection| plain(rejection, &self.secrets)).collect();
         let result = |exit_code, ending| CommandResult {
             exit_code,
             ending,
+            rejections: if exit_code == Some(0) { Vec::new() } else { rejections.clone() },
             output: last_lines(&output, &self.secrets),
             ..CommandResult::default()
         };
@@ -197,7 +194,7 @@ impl<'a> Runner<'a> {
             Ending::Exited(status) => result(status.code(), describe(status)),
         };
         Ok(match took {
-            Some(took) => Ok(Run { result, output, journal, took }),
+            Some(took) => Ok(Run { result, output, journal, report: TestReport::default(), took }),
             None => Err(Stop::Failed(format!("the set-up {}", result.ending), Some(result.into()))),
         })
     }

@@ -16,12 +16,12 @@ use rand::seq::SliceRandom;
 
 use super::batch::{Batch, RETRIES_TOLERATED};
 use super::gate::{Case, Gate, Standing};
-use super::runner::Run;
+use super::run::Run;
 
 /// A rule is given up after so many runs that did not reach it. Others may have changed the program's path.
 const MISSES_MAX: u8 = 3;
 
-/// One call in so many is retried in a run, within these bounds.
+/// One call in so many is retried in the first run, within these bounds. Each further batch may have twice as many.
 const RETRY_RATIO: usize = 3;
 const RETRIES_MIN: usize = 8;
 const RETRIES_MAX: usize = 128;
@@ -45,6 +45,8 @@ struct Entry {
     /// How often all twins have had the effect before those that are `left` now.
     rounds: usize,
     has_failed: bool,
+    /// Whether an update needs it, to list all the tests of a finding.
+    is_required: bool,
 }
 
 impl Entry {
@@ -59,12 +61,23 @@ impl Entry {
             is_split: false,
             rounds: 0,
             has_failed: false,
+            is_required: false,
         }
     }
 
     fn is_for(&self, rule: &Rule) -> bool {
         let own = &self.target.rule;
         own.effect == rule.effect && own.filter == rule.filter && own.shape == rule.shape
+    }
+
+    /// Whether it has an effect of this rule's kind, on the same calls.
+    fn is_variant_of(&self, rule: &Rule) -> bool {
+        self.case == Case::of(rule) && (rule.filter.is_none() || self.target.rule.filter == rule.filter)
+    }
+
+    /// Any call of a shape with a finding may belong to another test.
+    fn may_fail_unlisted_test(&self) -> bool {
+        (self.is_required || self.standing == Standing::KnownByTests) && self.rounds == 0
     }
 
     fn is_untouched(&self) -> bool {
@@ -170,46 +183,62 @@ impl<'s> Schedule<'s> {
         open.filter(|entry| !self.set_aside.contains(&entry.case))
     }
 
-    /// The next rules, which have the same standing.
-    pub(super) fn batch(&self) -> Vec<Rule> {
+    /// The next rules, which have the same standing. They leave out those that are `held`, and the variants of `suspects`.
+    pub(super) fn batch(&self, held: &[Rule], suspects: &[&Rule]) -> Vec<Rule> {
         let priority = self.waiting().map(Entry::priority).min();
         let mut entries: Vec<_> = self.waiting().filter(|entry| Some(entry.priority()) == priority).collect();
+        let is_held = |entry: &Entry| {
+            held.iter().any(|rule| entry.is_for(rule))
+                || suspects.iter().any(|suspect| entry.is_variant_of(suspect))
+        };
 
         // A handler that mistakes every cancellation is reported for conflicts, so those go first.
-        let conflicts = entries.iter().filter(|entry| entry.target.rule.effect == Effect::Conflict);
+        let conflicts =
+            entries.iter().filter(|entry| entry.target.rule.effect == Effect::Conflict && !self.is_update);
         let shapes: HashSet<_> = conflicts.map(|entry| Arc::clone(&entry.case.shape)).collect();
         entries.retain(|entry| {
             entry.target.rule.effect != Effect::CancelledForThrottling || !shapes.contains(&entry.case.shape)
         });
-        self.pack(entries.into_iter())
-    }
-
-    /// The next rules of one case.
-    pub(super) fn batch_of(&self, case: &Case) -> Vec<Rule> {
-        self.pack(self.waiting().filter(|entry| entry.case == *case))
+        self.pack(entries.into_iter().filter(|entry| !is_held(entry)))
     }
 
     fn pack<'e>(&self, entries: impl Iterator<Item = &'e Entry>) -> Vec<Rule> {
         let mut batch = Batch::default();
         for entry in entries {
             let rule = entry.next_rule(self.limits.get(&entry.case.shape).copied());
-            // Until an overload shows otherwise, twins on different tables belong to different tests.
-            let twins = rule.numbers.len();
-            let weight = if self.is_cautious { twins } else { twins.min(entry.target.load) };
-            batch.offer(rule, &entry.target, weight, self.budget);
+            self.offer(&mut batch, rule, entry);
         }
         batch.rules
     }
 
-    /// Notes a run that passed, or failed as expected. Returns the rules that got no further.
-    pub(super) fn advance(&mut self, plan: &[Rule], run: &Run) -> Vec<Rule> {
+    fn offer(&self, batch: &mut Batch, rule: Rule, entry: &Entry) {
+        // Until an overload shows otherwise, twins on different tables belong to different tests.
+        let twins = rule.numbers.len();
+        let weight = if self.is_cautious { twins } else { twins.min(entry.target.load) };
+        batch.offer(rule, &entry.target, weight, self.budget);
+    }
+
+    /// Whether one run can have all these rules.
+    pub(super) fn fit_together(&self, rules: &[&Rule]) -> bool {
+        let mut batch = Batch::default();
+        for &rule in rules {
+            let Some(entry) = self.entries.iter().find(|entry| entry.is_for(rule)) else {
+                return rules.len() == 1;
+            };
+            self.offer(&mut batch, rule.clone(), entry);
+        }
+        batch.rules.len() == rules.len()
+    }
+
+    /// Notes rules that passed, or `have_failed` as expected. Returns the rules that got no further.
+    pub(super) fn advance(&mut self, plan: &[Rule], run: &Run, have_failed: bool) -> Vec<Rule> {
         let mut missed = Vec::new();
         for rule in plan {
             let Some(entry) = self.entries.iter_mut().find(|entry| entry.is_for(rule)) else { continue };
 
             match entry.strike(rule, run) {
                 0 => missed.push(rule.clone()),
-                _ if run.has_failed() => entry.has_failed = true,
+                _ if have_failed => entry.has_failed = true,
                 count if entry.rounds == 0 => entry.passed += count,
                 _ => {}
             }
@@ -219,10 +248,10 @@ impl<'s> Schedule<'s> {
     }
 
     /// Like [`advance`](Self::advance), for a batch: its rules are given up if they are missed too often.
-    pub(super) fn finish(&mut self, batch: &[Rule], run: &Run) {
-        let missed = self.advance(batch, run);
+    pub(super) fn finish(&mut self, batch: &[Rule], run: &Run, has_failed: bool) {
+        let missed = self.advance(batch, run, has_failed);
         // A failure may have kept the program from the rest.
-        if run.has_failed() && missed.len() < batch.len() {
+        if has_failed && missed.len() < batch.len() {
             return;
         }
 
@@ -272,6 +301,13 @@ impl<'s> Schedule<'s> {
         Rule { filter: None, numbers: (1..=calls).collect(), ..rule.clone() }
     }
 
+    /// Lets later runs have more retries than this batch, until there is an overload.
+    pub(super) fn raise_budget(&mut self, run: &Run) {
+        if !self.is_cautious && run.journal.applied.len() >= self.budget / 2 {
+            self.budget = RETRIES_MAX.min(2 * self.budget);
+        }
+    }
+
     /// Lets later runs have fewer retries than these. Returns whether that is possible.
     pub(super) fn lower_budget(&mut self, retries: usize) -> bool {
         self.is_cautious = true;
@@ -299,6 +335,22 @@ impl<'s> Schedule<'s> {
         self.set_aside.insert(case);
     }
 
+    pub(super) fn restore(&mut self, case: &Case) {
+        self.set_aside.remove(case);
+    }
+
+    /// Makes the other rules of a finding's case a gap until they are tried. Its variants will fail too, so they go last,
+    /// where they hide no other failure.
+    pub(super) fn require_rest(&mut self, blamed: &Rule) {
+        let case = Case::of(blamed);
+        for entry in self.entries.iter_mut().filter(|entry| entry.case == case) {
+            entry.is_required = true;
+            if entry.is_variant_of(blamed) {
+                entry.standing = Standing::Known;
+            }
+        }
+    }
+
     /// Whether all of its rules have been tried, and none has failed.
     pub(super) fn has_passed(&self, case: &Case) -> bool {
         let mut entries = self.entries.iter().filter(|entry| entry.case == *case).peekable();
@@ -318,9 +370,7 @@ impl<'s> Schedule<'s> {
     pub(super) fn gaps(&self) -> Gaps {
         let mut cases: BTreeMap<&Case, Vec<&Entry>> = BTreeMap::new();
         let untested = self.untested().filter(|entry| entry.standing <= Standing::KnownByTests);
-        // Any call of a known shape may belong to a new test.
-        let unfinished =
-            self.waiting().filter(|entry| entry.standing == Standing::KnownByTests && entry.rounds == 0);
+        let unfinished = self.waiting().filter(|entry| entry.may_fail_unlisted_test());
         for entry in untested.chain(unfinished) {
             cases.entry(&entry.case).or_default().push(entry);
         }
@@ -341,7 +391,7 @@ impl<'s> Schedule<'s> {
 
         gaps.untried = next.iter().map(|entry| entry.case.clone()).collect();
         // Known rules wait for all others.
-        if next.iter().any(|entry| entry.standing == Standing::KnownByTests) {
+        if next.iter().any(|entry| entry.may_fail_unlisted_test()) {
             next = self
                 .waiting()
                 .filter(|entry| entry.standing <= Standing::KnownByTests && entry.rounds == 0)
@@ -387,6 +437,9 @@ impl<'s> Schedule<'s> {
         let untested = self.untested().filter(|entry| entry.case.kind == kind.name);
         let shapes: BTreeSet<_> = untested.map(|entry| &entry.case.shape).collect();
         coverage.untested = shapes.iter().take(LISTED).map(ToString::to_string).collect();
+
+        let lacking = self.survey.too_little_data.iter().filter(|(lacking, _)| *lacking == kind);
+        coverage.too_little_data = lacking.take(LISTED).map(|(_, shape)| shape.to_string()).collect();
         coverage
     }
 }

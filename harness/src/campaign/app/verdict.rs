@@ -53,6 +53,14 @@ pub(super) fn conclude(file: &mut AppFile, stop: Option<Stop>, gaps: &Gaps, elap
             .push(format!("deviations that only one clean run allowed left {}", untested(&gaps.irregular)));
     }
 
+    let unaccepted = file.set_aside_tests.iter().filter(|test| !test.allowed).count();
+    if unaccepted > 0 {
+        let tests = counted(unaccepted, "test");
+        let reason = format!(
+            "growler set aside {tests} that failed with no deviation to blame; fix that, or record a --baseline"
+        );
+        reasons.push((Verdict::Unknown, reason));
+    }
     if has(file, FindingStatus::Flaky) {
         reasons.push((
             Verdict::Unknown,

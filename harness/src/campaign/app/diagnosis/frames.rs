@@ -82,7 +82,7 @@ impl<'a> Frame<'a> {
         })
     }
 
-    fn is_in_library(&self) -> bool {
+    pub(super) fn is_in_library(&self) -> bool {
         let function = self.function.unwrap_or_default();
         LIBRARY_PATHS.iter().any(|path| self.file.contains(path))
             || LIBRARY_PACKAGES.iter().any(|package| function.starts_with(package))

@@ -8,7 +8,7 @@ fn failures(clean: &str, failed: &str) -> Vec<String> {
     let mut result = CommandResult::default();
     for (exit_code, output) in [(0, clean), (1, failed)] {
         result.exit_code = Some(exit_code);
-        diagnosis.explain(&mut result, output, None, SystemTime::now(), &Secrets::default()).unwrap();
+        diagnosis.explain(&mut result, output, &TestReport::default(), &Secrets::default());
     }
     result.failures.into_iter().map(one_line).collect()
 }

@@ -1,16 +1,18 @@
-//! Keeps a command that fails by itself from ending with a confirmed finding.
+//! Keeps a test that fails by itself from ending with a confirmed finding.
 //!
-//! A few failures in a row are good evidence only if the command otherwise passes, and that shows only over many runs.
+//! A few failures in a row are good evidence only if the test otherwise passes, and that shows only over many runs.
 
 use growler_results::internal::FindingStatus;
 
+use super::super::finding::Finding;
 use super::super::gate::Gate;
 use super::super::runner::Stop;
-use super::{Finding, Oracle};
+use super::super::test_report::Test;
+use super::experiment::Experiment;
 
-/// With fewer passing runs, the command may just fail often.
-const PASSES_MIN: u32 = 10;
-/// The further failures in a row that a finding needs once the command has proved flaky.
+/// With fewer passing runs, the two clean ones included, a test may just fail often.
+const PASSES_MIN: u32 = 12;
+/// The further failures in a row that a finding needs once its tests have proved flaky.
 const FLAKY_REPEATS: u32 = 10;
 
 /// Whether it would fail the test or enter the baseline, on the evidence of a few runs.
@@ -19,56 +21,71 @@ fn needs_proof(finding: &Finding, gate: &Gate) -> bool {
     matters && finding.status == FindingStatus::Confirmed && finding.with.failed <= FLAKY_REPEATS
 }
 
-fn is_flaky(findings: &[Finding]) -> bool {
+/// A named test is set aside instead, so this is about the whole command.
+fn is_command_flaky(findings: &[Finding]) -> bool {
     findings.iter().any(|finding| finding.status == FindingStatus::Flaky)
 }
 
-/// After a short search with a violation, runs the command without deviations until enough runs have passed.
-pub(super) fn add_controls(
-    findings: &mut Vec<Finding>,
-    gate: &Gate,
-    passes: u32,
-    oracle: Oracle<'_>,
-) -> Result<(), Stop> {
-    if is_flaky(findings) || !findings.iter().any(|finding| needs_proof(finding, gate)) {
-        return Ok(());
-    }
+fn has_reliable_test(finding: &Finding, experiment: &Experiment<'_>) -> bool {
+    finding.tests.iter().any(|test| !experiment.roster.is_set_aside(test))
+}
 
-    for _ in passes..PASSES_MIN {
-        let control = oracle(&[])?;
-        if control.has_failed() {
-            findings.push(Finding::new(control));
-            break;
+fn needs_control(finding: &Finding, experiment: &Experiment<'_>) -> bool {
+    let has_passed_often = finding.tests.iter().any(|test| experiment.roster.passes(test) >= PASSES_MIN);
+    needs_proof(finding, experiment.gate) && has_reliable_test(finding, experiment) && !has_passed_often
+}
+
+/// After a short search with a violation, runs the command without deviations until its tests have passed often enough.
+pub(super) fn add_controls(findings: &mut Vec<Finding>, experiment: &mut Experiment<'_>) -> Result<(), Stop> {
+    while !is_command_flaky(findings) && findings.iter().any(|finding| needs_control(finding, experiment)) {
+        let control = experiment.run(&[])?;
+        let failed = experiment.roster.failures(&control);
+        if !failed.is_empty() {
+            findings.push(Finding::new(control, failed));
         }
     }
     Ok(())
 }
 
-/// If the command is flaky, withdraws each violation until it has been repeated many more times.
+/// Withdraws each violation that rests on flaky tests, until it has been repeated many more times.
 pub(super) fn recheck_if_flaky(
-    findings: &mut [Finding],
-    gate: &Gate,
-    oracle: Oracle<'_>,
+    findings: &mut Vec<Finding>,
+    experiment: &mut Experiment<'_>,
 ) -> Result<(), Stop> {
-    if !is_flaky(findings) {
-        return Ok(());
+    let is_command_flaky = is_command_flaky(findings);
+    let mut doubtful = Vec::new();
+    for (index, finding) in findings.iter_mut().enumerate() {
+        let is_reliable = has_reliable_test(finding, experiment);
+        if is_reliable {
+            finding.tests.retain(|test| !experiment.roster.is_set_aside(test));
+        }
+        if needs_proof(finding, experiment.gate) && (is_command_flaky || !is_reliable) {
+            finding.status = FindingStatus::Unfinished;
+            doubtful.push(index);
+        }
     }
 
-    let mut violations: Vec<_> = findings.iter_mut().filter(|finding| needs_proof(finding, gate)).collect();
-    for finding in &mut violations {
-        finding.status = FindingStatus::Unfinished;
-    }
-    for finding in violations {
-        finding.status = recheck(finding, gate, oracle)?;
+    for index in doubtful.into_iter().rev() {
+        let finding = &mut findings[index];
+        finding.status = recheck(finding, experiment)?;
+
+        // Its tests are named as set aside, and its case may still fail others.
+        if finding.status == FindingStatus::Flaky && !has_reliable_test(finding, experiment) {
+            findings.remove(index).case.iter().for_each(|case| experiment.schedule.restore(case));
+        }
     }
     Ok(())
 }
 
-fn recheck(finding: &mut Finding, gate: &Gate, oracle: Oracle<'_>) -> Result<FindingStatus, Stop> {
+fn recheck(finding: &mut Finding, experiment: &mut Experiment<'_>) -> Result<FindingStatus, Stop> {
     for _ in 0..FLAKY_REPEATS {
-        let run = oracle(&finding.run.rules())?;
+        let run = experiment.run(&finding.run.rules())?;
         finding.with.runs += 1;
-        if !run.has_failed() || gate.expects(&run) || run.journal.applied.is_empty() {
+
+        let has_crashed = experiment.roster.failures(&run).contains(&Test::Command);
+        let mut names = finding.tests.iter().filter_map(Test::name);
+        let has_failed = has_crashed || names.any(|name| run.report.failed.contains_key(name));
+        if !has_failed || run.journal.applied.is_empty() {
             return Ok(FindingStatus::Flaky);
         }
         finding.with.failed += 1;

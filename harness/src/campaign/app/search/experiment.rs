@@ -1,0 +1,75 @@
+//! Runs plans, and keeps the schedule and the roster up to date.
+
+use std::collections::BTreeSet;
+
+use growler_workloads::internal::Rule;
+
+use super::super::gate::{Case, Gate};
+use super::super::roster::Roster;
+use super::super::run::Run;
+use super::super::runner::Stop;
+use super::super::schedule::Schedule;
+use super::super::test_report::Test;
+
+/// Runs the command with these rules.
+pub(in crate::campaign::app) type Oracle<'o> = &'o mut dyn FnMut(&[Rule]) -> Result<Run, Stop>;
+
+pub(in crate::campaign::app) struct Experiment<'s> {
+    pub(in crate::campaign::app) schedule: Schedule<'s>,
+    pub(in crate::campaign::app) roster: Roster,
+    pub(in crate::campaign::app) gate: &'s Gate,
+    oracle: Oracle<'s>,
+    /// The rules that are confirmed to fail a test.
+    causes: Vec<(Rule, Test)>,
+}
+
+impl<'s> Experiment<'s> {
+    pub(in crate::campaign::app) fn new(
+        schedule: Schedule<'s>,
+        roster: Roster,
+        gate: &'s Gate,
+        oracle: Oracle<'s>,
+    ) -> Self {
+        Self { schedule, roster, gate, oracle, causes: Vec::new() }
+    }
+
+    pub(super) fn run(&mut self, plan: &[Rule]) -> Result<Run, Stop> {
+        let run = (self.oracle)(plan)?;
+        self.roster.observe(&run);
+        Ok(run)
+    }
+
+    pub(super) fn run_batch(&mut self, batch: &[Rule]) -> Result<Run, Stop> {
+        let run = self.run(batch)?;
+        self.schedule.raise_budget(&run);
+        Ok(run)
+    }
+
+    pub(super) fn add_cause(&mut self, rule: &Rule, test: &Test) {
+        self.causes.push((rule.clone(), test.clone()));
+    }
+
+    /// Whether the baseline lists the test for the rule's case, or it has failed for that case on the same calls.
+    pub(super) fn is_known(&self, rule: &Rule, test: &Test) -> bool {
+        let causes = self.causes.iter().filter(|(_, failed)| failed == test);
+        let mut causes = causes.filter(|(cause, _)| cause.filter.is_none() || cause.filter == rule.filter);
+        let is_expected = !self.gate.is_update && self.gate.lists(rule, test);
+        is_expected || causes.any(|(cause, _)| Case::of(cause) == Case::of(rule))
+    }
+
+    /// The tests that failed for no known reason.
+    pub(super) fn surprises(&self, run: &Run) -> BTreeSet<Test> {
+        let rules = run.rules();
+        let mut failed = self.roster.failures(run);
+        failed.retain(|test| !rules.iter().any(|rule| self.is_known(rule, test)));
+        failed
+    }
+
+    /// Counts the rules of a run as tried, unless it had a surprise.
+    pub(super) fn credit(&mut self, plan: &[Rule], run: &Run) {
+        if self.surprises(run).is_empty() {
+            let has_failed = !self.roster.failures(run).is_empty();
+            self.schedule.advance(plan, run, has_failed);
+        }
+    }
+}
