@@ -16,7 +16,7 @@ use super::super::finding::Finding;
 use super::super::gate::Case;
 use super::super::run::{Run, suspicion};
 use super::super::test_report::Test;
-use super::trial::{RuleSet, Trial};
+use super::trial::{Harmless, RuleSet, Trial};
 
 /// The failures that confirm a rule.
 const FAILURES_MIN: usize = 3;
@@ -182,18 +182,19 @@ impl Evidence {
     /// One for each test with unexplained failures.
     pub(super) fn questions(&self, needs_proof: NeedsProof<'_>) -> Vec<Question> {
         let mut open = self.failed_tests();
+        let harmless: Harmless<'_> = open.iter().map(|&test| (test, self.harmless_to(test))).collect();
         open.retain(|test| !self.unexplained(test).is_empty());
 
         // A rule usually belongs to one test, so the others look elsewhere first.
         let mut claimed: RuleSet = self.causes.values().flatten().copied().collect();
         for test in &open {
-            let leads = self.leads(test, &RuleSet::new());
+            let leads = self.leads(test, &RuleSet::new(), &harmless);
             claimed.extend(leads.into_iter().filter(|rules| rules.len() == 1).flatten());
         }
 
         let mut questions = Vec::new();
         for test in open {
-            let sets = self.leads(test, &claimed);
+            let sets = self.leads(test, &claimed, &harmless);
             let leads =
                 sets.iter().map(|rules| self.lead(test, rules, &sets, &claimed, needs_proof)).collect();
             questions.push(Question { test: test.clone(), leads, causes: self.causes_of(test) });
@@ -202,19 +203,17 @@ impl Evidence {
     }
 
     /// Failures with a suspect in common are taken to have one cause. If that is wrong, the suspect proves harmless.
-    fn leads(&self, test: &Test, claimed: &RuleSet) -> Vec<RuleSet> {
-        let harmless = self.harmless_to(test);
-
+    fn leads(&self, test: &Test, claimed: &RuleSet, harmless: &Harmless<'_>) -> Vec<RuleSet> {
         let mut leads: Vec<RuleSet> = Vec::new();
         for trial in self.unexplained(test) {
-            let suspects = &trial.rules - &harmless;
+            let suspects = &trial.rules - &harmless[test];
             if suspects.is_empty() {
                 return Vec::new();
             }
 
             let mut sharing: Vec<_> = leads.iter_mut().filter(|lead| !lead.is_disjoint(&suspects)).collect();
             match &mut sharing[..] {
-                [] => leads.push(trial.likeliest(test, suspects)),
+                [] => leads.push(trial.likeliest(test, suspects, harmless)),
                 [lead] => lead.retain(|rule| suspects.contains(rule)),
                 _ => {}
             }

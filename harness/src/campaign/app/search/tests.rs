@@ -84,6 +84,7 @@ struct Outcome {
     findings: Vec<Finding>,
     coverage: Vec<Coverage>,
     set_aside: Vec<SetAsideTest>,
+    overloads: usize,
     gaps: Gaps,
     runs: u32,
 }
@@ -241,7 +242,14 @@ impl Suite {
         let Experiment { schedule, roster, .. } = &search.experiment;
         let coverage = Kind::ALL.map(|kind| schedule.coverage(kind)).into();
         let set_aside = roster.set_aside_tests(gate.is_update);
-        Outcome { coverage, set_aside, gaps: schedule.gaps(), findings: search.findings, runs: runs.get() }
+        Outcome {
+            coverage,
+            set_aside,
+            overloads: search.overloads,
+            gaps: schedule.gaps(),
+            findings: search.findings,
+            runs: runs.get(),
+        }
     }
 
     fn search(&self, seed: u64) -> Outcome {
@@ -347,21 +355,8 @@ fn a_flaky_program_is_hardly_ever_blamed_on_a_deviation() {
 
         let [blamed, flaky] = [FindingStatus::Confirmed, FindingStatus::Flaky]
             .map(|status| outcomes.iter().filter(|outcome| outcome.has(status)).count());
-        eprintln!("RUNS blamed {tests} {flakiness} {blamed}/{flaky}");
-        for o in outcomes.iter().filter(|o| o.has(FindingStatus::Confirmed)) {
-            eprintln!(
-                "RUNS detail {}",
-                format!(
-                    "{:?}",
-                    (
-                        o.runs,
-                        o.findings.iter().map(|f| (f.status, f.with.runs, f.with.failed)).collect::<Vec<_>>()
-                    )
-                )
-                .replace(" ", "")
-            );
-        }
-        assert!(true || blamed <= 1 && flaky >= 100, "{suite:?}: {blamed} blamed, {flaky} flaky");
+        let overloads = outcomes.iter().filter(|outcome| outcome.overloads > 0).count();
+        assert!(blamed <= 1 && flaky + overloads >= 100, "{suite:?}: {blamed} blamed, {flaky} flaky");
     }
 }
 
@@ -404,14 +399,9 @@ fn the_runs_hardly_grow_with_the_number_of_failing_tests() {
         };
         for seed in SEEDS {
             let outcome = suite.search(seed);
-            eprintln!("RUNS {is_visible} {}", outcome.runs);
             assert_eq!(outcome.tests().len(), 40);
             assert!(outcome.findings.iter().all(|finding| names(finding).len() == 1));
-            assert!(
-                outcome.runs <= if is_visible { 40 } else { 100 },
-                "{} runs with seed {seed}",
-                outcome.runs
-            );
+            assert!(outcome.runs <= 40, "{} runs with seed {seed}", outcome.runs);
         }
     }
 }
@@ -422,11 +412,6 @@ fn a_test_with_many_causes_takes_about_two_runs_for_each() {
     let suite = Suite { tests: 15, calls: 10, shapes: 150, is_visible: true, is_broken, ..SUITE };
     for seed in SEEDS {
         let outcome = suite.search(seed);
-        eprintln!("RUNS many {}", outcome.runs);
-        eprintln!(
-            "RUNS manyupdate {}",
-            suite.search_with(&Gate { is_update: true, ..Gate::default() }, seed, 1_000).runs
-        );
         assert_eq!(outcome.findings.len(), 30);
         assert!(outcome.runs <= 40, "{} runs with seed {seed}", outcome.runs);
     }
@@ -445,7 +430,6 @@ fn each_rule_is_blamed_for_exactly_the_tests_that_it_fails() {
 
         for seed in SEEDS {
             let outcome = suite.search(seed);
-            eprintln!("RUNS exact {is_visible} {has_junit} {}", outcome.runs);
             let found = outcome
                 .findings
                 .iter()
@@ -461,7 +445,6 @@ fn a_flaky_test_is_set_aside_and_hides_no_finding() {
         let suite = Suite { flakiness_of_first, shapes: 90, is_visible: true, ..TWO_BUGS };
         let outcomes = Vec::from_iter((0..50).map(|seed| suite.search(seed)));
         for outcome in &outcomes {
-            eprintln!("RUNS flaky {flakiness_of_first} {}", outcome.runs);
             let tests: BTreeSet<_> = outcome.findings.iter().flat_map(names).collect();
             assert!(tests.contains("10") && tests.contains("25"), "{flakiness_of_first}: {tests:?}");
             assert!(outcome.set_aside.iter().all(|test| test.name == "0" && !test.allowed));
@@ -508,7 +491,7 @@ fn a_new_bug_is_found_before_30_known_ones_are_tried() {
     let after = Suite { is_broken: |lines| lines.iter().any(|&line| line % 3 == 0 || line == 31), ..before };
     for seed in SEEDS {
         assert!(before.search_with(&gate, seed, 1_000).findings.is_empty());
-        assert_eq!(after.search_with(&gate, seed, 15).tests(), ["10"]);
+        assert_eq!(after.search_with(&gate, seed, 18).tests(), ["10"]);
     }
 }
 

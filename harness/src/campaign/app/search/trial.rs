@@ -1,12 +1,15 @@
 //! One run in the evidence, and the rules that it points to.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::super::run::Run;
 use super::super::test_report::Test;
 
 /// Rules, by their indexes in the evidence.
 pub(super) type RuleSet = BTreeSet<usize>;
+
+/// The rules that each test has passed with.
+pub(super) type Harmless<'t> = BTreeMap<&'t Test, RuleSet>;
 
 pub(super) struct Trial {
     pub(super) rules: RuleSet,
@@ -35,25 +38,42 @@ impl Trial {
     }
 
     /// Those of a test's `suspects` to try first. A wrong guess only costs runs.
-    pub(super) fn likeliest(&self, test: &Test, suspects: RuleSet) -> RuleSet {
+    pub(super) fn likeliest(&self, test: &Test, suspects: RuleSet, harmless: &Harmless<'_>) -> RuleSet {
         let last = self.last.filter(|_| *test == Test::Command);
-        let guesses = [last.as_slice(), self.at_place_of(test), &self.suspicious];
+        let guesses =
+            [last.as_slice(), self.at_place_of(test, harmless).unwrap_or_default(), &self.suspicious];
 
         let mut guesses =
             guesses.into_iter().map(|rules| &suspects & &RuleSet::from_iter(rules.iter().copied()));
         guesses.find(|rules| !rules.is_empty()).unwrap_or(suspects)
     }
 
-    /// If tests run one by one, the third to fail usually had the third suspicious deviation. Where their numbers differ,
-    /// it may have had one of the neighbours.
-    fn at_place_of(&self, test: &Test) -> &[usize] {
+    /// If tests run one by one, they fail in the order of their deviations. The failures before and after that of a test
+    /// then leave these for it.
+    fn at_place_of(&self, test: &Test, harmless: &Harmless<'_>) -> Option<&[usize]> {
         let order = self.run.report.failure_order.iter().map(|name| Test::Named(name.clone()));
         let order: Vec<_> = order.filter(|other| self.failed.contains(other)).collect();
-        let Some(place) = order.iter().position(|other| other == test) else { return &[] };
+        let place = order.iter().position(|other| other == test)?;
 
-        let deviations = self.suspicious.len();
-        let start = place.saturating_sub(order.len().saturating_sub(deviations));
-        let end = place + deviations.saturating_sub(order.len()) + 1;
-        self.suspicious.get(start..end.min(deviations)).unwrap_or_default()
+        let forwards = self.suspicious.iter();
+        let start = deviations_taken(order[..place].iter(), forwards.clone(), harmless);
+        let end = self.suspicious.len()
+            - deviations_taken(order[place + 1..].iter().rev(), forwards.rev(), harmless);
+        // One deviation may have failed several tests.
+        self.suspicious.get(start.min(end.saturating_sub(1))..end.max(start + 1).min(self.suspicious.len()))
     }
+}
+
+/// How many of the `deviations` are used up once each of the `tests` has had the next one that can have failed it.
+fn deviations_taken<'a>(
+    tests: impl Iterator<Item = &'a Test>,
+    deviations: impl Iterator<Item = &'a usize> + Clone,
+    harmless: &Harmless<'_>,
+) -> usize {
+    let mut taken = 0;
+    for test in tests {
+        let can_fail = |rule: &usize| harmless.get(test).is_none_or(|rules| !rules.contains(rule));
+        taken += deviations.clone().skip(taken).position(can_fail).map_or(0, |skipped| skipped + 1);
+    }
+    taken
 }
