@@ -335,7 +335,7 @@ impl Plan {
                     );
                 }
             });
-            details::complete_all(&mut report.findings, self.setting(histories.given));
+            details::complete_all(&mut report, self.setting(histories.given));
         });
         defects.append(&mut later_defects);
         Finished { report, cases, features, summands, remarks, defects }

@@ -3,6 +3,7 @@
 pub(crate) mod activity;
 pub mod availability;
 pub(crate) mod bare_history;
+pub(crate) mod common_traits;
 pub(crate) mod element_reads;
 mod expected_rejections;
 pub(crate) mod finding_context;

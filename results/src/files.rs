@@ -14,5 +14,6 @@ pub(crate) mod recording;
 pub mod run;
 pub(crate) mod run_file;
 pub mod schema;
+mod shrink_line;
 pub mod test_file;
 pub(crate) mod write_permit;

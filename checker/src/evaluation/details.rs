@@ -22,12 +22,24 @@ pub use series::{Observation, Series};
 use crate::anomaly::{Anomaly, DIVERGED};
 use crate::finding::details::{Details, Expected};
 use crate::finding::{Facts, Finding};
+use crate::verdict::Report;
 use case::Case;
 
 /// How many findings of one name get their expectation at once. Each takes a pass over the history.
 const COMPLETED: usize = 3;
 
-pub(super) fn complete_all(findings: &mut [Finding], setting: Setting<'_, '_>) {
+pub(super) fn complete_all(report: &mut Report, setting: Setting<'_, '_>) {
+    complete_listed(&mut report.findings, setting);
+
+    for finding in std::mem::take(&mut report.unlisted) {
+        let wrong = details_of(&finding.check, &finding.anomaly, Some(&finding), setting, false).wrong;
+        if let Some(first) = report.findings.iter_mut().find(|listed| listed.name() == finding.name()) {
+            first.details.unlisted.extend(wrong.or(finding.anomaly.ops.last().copied()));
+        }
+    }
+}
+
+fn complete_listed(findings: &mut [Finding], setting: Setting<'_, '_>) {
     let mut counts: BTreeMap<String, usize> = BTreeMap::new();
     for finding in findings {
         let count = counts.entry(finding.name().to_owned()).or_default();

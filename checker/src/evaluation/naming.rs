@@ -62,10 +62,11 @@ fn recount(report: &mut Report, before: &BTreeMap<String, u64>, listed: usize) {
     }
     let mut seen = BTreeSet::new();
     let mut place = 0;
-    report.findings.retain(|finding| {
+    let unlisted = report.findings.extract_if(.., |finding| {
         place += 1;
-        seen.insert(finding.names().map(str::to_owned).collect::<Vec<_>>()) || place <= listed
+        !seen.insert(finding.names().map(str::to_owned).collect::<Vec<_>>()) && place > listed
     });
+    report.unlisted = unlisted.collect();
 }
 
 #[cfg(test)]

@@ -29,6 +29,9 @@ pub struct Details {
     /// The operation that it is at odds with, such as the write that it missed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub contradicts: Option<u64>,
+    /// The wrong responses of the further findings of this name, which are counted but not listed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unlisted: Vec<u64>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub suspects: Vec<Suspect>,
     #[serde(skip_serializing_if = "Option::is_none")]

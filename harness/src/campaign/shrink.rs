@@ -9,12 +9,14 @@
 
 mod candidate;
 mod original;
+mod rate;
 mod search;
 mod session;
 mod trials;
 
 pub(crate) use candidate::Candidate;
 pub(crate) use original::{Original, Source, shows};
+pub(crate) use rate::FailureRate;
 pub(crate) use search::{Limits, Shrunk, Stop, shrink};
 pub(crate) use session::Session;
 pub(crate) use trials::Trials;

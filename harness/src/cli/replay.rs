@@ -107,7 +107,8 @@ impl ReplayCommand {
         // Not silenced by --quiet: the options may be somebody else's.
         warn(&format!("replaying: {}", command_line(&command)));
         let runs = self.repeat(|number| self.replay_once(&session, number));
-        self.report(runs, &command, session.original.anomaly.as_deref())
+        let meaning = meaning_of_passes(&session.original, &runs);
+        self.report(runs, &command, session.original.anomaly.as_deref(), meaning)
     }
 
     fn replay_once(&self, session: &Session, number: u32) -> (Replayed, bool) {
@@ -163,7 +164,7 @@ impl ReplayCommand {
                 verdict == Verdict::Interrupted,
             )
         });
-        self.report(runs, &command, Some(&replay.kind))
+        self.report(runs, &command, Some(&replay.kind), None)
     }
 
     /// Calls `once` with the number of each run. It also returns whether the user has interrupted.
@@ -194,6 +195,7 @@ impl ReplayCommand {
         runs: Vec<Replayed>,
         command: &[String],
         anomaly: Option<&str>,
+        meaning: Option<String>,
     ) -> Result<Vec<Replayed>, CommandError> {
         let reproduced = runs.iter().filter(|run| run.reproduced).count();
         if self.source.json {
@@ -213,9 +215,22 @@ impl ReplayCommand {
             telling.iter().flat_map(|run| &run.reasons).for_each(|why| print(&format!("  {why}")));
         }
         print(&format!("{} showed in {reproduced} of {} runs", anomaly.unwrap_or("a violation"), runs.len()));
+        meaning.iter().for_each(|meaning| print(meaning));
         telling.iter().filter_map(|run| run.run.as_deref()).for_each(print);
         Ok(runs)
     }
+}
+
+/// What it shows that every replay of a failing run passed.
+fn meaning_of_passes(original: &Original, runs: &[Replayed]) -> Option<String> {
+    if original.anomaly.is_none() || runs.is_empty() || verdict(runs) != Verdict::Pass {
+        return None;
+    }
+
+    let unmeasured =
+        "that shows a fix only if the anomaly was frequent; `growler shrink` measures that before the fix";
+    let passes = u32::try_from(runs.len()).unwrap_or(u32::MAX);
+    Some(original.failure_rate().map_or_else(|| unmeasured.to_owned(), |rate| rate.meaning_of(passes)))
 }
 
 /// The most severe verdict: a later pass never hides a failure.

@@ -9,7 +9,9 @@ use growler_results::test_file::command_line;
 use growler_results::verdict::Verdict;
 use serde_json::{Value, json};
 
-use crate::campaign::shrink::{Candidate, Limits, Original, Session, Shrunk, Source, Stop, Trials, shrink};
+use crate::campaign::shrink::{
+    Candidate, FailureRate, Limits, Original, Session, Shrunk, Source, Stop, Trials, shrink,
+};
 use crate::error::{Blame, CommandError};
 use crate::terminal::{print_json, print_lines, say, warn};
 
@@ -50,6 +52,11 @@ impl ShrinkCommand {
         let mut trials = Trials::new(&session, &anomaly);
         let shrunk = shrink(first, &findings, self.limits, &mut trials);
         let example = trials.example();
+        if let Some(Err(error)) =
+            example.as_ref().map(|run| FailureRate::new(&anomaly, shrunk.fresh).write(run.as_ref()))
+        {
+            warn(&format!("warning: {error:#}"));
+        }
         let (verdict, outcome) = conclusion(&shrunk, &trials, &anomaly);
         let command = shrunk.best.as_ref().map(|best| session.command(best)).transpose()?;
         if command.is_none() {

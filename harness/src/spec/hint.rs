@@ -22,6 +22,9 @@ const SAFEGUARDS_OF_CLEAN: [&str; 2] = ["run", "watch"];
 /// More names than these are no suggestion.
 const SUGGESTIONS_MAX: usize = 5;
 
+/// A longer catalogue is not listed in an error.
+const LISTED_MAX: usize = 40;
+
 /// Whether this option or key lifts a safeguard.
 pub(crate) fn lifts_safeguard(topic: Topic<'_>, name: &str) -> bool {
     match topic {
@@ -53,6 +56,14 @@ pub(crate) fn question(prefix: &str, meant: &[&str]) -> Option<String> {
 pub(crate) fn available(topic: Topic<'_>, names: &[&str]) -> String {
     let harmless: Vec<_> = names.iter().copied().filter(|name| !lifts_safeguard(topic, name)).collect();
     format!("available: {}", harmless.join(", "))
+}
+
+/// Lists the values in a catalogue, or only those nearest to the unknown `word` if they are many.
+pub(crate) fn nearest_or_available(word: &str, names: &[&str]) -> String {
+    if names.len() <= LISTED_MAX {
+        return available(Topic::Value, names);
+    }
+    format!("the nearest are {}", spelling::nearest(word, names, SUGGESTIONS_MAX).join(", "))
 }
 
 /// Suggests values in place of the unknown `word`, or else lists all of them.

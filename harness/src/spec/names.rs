@@ -101,7 +101,7 @@ impl What {
             .advice_on_several(name, &names)
             .or_else(|| hint::question("", &hint::suggestions(Topic::Value, name, &names)))
             .or_else(|| Self::advice_on_other_catalogue(name))
-            .unwrap_or_else(|| hint::available(Topic::Value, &names));
+            .unwrap_or_else(|| hint::nearest_or_available(name, &names));
         let then = if advice.ends_with('?') { "" } else { ";" };
         Err(anyhow!(
             "unknown {} `{name}`; {advice}{then} see `growler list {}`",

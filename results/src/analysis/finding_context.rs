@@ -3,10 +3,12 @@
 //! It shows what coincided with the finding, not what caused it.
 
 mod crashes;
+mod moment;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::anomaly::{NODE_CRASHED, NOT_RECOVERED};
+use growler_checker::internal::details::Details;
 use growler_checker::internal::{CollectTree, IndexSort};
 use growler_checker::verdict::Anomaly;
 
@@ -36,8 +38,10 @@ pub(crate) enum Incident<'a> {
 #[derive(Debug)]
 pub(crate) struct Situation<'a> {
     pub(crate) incident: Incident<'a>,
-    /// Nanoseconds since the run began.
+    /// Its [`moment`], in nanoseconds since the run began.
     pub(crate) span: (u64, u64),
+    /// The time of all the operations that tell it.
+    pub(crate) surroundings: (u64, u64),
     /// The faults that were active at some time of the span.
     pub(crate) active: Vec<&'a FaultEntry>,
     /// The faults that ended shortly before it, or else the last one, with how long before. The latest comes first.
@@ -51,11 +55,12 @@ pub(crate) struct Situation<'a> {
 }
 
 impl<'a> Situation<'a> {
-    /// `since_ns` extends the span back to an earlier operation. `None` if the finding has no time.
-    pub(crate) fn of(contents: &'a Contents<'a>, anomaly: &Anomaly, since_ns: Option<u64>) -> Option<Self> {
+    /// `None` if the finding has no time.
+    pub(crate) fn of(contents: &'a Contents<'a>, check: &str, anomaly: &Anomaly) -> Option<Self> {
         let end_ns = contents.end_ns();
-        let (incident, (from, to)) = incident(contents, anomaly, end_ns)?;
-        let from = since_ns.map_or(from, |since| since.min(from));
+        let details = contents.details(check, anomaly, false);
+        let (incident, surroundings) = incident(contents, anomaly, end_ns)?;
+        let (from, to) = moment_of(contents, anomaly, &details, &incident).unwrap_or(surroundings);
         let to = to.max(from);
         let before = |fault: &FaultEntry| from.checked_sub(fault.window(u64::MAX)?.1).filter(|ns| *ns > 0);
         let mut healed: Vec<_> =
@@ -74,13 +79,14 @@ impl<'a> Situation<'a> {
         let leadership = Leadership::during(&contents.leaders, &partitions, within);
         let knows_all_faults = contents.knows_all_faults();
         let crashes = match &incident {
-            Incident::Operations(steps) => crashes::before_response(contents, anomaly, steps),
+            Incident::Operations(steps) => crashes::before_response(contents, &details, steps),
             Incident::Crash(crash) => crashes::before_exit(contents, crash),
             Incident::Recovery(_) | Incident::FinalReads => crashes::before_outage(contents, from),
         };
         Some(Self {
             incident,
             span: (from, to),
+            surroundings,
             active,
             healed,
             leadership,
@@ -88,6 +94,12 @@ impl<'a> Situation<'a> {
             crashes,
             knows_all_faults,
         })
+    }
+
+    /// Whether a fault may have had a part in it.
+    pub(crate) fn follows_fault(&self) -> bool {
+        let mut faults = self.active.iter().chain(self.healed.iter().map(|(fault, _)| fault));
+        faults.any(|fault| fault.fault != TOLD)
     }
 
     /// `during partition n3; n1 and n3 both claimed to lead p0`. Empty if neither faults nor leaders are known.
@@ -107,8 +119,9 @@ impl<'a> Situation<'a> {
 
     fn fault_clause(&self) -> Option<String> {
         let meets = |fault: &FaultEntry, step: &Step<'_>| {
-            let start = step.op.start_ns();
-            fault.overlaps(start, step.op.end_ns().unwrap_or(start), u64::MAX)
+            let start = step.op.start_ns().max(self.span.0);
+            let end = moment::last_time(&step.op).min(self.span.1);
+            start <= end && fault.overlaps(start, end, u64::MAX)
         };
         let (during, between): (Vec<_>, Vec<_>) =
             self.active.iter().partition(|fault| match &self.incident {
@@ -171,6 +184,20 @@ pub(crate) fn titles(faults: &[&FaultEntry]) -> String {
     titles.extend((faults.len() > named).then(|| format!("{} more faults", faults.len() - named)));
     titles.dedup();
     join_and(&titles, "and")
+}
+
+fn moment_of(
+    contents: &Contents<'_>,
+    anomaly: &Anomaly,
+    details: &Details,
+    incident: &Incident<'_>,
+) -> Option<(u64, u64)> {
+    let Incident::Operations(steps) = incident else { return None };
+
+    let proof = steps.iter().filter(|step| step.proof).map(|step| &step.op);
+    let start = proof.clone().map(|op| op.start_ns()).min();
+    let end = proof.map(moment::last_time).max();
+    moment::of(contents, anomaly, details).or(start.zip(end))
 }
 
 fn incident<'a>(

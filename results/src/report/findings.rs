@@ -18,7 +18,7 @@ use super::exchanges;
 use super::picture::{Picture, draw};
 use super::replicas::{Replicas, replicas};
 use crate::analysis::finding_context::Situation;
-use crate::analysis::meaning;
+use crate::analysis::{common_traits, meaning};
 use crate::files::contents::Contents;
 use crate::narrative::api::ApiStory;
 use crate::narrative::{STEPS_MAX, Step, Story, tell};
@@ -42,6 +42,8 @@ pub(super) struct Findings {
     detailed_max: usize,
     /// How many are only in `results.json`.
     unlisted: usize,
+    /// What the findings have in common.
+    common_traits: Option<String>,
 }
 
 impl Findings {
@@ -63,7 +65,7 @@ impl Findings {
     }
 }
 
-/// When a finding happened: the operations of its proof, or else its crash or recovery.
+/// The moment of a finding.
 #[derive(Debug, Clone, Copy, Serialize)]
 pub(super) struct Period {
     pub(super) from_ns: u64,
@@ -100,6 +102,8 @@ struct Finding {
     wrong: Option<u64>,
     /// The `growler repro` command for it.
     command: Option<String>,
+    /// The `growler shrink` command, if it came after a fault.
+    shrink: Option<String>,
     /// The headline of a counterexample that its diagram shows in full.
     headline: Option<String>,
     /// How many wrong responses it explains.
@@ -166,10 +170,13 @@ pub(super) fn findings(
 ) -> Findings {
     let mut seen = BTreeSet::new();
     let all = listed.iter().zip(1..).map(|(&(check, anomaly), number)| {
-        let situation = Situation::of(contents, anomaly, None);
+        let situation = Situation::of(contents, check, anomaly);
         let mut finding = brief(contents, check, anomaly, situation.as_ref(), axis);
         finding.number = number;
         finding.command = exchanges::command(contents, folder, number);
+        if situation.as_ref().is_some_and(Situation::follows_fault) {
+            finding.shrink = contents.shrink_line(folder, &anomaly.kind);
+        }
         if number <= PICTURED_MAX {
             let details = &contents.details(check, anomaly, number <= DETAILED_MAX);
             let subject =
@@ -192,7 +199,12 @@ pub(super) fn findings(
         let (count, listed) = if is_divided { (told.len(), told.len()) } else { counts(contents, kind) };
         groups.push(Group { count, listed, told });
     }
-    Findings { groups, detailed_max: DETAILED_MAX, unlisted }
+    Findings {
+        groups,
+        detailed_max: DETAILED_MAX,
+        unlisted,
+        common_traits: common_traits::sentence(contents),
+    }
 }
 
 /// How many findings have this name, and how many of them `results.json` lists.
@@ -200,13 +212,6 @@ fn counts(contents: &Contents<'_>, kind: &str) -> (usize, usize) {
     let mut totals = contents.results.iter().flat_map(Results::totals);
     let total = totals.find(|(name, _)| *name == kind).and_then(|(_, total)| usize::try_from(total).ok());
     (total.unwrap_or(usize::MAX), anomalies(contents).filter(|(_, anomaly)| anomaly.kind == kind).count())
-}
-
-/// The first and the last time of the operations of a proof.
-fn proof_span(contents: &Contents<'_>, anomaly: &Anomaly) -> Option<(u64, u64)> {
-    let proof = contents.proof(anomaly);
-    let times = proof.iter().flat_map(|op| [Some(op.start_ns()), op.end_ns()]).flatten();
-    times.clone().min().zip(times.max())
 }
 
 /// Findings of one name without operations are shown as one. These are the explanations of all but the first.
@@ -227,8 +232,8 @@ fn brief(
     situation: Option<&Situation<'_>>,
     axis: Axis,
 ) -> Finding {
-    let surroundings = situation.map(|situation| situation.span);
-    let span = proof_span(contents, anomaly).or(surroundings);
+    let surroundings = situation.map(|situation| situation.surroundings);
+    let span = situation.map(|situation| situation.span);
 
     Finding {
         kind: anomaly.kind.clone(),
@@ -268,11 +273,11 @@ fn detailed<'c>(
     let stored = contents.finding(check, anomaly);
     let story = tell(anomaly, contents.operations, contents.plan.as_ref(), axis.run_ns);
     let replicas = replicas(subject, axis.run_ns);
-    let situation = match &replicas {
-        // Their picture reaches back to an earlier operation.
-        Some(replicas) => Situation::of(contents, anomaly, Some(replicas.since_ns)),
-        None => situation,
-    };
+    let surroundings = situation.as_ref().map(|situation| {
+        // The picture of the replicas reaches back to an earlier operation.
+        let (from, to) = situation.surroundings;
+        axis.interval(replicas.as_ref().map_or(from, |replicas| replicas.since_ns.min(from)), to)
+    });
 
     let needs_steps = replicas.as_ref().is_none_or(|replicas| !replicas.tells_all);
     let steps = story.iter().filter(|_| needs_steps);
@@ -287,8 +292,7 @@ fn detailed<'c>(
         steps: steps.map(|(story, step)| step_row(story, step, seen)).collect(),
         untold: story.as_ref().map_or(0, |story| story.untold),
         dropped: all_set_aside(&anomaly.dropped),
-        surroundings: situation.as_ref().map(|situation| axis.interval(situation.span.0, situation.span.1)),
-        situation: situation.as_ref().map(Situation::summary).unwrap_or_default(),
+        surroundings,
         cause: situation
             .as_ref()
             .filter(|_| brief.period.is_some())

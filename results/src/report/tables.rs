@@ -86,7 +86,7 @@ fn fault(fault: &FaultEntry) -> Value {
 }
 
 /// JSON as a phrase, with plain fields before nested ones. False fields are left out, true ones are only named, and `shape`
-/// has no label: `isolate, bytes dropped: 81 200, grudge (n1: n2 n3)`.
+/// has no label: `isolate, bytes dropped: 81 200`.
 fn in_words(value: &Json) -> String {
     match value {
         Json::Null | Json::Bool(false) => String::new(),
@@ -103,7 +103,9 @@ fn in_words(value: &Json) -> String {
 fn field_in_words(name: &str, value: &Json) -> String {
     let spaced = name.replace('_', " ");
     match (name, value) {
-        (_, Json::Null | Json::Bool(false)) => String::new(),
+        // The random number from which the targets were chosen.
+        (_, Json::Null | Json::Bool(false)) | ("pick", _) => String::new(),
+        ("grudge", Json::Object(links)) => cut_links(links),
         (_, Json::Bool(true)) => spaced,
         (_, Json::Object(_)) => format!("{spaced} ({})", in_words(value)),
         ("shape", _) => in_words(value),
@@ -115,6 +117,18 @@ fn field_in_words(name: &str, value: &Json) -> String {
         },
         _ => format!("{spaced}: {}", in_words(value)),
     }
+}
+
+/// `n1 did not hear n2 or n3; n2 did not hear n1`.
+fn cut_links(links: &serde_json::Map<String, Json>) -> String {
+    let mut phrases = Vec::new();
+    for (node, sources) in links {
+        let sources: Vec<_> = sources.as_array().into_iter().flatten().map(plain).collect();
+        phrases.extend(
+            (!sources.is_empty()).then(|| format!("{node} did not hear {}", join_and(&sources, "or"))),
+        );
+    }
+    phrases.join("; ")
 }
 
 fn recovery(recovery: &Recovery) -> Value {
@@ -203,5 +217,8 @@ mod tests {
                       clock (offset: −3.00 s, tolerance: 4.00 ms)";
         assert_eq!(in_words(&evidence), phrase);
         assert_eq!(in_words(&Json::Null), "");
+
+        let detail = json!({"pick": 300, "grudge": {"n1": ["n2", "n3"], "n2": []}});
+        assert_eq!(in_words(&detail), "n1 did not hear n2 or n3");
     }
 }

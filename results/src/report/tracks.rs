@@ -20,6 +20,7 @@ use crate::plan::{FaultEntry, FaultOutcome, TOLD};
 use crate::series::Series;
 use crate::text::visible::visible;
 use crate::text::words::{duration, grouped, seconds, share};
+use crate::verdict::Results;
 
 /// The most rows for one partition's leaders, or one kind of fault. Further concurrent bars share the last row.
 const ROWS_MAX: usize = 4;
@@ -40,6 +41,7 @@ pub(super) fn tracks(
         ticks => Serde(axis.ticks()),
         phases => phases(contents, axis),
         anomalies => anomalies(findings),
+        unlisted_anomalies => unlisted_anomalies(contents, findings, axis),
         bands => windows.iter().map(|&((from, to), _)| Serde(axis.interval(from, to))).collect::<Value>(),
         band_labels => band_labels(&windows, axis),
         outages => outages.map(|one| outage(one, axis)).collect::<Value>(),
@@ -69,6 +71,26 @@ fn anomalies(findings: &Findings) -> Value {
         context! { place => Serde(period.place), about, finding }
     });
     marks.collect()
+}
+
+/// The wrong responses of the findings that the page only counts. Each part of the axis has at most one mark.
+fn unlisted_anomalies(contents: &Contents<'_>, findings: &Findings, axis: Axis) -> Value {
+    const PARTS: u64 = 500;
+
+    let listed = findings.periods().len();
+    let mut marks = BTreeMap::new();
+    for (at, (check, anomaly)) in contents.results.iter().flat_map(Results::numbered).enumerate() {
+        let details = contents.details(check, anomaly, false);
+        let indexes = details.wrong.filter(|_| at >= listed).into_iter().chain(details.unlisted);
+
+        for op in indexes.filter_map(|index| contents.operation(index)).filter(|_| contents.has_times()) {
+            let ns = op.start_ns();
+            let about = format!("{}, not listed: {}", visible(&anomaly.kind), seconds(ns));
+            let mark = context! { place => Serde(axis.interval(ns, ns)), about, op => op.index };
+            marks.entry(ns / (axis.run_ns / PARTS).max(1)).or_insert(mark);
+        }
+    }
+    marks.into_values().collect()
 }
 
 /// A label for each stretch of overlapping faults, given in order of their starts: one fault's title, or the kinds of several.

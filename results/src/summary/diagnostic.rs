@@ -32,6 +32,8 @@ pub(crate) struct Diagnostic {
     pub(crate) has_steps: bool,
     /// Further lines, such as the faults and leaders of that time.
     pub(crate) notes: Vec<String>,
+    /// Whether a fault was injected before its wrong response.
+    pub(crate) follows_fault: bool,
     /// The command that repeats it. No file may suggest one.
     #[serde(skip)]
     pub(crate) replay: Option<String>,

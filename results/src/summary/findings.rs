@@ -8,7 +8,7 @@ use growler_checker::verdict::Anomaly;
 use super::diagnostic::Diagnostic;
 use super::{operations, requests};
 use crate::analysis::finding_context::Situation;
-use crate::analysis::meaning;
+use crate::analysis::{common_traits, meaning};
 use crate::files::contents::Contents;
 use crate::text::words::{clip, clipped, grouped, join_and};
 use crate::verdict::{Results, Standing};
@@ -41,6 +41,10 @@ pub(super) fn diagnostics(contents: &Contents<'_>) -> Vec<Diagnostic> {
             add_evidence(&mut diagnostic, contents, members[0]);
         }
         diagnostics.push(diagnostic);
+    }
+
+    if let Some(first) = diagnostics.first_mut() {
+        first.notes.extend(common_traits::sentence(contents));
     }
     diagnostics
 }
@@ -96,14 +100,11 @@ fn add_evidence(diagnostic: &mut Diagnostic, contents: &Contents<'_>, (check, an
         .notes
         .extend(also_fits.map(|names| format!("the history also fits {}", join_and(names, "or"))));
 
-    diagnostic.notes.extend(circumstances(contents, anomaly));
-}
-
-/// The faults and leaders at the time of a finding. A run without faults has nothing to tell.
-fn circumstances(contents: &Contents<'_>, anomaly: &Anomaly) -> Option<String> {
-    contents.faults().next()?;
-    let clauses = Situation::of(contents, anomaly, None)?.clauses();
-    (!clauses.is_empty()).then_some(clauses)
+    // A run without faults has nothing to tell of them.
+    if let Some(situation) = contents.faults().next().and_then(|_| Situation::of(contents, check, anomaly)) {
+        diagnostic.notes.extend(Some(situation.clauses()).filter(|clauses| !clauses.is_empty()));
+        diagnostic.follows_fault = situation.follows_fault();
+    }
 }
 
 /// Whether its sentence tells only what the operations did: it has no diagnosis, no caveat and nothing to add up.

@@ -3,16 +3,17 @@
 use growler_checker::finding::Facts;
 
 use super::data::Command;
+use super::diagnostic::Diagnostic;
 use crate::files::contents::Contents;
 use crate::files::phase_kind::PhaseKind;
 use crate::files::test_file::{TestFile, check_line, command_line};
 use crate::verdict::{Results, Verdict};
 
-/// What to do next. `folder` is the run's directory.
-pub(super) fn next(contents: &Contents<'_>, folder: &str) -> Vec<Command> {
+/// What to do next, given the `first` finding. `folder` is the run's directory.
+pub(super) fn next(contents: &Contents<'_>, first: Option<&Diagnostic>, folder: &str) -> Vec<Command> {
     let (Some(test), Some(results)) = (&contents.test, &contents.results) else { return Vec::new() };
     let step = match results.verdict {
-        Verdict::Violation => bug_report(test, results, folder),
+        Verdict::Violation => shrink(contents, first, folder).or_else(|| bug_report(test, results, folder)),
         Verdict::Unknown => recheck(test, results, folder),
         Verdict::Vacuous => longer_run(test, results),
         // Their reasons have the remedy.
@@ -28,6 +29,13 @@ pub(super) fn again(test: Option<&TestFile>, folder: &str) -> Vec<Command> {
     let run = test.map(|test| Command::repeat(test.command_line()));
     let check = check_line(test, folder).map(|line| Command { purpose: "check its history again", line });
     run.into_iter().chain(check).collect()
+}
+
+/// The script of a bug report cannot inject a fault.
+fn shrink(contents: &Contents<'_>, first: Option<&Diagnostic>, folder: &str) -> Option<Command> {
+    let first = first.filter(|first| first.follows_fault && !first.is_accepted())?;
+    let line = contents.shrink_line(folder, &first.kind)?;
+    Some(Command { purpose: "find the faults that it needs", line })
 }
 
 /// `growler repro` needs a finding, and the requests that only growler's own client records.

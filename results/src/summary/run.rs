@@ -69,9 +69,9 @@ impl Summary {
             name: test.map_or("a history", |test| &test.name).to_owned(),
             lead: lead::of(contents),
             scope: scope(contents),
+            next: next_steps::next(contents, findings.first(), &path),
             findings,
             seed: test.map(|test| test.seed),
-            next: next_steps::next(contents, &path),
             again: next_steps::again(test, &path),
             ..Self::default()
         };

@@ -22,6 +22,7 @@ use growler_results::{Results, RunFolder, TestFile};
 use serde_json::Value;
 
 use super::candidate::{Candidate, select};
+use super::rate::FailureRate;
 use crate::compat;
 use crate::error::{Blame, CommandError};
 use crate::spec::{Arguments, TestSpec, WRONG_UNIT_NS, What};
@@ -100,6 +101,11 @@ pub(crate) fn shows(results: &Results, anomaly: &str) -> bool {
 }
 
 impl Original {
+    /// How often its anomaly shows, if `shrink` has measured that.
+    pub(crate) fn failure_rate(&self) -> Option<FailureRate> {
+        FailureRate::read(self.folder.path(), self.anomaly.as_deref()?)
+    }
+
     pub(crate) fn read(source: &Source) -> Result<Self, CommandError> {
         let folder = open(&source.run).usage()?;
         let test: Option<TestFile> = folder.read_json(&folder.test_json()).usage()?;

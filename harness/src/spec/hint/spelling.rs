@@ -23,6 +23,25 @@ pub(super) fn corrections<'n>(word: &str, names: &[&'n str]) -> Vec<&'n str> {
     }
 }
 
+/// So many names, those with the most like parts first.
+pub(super) fn nearest<'n>(word: &str, names: &[&'n str], count: usize) -> Vec<&'n str> {
+    const LETTERS_MAX: usize = 100;
+    let word: String = normalised(word).chars().take(LETTERS_MAX).collect();
+
+    let mut ranked: Vec<_> = names.iter().map(|&name| (likeness(&word, &normalised(name)), name)).collect();
+    ranked.sort_by(|(one, _), (other, _)| other.total_cmp(one));
+    ranked.into_iter().take(count).map(|(_, name)| name).collect()
+}
+
+/// Each part of the word counts by how well the nearest part of the name matches it. Weak matches count for little.
+fn likeness(word: &str, name: &str) -> f64 {
+    let best_match = |part: &str| {
+        let similarities = name.split('-').map(|other| strsim::normalized_damerau_levenshtein(part, other));
+        similarities.fold(0.0, f64::max).powi(3)
+    };
+    word.split(['-', ' ']).map(best_match).sum()
+}
+
 /// The number of insertions, deletions, replacements and swaps from the word to the name, if they are few.
 fn edits(word: &str, name: &str) -> Option<usize> {
     let name = normalised(name);

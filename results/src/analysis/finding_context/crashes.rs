@@ -2,11 +2,10 @@
 
 use growler_checker::history::POLL;
 use growler_checker::internal::IndexSort;
-use growler_checker::internal::details::Expected;
-use growler_checker::verdict::Anomaly;
+use growler_checker::internal::details::Details;
 
 use super::RECENT_NS;
-use crate::analysis::element_reads::ElementReads;
+use super::moment::element_reads;
 use crate::files::contents::Contents;
 use crate::narrative::Step;
 use crate::plan::FaultEntry;
@@ -19,10 +18,10 @@ const CHARS_MAX: usize = 200;
 /// The crashes between the last sign of the right state and the wrong response. If there is none, the last recent one.
 pub(super) fn before_response<'a>(
     contents: &'a Contents<'a>,
-    anomaly: &Anomaly,
+    details: &Details,
     steps: &[Step<'_>],
 ) -> Vec<&'a FaultEntry> {
-    let Some((right_ns, wrong_ns)) = turning_point(contents, anomaly, steps) else { return Vec::new() };
+    let Some((right_ns, wrong_ns)) = turning_point(contents, details, steps) else { return Vec::new() };
     let first_ns = steps.iter().map(|step| step.op.start_ns()).min().unwrap_or(0);
 
     let crashes = crashes_until(contents, wrong_ns, has_killed_any);
@@ -58,16 +57,8 @@ fn describe(crash: &FaultEntry) -> String {
 }
 
 /// The start of the last operation that saw the right state, and the end of the first wrong response.
-fn turning_point(contents: &Contents<'_>, anomaly: &Anomaly, steps: &[Step<'_>]) -> Option<(u64, u64)> {
-    let all = contents.results.as_ref()?.all_worth_telling();
-    let (check, _) = all.into_iter().find(|(_, other)| *other == anomaly)?;
-    let details = contents.details(check, anomaly, false);
-
-    // The proof of a lost element may have only its add and a final read.
-    if let Some(Expected::Elements(compared)) = &details.expected
-        && let Some(read) = contents.operation(compared.read)
-        && let Some(reads) = ElementReads::of(contents, &compared.subject, read)
-    {
+fn turning_point(contents: &Contents<'_>, details: &Details, steps: &[Step<'_>]) -> Option<(u64, u64)> {
+    if let Some(reads) = element_reads(contents, details) {
         return Some((reads.last_right.unwrap_or(reads.cause).start_ns(), reads.first_wrong.end_ns()?));
     }
 

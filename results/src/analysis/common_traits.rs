@@ -1,0 +1,195 @@
+//! What the wrong responses of a run have in common, where that stands out against its other responses.
+//!
+//! It is a clue, and no proof of a cause.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use growler_checker::history::{Operation, Outcome};
+
+use crate::files::contents::Contents;
+use crate::plan::{FaultEntry, TOLD};
+use crate::text::words::{clipped, count};
+
+/// How long "just after" a fault lasts.
+const SOON_NS: u64 = 1_000_000_000;
+
+/// A trait stands out if most findings have it, and other responses would have it that often with at most this chance.
+const CHANCE_MAX: f64 = 0.01;
+const SHARE_MIN: f64 = 0.75;
+const FINDINGS_MIN: usize = 3;
+
+/// About this many of the run's responses show what is usual.
+const SAMPLE_SIZE: usize = 10_000;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Trait<'a> {
+    Node(&'a str),
+    /// Its node had just come out of a fault of this kind.
+    JustAfter(&'a str),
+    /// Its node was the target of one.
+    Targeted(&'a str),
+    /// One was active on other nodes.
+    Beside(&'a str),
+}
+
+type Traits<'a> = BTreeSet<Trait<'a>>;
+
+/// Such as `10 of 11 findings were served by n1, just after it resumed, against 2 % of all responses`.
+pub(crate) fn sentence(contents: &Contents<'_>) -> Option<String> {
+    // An excerpt has mostly the operations near the findings.
+    if contents.abridged.is_some() {
+        return None;
+    }
+
+    let faults: Vec<_> = contents.faults().filter(|fault| fault.fault != TOLD).collect();
+    let wrong = wrong_responses(contents).into_iter().filter_map(|index| contents.operation(index));
+    let wrong: Vec<_> = wrong.map(|op| traits_of(op, &faults)).collect();
+    if wrong.len() < FINDINGS_MIN {
+        return None;
+    }
+
+    let step = contents.operations.len().div_ceil(SAMPLE_SIZE);
+    let sample = contents.operations.iter().step_by(step).filter(|op| op.outcome() == Outcome::Ok);
+    let usual: Vec<_> = sample.map(|op| traits_of(op, &faults)).collect();
+    describe(&wrong, &usual)
+}
+
+/// One for each finding that fails the run, listed or not.
+fn wrong_responses(contents: &Contents<'_>) -> BTreeSet<u64> {
+    let Some(results) = &contents.results else { return BTreeSet::new() };
+
+    let mut indexes = BTreeSet::new();
+    for (check, anomaly) in results.all_worth_telling() {
+        if !results.standing(anomaly).is_accepted() {
+            let details = contents.details(check, anomaly, false);
+            indexes.extend(details.wrong.into_iter().chain(details.unlisted));
+        }
+    }
+    indexes
+}
+
+fn traits_of<'a>(op: &Operation<'a>, faults: &[&'a FaultEntry]) -> Traits<'a> {
+    let mut traits = Traits::from_iter(op.node().map(Trait::Node));
+    let response_ns = op.end_ns().unwrap_or(op.start_ns());
+    for fault in faults {
+        let Some((from, to)) = fault.window(u64::MAX) else { continue };
+        let is_target = fault.targets.iter().any(|target| Some(target.as_str()) == op.node());
+
+        if (from..to).contains(&response_ns) {
+            traits.insert(if is_target {
+                Trait::Targeted(&fault.fault)
+            } else {
+                Trait::Beside(&fault.fault)
+            });
+        } else if is_target && (to..to.saturating_add(SOON_NS)).contains(&response_ns) {
+            traits.insert(Trait::JustAfter(&fault.fault));
+        }
+    }
+    traits
+}
+
+fn describe(wrong: &[Traits<'_>], usual: &[Traits<'_>]) -> Option<String> {
+    let mut chances = BTreeMap::new();
+    for &one in wrong.iter().flatten() {
+        chances.entry(one).or_insert_with(|| chance(&[one], wrong, usual));
+    }
+    let mut striking: Vec<_> = chances.into_iter().filter_map(|(one, chance)| Some((one, chance?))).collect();
+    striking.sort_by(|(_, one), (_, other)| one.total_cmp(other));
+
+    let is_node = |one: &Trait<'_>| matches!(one, Trait::Node(_));
+    let node = striking.iter().map(|&(one, _)| one).find(is_node);
+    let timing = striking.iter().map(|&(one, _)| one).find(|one| !is_node(one));
+    let shared: Vec<_> = node.into_iter().chain(timing).collect();
+    let words = words(node, timing)?;
+
+    let having = having(&shared, wrong);
+    let all = count(wrong.len() as u64);
+    let findings = if having == wrong.len() {
+        format!("all {all}")
+    } else {
+        format!("{} of {all}", count(having as u64))
+    };
+    let percent = 100.0 * share(&shared, usual);
+    let percent = if percent < 1.0 { "under 1".to_owned() } else { format!("{percent:.0}") };
+    Some(format!("{findings} findings were served {words}, against {percent} % of all responses"))
+}
+
+fn having(shared: &[Trait<'_>], responses: &[Traits<'_>]) -> usize {
+    responses.iter().filter(|traits| shared.iter().all(|one| traits.contains(one))).count()
+}
+
+fn share(shared: &[Trait<'_>], responses: &[Traits<'_>]) -> f64 {
+    having(shared, responses) as f64 / responses.len().max(1) as f64
+}
+
+/// Chernoff's bound on the chance that so many usual responses have these traits. None unless they stand out.
+fn chance(shared: &[Trait<'_>], wrong: &[Traits<'_>], usual: &[Traits<'_>]) -> Option<f64> {
+    let seen = share(shared, wrong);
+    let expected = (having(shared, usual) + 1) as f64 / (usual.len() + 1) as f64;
+    if seen < SHARE_MIN || seen < 1.5 * expected {
+        return None;
+    }
+
+    let rest = if seen < 1.0 { (1.0 - seen) * ((1.0 - seen) / (1.0 - expected)).ln() } else { 0.0 };
+    let divergence = seen * (seen / expected).ln() + rest;
+    Some((-divergence * wrong.len() as f64).exp()).filter(|chance| *chance <= CHANCE_MAX)
+}
+
+fn words(node: Option<Trait<'_>>, timing: Option<Trait<'_>>) -> Option<String> {
+    let when = match timing {
+        Some(Trait::JustAfter("pause")) => "just after it resumed".to_owned(),
+        Some(Trait::JustAfter("kill" | "power-loss")) => "just after it restarted".to_owned(),
+        Some(Trait::JustAfter(kind)) => format!("just after its {} ended", clipped(kind)),
+        Some(Trait::Targeted(kind)) => format!("during its {}", clipped(kind)),
+        Some(Trait::Beside(kind)) => format!("during the {} of others", clipped(kind)),
+        Some(Trait::Node(_)) | None => String::new(),
+    };
+    match (node, when.is_empty()) {
+        (Some(Trait::Node(name)), true) => Some(format!("by {}", clipped(name))),
+        (Some(Trait::Node(name)), false) => Some(format!("by {}, {when}", clipped(name))),
+        (_, false) => Some(format!("by a node {when}")),
+        (_, true) => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn responses(groups: &[(usize, &[Trait<'static>])]) -> Vec<Traits<'static>> {
+        let group = |&(count, traits): &(usize, &[Trait<'static>])| {
+            vec![Traits::from_iter(traits.iter().copied()); count]
+        };
+        groups.iter().flat_map(group).collect()
+    }
+
+    #[test]
+    fn only_what_is_rare_among_other_responses_is_told() {
+        let [n1, n2, n3] = ["n1", "n2", "n3"].map(Trait::Node);
+        let resumed = Trait::JustAfter("pause");
+        let three_nodes = responses(&[(310, &[n1]), (20, &[n1, resumed]), (330, &[n2]), (340, &[n3])]);
+        let one_node = responses(&[(1_000, &[n1])]);
+
+        let table = [
+            (
+                responses(&[(10, &[n1, resumed]), (1, &[n2])]),
+                &three_nodes,
+                Some("10 of 11 findings were served by n1, just after it resumed, against 2 %"),
+            ),
+            (
+                responses(&[(2, &[n1, resumed]), (2, &[n2, resumed])]),
+                &three_nodes,
+                Some("all 4 findings were served by a node just after it resumed"),
+            ),
+            (responses(&[(9, &[n2])]), &three_nodes, Some("all 9 findings were served by n2, against 33 %")),
+            (responses(&[(3, &[n2])]), &three_nodes, None),
+            (responses(&[(50, &[n1]), (50, &[n2])]), &three_nodes, None),
+            (responses(&[(50, &[n1])]), &one_node, None),
+        ];
+        for (wrong, usual, expected) in table {
+            let sentence = describe(&wrong, usual);
+            let start = sentence.as_deref().map(|text| &text[..expected.map_or(0, str::len)]);
+            assert_eq!(start, expected, "{sentence:?}");
+        }
+    }
+}

@@ -1,0 +1,42 @@
+//! The moment of a finding: from the write that was missed to the wrong response.
+//!
+//! A proof may also cite operations that were right, such as the old write whose value came back. They do not date it.
+
+use growler_checker::history::Operation;
+use growler_checker::internal::details::{Details, Expected};
+use growler_checker::verdict::Anomaly;
+
+use crate::analysis::element_reads::ElementReads;
+use crate::files::contents::Contents;
+
+/// The start and the end, in nanoseconds. None if the finding has no wrong response, so that its whole proof dates it.
+pub(super) fn of(contents: &Contents<'_>, anomaly: &Anomaly, details: &Details) -> Option<(u64, u64)> {
+    if let Some(reads) = element_reads(contents, details) {
+        return Some(span(reads.last_right.unwrap_or(reads.cause), reads.first_wrong));
+    }
+
+    let wrong = contents.operation(details.wrong?)?;
+    let contradicted = details.contradicts.and_then(|index| contents.operation(index));
+    // Each operation of a cycle is needed alike.
+    if contradicted.is_none() && !anomaly.dependencies.is_empty() {
+        return None;
+    }
+
+    let earlier = contents.proof(anomaly).into_iter().filter(|other| other.call < wrong.call);
+    let missed = contradicted.or_else(|| earlier.max_by_key(|other| other.call));
+    Some(span(missed.unwrap_or(wrong), wrong))
+}
+
+/// The proof of a lost element may have only its add and a final read. Other reads show when it disappeared.
+pub(super) fn element_reads<'h>(contents: &Contents<'h>, details: &Details) -> Option<ElementReads<'h>> {
+    let Some(Expected::Elements(compared)) = &details.expected else { return None };
+    ElementReads::of(contents, &compared.subject, contents.operation(compared.read)?)
+}
+
+fn span(one: &Operation<'_>, other: &Operation<'_>) -> (u64, u64) {
+    (one.start_ns().min(other.start_ns()), last_time(one).max(last_time(other)))
+}
+
+pub(super) fn last_time(op: &Operation<'_>) -> u64 {
+    op.end_ns().unwrap_or(op.start_ns())
+}
