@@ -2,6 +2,9 @@
 //!
 //! A replica is misplaced if it is on a node that left, or shares a zone needlessly. Ranges with a gap or an overlap, and a
 //! placement that is still changing, get the same name.
+//!
+//! The check `placement` reports `under-replicated` or `misplaced-replica` if the cluster does not settle within 30 s, or
+//! `--recovery` if longer.
 
 use std::time::Duration;
 

@@ -7,6 +7,9 @@
 //! Only the wall clock jumps and drifts. The kernel compares absolute deadlines with its own clocks, so a monotonic clock that had
 //! drifted would make every such wait too long or too short for the rest of the process's life. Absolute deadlines on the wall
 //! clock do have that error while a skew lasts: they expire late by its offset, or early if that is negative.
+//!
+//! Raw system calls, file timestamps and `CLOCK_TAI` are not skewed. Setuid, 32-bit and debugged processes cannot be
+//! patched. Very rarely, the first patch can crash a process that is in a signal handler.
 
 mod probe;
 mod stub;

@@ -5,6 +5,16 @@
 //!   commit of ext4's journal does.
 //! - Modes, owners and times are durable at once.
 //! - Beyond a limit, the oldest changes become durable without a sync, as with a kernel's writeback.
+//!
+//! A file that replaces another by `rename` can come back empty, unless it was synced first. POSIX allows that, but ext4 by
+//! default writes the data before the rename (`auto_da_alloc`).
+//!
+//! Growler can undo only 32 MiB of overwritten data, 4,096 directory operations and 256 MiB of removed files. Beyond that,
+//! changes become durable without a sync. Extended attributes, hole punching and `O_TMPFILE` are not supported, and errors
+//! are not injected into writes through `mmap`.
+//!
+//! If a power loss discarded nothing, a note says so: the node had synced everything, was idle, or writes outside
+//! `{{ data }}`.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ffi::OsStr;

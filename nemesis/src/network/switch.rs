@@ -8,6 +8,10 @@
 //!
 //! Every IPv4 packet passes the [`forwarder`], which knows its link from its addresses. Unlike a proxy it cannot be bypassed, and it
 //! resets nothing: TCP retransmits after a heal, so what was sent during a cut may arrive late.
+//!
+//! Kills and pauses reach all of a node's processes; without namespaces, they miss one that has detached itself. A heal
+//! resets no connection. Before Linux 6.15, a connection can then stay silent for about as long as it was cut, which adds
+//! to the measured recovery time.
 
 mod forwarder;
 mod probe;

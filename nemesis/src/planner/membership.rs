@@ -1,6 +1,9 @@
 //! Plans in which the cluster grows into its spares and then shrinks.
 //!
 //! The changes are spread over the main phase, independently of the episodes, so that other faults overlap some of them.
+//!
+//! `membership` adds every spare node, and then removes one node fewer than it added. `membership` and `replace` do not
+//! work with `corrupt` or in `growler watch`.
 
 use std::collections::BTreeMap;
 

@@ -6,6 +6,9 @@
 //! A site's path has `*` for numbers and random parts, and a rename has its new name. Up to 512 sites are learned as the
 //! nodes run.
 //!
+//! A *site* is a kind of call (`create`, `write`, `sync`, `rename`, `unlink` or `truncate`) and its path below
+//! `{{ data }}`. Writes through `mmap` have no site.
+//!
 //! To follow a crash at a disk call, read this module (which site), `process/crash_point.rs` (the wait), `disk/shared.rs`
 //! and `cluster/trap.rs` (the hold), `stage/crashes.rs` (the kill).
 

@@ -3,6 +3,9 @@
 //! If `failover` is unset and growler runs the nodes, it waits up to a minute for the first failover, or 60 % of `--time`,
 //! and takes the bound from that. If none comes, the scenarios that need one are skipped. On externally managed nodes, no
 //! whole fault lasts longer than 1.5 times `failover`, or 1.5 s if that is more.
+//!
+//! A step waits at most 1.5 times the cluster file's `failover`. At that deadline growler heals all faults and continues,
+//! which is no finding.
 
 use std::time::Duration;
 

@@ -6,6 +6,10 @@
 //!
 //! The workloads of registers, sets, carts, counters and lists have witnesses, and so do `upsert` and an external client's
 //! `rw-register`.
+//!
+//! Growler adds operations where a bug is most likely to show: bursts at a node that has just returned, a reader on each
+//! node, and *witness* keys that are written around a failover and then only read. They are recorded and checked like all
+//! others. A run with a cap has no witnesses.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -11,6 +11,9 @@
 //! kind. A plan file with scenarios ends after the last one, once the run has met `--min-ok` and `--min-exposure`, or after
 //! five minutes.
 //!
+//! `--fault-window` and `--min-availability` select a random plan too. `--plan scenarios` overrides the default in audits
+//! and watches, and with those options, `--slo`, `--baseline` or a cap.
+//!
 //! To follow a scenario, read this module (whether), `scenario/agenda.rs` (which), `scenario/execution.rs` (its steps),
 //! `faults/host.rs` (observations), `load/witnesses.rs`.
 
