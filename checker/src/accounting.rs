@@ -12,6 +12,8 @@
 //! `provenance` runs for registers, counters, sets, carts, strings, queues, banks and `mutex`. Transactions, streams,
 //! logs, global tables, restores and generated requests trace their values in their own checks. `leased-mutex`,
 //! `unique-ids` and custom models have none.
+//!
+//! A check never samples the history, so one that runs out of budget is `unknown`.
 
 pub(crate) mod accesses;
 pub(crate) mod checks;

@@ -25,6 +25,10 @@
 //! - A read has a value whose write failed, came later or does not exist: `aborted-read`, `future-read`, `phantom-value`,
 //!   matched by `unexpected-element`, `causality-violated`.
 //! - A client missed its own write or read: the session guarantee's, matched by `causality-violated`.
+//!
+//! Growler reads each replica directly if the store has headers for that. Otherwise it relies on ordinary reads, and a
+//! replica that none of them reached may differ. Two outcomes are correct, and get only a note: a deleted item returns
+//! because a concurrent write won, or an element that was never acknowledged vanishes after a fault that destroys data.
 
 pub mod availability;
 pub mod causal;

@@ -8,6 +8,10 @@
 //!
 //! To name a cause, start at `checker/src/finding/cause.rs`; its evidence comes from `classify/missed_write.rs`,
 //! `causes/missed_writes.rs` and `modelled/lag.rs`.
+//!
+//! A read that misses a write may come from a lagging replica, or the write may be gone. The name is chosen from the later
+//! operations on the key, and never changes which histories are valid. A finding describes one incident, and counts the
+//! wrong responses that it explains.
 
 pub(crate) mod api_parts;
 pub(crate) mod cause;

@@ -19,6 +19,9 @@
 //! proportional to the search, with a floor; beyond that, the proof stays larger than necessary. If a limit ends the
 //! search for the cause, the finding keeps the name `nonlinearizable`, and allowing or expecting a narrower name gives
 //! `unknown`.
+//!
+//! Repeated values, sets with removes and counters with increments of different sizes need a search, which can end as
+//! `unknown` when many operations overlap. Use fewer clients then, or `--promise bounded` for a counter.
 
 pub(crate) mod budget;
 pub(crate) mod counterexample;

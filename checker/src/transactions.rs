@@ -24,6 +24,9 @@
 //! ambiguous.
 //!
 //! This module must never infer anything from contradictory reads, and must give the same result on every machine.
+//!
+//! Elle's names for the levels are accepted. Read committed is Adya's: it does not order the reads within a transaction.
+//! The result may be `unknown` if a value is written twice to a key, or if the order of commits is unrelated to real time.
 
 #![expect(
     clippy::cast_possible_truncation,

@@ -12,6 +12,9 @@
 //! The result is `unknown` if a written key lacks a successful final read in some region. It is also `unknown` if regions
 //! differ but the run set no bound on lag, or an indeterminate write first appeared at the deadline. Many indeterminate
 //! deletes of one key can exhaust the search, with the same result.
+//!
+//! A write that loses to an earlier one of another region is no violation, unless its region had read that one. The report
+//! counts such conflicts.
 
 mod access;
 mod agreement;

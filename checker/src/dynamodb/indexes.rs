@@ -3,6 +3,9 @@
 //! A strong read of a local index reflects every write that was acknowledged before it, and may or may not show a concurrent
 //! one. That is weaker than linearizability: the table may show a write before the index does. A global index may lag, but
 //! shows only what was written, and must match the table once the writes have stopped.
+//!
+//! An entry that outlives its item is an `orphaned-index-entry`. An item whose index key changes may be missed or repeated
+//! between pages. If it vanishes from a single page, that is a warning without `--strict-indexes`.
 
 pub(crate) mod backfill;
 mod cursor;

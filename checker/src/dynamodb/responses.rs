@@ -91,6 +91,9 @@
 //!
 //! Not checked: unknown fields, error messages, the order of a Scan, and statuses, sizes, times, ARNs and sequence ranges
 //! in descriptions. Nor are the responses to recovery probes and to clean-up (DeleteTable, ListTables).
+//!
+//! The rules are those of AWS's API Reference: keys, attributes, counts, cursors, batch results and cancellation reasons. A
+//! difference in consumed capacity or in a table's description is only a note.
 
 mod attributes;
 mod batch;

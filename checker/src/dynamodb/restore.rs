@@ -14,6 +14,9 @@
 //! item that is wrongly absent could mean a missing put, or a delete from after the window. Growler assumes the delete if
 //! the same restore also has a put from after the window. The items of one restore with the same anomaly are one finding,
 //! with their count.
+//!
+//! The result is `unknown` unless some restore is *conclusive*: one write was acknowledged before its window, and another
+//! began after the window but before the restore completed.
 
 mod format;
 mod table;

@@ -25,6 +25,10 @@
 //!   and the rest is `unknown`.
 //! - An indeterminate transfer can hide a lost one in the same bank. A lost transfer of 10 from a to b looks like a
 //!   timed-out one of 10 from b to a that took effect. Sensitivity measures how often that would happen.
+//!
+//! If the search is `unknown`, fewer clients help, or `--promise conservation` for the totals alone. A bank can also be
+//! checked against `snapshot-isolation`, `serializable` and their variants. Without real time, a long history that has no
+//! order is usually `unknown`.
 
 mod blind_spots;
 mod bounds;

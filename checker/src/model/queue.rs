@@ -33,6 +33,11 @@
 //! was found empty and leave later: it would have been in the bag.
 //!
 //! A dequeue without a result never takes an element that another dequeue definitely returned.
+//!
+//! # Losses
+//!
+//! An element that was never dequeued is lost (`lost-enqueue`) only once the queue is found empty, or a FIFO queue returns
+//! a later one.
 
 mod drains;
 pub(super) mod mutations;

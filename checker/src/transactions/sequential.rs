@@ -15,6 +15,8 @@
 //!
 //! At most 10 violations are named. If there are more, `--allow` gives `unknown`. Eventually consistent reads are
 //! ignored. A history in which no process has two operations and no write has a condition is vacuous.
+//!
+//! `growler watch` needs `--carried-keys 0` with this model.
 
 mod counterexample;
 mod solver;

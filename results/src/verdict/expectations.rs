@@ -1,4 +1,7 @@
 //! `--allow` and `--expect`.
+//!
+//! Both match a finding's name and its more general names, but not `also_fits`. The responses that an allowed anomaly
+//! explains are excluded, and the rest is checked again. Allowing too much makes a run `vacuous`.
 
 use growler_checker::finding::{Finding, Verification};
 

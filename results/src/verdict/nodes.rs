@@ -2,6 +2,13 @@
 //!
 //! [`crashes`] has the rules for exits and alarms, and [`outages`] those for probes that were not served. Both ask who controls
 //! a node, never how the target was named. What is not the system's fault becomes an [`Excuse`] for some nodes and a period.
+//!
+//! A node that growler runs is `node-crashed` if it exits or logs a line that matches `alarms`, unless a disk fault or a
+//! membership change allows that. Any node is `not-recovered` if it stops serving after a fault that reached it. For a node
+//! that growler runs, that holds even without a fault.
+//!
+//! Where the system may not be to blame, the verdict is `environment` instead: a heal failed, the disk was full, or
+//! somebody else may have stopped the node. A busy machine can excuse an outage too. Nothing excuses wrong data.
 
 mod crashes;
 pub(crate) mod failovers;
