@@ -8,6 +8,9 @@
 //! - `end` is absent, or is just `:` or `true`. If `begin` uses `duration` or an external target is unavailable, as in a
 //!   reboot, growler still waits up to `deadline` for `proof` to fail.
 //!
+//! A fault is healed once `end` has succeeded and `still-active` fails. A command that searches a log stays true, so such a
+//! `proof` needs that key.
+//!
 //! To follow a custom fault, read this module (what verifies its heal), `command_runner/custom.rs`.
 
 use anyhow::ensure;

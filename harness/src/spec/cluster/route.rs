@@ -8,6 +8,9 @@
 //! their nodes' names, `--min-availability` and `convergence` count by those, and the endpoint shows the state of a node
 //! without `status` or an agent.
 //!
+//! A node that commands kill or pause also needs `status` or its own `endpoint`. With `leader-only`, `api` and
+//! `api-concurrent` need `--faults none`.
+//!
 //! To follow a client's route, read this module, `route/leader.rs`, `load/routing.rs`, `load/followers.rs`;
 //! `cluster/health.rs` probes each node.
 

@@ -1,4 +1,7 @@
 //! `[vars]` in a cluster file: its parameters, with defaults that `--var NAME=VALUE` overrides.
+//!
+//! A parameter keeps the type of its default. A boolean prints as `True`, or as `true` with `| lower`. A suite varies a
+//! parameter with `matrix = { var = { sync = ["2m", "always"] } }`.
 
 use std::collections::BTreeMap;
 

@@ -3,6 +3,8 @@
 //! A command may succeed without doing anything, or fail and still take effect. So only an observation changes what growler
 //! believes about a node. [`injection`] begins faults, [`healing`] ends them, and [`ownership`] decides what growler may stop.
 //! [`tear_down`] decides what it may destroy, and [`custom`] runs the faults that the file defines.
+//!
+//! If a command fails, hangs or has no effect, the fault is `indeterminate`.
 
 mod custom;
 mod healing;

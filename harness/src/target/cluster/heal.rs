@@ -4,6 +4,8 @@
 //! and convergence, so final reads are made only under strong consistency. It does not excuse a node that ran after its
 //! restart and then crashed, nor one that stays down after `start` succeeds, if that command has started it earlier in the
 //! run.
+//!
+//! Each heal is retried for `deadline`. Wrong data is still a violation after a failed one.
 
 use std::time::Duration;
 

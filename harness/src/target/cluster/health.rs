@@ -11,6 +11,10 @@
 //!
 //! Without `listen-port` or its own `endpoint`, an agent's node must listen as it did before the first fault: on the ports
 //! that all nodes had, and on as many as the node with the fewest.
+//!
+//! After each heal and after the load, the cluster must serve along the clients' route. Each node must also accept
+//! connections, and pass its `ready` and `status` probes. Only a served read, or a `ready` command or URL, shows that a
+//! node works. Without either, the summary says that its health was not checked.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

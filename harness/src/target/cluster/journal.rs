@@ -2,6 +2,10 @@
 //!
 //! An entry is written before its fault, and removed after the heal. A run locks the file, so that no other run heals its
 //! faults.
+//!
+//! If the directory of the cluster file is read-only, the journal is in `~/.local/state/growler`. `clean` also stops the
+//! nodes that the run started, but does not run `tear-down`. It runs the journal's commands, not the file's, so if one is
+//! wrong, the user must undo that fault and delete its entry.
 
 use std::collections::BTreeMap;
 use std::fs::{DirBuilder, File, OpenOptions};
