@@ -3,6 +3,9 @@
 //! A history is UTF-8 JSON Lines, one event per line, in real-time order (`docs/reference/interface.md#histories`). The
 //! [`Recorder`] appends, and [`read_history`] reads plain or compressed files. Even if the harness crashes, the file is
 //! a prefix of the full history, and all its complete lines are valid.
+//!
+//! Each fault has two nemesis events, for its injection and its heal. A request for several objects is one operation per
+//! object, each with its own `process` and the same `client`.
 
 pub(crate) mod expected_rejections;
 mod held_events;

@@ -13,6 +13,16 @@
 //!
 //! Every reduction is exact, and its module says why. If values repeat, the problem is hard and a search may exhaust its
 //! step budget. The result is then [`CertificateFault::Undecided`].
+//!
+//! # Definition
+//!
+//! The `ops` of a linearizability anomaly are a minimal counterexample. To *weaken* an operation is to ignore its response
+//! and make its effect optional. Take the object's history without what earlier findings `dropped`. Then:
+//!
+//! 1. If every operation outside `ops` is weakened, the history is still not linearizable.
+//! 2. If any one of `ops` is weakened too, it becomes linearizable. `"irreducible": false` means that this was not shown.
+//!
+//! `certificate/semantics.rs` defines the weak form of each operation. For other anomalies, `ops` contradict each other.
 
 mod models;
 mod outline;

@@ -31,6 +31,9 @@
 //!
 //! Under eventual consistency, any model also has the function `replica-read`: the final value and `version` on `node`. A
 //! read of a cart merges `siblings` versions.
+//!
+//! Some histories have further rules: see `model/log.rs`, `dynamodb/global_table/access.rs`, `dynamodb/restore/format.rs`,
+//! and `checker/RULES.md` for `api`.
 
 use std::fmt;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};

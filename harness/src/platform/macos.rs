@@ -1,4 +1,15 @@
 //! The harness on macOS, which has no `/proc`. `linux.rs` says what each item is for.
+//!
+//! The default test is meant to work, and so are cluster files whose links are proxies. System faults need Linux, and
+//! `growler doctor` says so. These things differ too:
+//!
+//! - `check` has no default memory limit, so give `--memory-limit`. A run does not compare its size with the available
+//!   memory.
+//! - A busy machine is not detected, and a store node does not report its memory.
+//! - After `kill -9` of a suite, an audit or `shrink`, its current runs go on to their end.
+//! - Growler may not end one of Apple's own programs, such as `sleep`, if it has left its process group.
+//! - The store syncs with `F_FULLFSYNC`, which is slow, and does not disconnect a client that stops reading.
+//! - Do not replace the binary while `growler watch` runs.
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,14 @@
 //! Regions: `--endpoint REGION=URL`, and which workloads run in how many.
+//!
+//! | workload | regions | default faults |
+//! |---|---|---|
+//! | `global-table` | 2 to 8 | `region`, `region-partition`, `region-delay`, `region-clock`, `kill` |
+//! | `global-table-strong` | 3 | the same |
+//! | `restore` | 1 | `partition`, `kill`, `pause` |
+//!
+//! On the bundled store they need leader mode without `--cells`. They do not run in `growler watch`, and `growler doctor`
+//! does not try them. On endpoints, the table is created in the first region. A region may have several endpoints, and
+//! several regions may share one.
 
 use anyhow::{bail, ensure};
 use growler_workloads::workload::Description;

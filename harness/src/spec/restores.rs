@@ -1,4 +1,8 @@
 //! What the workload `restore` holds a restored table to.
+//!
+//! The default `--restore-tolerance` of an endpoint is what AWS documents, so declare a stricter one if your server keeps
+//! it. `--time` must be at least twice the tolerance plus 4 s. Clock skew adds to the tolerance, so a run with `clock`
+//! needs several minutes.
 
 use std::time::Duration;
 

@@ -9,6 +9,15 @@
 //!
 //! Files other than the history are written under a temporary name and then renamed. A reader sees the whole old file or the
 //! whole new one.
+//!
+//! The `.jsonl` files and the logs are appended to. Besides the files that have a schema, a run has:
+//!
+//! | file | contents |
+//! |---|---|
+//! | `leaders.jsonl` | each change of leaders: `{"time":NS,"leaders":[{"partition":"p0","node":"n1"}]}` |
+//! | `nodes/<node>/node.log`, `node.times` | a node's output; lines `NS BYTES`, which give its length at that time |
+//! | `clients/` | the standard error of external clients |
+//! | `diagnostics.json`, `node-events.jsonl` | internal |
 
 use std::fs;
 use std::io::{self, Read, Write};

@@ -2,6 +2,10 @@
 //!
 //! All files share one version, because they are read together. It is raised only when an older growler would misread a
 //! file. Adding a field does not raise it: readers ignore unknown fields, and every added field has a default.
+//!
+//! A file without a version reads like version 1 with some fields missing.
+//!
+//! Machines that build the same sources with the same profile agree on `versions.growler-build`.
 
 use serde::{Deserialize, Serialize};
 

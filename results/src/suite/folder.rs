@@ -1,4 +1,6 @@
 //! The directory of a suite, `<out>/<suite name>/<start time>/`, and the paths of its files.
+//!
+//! `measured/` has the verdicts for additional models. The `.jsonl` files in `logs/` are internal.
 
 use std::path::{Component, Path, PathBuf};
 use std::{fs, io};

@@ -14,6 +14,8 @@
 //!
 //! Integers beyond 64 bits are strings that end in `N`, such as `"18446744073709551617N"`. A string that already looks
 //! like that gets a second `N`.
+//!
+//! `findings` has the most severe first. A check's `anomalies` may be incomplete, so take totals from its `stats`.
 
 use std::collections::{BTreeMap, BTreeSet};
 

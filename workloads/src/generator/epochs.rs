@@ -6,6 +6,11 @@
 //!
 //! `bank`, the transactional workloads, `item`, `scan`, `batch` and `index` have epochs. One lasts for some thousand
 //! requests, or until it has had a number of indeterminate writes: four transfers in `bank`, and some dozens elsewhere.
+//!
+//! Retired items stay in the table, which limits very long runs. A note says when:
+//!
+//! - `item` and `scan` send no more Scans once the table has 2,048 items.
+//! - `index` stays in its last epoch after 4,000 indeterminate writes, and may then miss a lost write.
 
 /// Consecutive operations in one epoch: several times the usual number of clients.
 const TURN: u64 = 200;

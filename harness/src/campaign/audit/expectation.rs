@@ -1,6 +1,14 @@
 //! `--expect-file` and `--require`: which findings an earlier audit covers, and which guarantees must be decided.
 //!
 //! Findings are matched here only with the `audit.json` of a release without baselines.
+//!
+//! `--expect-file audit.json` uses the baseline in that file. A guarantee that the earlier audit left out is tested, but
+//! counts only if `--require` names it.
+//!
+//! With an `audit.json` that lacks the field `baseline`, an anomaly is known if the file lists it for the same guarantee or
+//! workload, also under a former name. A finding of `api` also needs all the features of a listed one, and a listed
+//! operation alone covers no further features. A guarantee that the earlier audit kept must still be offered and testable,
+//! and fails even as a side effect of a defect that `api` found.
 
 use std::collections::BTreeSet;
 
