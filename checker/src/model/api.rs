@@ -1,6 +1,8 @@
 //! The models `api` and `api-concurrent`: DynamoDB's own operations, checked against the [reference model](crate::api).
 //!
 //! In `api`, each table has one request in flight at most. In `api-concurrent`, an event's key names an item that clients share.
+//!
+//! A request that always gets a server error counts as `valid-request-rejected`.
 
 mod cases;
 mod concurrent;

@@ -17,6 +17,10 @@
 //! leave, which is too many after some hundred distinct values. It then keeps those operations in `ops` and shrinks only the
 //! end: the explanation reads "After 1140 earlier operations, …", followed by the few that conflict. This is done for a
 //! key's first violation.
+//!
+//! The results of operations that are marked as eventually consistent are ignored unless you pass `--all-reads`.
+//!
+//! Indeterminate writes make the search much harder if their effects stay hidden for long, as in a stack.
 
 mod connection;
 mod process;

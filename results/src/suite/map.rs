@@ -3,6 +3,23 @@
 //! A cell's colour ranks its number among all numbers of that figure, so panels can be compared. The cell also shows the
 //! number. Runs that share a cell (seeds, and options that are neither axis nor panel) are aggregated as the figure
 //! specifies.
+//!
+//! A suite file defines it like this:
+//!
+//! ```toml
+//! [map]                        # optional: rows drawn as a map, a panel for each combination of `panels`
+//! x = "concurrency"
+//! y = "keys"
+//! panels = ["workload"]
+//! figures = [                  # paths into a run's results, or tables
+//!   "stats.fail",
+//!   { path = "measured.dynamodb-region.valid", label = "valid?" },
+//!   { path = "stats.info", of = "stats.ops", label = "indeterminate", unit = "share", over = "max" },
+//! ]
+//! ```
+//!
+//! A figure's `unit` is `number`, `share`, `ns` or `ms`, `over` is `mean`, `min` or `max`, and `better = "high"` reverses
+//! its colours.
 
 use growler_checker::internal::IndexSort;
 use serde::Serialize;

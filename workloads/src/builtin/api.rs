@@ -13,6 +13,11 @@
 //! | streams | all four iterator types |
 //! | parameters | every one of the data plane, except those that the manual lists as left out; a table's ARN as its name |
 //! | invalid requests | bad keys, values, expressions and parameters, also in one member of a batch or transaction |
+//!
+//! A remote endpoint gets six tables instead of ten, and two requests at a time, unless you give `--concurrency`.
+//!
+//! One finding stands for a group of failing cases. Grouping may join two defects or split one, but it never decides a
+//! verdict: `--allow`, `--expect` and baselines see each case.
 
 mod case;
 mod concurrent;

@@ -1,4 +1,6 @@
 //! The files of a suite or an audit. All of them are written from one verdict.
+//!
+//! The summary is also appended to `$GITHUB_STEP_SUMMARY`.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};

@@ -2,6 +2,8 @@
 //!
 //! Changed rows, seeds, shard count or `parallel`, and another build of growler, are usage errors. A `suite.json` that
 //! names no build is resumed and merged with a warning. With nothing to repeat, resuming returns the suite's verdict.
+//!
+//! Resuming repeats only the runs that are unfinished or ended as `environment`, and never one with a violation.
 
 use std::fs::{File, TryLockError};
 use std::io;

@@ -1,5 +1,7 @@
 //! The protocol of a model's program (`docs/reference/protocols.md#the-models-protocol`): pipelined questions, and their
 //! answers.
+//!
+//! A program that fails when it gets several questions at once still works, but more slowly.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;

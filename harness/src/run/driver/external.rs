@@ -3,6 +3,17 @@
 //!
 //! Each worker has a [`client`] from the [`pool`], and each node one more for set-up and recovery probes. All are started
 //! before the load, so that no operation waits for an interpreter.
+//!
+//! # When a client misbehaves
+//!
+//! - It is silent for twice the timeout, exits, or sends an invalid response or a line over 1 MiB: the operation is `info`,
+//!   and growler restarts the client. Above 5 % of the requests outside faults, the run is vacuous.
+//! - It responds `ok` with a value of the wrong type, such as `"17"` for 17: the value is recorded as the system's, and is
+//!   an anomaly, usually `phantom-value`.
+//! - It responds `ok` without a needed value, or with other steps than it was sent: `client-unusable-result`. It might hide
+//!   an anomaly, so a single one makes the run `unknown`.
+//! - It does not start, fails the set-up, or fails the recovery probes: exit code 4, and no finding against the system.
+//! - It lacks a needed function, or speaks another version: exit code 254.
 
 mod binding;
 mod client;

@@ -1,4 +1,6 @@
 //! One client of one node, over its restarts: the handshake, calls, and what follows when it breaks the protocol.
+//!
+//! A `fail` whose error begins with `conflict` counts as served in the availability and latency figures.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

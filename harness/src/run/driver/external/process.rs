@@ -1,4 +1,8 @@
 //! One client process: a line in, a line out, each with a deadline and a size limit.
+//!
+//! Starting, `set-up` and `tear-down` may each take three times `--recovery`.
+//!
+//! Growler redacts the secrets that it recognizes in a client's command, errors and log.
 
 use std::io;
 use std::sync::Arc;

@@ -2,6 +2,16 @@
 //!
 //! Only DynamoDB's requests on items are affected. With another HTTP API, the fault has no evidence and the run is vacuous.
 //! A protocol that is not HTTP cannot pass the proxies, so the set-up fails with the client's errors.
+//!
+//! `endpoint` and `nodes` name the proxies, which must read the requests, so the fault is rejected with `https://`. For
+//! each kind, this lists what happens to the request, what the client sees, and how it must respond:
+//!
+//! - `answer-lost`: is sent; a closed connection; `info`.
+//! - `late`: is sent after a delay; a closed connection; `info`.
+//! - `twice`: is sent again after a delay, if it is a read or a transaction with a `ClientRequestToken`; the response if it
+//!   is a success, or else a closed connection; `ok` or `info`.
+//! - `error`: is not sent; `InternalServerError`; `info`.
+//! - `throttled`: is not sent; `ThrottlingException`; `fail`.
 
 use std::sync::Arc;
 
