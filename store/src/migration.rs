@@ -26,6 +26,10 @@
 //! Again only the version changes. Older releases would skip the new `Control` values, serve a table that is closed for its
 //! deletion (`Archiving::is_closing`), and fail on the votes on table names in a quorum node's log. Such a node also has
 //! the metadata `acceptor/NAME` and `dropped/NUMBER`, and a new founder has `abstains` until it has copied its peers' votes.
+//!
+//! # Downgrades
+//!
+//! 32d22bc cannot read the files that later releases add to a backup archive.
 
 mod format1;
 

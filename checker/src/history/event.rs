@@ -34,6 +34,9 @@
 //!
 //! Some histories have further rules: see `model/log.rs`, `dynamodb/global_table/access.rs`, `dynamodb/restore/format.rs`,
 //! and `checker/RULES.md` for `api`.
+//!
+//! The histories of b6563cb may have three more values, all about items that move in a global index: the `error`
+//! `not-shown`, and the `via`s `index-if-shown` and `index-if-left`.
 
 use std::fmt;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};

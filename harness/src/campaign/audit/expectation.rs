@@ -9,6 +9,8 @@
 //! workload, also under a former name. A finding of `api` also needs all the features of a listed one, and a listed
 //! operation alone covers no further features. A guarantee that the earlier audit kept must still be offered and testable,
 //! and fails even as a side effect of a defect that `api` found.
+//!
+//! An `audit.json` with a baseline matches races by name and workload.
 
 use std::collections::BTreeSet;
 

@@ -11,6 +11,8 @@
 //! A fault is healed once `end` has succeeded and `still-active` fails. A command that searches a log stays true, so such a
 //! `proof` needs that key.
 //!
+//! Without `still-active`, a `proof` that waits delays the fault, because it also runs before `begin`.
+//!
 //! To follow a custom fault, read this module (what verifies its heal), `command_runner/custom.rs`.
 
 use anyhow::ensure;
