@@ -1,5 +1,7 @@
 //! `growler app` and `growler store --deviations`, with the programs in `applications/programs.py`.
 
+mod junit;
+
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
@@ -232,6 +234,33 @@ fn each_documented_behaviour_fails_a_program_that_ignores_it() {
     ] {
         let file = project.test_program(&["--deviations", kind], program, 1);
         assert_eq!(file["findings"][0]["deviations"][0]["effect"], effect);
+    }
+}
+
+#[test]
+#[ignore = "long"]
+fn calls_of_tables_streams_and_statements_deviate_too() {
+    let Some(project) = Project::new() else { return };
+    let kinds = [
+        "table-error",
+        "table-page",
+        "stream-error",
+        "stream-page",
+        "shard-end",
+        "statement-error",
+        "statement-page",
+    ];
+
+    let (file, _) = project.test(
+        &["--deviations", &kinds.join(",")],
+        &["python3", "programs.py", "uses_other_calls", "none"],
+        0,
+    );
+    assert!(file["coverage"].as_array().unwrap().iter().all(|kind| kind["passed"] != 0), "{file:#}");
+    for kind in kinds {
+        let (file, _) =
+            project.test(&["--deviations", kind], &["python3", "programs.py", "uses_other_calls", kind], 1);
+        assert_eq!(file["findings"][0]["deviations"][0]["kind"], kind);
     }
 }
 

@@ -32,6 +32,11 @@ impl Case {
     }
 }
 
+/// Whether a rule has an effect of the other's kind, on the same calls.
+pub(super) fn is_variant(rule: &Rule, other: &Rule) -> bool {
+    Case::of(rule) == Case::of(other) && (other.filter.is_none() || rule.filter == other.filter)
+}
+
 /// What a rule's failure would mean. Rules are tried in this order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Standing {

@@ -68,6 +68,8 @@ pub(super) fn suspicion(applied: &Applied) -> u8 {
             u8::from(!applied.is_recovered)
         }
         _ if !applied.is_recovered => 2,
+        // The SDKs do not retry these, so what looked like a retry may be the next test's request for the same item.
+        Effect::Conflict | Effect::CancelledForThrottling => 1,
         _ => u8::from(effect.is_ambiguous() && shape.operation == "UpdateItem"),
     }
 }

@@ -15,7 +15,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::seq::SliceRandom;
 
 use super::batch::{Batch, RETRIES_TOLERATED};
-use super::gate::{Case, Gate, Standing};
+use super::gate::{Case, Gate, Standing, is_variant};
 use super::run::Run;
 
 /// A rule is given up after so many runs that did not reach it. Others may have changed the program's path.
@@ -68,11 +68,6 @@ impl Entry {
     fn is_for(&self, rule: &Rule) -> bool {
         let own = &self.target.rule;
         own.effect == rule.effect && own.filter == rule.filter && own.shape == rule.shape
-    }
-
-    /// Whether it has an effect of this rule's kind, on the same calls.
-    fn is_variant_of(&self, rule: &Rule) -> bool {
-        self.case == Case::of(rule) && (rule.filter.is_none() || self.target.rule.filter == rule.filter)
     }
 
     /// Any call of a shape with a finding may belong to another test.
@@ -189,7 +184,7 @@ impl<'s> Schedule<'s> {
         let mut entries: Vec<_> = self.waiting().filter(|entry| Some(entry.priority()) == priority).collect();
         let is_held = |entry: &Entry| {
             held.iter().any(|rule| entry.is_for(rule))
-                || suspects.iter().any(|suspect| entry.is_variant_of(suspect))
+                || suspects.iter().any(|suspect| is_variant(&entry.target.rule, suspect))
         };
 
         // A handler that mistakes every cancellation is reported for conflicts, so those go first.
@@ -345,7 +340,7 @@ impl<'s> Schedule<'s> {
         let case = Case::of(blamed);
         for entry in self.entries.iter_mut().filter(|entry| entry.case == case) {
             entry.is_required = true;
-            if entry.is_variant_of(blamed) {
+            if is_variant(&entry.target.rule, blamed) {
                 entry.standing = Standing::Known;
             }
         }

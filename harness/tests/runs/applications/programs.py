@@ -275,4 +275,71 @@ def create_with_ttl():
     call("UpdateTimeToLive", TableName="items", TimeToLiveSpecification={"Enabled": True, "AttributeName": "expires"})
 
 
+def follow(operation, entries, cursor, start, is_careful, **body):
+    found = []
+    while True:
+        page = call(operation, **body)
+        page = page.get("StreamDescription", page)
+        found += page[entries]
+        if cursor not in page or not is_careful:
+            return found
+        body[start] = page[cursor]
+
+
+def read_stream(arn, mistake):
+    shards = follow("DescribeStream", "Shards", "LastEvaluatedShardId", "ExclusiveStartShardId", True, StreamArn=arn)
+    start = {"StreamArn": arn, "ShardId": shards[0]["ShardId"], "ShardIteratorType": "TRIM_HORIZON"}
+    iterator = call("GetShardIterator", attempts=1 if mistake == "stream-error" else 2, **start)["ShardIterator"]
+    records = []
+    while iterator and len(records) < 4:
+        page = call("GetRecords", ShardIterator=iterator)
+        iterator = page.get("NextShardIterator")
+        if iterator or mistake != "shard-end":
+            records += page["Records"]
+        if mistake == "stream-page":
+            break
+    return records
+
+
+def uses_other_calls():
+    """Makes the mistake that the kind in its second argument exposes."""
+    mistake = sys.argv[2]
+    arn = create(StreamSpecification={"StreamEnabled": True, "StreamViewType": "KEYS_ONLY"})["LatestStreamArn"]
+    create("others")
+    for sk in range(4):
+        call("PutItem", TableName="items", Item=item(sk))
+
+    call("DescribeTable", attempts=1 if mistake == "table-error" else 2, TableName="items")
+    assert len(follow("ListTables", "TableNames", "LastEvaluatedTableName", "ExclusiveStartTableName", mistake != "table-page")) == 2
+    select = {"Statement": 'SELECT * FROM "items"', "attempts": 1 if mistake == "statement-error" else 2}
+    assert len(follow("ExecuteStatement", "Items", "NextToken", "NextToken", mistake != "statement-page", **select)) == 4
+    assert len(read_stream(arn, mistake)) == 4
+
+
+def suite():
+    """Two suites with tests of the same names. The arguments name the suites whose insert is careless, and other oddities."""
+    options = sys.argv[2:]
+    create()
+    xml = ""
+    for name in ["users", "orders"]:
+        failure = ""
+        try:
+            insert(sk=name, **{name: "new"})
+        except Rejected:
+            failure = '<failure message="refused">shop.py:7: in insert</failure>' if name in options else ""
+        xml += f'<testsuite name="{name}"><testcase name="inserts">{failure}</testcase></testsuite>'
+
+    call("Query", TableName="items", KeyConditionExpression="pk = :p", ExpressionAttributeValues={":p": {"S": "none"}})
+    if "broken" in options:
+        try:
+            call("GetItem", TableName="items", Key={})
+        except Rejected:
+            xml += '<testsuite name="legacy"><testcase name="never passes"><error/></testcase></testsuite>'
+
+    report = Path("results/unit/report.xml")
+    report.parent.mkdir(parents=True, exist_ok=True)
+    report.write_text(f"<testsuites>{xml}" + ("" if "cut" in options else "</testsuites>"))
+    sys.exit("<failure" in xml or "<error" in xml)
+
+
 globals()[sys.argv[1]]()

@@ -13,7 +13,7 @@ use growler_workloads::internal::{Applied, Rule, load};
 
 use super::super::batch::{RETRIES_TOLERATED, Retries, causes_retry};
 use super::super::finding::Finding;
-use super::super::gate::Case;
+use super::super::gate::{Case, is_variant};
 use super::super::run::{Run, suspicion};
 use super::super::test_report::Test;
 use super::trial::{Harmless, RuleSet, Trial};
@@ -53,7 +53,7 @@ pub(super) struct Needs {
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Question {
     pub(super) test: Test,
-    /// Empty if no single rule can be the cause of one of the failures.
+    /// A failure that no single rule can have caused has none.
     pub(super) leads: Vec<Lead>,
     /// The rules that are known to fail it.
     pub(super) causes: RuleSet,
@@ -168,11 +168,16 @@ impl Evidence {
         }
     }
 
-    /// The rules that the application did not seem to cope with, in the runs that failed.
+    /// The rules for single calls that the application did not seem to cope with, in the runs that failed. Their variants
+    /// would fail alike. Those of a short page may not, since it depends on the data whether that loses anything.
     pub(super) fn prime_suspects(&self) -> Vec<&Rule> {
         let failures = self.trials.iter().filter(|trial| !trial.failed.is_empty());
         let suspects: RuleSet = failures.flat_map(|trial| &trial.suspicious).copied().collect();
-        suspects.into_iter().map(|index| &self.rules[index]).collect()
+        suspects
+            .into_iter()
+            .map(|index| &self.rules[index])
+            .filter(|rule| !rule.effect.is_blanket())
+            .collect()
     }
 
     fn failed_tests(&self) -> BTreeSet<&Test> {
@@ -207,8 +212,11 @@ impl Evidence {
         let mut leads: Vec<RuleSet> = Vec::new();
         for trial in self.unexplained(test) {
             let suspects = &trial.rules - &harmless[test];
-            if suspects.is_empty() {
+            if trial.rules.is_empty() {
                 return Vec::new();
+            }
+            if suspects.is_empty() {
+                continue;
             }
 
             let mut sharing: Vec<_> = leads.iter_mut().filter(|lead| !lead.is_disjoint(&suspects)).collect();
@@ -313,10 +321,10 @@ impl Evidence {
     }
 
     fn controls(&self) -> usize {
-        self.trials.iter().filter(|trial| trial.rules.is_empty()).count()
+        self.trials.iter().filter(|trial| trial.rules.is_empty() && trial.failed.is_empty()).count()
     }
 
-    /// Records that a rule is the cause of a test's failures.
+    /// Records that a rule, and so each of its variants, is the cause of a test's failures.
     pub(super) fn confirm(&mut self, test: &Test, rule: usize) -> Option<Finding> {
         let failures = self.failures_with(test, rule);
         let simplest = failures.iter().min_by_key(|trial| trial.rules.len())?;
@@ -331,7 +339,8 @@ impl Evidence {
             case: Some(Case::of(blamed)),
             tests: BTreeSet::from([test.clone()]),
         };
-        self.causes.entry(test.clone()).or_default().insert(rule);
+        let variants = (0..self.rules.len()).filter(|&other| is_variant(&self.rules[other], blamed));
+        self.causes.entry(test.clone()).or_default().extend(variants);
         Some(finding)
     }
 

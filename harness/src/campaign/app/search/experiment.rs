@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use growler_workloads::internal::Rule;
 
-use super::super::gate::{Case, Gate};
+use super::super::gate::{Gate, is_variant};
 use super::super::roster::Roster;
 use super::super::run::Run;
 use super::super::runner::Stop;
@@ -49,12 +49,10 @@ impl<'s> Experiment<'s> {
         self.causes.push((rule.clone(), test.clone()));
     }
 
-    /// Whether the baseline lists the test for the rule's case, or it has failed for that case on the same calls.
+    /// Whether the baseline lists the test for the rule's case, or a variant of the rule has failed it.
     pub(super) fn is_known(&self, rule: &Rule, test: &Test) -> bool {
-        let causes = self.causes.iter().filter(|(_, failed)| failed == test);
-        let mut causes = causes.filter(|(cause, _)| cause.filter.is_none() || cause.filter == rule.filter);
         let is_expected = !self.gate.is_update && self.gate.lists(rule, test);
-        is_expected || causes.any(|(cause, _)| Case::of(cause) == Case::of(rule))
+        is_expected || self.causes.iter().any(|(cause, failed)| failed == test && is_variant(rule, cause))
     }
 
     /// The tests that failed for no known reason.
