@@ -4,26 +4,34 @@ use clap::{Arg, Command};
 
 use super::markdown::{code, prose, table};
 
-/// The commands that take many options of `growler test`. Their sections name those, and do not repeat them.
-const BUILT_ON_TEST: [&str; 2] = ["audit", "watch"];
+/// Each command that takes many options of another, and that other. Its section names those, and does not repeat them.
+const BUILT_ON: [(&str, &str); 6] = [
+    ("growler audit", "growler test"),
+    ("growler watch", "growler test"),
+    ("growler shrink", "growler replay"),
+    ("growler store add", "growler store remove"),
+    ("growler store map", "growler store remove"),
+    ("growler store split", "growler store remove"),
+];
 
 pub(super) fn commands() -> String {
     let mut root = growler::internal::command();
     root.build();
 
-    let test = root.find_subcommand("test").unwrap();
-    let test_rows: Vec<_> = own_arguments(test).map(row).collect();
     let commands = descendants(&root);
+    let links: Vec<_> = commands.iter().copied().map(link).collect();
     let global = root.get_arguments().filter(|argument| argument.is_global_set() && !argument.is_hide_set());
 
     let mut blocks = vec![
-        table(["command", "purpose"], commands.iter().copied().map(index_row)),
+        format!("The commands are {}.", links.join(", ")),
         "Every command takes these options:".to_owned(),
         option_table(global),
     ];
-    for command in commands {
-        let inherited = if BUILT_ON_TEST.contains(&command.get_name()) { &test_rows[..] } else { &[] };
-        blocks.extend(section(command, inherited));
+    for command in &commands {
+        let base = BUILT_ON.iter().find(|(name, _)| command.get_bin_name() == Some(name));
+        let base =
+            base.and_then(|(_, name)| commands.iter().find(|other| other.get_bin_name() == Some(name)));
+        blocks.extend(section(command, base.copied()));
     }
 
     blocks.join("\n\n")
@@ -42,26 +50,27 @@ fn own_arguments(command: &Command) -> impl Iterator<Item = &Arg> {
     })
 }
 
-fn index_row(command: &Command) -> [String; 2] {
+fn link(command: &Command) -> String {
     let name = command.get_bin_name().unwrap();
-    [format!("[`{name}`](#{})", name.replace(' ', "-")), prose(&command.get_about().unwrap().to_string())]
+    format!("[`{}`](#{})", name.trim_start_matches("growler "), name.replace(' ', "-"))
 }
 
-fn section(command: &Command, inherited: &[[String; 3]]) -> Vec<String> {
+fn section(command: &Command, base: Option<&Command>) -> Vec<String> {
     let about = command.get_long_about().or(command.get_about()).unwrap();
     let mut blocks = vec![
         format!("## {}", command.get_bin_name().unwrap()),
         sentences(&about.to_string()),
-        format!("```text\n{}\n```", command.clone().render_usage()),
+        code(command.clone().render_usage().to_string().trim_start_matches("Usage: ")),
     ];
 
+    let named = base.into_iter().flat_map(own_arguments).filter(|argument| !argument.is_positional());
+    let inherited: Vec<_> = named.map(row).collect();
     let (shared, mut own): (Vec<_>, Vec<_>) =
         own_arguments(command).partition(|argument| inherited.contains(&row(argument)));
-    if !shared.is_empty() {
+    if let Some(base) = base.filter(|_| !shared.is_empty()) {
         let names: Vec<_> =
             shared.iter().map(|argument| format!("`--{}`", argument.get_long().unwrap())).collect();
-        blocks
-            .push(format!("These options are as in [`growler test`](#growler-test): {}.", names.join(", ")));
+        blocks.push(format!("These options are as in {}: {}.", link(base), names.join(", ")));
     }
 
     // Options without a heading come first, or they would seem to belong to the one before them.
@@ -75,10 +84,10 @@ fn section(command: &Command, inherited: &[[String; 3]]) -> Vec<String> {
 }
 
 fn option_table<'a>(arguments: impl Iterator<Item = &'a Arg>) -> String {
-    table(["option", "default", "meaning"], arguments.map(row))
+    table(["option", "meaning"], arguments.map(row))
 }
 
-fn row(argument: &Arg) -> [String; 3] {
+fn row(argument: &Arg) -> [String; 2] {
     let help = argument.get_long_help().or(argument.get_help());
     let help = help.unwrap_or_else(|| panic!("{argument} has no help")).to_string();
     let (help, described_default) = split_default(&help);
@@ -91,7 +100,11 @@ fn row(argument: &Arg) -> [String; 3] {
         meaning.extend([" One of ", &values.join(", "), "."]);
     }
 
-    [spellings(argument), described_default.unwrap_or_else(|| fixed_default(argument)), meaning]
+    let default = described_default.unwrap_or_else(|| fixed_default(argument));
+    if !default.is_empty() {
+        meaning.extend([" Default: ", &default, "."]);
+    }
+    [spellings(argument), meaning]
 }
 
 fn spellings(argument: &Arg) -> String {

@@ -2,15 +2,6 @@
 //!
 //! `node` beside `text` watches only that node. Without the role `logger`, the fault hits its usual targets. `plan.json`
 //! records the node as `logged_by`, and the fault is skipped if the text does not appear. Logs are searched every 2 ms.
-//!
-//! Use it to hit a short step, such as a snapshot. A step whose line the node buffers may be over before the fault begins.
-//!
-//! This plan kills the first node that logs the text between 2 s and 20 s of the main phase, and restarts it at 20 s:
-//!
-//! ```json
-//! {"main_start_ns": 0, "faults": [{"fault": "kill", "planned": [2000000000, 20000000000],
-//!   "detail": {"after_log": {"text": "saving snapshot"}, "role": "logger"}}]}
-//! ```
 
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};

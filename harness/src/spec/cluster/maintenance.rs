@@ -1,14 +1,4 @@
 //! `[maintenance.NAME]` in a cluster file: a command that ages the system.
-//!
-//! Its keys are:
-//!
-//! - `run`: the command, with the variables of its node. Give it a short timeout, since that node may be cut off. With
-//!   `disks`, it must leave `{{ data }}` to the server.
-//! - `excludes`: the workloads under which it must not run, such as `["log"]` if it discards old records.
-//! - `every`: the mean pause between its runs (`2s`).
-//!
-//! A failure is no finding. The summary counts the successes, and a note quotes a command that had none. Externally managed
-//! nodes, and runs without faults, get only the commands in `--maintenance NAMES`. `--maintenance none` switches all off.
 
 use std::time::Duration;
 

@@ -1,26 +1,4 @@
 //! `[membership]` in a cluster file: the commands that change the cluster's shape, and those that show it.
-//!
-//! A failed command is repeated for up to twice `deadline`, so make each idempotent. The changes are not undone, and
-//! `growler doctor` does not try them.
-//!
-//! - `join`: runs for a spare before its first start.
-//! - `leave`: runs for a member, which is killed once the cluster no longer lists it.
-//! - `replace`: runs for a killed node after `data` is emptied, before it starts again; on an externally managed node it
-//!   must erase the data.
-//! - `members`: prints the current members' names; list a new node only once it has its data, and fail rather than print a
-//!   stale list.
-//! - `placement`: prints one JSON object per cell, as below; without it the placement is `not checked`.
-//! - `split`: splits a partition; needs `placement`.
-//! - `minimum`: fewest members to leave in a cell (`3`).
-//!
-//! ```json
-//! {"replication_factor": 3, "is_changing": false, "nodes": ["n1", "n2", "n3"],
-//!  "partitions": [{"name": "p0", "range": [0, 18446744073709551615], "replicas": ["n1", "n2", "n3"]}]}
-//! ```
-//!
-//! `range` is optional, and `replace` needs `members` or `placement`. In `join`, `leave` and `replace`, the variable `via`
-//! is another running member, and `peers` are the current members. In `run` and `start`, `joining` is true for a node that
-//! joined, whose `peers` are the members at that time. A node may exit while it joins or once it is asked to leave.
 
 use std::collections::{BTreeMap, BTreeSet};
 
