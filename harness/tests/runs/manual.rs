@@ -5,16 +5,13 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use crate::support::store::free_ports;
 use crate::support::{stderr, stdout};
 
-/// Stops at the first unexpected exit code, and then ends the servers. A busy machine does less and answers later, so a test
-/// gets lower floors and more patience than the page gives it.
+/// Stops at the first unexpected exit code. A busy machine does less and answers later, so a test gets lower floors and more
+/// patience than the page gives it. `shrink` and `replay` inherit those from the run.
 const PRELUDE: &str = r#"set -eu
-trap 'kill $(jobs -p) 2>/dev/null || true; wait' EXIT
 growler() {
   case $1 in
-    store) exec "$GROWLER" "$@" ;;
     test) "$GROWLER" "$@" --min-ok 1 --min-exposure 0 --min-sensitivity 0 $patience ;;
     *) "$GROWLER" "$@" ;;
   esac
@@ -66,12 +63,14 @@ fn the_commands_of_the_readme_do_what_it_says() {
 #[ignore = "long"]
 fn the_commands_of_the_tutorial_do_what_it_says() {
     let mut script = script("docs/guides/tutorial.md");
-    let suite = "time = \"3s\"\nmin-ok = 1\nmin-exposure = 0\nmin-sensitivity = 0\ntimeout = \"30s\"";
-    let [healthy, broken] = [(); 2].map(|()| free_ports(3).to_string());
-    for (written, replacement) in [("8000", healthy.as_str()), ("8100", &broken), ("time = \"20s\"", suite)] {
+    // On a busy machine, the first failover comes later, and fewer runs fit into a budget.
+    let longer = [("--time 10s", "--time 20s"), ("--budget 90s", "--budget 20m --repeat 3")];
+    for (written, replacement) in longer {
         assert!(script.contains(written), "the tutorial no longer has `{written}`");
         script = script.replace(written, replacement);
     }
-    let (directory, _) = run(&script, "--timeout 30s");
-    assert!(directory.path().join("runs/latest/suite.json").exists());
+    let example = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/tutorial");
+    let copy = format!("cp '{example}/server.py' '{example}/cluster.toml' .\n");
+    let (_, printed) = run(&format!("{copy}{script}"), "--recovery 60s");
+    assert!(printed.contains("would pass by luck"), "{printed}");
 }
