@@ -13,7 +13,7 @@ use crate::support;
 
 const MS: u64 = 1_000_000;
 
-/// A stale read from 5.420 s to 6.500 s, while n1 is cut off (3.001 s to 6.103 s) and n2 is down.
+/// A stale read whose moment is from 5.596 s to 5.719 s, while n1 is cut off (3.001 s to 6.103 s) and n2 is down.
 fn stale_read() -> (TempDir, RunFolder) {
     let out = tempfile::tempdir().unwrap();
     let run = support::run(out.path(), 100, true);
@@ -60,8 +60,8 @@ fn page(run: &RunFolder) -> String {
 /// The first finding's section, as text without tags and wall-clock times.
 fn cause(run: &RunFolder) -> String {
     let page = page(run);
-    let section = page.split("<div class=\"cause\">").nth(1).unwrap();
-    let section = section.split("</article>").next().unwrap().split("</section>").next().unwrap();
+    let section = page.split("<details class=\"cause folded\">").nth(1).unwrap();
+    let section = section.split("</details>").next().unwrap();
     let pieces = section.split('<').filter(|piece| !piece.starts_with("td class=\"clock"));
     let words = pieces.flat_map(|piece| piece.rsplit('>').next().unwrap().split_whitespace());
     words.collect::<Vec<_>>().join(" ")
@@ -78,7 +78,7 @@ fn assert_in_order(text: &str, parts: &[&str]) {
 #[test]
 fn lines_of_all_nodes_are_merged_with_operations_and_faults() {
     let (_out, run) = stale_read();
-    log(&run, "n1", [(100, "too early\n"), (5_300, "lost quorum\n"), (6_200, "stepped down\n")]);
+    log(&run, "n1", [(100, "too early\n"), (5_300, "lost quorum\n"), (5_900, "stepped down\n")]);
     log(&run, "n3", [(5_500, "won ele"), (5_600, "ction\n"), (9_000, "too late\n")]);
     log(&run, "n2", [(100, "started\n")]);
     let text = cause(&run);
@@ -92,9 +92,8 @@ fn lines_of_all_nodes_are_merged_with_operations_and_faults() {
             "5.500 s n3 won election",
             "client 5 wrote 17",
             "client 3 read k7-17",
-            "6.103 s fault partition n1 ends",
-            "6.200 s n1 stepped down",
-            "Nothing was captured from n2 from 3.001 s to 6.750 s.",
+            "5.900 s n1 stepped down",
+            "Nothing was captured from n2 from 3.001 s to 5.969 s.",
         ],
     );
     assert!(!text.contains("too ") && !text.contains("left out"), "{text}");
@@ -102,6 +101,13 @@ fn lines_of_all_nodes_are_merged_with_operations_and_faults() {
         &page(&run),
         &["data-finding=\"1\"", "<td>5.300 s</td><td class=\"clock\">03:04:10.300</td>"],
     );
+}
+
+#[test]
+fn a_finding_is_dated_by_its_moment_and_not_by_its_oldest_operation() {
+    let (_out, run) = stale_read();
+    assert_in_order(&page(&run), &["<p class=\"when\">5.596 s to 5.719 s"]);
+    assert_in_order(&cause(&run), &["5.596 s to 5.719 s", "5.420 s op 56"]);
 }
 
 #[test]
@@ -116,7 +122,7 @@ fn overlapping_claims_differ_from_a_change_of_leader() {
         &bug_report,
         &["## Active faults", "n1 and n3 both claimed to lead p0.", "- partition of n1"],
     );
-    leaders(&run, &[(0, &[old]), (6_000, &[new])]);
+    leaders(&run, &[(0, &[old]), (5_650, &[new])]);
     assert_in_order(&cause(&run), &["the leader of p0 changed from n3 to n1"]);
     leaders(&run, &[(0, &[old]), (1_000, &[old, new]), (2_000, &[new])]);
     assert_in_order(&cause(&run), &["n1 was the leader of p0 (n1 from 1.000 s"]);
@@ -153,7 +159,7 @@ fn a_long_excerpt_keeps_what_is_near_the_operations_and_counts_the_rest() {
     let page = page(&run);
     let table = page.split("<table class=\"cause-log\">").nth(1).unwrap().split("</table>").next().unwrap();
     let left_out: usize = table.split("left out: ").skip(1).map(count).sum();
-    assert_eq!((text.matches("request ").count(), left_out), (90, 1_910));
+    assert_eq!((text.matches("request ").count(), left_out), (90, 1_880));
 }
 
 #[test]
@@ -250,7 +256,6 @@ fn a_crash_shows_its_panic_above_a_long_stack_trace() {
     log(&run, "n2", chunks);
     let text = cause(&run);
     let parts = [
-        "n2 logged panic: bad page",
         "Healed 1.50 s earlier: kill of n2",
         "Crashed n2 at 9.500 s",
         "7.000 s n2 opening",
@@ -260,9 +265,9 @@ fn a_crash_shows_its_panic_above_a_long_stack_trace() {
     ];
     assert_in_order(&text, &parts);
     assert!(!text.contains("restarted"), "{text}");
-    assert_in_order(&page(&run), &["1.50 s after kill n2 ended."]);
+    assert_in_order(&page(&run), &["1.50 s after kill n2 ended.", "n2 logged <code>panic: bad page"]);
     fs::remove_file(run.node("n2").unwrap().join("node.times")).unwrap();
-    assert_in_order(&cause(&run), &["n2 logged panic: bad page", "may be later than the crash", "restarted"]);
+    assert_in_order(&cause(&run), &["may be later than the crash", "restarted"]);
 }
 
 #[test]

@@ -152,7 +152,7 @@ impl AppTest {
             counted(survey.calls.len(), "shape")
         ));
 
-        let gate = self.gate.adapted(&survey);
+        let gate = self.gate.adapted(&survey, &first.report);
         let schedule = Schedule::new(&survey, &gate, self.seed);
         let runner = RefCell::new(runner);
         let mut oracle = |plan: &[Rule]| run_plan(&mut runner.borrow_mut(), plan);
@@ -166,7 +166,11 @@ impl AppTest {
 
         let is_exhausted = search.experiment.roster.is_exhausted();
         let exhaustion = is_exhausted.then(|| "every test was set aside".to_owned());
-        for reason in runner.junit_problem.clone().into_iter().chain(exhaustion) {
+        let omission = search.lacks_tests.then(|| {
+            "the test ended before all failing tests of the findings were known; it needs more --time"
+                .to_owned()
+        });
+        for reason in [runner.junit_problem.clone(), exhaustion, omission].into_iter().flatten() {
             verdict = verdict.combine(Verdict::Unknown);
             file.reasons.push(reason);
         }
@@ -292,7 +296,10 @@ impl AppTest {
         file.runs = runner.runs;
         let Experiment { schedule, roster, gate, .. } = &search.experiment;
         file.findings = records::findings(&search.findings, gate, &runner.secrets);
-        file.set_aside_tests = roster.set_aside_tests(gate.is_update);
+        file.set_aside_tests = roster.set_aside_tests();
+        for test in &mut file.set_aside_tests {
+            test.allowed |= gate.is_update && test.without.failed > 0;
+        }
         file.coverage = self.kinds.iter().map(|kind| schedule.coverage(kind)).collect();
 
         if let Some((rounds, case)) = schedule.least_sampled() {
@@ -322,14 +329,14 @@ impl AppTest {
         if !self.gate.is_update {
             file.notes.extend(baseline::notes(search));
         } else if verdict == Verdict::Pass {
-            let changes = baseline::update(path, search)
+            let changes = baseline::update(path, search, &self.kinds)
                 .map_err(|error| (Verdict::Environment, format!("--baseline-update: {error}")))?;
             let is_partial = file.coverage.iter().any(|kind| kind.untried > 0);
             let caveat = if is_partial { "; more --time may find others" } else { "" };
             file.notes.push(format!("findings in the baseline {}: {changes}{caveat}", path.display()));
         } else {
             file.findings.iter_mut().for_each(|finding| finding.recorded = false);
-            file.set_aside_tests = search.experiment.roster.set_aside_tests(false);
+            file.set_aside_tests = search.experiment.roster.set_aside_tests();
             file.notes.push(format!("the baseline {} was not updated", path.display()));
         }
         Ok(())

@@ -23,7 +23,7 @@ const SAFEGUARDS_OF_CLEAN: [&str; 2] = ["run", "watch"];
 const SUGGESTIONS_MAX: usize = 5;
 
 /// A longer catalogue is not listed in an error.
-const LISTED_MAX: usize = 40;
+const LISTED_MAX: usize = 100;
 
 /// Whether this option or key lifts a safeguard.
 pub(crate) fn lifts_safeguard(topic: Topic<'_>, name: &str) -> bool {
@@ -75,6 +75,19 @@ pub(crate) fn proposal(word: &str, names: &[&str]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_long_catalogue_gives_only_its_nearest_names() {
+        let mut names = vec!["stale-read"; LISTED_MAX];
+        names.extend(["lost-write", "diverged"]);
+
+        let advice = nearest_or_available("data-loss", &names);
+        assert!(
+            advice.starts_with("the nearest are lost-write, ")
+                && advice.matches(',').count() < SUGGESTIONS_MAX,
+            "{advice}"
+        );
+    }
 
     #[test]
     fn only_a_close_name_is_suggested() {

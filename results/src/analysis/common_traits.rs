@@ -2,7 +2,7 @@
 //!
 //! It is a clue, and no proof of a cause.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use growler_checker::history::{Operation, Outcome};
 
@@ -88,17 +88,14 @@ fn traits_of<'a>(op: &Operation<'a>, faults: &[&'a FaultEntry]) -> Traits<'a> {
     traits
 }
 
-fn describe(wrong: &[Traits<'_>], usual: &[Traits<'_>]) -> Option<String> {
-    let mut chances = BTreeMap::new();
-    for &one in wrong.iter().flatten() {
-        chances.entry(one).or_insert_with(|| chance(&[one], wrong, usual));
-    }
-    let mut striking: Vec<_> = chances.into_iter().filter_map(|(one, chance)| Some((one, chance?))).collect();
-    striking.sort_by(|(_, one), (_, other)| one.total_cmp(other));
+fn describe<'a>(wrong: &[Traits<'a>], usual: &[Traits<'a>]) -> Option<String> {
+    let node = most_striking(wrong, usual, true);
+    // A node that is always wrong is also wrong after its faults, so the timing is compared with its own responses.
+    let of_node = |responses: &[Traits<'a>]| -> Vec<Traits<'a>> {
+        responses.iter().filter(|traits| node.is_none_or(|node| traits.contains(&node))).cloned().collect()
+    };
+    let timing = most_striking(&of_node(wrong), &of_node(usual), false);
 
-    let is_node = |one: &Trait<'_>| matches!(one, Trait::Node(_));
-    let node = striking.iter().map(|&(one, _)| one).find(is_node);
-    let timing = striking.iter().map(|&(one, _)| one).find(|one| !is_node(one));
     let shared: Vec<_> = node.into_iter().chain(timing).collect();
     let words = words(node, timing)?;
 
@@ -112,6 +109,15 @@ fn describe(wrong: &[Traits<'_>], usual: &[Traits<'_>]) -> Option<String> {
     let percent = 100.0 * share(&shared, usual);
     let percent = if percent < 1.0 { "under 1".to_owned() } else { format!("{percent:.0}") };
     Some(format!("{findings} findings were served {words}, against {percent} % of all responses"))
+}
+
+/// The node, or else the timing, that stands out most.
+fn most_striking<'a>(wrong: &[Traits<'a>], usual: &[Traits<'a>], is_node: bool) -> Option<Trait<'a>> {
+    let mut candidates: Traits<'a> = wrong.iter().flatten().copied().collect();
+    candidates.retain(|one| matches!(one, Trait::Node(_)) == is_node);
+
+    let striking = candidates.into_iter().filter_map(|one| Some((one, chance(&[one], wrong, usual)?)));
+    striking.min_by(|(_, one), (_, other)| one.total_cmp(other)).map(|(one, _)| one)
 }
 
 fn having(shared: &[Trait<'_>], responses: &[Traits<'_>]) -> usize {

@@ -15,7 +15,8 @@ pub struct AppFailure {
 }
 
 impl AppFailure {
-    pub(super) fn texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
+    /// All its text, which may hold a secret.
+    pub fn texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
         self.test.iter_mut().chain(&mut self.message).chain(&mut self.frames)
     }
 }

@@ -26,7 +26,7 @@ pub struct BaselineFile {
     /// The tests that `growler app` ignores, because they fail without deviations.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub app_set_aside: BTreeSet<String>,
-    /// The revision of the kinds of deviation at the last update. `all` leaves out the kinds of later ones.
+    /// The revision of the kinds of deviation at the last update with `all`, which leaves out the kinds of later ones.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub app_revision: Option<u32>,
     /// The sections of other commands and later releases, which an update keeps.

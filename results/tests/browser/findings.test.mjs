@@ -59,6 +59,7 @@ test("a transaction of a cycle leads to its operation", async t => {
 test("a finding shows the fault, the leaders and the log lines of its moment, in the order of capture", async t => {
   const page = await openReport(t, stale);
   await shows(page, "#finding-1 .situation", /partition n1.*n1 and n2 both claimed to lead p0/);
+  await page.locator("#finding-1 .cause > summary").click();
   const log = await page.locator("#finding-1 .cause-log").innerText();
   assert.match(log, /2077-01-01 won the election[^]*1999-01-01 serving a read/);
   assert.ok(log.includes(HOSTILE) && !log.includes("long afterwards"));

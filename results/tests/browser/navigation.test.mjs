@@ -81,6 +81,7 @@ test("every finding has a link, which also selects it in the list", async t => {
 
 test("the place in a finding, and the finding itself, survive a visit to the timeline", async t => {
   const page = await openReport(t, violation, { fragment: "#finding-3", viewport: { width: 1024, height: 500 } });
+  await page.locator("#finding-3 details:has(.steps) > summary").click();
   const link = page.locator("#finding-3 .steps a").last(), place = () => page.evaluate(() => window.scrollY);
   await link.scrollIntoViewIfNeeded();
   const before = await place();

@@ -103,12 +103,7 @@ impl Recorder {
             Effect::ALL.into_iter().filter(|&effect| self.allows(policy, context, effect)).collect();
         // Otherwise the records would never come.
         effects.retain(|&effect| effect != Effect::NoRecordsYet || retry.is_none());
-        // Which calls are listed decides the names in shapes, and baselines store those.
-        if effects.is_empty()
-            && !request.is_for_items()
-            && !request.is_creation()
-            && !matches!(policy, Policy::Plan(_))
-        {
+        if effects.is_empty() && !is_always_counted(policy, request) {
             self.journal.statements += u64::from(request.call == Call::Statement);
             return Arrival { retry, ..Arrival::default() };
         }
@@ -355,4 +350,10 @@ impl Recorder {
             });
         }
     }
+}
+
+/// Whether a request counts as a call even if no effect fits it. The calls of the clean runs decide the names in shapes, which
+/// baselines store, so the kinds that are not selected must not add any.
+fn is_always_counted(policy: &Policy, request: &ApiRequest) -> bool {
+    request.is_for_items() || request.is_creation() || matches!(policy, Policy::Plan(_))
 }

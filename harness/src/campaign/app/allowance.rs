@@ -47,7 +47,8 @@ impl Allowance {
         let mut parts = text.splitn(3, ':').map(str::trim);
         let [name, operation, table] = std::array::from_fn(|_| parts.next().unwrap_or_default());
         What::Deviations.check(name)?;
-        let is_known = operation.is_empty() || OPERATIONS.contains(&operation);
+        // It applies to every operation on tables, of which there are many more.
+        let is_known = operation.is_empty() || OPERATIONS.contains(&operation) || name == "table-error";
         anyhow::ensure!(
             is_known,
             "--allow {text}: unknown operation `{operation}`; {}",

@@ -7,7 +7,7 @@ use growler_results::run::RunError;
 use growler_workloads::internal::Kind;
 
 use super::finding::Finding;
-use super::gate::Case;
+use super::gate::{Case, Gate};
 use super::search::Search;
 use super::test_report::Test;
 use crate::terminal::counted;
@@ -52,7 +52,7 @@ pub(super) fn recovered(search: &Search<'_>) -> Option<String> {
 
 /// Adds the findings, and removes those that passed. What was not tried stays, since it may be another command's.
 /// Returns the changes in words.
-pub(super) fn update(path: &Path, search: &Search<'_>) -> Result<String, RunError> {
+pub(super) fn update(path: &Path, search: &Search<'_>, kinds: &[&Kind]) -> Result<String, RunError> {
     let gate = search.experiment.gate;
     let mut changes = String::new();
     BaselineFile::update(path, |file| {
@@ -63,19 +63,25 @@ pub(super) fn update(path: &Path, search: &Search<'_>) -> Result<String, RunErro
         let kept = file.app.len();
 
         for finding in search.findings.iter().filter(|finding| finding.is_recorded(gate)) {
-            add(&mut file.app, finding, gate.has_junit);
+            add(&mut file.app, finding, gate);
         }
         file.app.sort();
 
-        let set_aside = search.experiment.roster.set_aside_tests(true);
+        let set_aside = search.experiment.roster.set_aside_tests();
         file.app_set_aside.extend(set_aside.into_iter().map(|test| test.name));
-        file.app_revision = file.app_revision.max(Some(Kind::REVISION));
+        if has_latest_kinds(kinds) {
+            file.app_revision = file.app_revision.max(Some(Kind::REVISION));
+        }
         changes = format!("{} added, {} removed, {kept} kept", file.app.len() - kept, before - kept);
     })?;
     Ok(changes)
 }
 
-fn add(baseline: &mut Vec<KnownFinding>, finding: &Finding, has_junit: bool) {
+fn has_latest_kinds(kinds: &[&Kind]) -> bool {
+    Kind::ALL.iter().filter(|kind| kind.revision == Kind::REVISION).all(|kind| kinds.contains(kind))
+}
+
+fn add(baseline: &mut Vec<KnownFinding>, finding: &Finding, gate: &Gate) {
     let Some(Case { kind, shape }) = &finding.case else { return };
 
     // A crash names no test, and hides which of them fail.
@@ -84,10 +90,12 @@ fn add(baseline: &mut Vec<KnownFinding>, finding: &Finding, has_junit: bool) {
     let full_names = names.iter().map(|name| name.full.clone());
 
     match baseline.iter_mut().find(|known| Case::read(known) == finding.case) {
-        Some(known) if has_junit && has_crashed => known.tests.clear(),
+        Some(known) if gate.has_junit && has_crashed => known.tests.clear(),
         Some(known) => {
             // A name without its suites would also accept another test.
-            known.tests.retain(|listed| names.iter().all(|name| name.short != *listed));
+            known.tests.retain(|listed| {
+                gate.full_names.contains(listed) || names.iter().all(|name| name.short != *listed)
+            });
             known.tests.extend(full_names);
         }
         None => baseline.push(KnownFinding {

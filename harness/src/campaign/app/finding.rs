@@ -25,12 +25,23 @@ impl Finding {
     /// That of one run, in which these tests failed.
     pub(super) fn new(run: Run, tests: BTreeSet<Test>) -> Self {
         let once = Tally { runs: 1, failed: 1 };
-        let (status, with, without) = if run.journal.applied.is_empty() {
-            (FindingStatus::Flaky, Tally::default(), once)
-        } else {
-            (FindingStatus::Unfinished, once, Tally::default())
+        let finding = Self {
+            status: FindingStatus::Unfinished,
+            run,
+            with: once,
+            without: Tally::default(),
+            case: None,
+            tests,
         };
-        Self { status, run, with, without, case: None, tests }
+        if finding.run.journal.applied.is_empty() {
+            return Self { status: FindingStatus::Flaky, with: Tally::default(), without: once, ..finding };
+        }
+        finding
+    }
+
+    /// A gate judges a finding of several rules differently from one of a single rule.
+    pub(super) fn is_like(&self, other: &Self) -> bool {
+        (self.run.rules().len() > 1) == (other.run.rules().len() > 1)
     }
 
     /// Adds the tests of another finding of its case.
@@ -47,7 +58,7 @@ impl Finding {
     /// If its case is known, the tests that the baseline lacks.
     pub(super) fn new_tests(&self, gate: &Gate) -> Option<BTreeSet<Test>> {
         let known = gate.known.get(self.case.as_ref()?).filter(|_| !self.is_allowed(gate))?;
-        let is_new = |test: &&Test| test.name().is_some_and(|name| !name.is_in(known));
+        let is_new = |test: &&Test| test.name().is_some_and(|name| !gate.is_listed(name, known));
         Some(self.tests.iter().filter(is_new).cloned().collect())
     }
 

@@ -7,7 +7,7 @@ use growler_results::internal::{BaselineFile, KnownFinding};
 use growler_workloads::internal::{Kind, Rule, Shape, Survey};
 
 use super::allowance::{Allowance, is_allowed};
-use super::test_report::Test;
+use super::test_report::{Test, TestName, TestReport};
 
 /// A kind of deviation on a shape. It has at most one finding.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -55,6 +55,8 @@ pub(crate) struct Gate {
     pub(super) known: BTreeMap<Case, BTreeSet<String>>,
     /// The tests that the baseline sets aside.
     pub(super) set_aside: BTreeSet<String>,
+    /// The full names of the tests in a clean run.
+    pub(super) full_names: BTreeSet<String>,
     pub(super) is_update: bool,
     pub(super) has_junit: bool,
 }
@@ -67,7 +69,8 @@ impl Gate {
         has_junit: bool,
     ) -> Self {
         let set_aside = baseline.app_set_aside.clone();
-        let mut gate = Self { allowed, known: BTreeMap::new(), set_aside, is_update, has_junit };
+        let mut gate =
+            Self { allowed, known: BTreeMap::new(), set_aside, is_update, has_junit, ..Self::default() };
         for finding in &baseline.app {
             let Some(case) = Case::read(finding) else { continue };
             gate.known.entry(case).or_default().extend(finding.tests.iter().filter(|_| has_junit).cloned());
@@ -76,8 +79,9 @@ impl Gate {
     }
 
     /// Which names are random depends on the whole suite. So a known shape that did not occur stands for those like it.
-    pub(super) fn adapted(&self, survey: &Survey) -> Self {
-        let mut gate = self.clone();
+    pub(super) fn adapted(&self, survey: &Survey, clean: &TestReport) -> Self {
+        let full_names = clean.names().into_iter().map(|name| name.full.clone()).collect();
+        let mut gate = Self { full_names, ..self.clone() };
         for (case, tests) in self.known.iter().filter(|(case, _)| !survey.calls.contains_key(&case.shape)) {
             for shape in survey.calls.keys().filter(|shape| shape.resembles(&case.shape)) {
                 let alike = Case { kind: case.kind, shape: Arc::clone(shape) };
@@ -102,9 +106,15 @@ impl Gate {
         }
     }
 
-    /// Whether the baseline lets this rule fail this test. A crash or a hang is new wherever tests are listed.
+    /// Whether the baseline lets this rule fail this test. Where it lists tests, a failure that names none is new.
     pub(super) fn lists(&self, rule: &Rule, test: &Test) -> bool {
         let Some(tests) = self.known.get(&Case::of(rule)) else { return false };
-        tests.is_empty() || test.name().is_some_and(|name| name.is_in(tests))
+        tests.is_empty() || test.name().is_some_and(|name| self.is_listed(name, tests))
+    }
+
+    /// A name without suites comes from an older baseline, unless it is the full name of another test.
+    pub(super) fn is_listed(&self, name: &TestName, listed: &BTreeSet<String>) -> bool {
+        listed.contains(&name.full)
+            || (listed.contains(&name.short) && !self.full_names.contains(&name.short))
     }
 }

@@ -71,7 +71,8 @@ pub(super) fn findings(found: &[Finding], gate: &Gate, secrets: &Secrets) -> Vec
 }
 
 fn is_same_bug(one: &AppFinding, other: &AppFinding) -> bool {
-    let ([own], [theirs]) = (&one.deviations[..], &other.deviations[..]) else { return false };
+    let [own] = &one.deviations[..] else { return false };
+    let [theirs] = &other.deviations[..] else { return false };
     let standing = |finding: &AppFinding| {
         (finding.status, finding.allowed, finding.recorded, finding.new_tests.is_empty())
     };

@@ -1,10 +1,24 @@
 //! Finds the secrets in an application's data: the values of attributes whose names suggest one.
 
+use growler_results::internal::AppFailure;
 use growler_results::secrets::{REDACTED, is_secret};
 use growler_workloads::internal::Exchange;
 use serde_json::Value;
 
+use super::run::Run;
 use crate::spec::Secrets;
+
+/// Removes the secrets in a run's exchanges from what it printed. A finding keeps only some of the exchanges.
+pub(super) fn redact_run(run: &mut Run, secrets: &Secrets) {
+    if !run.has_failed() {
+        return;
+    }
+
+    let exchanges = run.journal.applied.iter().flat_map(|applied| &applied.exchanges);
+    let secrets = secrets.and(exchanges.flat_map(secrets_in));
+    let failures = run.report.failed.values_mut().flat_map(AppFailure::texts_mut);
+    run.result.texts_mut().chain(failures).for_each(|text| *text = secrets.redact(text));
+}
 
 pub(super) fn secrets_in(exchange: &Exchange) -> Vec<String> {
     let mut found = Vec::new();
@@ -21,12 +35,23 @@ fn collect(value: &Value, is_inside: bool, found: &mut Vec<String>) {
             for (name, member) in members {
                 collect(member, is_inside || (member.is_object() && is_secret(name)), found);
             }
+            if let Some(statement) = secret_statement(value) {
+                let literals = statement.split('\'').skip(1).step_by(2);
+                found.extend(literals.filter(|literal| !is_secret(literal)).map(str::to_owned));
+                collect(&value["Parameters"], true, found);
+            }
             for placeholder in secret_placeholders(value) {
                 collect(&value["ExpressionAttributeValues"][placeholder], true, found);
             }
         }
         _ => {}
     }
+}
+
+/// The text of a PartiQL statement that mentions a secret's name. Any of its values may be that secret.
+fn secret_statement(request: &Value) -> Option<&str> {
+    let statement = request["Statement"].as_str()?;
+    statement.split(|c: char| !c.is_alphanumeric() && !"_-".contains(c)).any(is_secret).then_some(statement)
 }
 
 /// The placeholders that directly follow a secret's name in a request's expressions, as in `SET password = :new`.
@@ -52,6 +77,13 @@ fn secret_placeholders(request: &Value) -> Vec<String> {
 }
 
 pub(super) fn redact_json(value: &mut Value, secrets: &Secrets) {
+    if let Some(statement) = secret_statement(value) {
+        let verb = statement.split_whitespace().next().unwrap_or_default();
+        value["Statement"] = format!("{verb} {REDACTED}").into();
+        if let Some(parameters) = value.get_mut("Parameters") {
+            *parameters = REDACTED.into();
+        }
+    }
     for placeholder in secret_placeholders(value) {
         if let Some(operand) = value.pointer_mut(&format!("/ExpressionAttributeValues/{placeholder}")) {
             *operand = REDACTED.into();
@@ -78,6 +110,13 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn a_statement_that_mentions_a_secret_loses_its_values() {
+        let mut request = json!({"Statement": "INSERT INTO users VALUE {'password': 'ab', 'id': ?}", "Parameters": [{"S": "cd"}]});
+        redact_json(&mut request, &Secrets::default());
+        assert_eq!(request, json!({"Statement": "INSERT REDACTED", "Parameters": "REDACTED"}));
+    }
 
     #[test]
     fn secrets_are_found_in_items_and_in_expressions() {

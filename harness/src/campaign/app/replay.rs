@@ -13,7 +13,9 @@ use super::finding::Finding;
 use super::gate::Gate;
 use super::records;
 use super::roster::Roster;
+use super::run::Run;
 use super::runner::{Application, Runner, Stop};
+use super::test_report::Test;
 use crate::error::CommandError;
 
 pub(crate) struct Replay {
@@ -24,6 +26,8 @@ pub(crate) struct Replay {
     precedent: Precedent,
     /// The tests that fail by themselves.
     set_aside: BTreeSet<String>,
+    /// Whether the finding is a failure of named tests.
+    names_tests: bool,
     timeout: Option<Duration>,
     /// Whether a debugger may be waiting for its user.
     is_attached: bool,
@@ -63,10 +67,22 @@ impl Replay {
             kind: last.kind.clone(),
             plan: finding.deviations.iter().map(records::rule).collect::<anyhow::Result<_>>()?,
             precedent: records::precedent(file),
-            set_aside: set_aside_tests(file, finding),
+            set_aside: file.set_aside_tests.iter().map(|test| test.name.clone()).collect(),
+            names_tests: !finding.result.failed_tests.is_empty(),
             timeout: file.timeout_ms.map(Duration::from_millis),
             is_attached,
         })
+    }
+
+    fn failures(&self, run: &Run) -> BTreeSet<Test> {
+        let mut set_aside = self.set_aside.clone();
+        let names = run.report.names();
+        // The search leaves out the suites if their names change in each run.
+        if !names.iter().any(|name| set_aside.contains(&name.full)) {
+            let listed = names.iter().filter(|name| self.set_aside.contains(&name.short));
+            set_aside.extend(listed.map(|name| name.full.clone()));
+        }
+        Roster::new(&[], set_aside).failures(run)
     }
 
     /// A function that runs it once, and returns the verdict and the lines that explain it.
@@ -74,7 +90,6 @@ impl Replay {
         let mut runner = Runner::new(&self.application, self.is_attached)?;
         runner.precedent = self.precedent.clone();
         runner.timeout = self.timeout.filter(|_| !self.is_attached);
-        let roster = Roster::new(&[], self.set_aside.clone());
         Ok(move || {
             let run = match runner.run(Policy::Plan(self.plan.clone())) {
                 Ok(run) => run,
@@ -86,7 +101,7 @@ impl Replay {
                     );
                 }
             };
-            let failed = roster.failures(&run);
+            let failed = self.failures(&run);
             if run.rules().len() < self.plan.len() {
                 let has_come = run
                     .journal
@@ -105,6 +120,10 @@ impl Replay {
             if !run.has_failed() {
                 return (Verdict::Pass, vec!["the deviation was applied, and the command exited with 0 (as a debugger may after a failure)".to_owned()]);
             }
+            if failed.is_empty() && !self.names_tests {
+                let why = "only tests that were set aside failed, which may hide this finding's crash; run `growler app` again";
+                return (Verdict::Unknown, [vec![why.to_owned()], run.result.lines()].concat());
+            }
             if failed.is_empty() {
                 return (
                     Verdict::Pass,
@@ -119,16 +138,6 @@ impl Replay {
             (Verdict::Violation, records::finding(&found, &Gate::default(), &runner.secrets).lines())
         })
     }
-}
-
-/// A test that is set aside may still have a finding that repeats reliably.
-fn set_aside_tests(file: &AppFile, finding: &AppFinding) -> BTreeSet<String> {
-    let own = &finding.result.failed_tests;
-    let others = file
-        .set_aside_tests
-        .iter()
-        .filter(|test| !own.iter().any(|name| test.failure.test.as_ref() == Some(name)));
-    others.map(|test| test.name.clone()).collect()
 }
 
 fn choose<'f>(

@@ -24,6 +24,10 @@ pub(super) struct Roster {
     expected: BTreeSet<TestName>,
     /// Those that passed in the first.
     passing: BTreeSet<TestName>,
+    /// Whether the clean runs named different tests, as with a random value in a name.
+    has_random_names: bool,
+    /// The failed tests of the first clean run, and its exit code.
+    clean_ending: Option<(Vec<TestName>, Option<i32>)>,
     records: BTreeMap<Test, Record>,
     runs_with: u32,
     runs_without: u32,
@@ -35,12 +39,17 @@ impl Roster {
         if let Some(first) = clean_runs.first() {
             roster.passing.clone_from(&first.report.passed);
             roster.expected = first.report.names().into_iter().cloned().collect();
+            roster.clean_ending =
+                Some((first.report.failed.keys().cloned().collect(), first.result.exit_code));
         }
 
         for run in clean_runs {
             let names = run.report.names();
             roster.expected.retain(|name| names.contains(name));
         }
+        roster.has_random_names =
+            clean_runs.iter().any(|run| run.report.names().len() > roster.expected.len());
+
         for run in clean_runs {
             roster.observe(run);
         }
@@ -53,6 +62,10 @@ impl Roster {
         *(if has_deviated { &mut self.runs_with } else { &mut self.runs_without }) += 1;
 
         for (name, failure) in &run.report.failed {
+            if !self.is_recognized(name) {
+                continue;
+            }
+
             let record = self.count_failure(Test::Named(name.clone()), has_deviated);
             if record.with + record.without == 1 {
                 record.first = failure.clone();
@@ -72,16 +85,37 @@ impl Roster {
 
     /// The tests that count, and that failed in this run.
     pub(super) fn failures(&self, run: &Run) -> BTreeSet<Test> {
-        let named = run.report.failed.keys().map(|name| Test::Named(name.clone()));
-        let mut failed: BTreeSet<_> = named.filter(|test| !self.is_set_aside(test)).collect();
+        let mut failed: BTreeSet<_> = run.report.failed.keys().map(|name| self.test_of(name)).collect();
+        failed.retain(|test| !self.is_set_aside(test));
 
-        // A test that is set aside accounts for the exit status, and so could hide a crash.
-        let reported = run.report.names();
-        let is_cut_short = self.expected.iter().any(|name| !reported.contains(name));
-        if run.has_failed() && failed.is_empty() && (run.report.failed.is_empty() || is_cut_short) {
+        if run.has_failed() && failed.is_empty() && !self.is_failed_by_set_aside_tests(run) {
             failed.insert(Test::Command);
         }
         failed
+    }
+
+    /// A name that changes in each run cannot be followed, so its failure is the command's.
+    fn test_of(&self, name: &TestName) -> Test {
+        if self.is_recognized(name) { Test::Named(name.clone()) } else { Test::Command }
+    }
+
+    /// A hook may be reported only when it fails.
+    fn is_recognized(&self, name: &TestName) -> bool {
+        !self.has_random_names || self.expected.contains(name)
+    }
+
+    /// Whether such tests account for the whole failure. They could hide a crash, or the failure of a later step.
+    fn is_failed_by_set_aside_tests(&self, run: &Run) -> bool {
+        let same_failures =
+            self.clean_ending.as_ref().filter(|(failed, _)| failed.iter().eq(run.report.failed.keys()));
+        let has_other_exit_code = same_failures.is_some_and(|(_, code)| *code != run.result.exit_code);
+        !run.report.failed.is_empty() && self.missing(run).is_empty() && !has_other_exit_code
+    }
+
+    /// The tests that a run did not get to.
+    pub(super) fn missing(&self, run: &Run) -> BTreeSet<Test> {
+        let reported = run.report.names();
+        self.expected.iter().filter(|name| !reported.contains(name)).cloned().map(Test::Named).collect()
     }
 
     pub(super) fn set_aside(&mut self, name: &TestName) {
@@ -89,7 +123,7 @@ impl Roster {
     }
 
     pub(super) fn is_set_aside(&self, test: &Test) -> bool {
-        let is_accepted = test.name().is_some_and(|name| name.is_in(&self.accepted));
+        let is_accepted = test.name().is_some_and(|name| self.accepted.contains(&name.full));
         is_accepted || self.records.get(test).is_some_and(|record| record.is_set_aside)
     }
 
@@ -110,14 +144,19 @@ impl Roster {
         (self.runs_with + self.runs_without).saturating_sub(failures)
     }
 
-    /// The tests that failed, and are set aside. An update accepts them all.
-    pub(super) fn set_aside_tests(&self, is_update: bool) -> Vec<SetAsideTest> {
+    /// Whether a test is set aside that has failed only with deviations. It may have a rare bug, so no update accepts it.
+    pub(super) fn has_doubtful_test(&self) -> bool {
+        self.set_aside_tests().iter().any(|test| !test.allowed && test.without.failed == 0)
+    }
+
+    /// The tests that failed, and are set aside.
+    pub(super) fn set_aside_tests(&self) -> Vec<SetAsideTest> {
         let mut tests = Vec::new();
         for (test, record) in self.records.iter().filter(|(test, _)| self.is_set_aside(test)) {
             let Some(name) = test.name() else { continue };
             tests.push(SetAsideTest {
                 name: name.full.clone(),
-                allowed: is_update || name.is_in(&self.accepted),
+                allowed: self.accepted.contains(&name.full),
                 with: Tally { runs: self.runs_with, failed: record.with },
                 without: Tally { runs: self.runs_without, failed: record.without },
                 failure: record.first.clone(),
@@ -128,7 +167,7 @@ impl Roster {
 
     /// The tests that the baseline sets aside, and that never failed.
     pub(super) fn recovered(&self) -> Vec<&TestName> {
-        let accepted = self.passing.iter().filter(|name| name.is_in(&self.accepted));
+        let accepted = self.passing.iter().filter(|name| self.accepted.contains(&name.full));
         accepted.filter(|&name| !self.records.contains_key(&Test::Named(name.clone()))).collect()
     }
 }

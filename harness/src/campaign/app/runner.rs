@@ -18,6 +18,7 @@ use super::backend::{Backend, start_store, store_settings};
 use super::diagnosis::{Diagnosis, last_lines, plain, test_report};
 use super::environment::Environment;
 use super::process::Processes;
+use super::redaction::redact_run;
 use super::run::Run;
 use super::test_report::TestReport;
 use crate::error::{Blame, CommandError};
@@ -144,6 +145,7 @@ impl<'a> Runner<'a> {
             }
         }
         self.diagnosis.explain(&mut run.result, &run.output, &run.report, &self.secrets);
+        redact_run(&mut run, &self.secrets);
         Ok(run)
     }
 

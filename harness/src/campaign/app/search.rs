@@ -12,16 +12,17 @@ mod planner;
 mod trial;
 
 use growler_results::internal::FindingStatus;
-use growler_workloads::internal::{Effect, Rule};
+use growler_workloads::internal::Rule;
 
 pub(super) use self::experiment::Experiment;
 
 use self::evidence::{Evidence, Lead, Needs, Question};
 use self::flakiness::{add_controls, recheck_if_flaky};
 use self::isolation::Isolation;
+use self::trial::Source;
 use super::finding::Finding;
 use super::gate::{Case, Standing};
-use super::run::Run;
+use super::run::{Run, suspicion};
 use super::runner::Stop;
 use super::test_report::Test;
 
@@ -35,13 +36,15 @@ pub(super) struct Search<'s> {
     pub(super) experiment: Experiment<'s>,
     pub(super) findings: Vec<Finding>,
     pub(super) overloads: usize,
+    /// Whether the search ended before it knew all tests of a finding that a baseline would record.
+    pub(super) lacks_tests: bool,
     /// The number of requests in a clean run.
     requests: u64,
 }
 
 impl<'s> Search<'s> {
     pub(super) fn new(experiment: Experiment<'s>, requests: u64) -> Self {
-        Self { experiment, findings: Vec::new(), overloads: 0, requests }
+        Self { experiment, findings: Vec::new(), overloads: 0, lacks_tests: false, requests }
     }
 
     pub(super) fn run(&mut self) -> Result<(), Stop> {
@@ -60,8 +63,10 @@ impl<'s> Search<'s> {
     }
 
     fn next_batch(&self) -> Option<Vec<Rule>> {
-        Some(self.experiment.schedule.batch(&[], &[]))
-            .filter(|batch| !batch.is_empty() && !self.is_hopeless())
+        if self.is_hopeless() {
+            return None;
+        }
+        Some(self.experiment.schedule.batch(&[], &[])).filter(|batch| !batch.is_empty())
     }
 
     /// Whether the command is too flaky for its results to mean anything.
@@ -81,19 +86,25 @@ impl<'s> Search<'s> {
 
         let mut inquiry = Inquiry { evidence: Evidence::new(self.requests), proven: self.confirmed_cases() };
         let has_other_tests = !run.report.passed.is_empty();
-        self.record(&mut inquiry.evidence, batch, run, true);
+        self.record(&mut inquiry.evidence, batch, run, Source::Schedule);
 
         let gathered = if has_other_tests { self.gather(&mut inquiry.evidence, batch) } else { Ok(()) };
         let outcome = gathered.and_then(|()| self.explain(&mut inquiry));
 
         let open = self.questions(&inquiry);
-        if self.findings.iter().all(|finding| {
-            finding.status != FindingStatus::Unfinished || finding.is_allowed(self.experiment.gate)
-        }) {
+        self.lacks_tests |= open.iter().any(|question| !question.hidden.is_empty());
+        if !self.has_unfinished_finding() {
             self.findings.extend(inquiry.evidence.unfinished(&open));
         }
-        outcome?;
-        recheck_if_flaky(&mut self.findings, &mut self.experiment)
+        // Even after a stop, no finding may rest on a test that is set aside.
+        let rechecked = recheck_if_flaky(&mut self.findings, &mut self.experiment);
+        outcome.and(rechecked)
+    }
+
+    fn has_unfinished_finding(&self) -> bool {
+        let mut unfinished =
+            self.findings.iter().filter(|finding| finding.status == FindingStatus::Unfinished);
+        unfinished.any(|finding| !finding.is_allowed(self.experiment.gate))
     }
 
     /// Notes a batch that passed, or failed as expected.
@@ -111,9 +122,9 @@ impl<'s> Search<'s> {
     }
 
     /// Adds a run to the evidence. A rule has passed once each test has passed with it, in whichever runs.
-    fn record(&mut self, evidence: &mut Evidence, plan: &[Rule], run: Run, is_batch: bool) {
+    fn record(&mut self, evidence: &mut Evidence, plan: &[Rule], run: Run, source: Source) {
         let failed = self.experiment.roster.failures(&run);
-        if is_batch && self.experiment.surprises(&run).is_empty() {
+        if source == Source::Schedule && self.experiment.surprises(&run).is_empty() {
             self.finish(plan, &run);
         } else if !failed.contains(&Test::Command) {
             let mut passed = plan.to_vec();
@@ -121,7 +132,7 @@ impl<'s> Search<'s> {
             self.experiment.schedule.advance(&passed, &run, false);
         }
 
-        evidence.add(run, failed, is_batch, &|rule, test| self.experiment.is_known(rule, test));
+        evidence.add(run, source, &self.experiment);
     }
 
     /// Runs more batches of other rules, since the runs that explain one failure can explain many.
@@ -137,7 +148,7 @@ impl<'s> Search<'s> {
             }
 
             let run = self.experiment.run_batch(&batch)?;
-            self.record(evidence, &batch, run, true);
+            self.record(evidence, &batch, run, Source::Schedule);
         }
         Ok(())
     }
@@ -150,7 +161,8 @@ impl<'s> Search<'s> {
             if self.confirm_causes(&questions, &mut inquiry.evidence) {
                 continue;
             }
-            let Some(first) = questions.first().cloned() else { break };
+            let failing = questions.iter().find(|question| inquiry.evidence.has_unexplained(&question.test));
+            let Some(first) = failing.or(questions.first()).cloned() else { break };
 
             // A crash hides the results of the named tests, so it goes first.
             if first.test == Test::Command {
@@ -162,7 +174,7 @@ impl<'s> Search<'s> {
             match self.shared_plan(questions, &inquiry.evidence, runs).filter(|_| has_progressed) {
                 Some(plan) => {
                     let run = self.experiment.run(&plan)?;
-                    self.record(&mut inquiry.evidence, &plan, run, false);
+                    self.record(&mut inquiry.evidence, &plan, run, Source::Planner);
                     runs += 1;
                 }
                 None => self.isolate(&first, &mut inquiry.evidence)?,
@@ -196,6 +208,9 @@ impl<'s> Search<'s> {
                 if !evidence.is_heavy(rule)
                     && let Some(finding) = evidence.confirm(test, rule)
                 {
+                    if finding.is_recorded(self.experiment.gate) && test.name().is_some() {
+                        evidence.record(rule);
+                    }
                     self.add(finding);
                     has_confirmed = true;
                 }
@@ -211,7 +226,7 @@ impl<'s> Search<'s> {
         evidence: &Evidence,
         runs: usize,
     ) -> Option<Vec<Rule>> {
-        questions.retain(|question| !question.leads.is_empty() && heavy_rule(question, evidence).is_none());
+        questions.retain(|question| can_share_runs(question, evidence));
 
         let schedule = &self.experiment.schedule;
         let plan = planner::plan(&questions, evidence, &|rules| schedule.fit_together(rules));
@@ -224,9 +239,15 @@ impl<'s> Search<'s> {
     }
 
     fn isolate(&mut self, question: &Question, evidence: &mut Evidence) -> Result<(), Stop> {
-        let Some(failure) = evidence.failure_to_isolate(&question.test).cloned() else { return Ok(()) };
+        let Some(failure) = evidence.failure_to_isolate(&question.test).cloned() else {
+            evidence.abandon(&question.test);
+            return Ok(());
+        };
         let hint = heavy_rule(question, evidence).map(|rule| evidence.rules[rule].clone());
         evidence.close(&question.test);
+        if self.is_covered_by_findings(&failure) {
+            return Ok(());
+        }
 
         let (finding, outcome) =
             Isolation::new(&mut self.experiment, &question.test, failure).explain(hint.as_ref());
@@ -252,36 +273,26 @@ impl<'s> Search<'s> {
         outcome
     }
 
+    /// Whether all suspects of a failure are of cases that already fail the test. Only a baseline would need to know more.
+    fn is_covered_by_findings(&self, failure: &Run) -> bool {
+        let gate = self.experiment.gate;
+        let violations = self
+            .findings
+            .iter()
+            .filter(|finding| finding.status == FindingStatus::Confirmed && !finding.is_allowed(gate));
+        let cases: Vec<_> = violations.filter_map(|finding| finding.case.as_ref()).collect();
+
+        let mut suspects = failure.journal.applied.iter().filter(|applied| suspicion(applied) > 0).peekable();
+        suspects.peek().is_some() && suspects.all(|applied| cases.contains(&&Case::of(&applied.hit.rule)))
+    }
+
     /// Adds a confirmed finding, or its tests to that of its case.
-    fn add(&mut self, mut finding: Finding) {
-        let Some(case) = finding.case.clone() else { return };
-        let rules = finding.run.rules();
-        let Some(blamed) = rules.iter().find(|rule| Case::of(rule) == case) else { return };
-        for test in &finding.tests {
-            self.experiment.add_cause(blamed, test);
-        }
+    fn add(&mut self, finding: Finding) {
+        self.experiment.note_finding(&finding);
 
-        let Experiment { schedule, gate, .. } = &mut self.experiment;
-        let is_allowed = finding.is_allowed(gate);
-        let has_progressed = schedule.advance(&rules, &finding.run, true).is_empty();
-        if finding.is_recorded(gate) && !finding.tests.contains(&Test::Command) {
-            // A baseline must list every test that the case fails.
-            schedule.require_rest(blamed);
-        } else if gate.standing(blamed) == Standing::KnownByTests && is_allowed && has_progressed {
-            // The other calls of a known shape may still fail a new test.
-            finding.case = None;
-        } else {
-            schedule.set_aside(case.clone());
-        }
-
-        // The same handler gets both cancellations, so it is reported once.
-        if blamed.effect == Effect::Conflict && !is_allowed {
-            schedule.set_aside(Case { kind: Effect::CancelledForThrottling.kind().name, ..case });
-        }
-
-        let mut earlier =
+        let mut confirmed =
             self.findings.iter_mut().filter(|earlier| earlier.status == FindingStatus::Confirmed);
-        match earlier.find(|earlier| earlier.case.is_some() && earlier.case == finding.case) {
+        match confirmed.find(|earlier| earlier.case == finding.case && earlier.is_like(&finding)) {
             Some(earlier) => earlier.absorb(finding),
             None => self.findings.push(finding),
         }
@@ -297,6 +308,11 @@ struct Inquiry {
 
 fn only_rule(lead: &Lead) -> Option<usize> {
     lead.rules.first().copied().filter(|_| lead.rules.len() == 1)
+}
+
+fn can_share_runs(question: &Question, evidence: &Evidence) -> bool {
+    let has_leads = !question.leads.is_empty() && heavy_rule(question, evidence).is_none();
+    has_leads || !evidence.has_unexplained(&question.test)
 }
 
 /// A rule that is suspected, but whose retries alone may overload the test.

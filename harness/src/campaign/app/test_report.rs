@@ -31,10 +31,6 @@ impl TestName {
     pub(super) fn without_suites(&self) -> Self {
         Self { full: self.short.clone(), short: self.short.clone() }
     }
-
-    pub(super) fn is_in(&self, listed: &BTreeSet<String>) -> bool {
-        listed.contains(&self.full) || listed.contains(&self.short)
-    }
 }
 
 impl Test {

@@ -53,14 +53,7 @@ pub(super) fn conclude(file: &mut AppFile, stop: Option<Stop>, gaps: &Gaps, elap
             .push(format!("deviations that only one clean run allowed left {}", untested(&gaps.irregular)));
     }
 
-    let unaccepted = file.set_aside_tests.iter().filter(|test| !test.allowed).count();
-    if unaccepted > 0 {
-        let tests = counted(unaccepted, "test");
-        let reason = format!(
-            "growler set aside {tests} that failed with no deviation to blame; fix that, or record a --baseline"
-        );
-        reasons.push((Verdict::Unknown, reason));
-    }
+    reasons.extend(set_aside_reasons(file).into_iter().map(|reason| (Verdict::Unknown, reason)));
     if has(file, FindingStatus::Flaky) {
         reasons.push((
             Verdict::Unknown,
@@ -81,6 +74,24 @@ pub(super) fn conclude(file: &mut AppFile, stop: Option<Stop>, gaps: &Gaps, elap
     let verdict = reasons.iter().fold(found, |worst, (verdict, _)| worst.combine(*verdict));
     file.reasons.extend(reasons.into_iter().map(|(_, reason)| reason));
     verdict
+}
+
+fn set_aside_reasons(file: &AppFile) -> Vec<String> {
+    let unaccepted = file.set_aside_tests.iter().filter(|test| !test.allowed);
+    let (failing, doubtful): (Vec<_>, Vec<_>) = unaccepted.partition(|test| test.without.failed > 0);
+
+    let mut reasons = Vec::new();
+    if !failing.is_empty() {
+        let tests = counted(failing.len(), "test");
+        reasons.push(format!(
+            "{tests} failed without deviations; fix that, or accept it with --baseline-update"
+        ));
+    }
+    if !doubtful.is_empty() {
+        let tests = counted(doubtful.len(), "test");
+        reasons.push(format!("{tests} failed only with deviations, but not repeatably; if it is no race, add the name to a baseline's app_set_aside"));
+    }
+    reasons
 }
 
 fn has(file: &AppFile, status: FindingStatus) -> bool {

@@ -38,7 +38,7 @@ pub(crate) struct Source {
     #[arg(value_name = "RUN")]
     pub(crate) run: PathBuf,
 
-    /// The anomaly to look for [default: the run's most frequent one]
+    /// The anomaly to look for [default: the one that the run was shrunk for, or else its most frequent one]
     #[arg(long, value_name = "NAME")]
     pub(crate) anomaly: Option<String>,
 
@@ -103,7 +103,7 @@ pub(crate) fn shows(results: &Results, anomaly: &str) -> bool {
 impl Original {
     /// How often its anomaly shows, if `shrink` has measured that.
     pub(crate) fn failure_rate(&self) -> Option<FailureRate> {
-        FailureRate::read(self.folder.path(), self.anomaly.as_deref()?)
+        FailureRate::read(self.folder.path()).filter(|rate| Some(&rate.anomaly) == self.anomaly.as_ref())
     }
 
     pub(crate) fn read(source: &Source) -> Result<Self, CommandError> {
@@ -169,7 +169,8 @@ impl Original {
             clients: spec.load.concurrency,
             keys: spec.load.keys,
         };
-        let anomaly = source.anomaly.clone().or_else(|| most_frequent(results.as_ref()?, &test));
+        let shrunk = FailureRate::read(folder.path()).map(|rate| rate.anomaly);
+        let anomaly = source.anomaly.clone().or(shrunk).or_else(|| most_frequent(results.as_ref()?, &test));
         let has_plan = plan.is_some();
         Ok(Self {
             folder,

@@ -9,6 +9,7 @@ use growler_results::run::read_json;
 use serde::{Deserialize, Serialize};
 
 use super::search::Tally;
+use crate::spec::What;
 use crate::terminal::counted;
 
 const FILE: &str = "failure-rate.json";
@@ -18,7 +19,7 @@ const LUCK: f64 = 0.01;
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct FailureRate {
-    anomaly: String,
+    pub(super) anomaly: String,
     reproduced: u32,
     runs: u32,
 }
@@ -34,10 +35,11 @@ impl FailureRate {
             .with_context(|| format!("cannot write {}", path.display()))
     }
 
-    /// None unless `shrink` saw this anomaly in fresh runs.
-    pub(super) fn read(run: &Path, anomaly: &str) -> Option<Self> {
+    /// None unless `shrink` saw its anomaly in fresh runs.
+    pub(super) fn read(run: &Path) -> Option<Self> {
         let rate: Self = read_json(&run.join(FILE)).ok()??;
-        (rate.anomaly == anomaly && (1..=rate.runs).contains(&rate.reproduced)).then_some(rate)
+        (What::Anomalies.check(&rate.anomaly).is_ok() && (1..=rate.runs).contains(&rate.reproduced))
+            .then_some(rate)
     }
 
     /// It takes the lowest rate that the measurement allows.
@@ -46,11 +48,15 @@ impl FailureRate {
         let luck = (1.0 - lowest).powf(f64::from(passes));
         let percent = (100.0 * luck).ceil().max(1.0);
 
-        let measured =
-            format!("shrink saw it in {} of {}", self.reproduced, counted(self.runs as usize, "run"));
+        let measured = format!(
+            "shrink saw {} in {} of {}",
+            self.anomaly,
+            self.reproduced,
+            counted(self.runs as usize, "run")
+        );
         let passing = counted(passes as usize, "run");
         let sentence = format!(
-            "{measured}, so without a fix, {passing} would pass by luck at most {percent} % of the time"
+            "{measured}; at the low end of that rate's 95 % interval, {passing} would pass without a fix at most {percent} % of the time"
         );
         if luck <= LUCK {
             return sentence;

@@ -16,7 +16,9 @@ pub(super) fn of(contents: &Contents<'_>, anomaly: &Anomaly, details: &Details) 
     }
 
     let wrong = contents.operation(details.wrong?)?;
+    // A later response may be cited as evidence, long after the moment.
     let contradicted = details.contradicts.and_then(|index| contents.operation(index));
+    let contradicted = contradicted.filter(|other| other.start_ns() <= last_time(wrong));
     // Each operation of a cycle is needed alike.
     if contradicted.is_none() && !anomaly.dependencies.is_empty() {
         return None;

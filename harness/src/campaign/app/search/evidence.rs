@@ -16,7 +16,8 @@ use super::super::finding::Finding;
 use super::super::gate::{Case, is_variant};
 use super::super::run::{Run, suspicion};
 use super::super::test_report::Test;
-use super::trial::{Harmless, RuleSet, Trial};
+use super::experiment::Experiment;
+use super::trial::{Harmless, RuleSet, Source, Trial};
 
 /// The failures that confirm a rule.
 const FAILURES_MIN: usize = 3;
@@ -49,12 +50,14 @@ pub(super) struct Needs {
     pub(super) control: bool,
 }
 
-/// A test with unexplained failures.
+/// What is still open about a test.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Question {
     pub(super) test: Test,
     /// A failure that no single rule can have caused has none.
     pub(super) leads: Vec<Lead>,
+    /// The causes of other tests whose effect on this one its own causes may have hidden.
+    pub(super) hidden: RuleSet,
     /// The rules that are known to fail it.
     pub(super) causes: RuleSet,
 }
@@ -72,6 +75,10 @@ pub(super) struct Evidence {
     indexes: HashMap<Rule, usize>,
     trials: Vec<Trial>,
     causes: BTreeMap<Test, RuleSet>,
+    /// The confirmed rules whose failing tests a baseline will list.
+    recorded: RuleSet,
+    /// The tests for which no run can show what is hidden.
+    abandoned: BTreeSet<Test>,
 }
 
 impl Evidence {
@@ -79,19 +86,15 @@ impl Evidence {
         Self { requests, ..Self::default() }
     }
 
-    /// Adds a run in which these tests failed. `is_known` tells whether a rule is already known to fail a test.
-    pub(super) fn add(
-        &mut self,
-        mut run: Run,
-        failed: BTreeSet<Test>,
-        is_batch: bool,
-        is_known: &dyn Fn(&Rule, &Test) -> bool,
-    ) {
+    pub(super) fn add(&mut self, mut run: Run, source: Source, experiment: &Experiment<'_>) {
+        let failed = experiment.roster.failures(&run);
+        let missing = experiment.roster.missing(&run);
+
         let mut rules = RuleSet::new();
         for rule in run.rules() {
             let index = self.index_of(&rule, &run);
             rules.insert(index);
-            for test in failed.iter().filter(|test| is_known(&rule, test)) {
+            for test in failed.iter().filter(|test| experiment.is_known(&rule, test)) {
                 self.causes.entry(test.clone()).or_default().insert(index);
             }
         }
@@ -103,7 +106,16 @@ impl Evidence {
         let last = applied.iter().max_by_key(|one| suspicion(one)).filter(|_| has_stopped).map(index_of);
 
         run.keep_one_example_of_each_rule();
-        self.trials.push(Trial { rules, suspicious, last, failed, closed: BTreeSet::new(), is_batch, run });
+        self.trials.push(Trial {
+            rules,
+            suspicious,
+            last,
+            failed,
+            missing,
+            closed: BTreeSet::new(),
+            source,
+            run,
+        });
     }
 
     fn index_of(&mut self, rule: &Rule, run: &Run) -> usize {
@@ -184,11 +196,11 @@ impl Evidence {
         self.trials.iter().flat_map(|trial| &trial.failed).collect()
     }
 
-    /// One for each test with unexplained failures.
+    /// One for each test about which something is open.
     pub(super) fn questions(&self, needs_proof: NeedsProof<'_>) -> Vec<Question> {
         let mut open = self.failed_tests();
         let harmless: Harmless<'_> = open.iter().map(|&test| (test, self.harmless_to(test))).collect();
-        open.retain(|test| !self.unexplained(test).is_empty());
+        open.retain(|test| self.has_unexplained(test) || !self.hidden(test, &harmless[test]).is_empty());
 
         // A rule usually belongs to one test, so the others look elsewhere first.
         let mut claimed: RuleSet = self.causes.values().flatten().copied().collect();
@@ -202,9 +214,30 @@ impl Evidence {
             let sets = self.leads(test, &claimed, &harmless);
             let leads =
                 sets.iter().map(|rules| self.lead(test, rules, &sets, &claimed, needs_proof)).collect();
-            questions.push(Question { test: test.clone(), leads, causes: self.causes_of(test) });
+            let hidden = self.hidden(test, &harmless[test]);
+            questions.push(Question { test: test.clone(), leads, hidden, causes: self.causes_of(test) });
         }
         questions
+    }
+
+    fn hidden(&self, test: &Test, harmless: &RuleSet) -> RuleSet {
+        if test.name().is_none() || self.abandoned.contains(test) {
+            return RuleSet::new();
+        }
+        &(&self.recorded - harmless) - &self.causes_of(test)
+    }
+
+    /// Asks for every test that a rule fails.
+    pub(super) fn record(&mut self, rule: usize) {
+        self.recorded.insert(rule);
+    }
+
+    pub(super) fn abandon(&mut self, test: &Test) {
+        self.abandoned.insert(test.clone());
+    }
+
+    pub(super) fn has_unexplained(&self, test: &Test) -> bool {
+        !self.unexplained(test).is_empty()
     }
 
     /// Failures with a suspect in common are taken to have one cause. If that is wrong, the suspect proves harmless.
@@ -267,13 +300,7 @@ impl Evidence {
         needs_proof: bool,
     ) -> Needs {
         let failures = self.failures_with(test, rule);
-        let is_visible = failures.iter().any(|trial| trial.suspicious.contains(&rule));
-        let total = match (needs_proof, is_visible) {
-            (false, _) => 1,
-            (true, false) => INVISIBLE_FAILURES_MIN,
-            (true, true) if test.name().is_some() && self.causes.contains_key(test) => FURTHER_FAILURES_MIN,
-            (true, true) => FAILURES_MIN,
-        };
+        let total = if needs_proof { self.failures_required(test, rule) } else { 1 };
         // The batch that revealed the failure counts, whatever else it had.
         let isolated = (total - 1).max(1);
 
@@ -282,11 +309,10 @@ impl Evidence {
 
         let mut cleared = self.harmless_to(test);
         cleared.insert(rule);
-        let stacks: Vec<_> = usable.iter().map(|trial| trial.stack_of(test)).collect();
-        if stacks.len() > 1 && stacks.iter().all(|stack| stack.is_some() && *stack == stacks[0]) {
+        if fails_at_one_line(test, &usable) {
             cleared.extend(claimed);
         }
-        usable.retain(|trial| !trial.is_batch || trial.rules.is_subset(&cleared));
+        usable.retain(|trial| trial.source == Source::Planner || trial.rules.is_subset(&cleared));
 
         let mut suspects: Vec<_> = usable.iter().map(|trial| &trial.rules - &cleared).collect();
         suspects.sort_by_key(RuleSet::len);
@@ -301,6 +327,16 @@ impl Evidence {
             other_suspects: suspects.into_iter().take(isolated).flatten().collect(),
             light_run: may_overload && !usable.iter().any(|trial| self.is_light(&trial.rules)),
             control: needs_proof && self.controls() == 0,
+        }
+    }
+
+    fn failures_required(&self, test: &Test, rule: usize) -> usize {
+        let is_visible = self.failures_with(test, rule).iter().any(|trial| trial.suspicious.contains(&rule));
+        let is_further = test.name().is_some() && self.causes.contains_key(test);
+        match (is_visible, is_further) {
+            (false, _) => INVISIBLE_FAILURES_MIN,
+            (true, false) => FAILURES_MIN,
+            (true, true) => FURTHER_FAILURES_MIN,
         }
     }
 
@@ -346,11 +382,17 @@ impl Evidence {
 
     /// The record of the first failure that is left when the search ends, with its suspects.
     pub(super) fn unfinished(&self, open: &[Question]) -> Option<Finding> {
-        let first = open.first()?;
+        let first = open.iter().find(|question| self.has_unexplained(&question.test))?;
         let run = self.simplest_failure(&first.test)?;
 
         let mut suspects = run.rules();
-        suspects.retain(|rule| first.leads.is_empty() || !self.is_harmless(rule, &first.test));
-        Some(Finding::new(run.with_only(&suspects), BTreeSet::from([first.test.clone()])))
+        suspects.retain(|rule| !self.is_harmless(rule, &first.test));
+        let run = if suspects.is_empty() { run.clone() } else { run.with_only(&suspects) };
+        Some(Finding::new(run, BTreeSet::from([first.test.clone()])))
     }
+}
+
+fn fails_at_one_line(test: &Test, failures: &[&Trial]) -> bool {
+    let stacks: Vec<_> = failures.iter().map(|trial| trial.stack_of(test)).collect();
+    stacks.len() > 1 && stacks.iter().all(|stack| stack.is_some() && *stack == stacks[0])
 }

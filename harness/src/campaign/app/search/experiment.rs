@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use growler_workloads::internal::Rule;
+use growler_workloads::internal::{Effect, Rule};
 
-use super::super::gate::{Gate, is_variant};
+use super::super::finding::Finding;
+use super::super::gate::{Case, Gate, Standing, is_variant};
 use super::super::roster::Roster;
 use super::super::run::Run;
 use super::super::runner::Stop;
@@ -45,8 +46,29 @@ impl<'s> Experiment<'s> {
         Ok(run)
     }
 
-    pub(super) fn add_cause(&mut self, rule: &Rule, test: &Test) {
-        self.causes.push((rule.clone(), test.clone()));
+    /// Decides what is left to try of a confirmed finding's case.
+    pub(super) fn note_finding(&mut self, finding: &Finding) {
+        let rules = finding.run.rules();
+        let blamed = rules.iter().find(|rule| Some(Case::of(rule)) == finding.case).or(rules.first());
+        let Some(blamed) = blamed else { return };
+        self.causes.extend(finding.tests.iter().map(|test| (blamed.clone(), test.clone())));
+
+        let case = Case::of(blamed);
+        let is_allowed = finding.is_allowed(self.gate);
+        // The other calls of a known shape may still fail a new test.
+        let may_fail_new_test = is_allowed && self.gate.standing(blamed) == Standing::KnownByTests;
+        let has_progressed = self.schedule.advance(&rules, &finding.run, true).is_empty();
+
+        if finding.is_recorded(self.gate) && !finding.tests.contains(&Test::Command) {
+            self.schedule.require_rest(blamed);
+        } else if !may_fail_new_test || !has_progressed {
+            self.schedule.set_aside(case.clone());
+        }
+
+        // The same handler gets both cancellations, so it is reported once.
+        if blamed.effect == Effect::Conflict && !is_allowed {
+            self.schedule.set_aside(Case { kind: Effect::CancelledForThrottling.kind().name, ..case });
+        }
     }
 
     /// Whether the baseline lists the test for the rule's case, or a variant of the rule has failed it.

@@ -12,8 +12,11 @@ use super::experiment::Experiment;
 
 /// With fewer passing runs, the two clean ones included, a test may just fail often.
 const PASSES_MIN: u32 = 12;
-/// The further failures in a row that a finding needs once its tests have proved flaky.
+/// The further failures in a row that a finding needs once the command has proved flaky.
 const FLAKY_REPEATS: u32 = 10;
+
+/// The runs without deviations in which a flaky test must fail, for an update to accept it.
+const CONTROLS_MAX: u32 = 10;
 
 /// Whether it would fail the test or enter the baseline, on the evidence of a few runs.
 fn needs_proof(finding: &Finding, gate: &Gate) -> bool {
@@ -44,35 +47,40 @@ pub(super) fn add_controls(findings: &mut Vec<Finding>, experiment: &mut Experim
             findings.push(Finding::new(control, failed));
         }
     }
+
+    for _ in 0..CONTROLS_MAX {
+        if !experiment.gate.is_update || !experiment.roster.has_doubtful_test() {
+            break;
+        }
+        experiment.run(&[])?;
+    }
     Ok(())
 }
 
-/// Withdraws each violation that rests on flaky tests, until it has been repeated many more times.
+/// Takes the tests that are set aside out of the findings. If the whole command is flaky, withdraws each violation until it
+/// has been repeated many more times.
 pub(super) fn recheck_if_flaky(
     findings: &mut Vec<Finding>,
     experiment: &mut Experiment<'_>,
 ) -> Result<(), Stop> {
-    let is_command_flaky = is_command_flaky(findings);
-    let mut doubtful = Vec::new();
-    for (index, finding) in findings.iter_mut().enumerate() {
-        let is_reliable = has_reliable_test(finding, experiment);
-        if is_reliable {
-            finding.tests.retain(|test| !experiment.roster.is_set_aside(test));
-        }
-        if needs_proof(finding, experiment.gate) && (is_command_flaky || !is_reliable) {
-            finding.status = FindingStatus::Unfinished;
-            doubtful.push(index);
-        }
+    for finding in findings.iter_mut() {
+        finding.tests.retain(|test| !experiment.roster.is_set_aside(test));
+    }
+    for withdrawn in findings.extract_if(.., |finding| finding.tests.is_empty()) {
+        // Its case may still fail other tests.
+        withdrawn.case.iter().for_each(|case| experiment.schedule.restore(case));
+    }
+    if !is_command_flaky(findings) {
+        return Ok(());
     }
 
-    for index in doubtful.into_iter().rev() {
-        let finding = &mut findings[index];
+    let mut violations: Vec<_> =
+        findings.iter_mut().filter(|finding| needs_proof(finding, experiment.gate)).collect();
+    for finding in &mut violations {
+        finding.status = FindingStatus::Unfinished;
+    }
+    for finding in violations {
         finding.status = recheck(finding, experiment)?;
-
-        // Its tests are named as set aside, and its case may still fail others.
-        if finding.status == FindingStatus::Flaky && !has_reliable_test(finding, experiment) {
-            findings.remove(index).case.iter().for_each(|case| experiment.schedule.restore(case));
-        }
     }
     Ok(())
 }

@@ -73,10 +73,12 @@ impl<'i, 's> Isolation<'i, 's> {
         (Some(self.finding), outcome)
     }
 
-    /// On a busy machine, a run may time out before it names its failed tests.
+    /// A run may name its failed tests one time and not the next, as when it times out on a busy machine.
     fn has_failed(&self, run: &Run) -> bool {
         let failed = self.experiment.surprises(run);
-        failed.contains(&self.test) || failed.contains(&Test::Command)
+        failed.contains(&self.test)
+            || failed.contains(&Test::Command)
+            || (self.test == Test::Command && !failed.is_empty())
     }
 
     /// Runs a plan. If the test fails, that run becomes the finding's.

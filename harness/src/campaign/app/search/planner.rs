@@ -11,8 +11,10 @@ use super::trial::RuleSet;
 
 /// A test must pass to clear its other suspects, which takes more runs than repeating its failure.
 const CLEARING: f64 = 2.0;
+/// Halving a lead is worth more than a repeat, since it may be a repeat as well.
 const HALVING: f64 = 2.0;
 
+/// The rounds over all rules. Later ones gain little.
 const PASSES_MAX: usize = 8;
 
 /// The best plan that `fits` into one run. It is empty if no run can help.
@@ -22,8 +24,9 @@ pub(super) fn plan(
     fits: &dyn Fn(&[&Rule]) -> bool,
 ) -> Vec<Rule> {
     let leads = questions.iter().flat_map(|question| &question.leads);
-    let candidates: RuleSet =
+    let mut candidates: RuleSet =
         leads.flat_map(|lead| lead.rules.iter().chain(&lead.needs.other_suspects)).copied().collect();
+    candidates.extend(questions.iter().flat_map(|question| &question.hidden));
 
     let mut plan = Plan { evidence, is_chosen: vec![false; evidence.rules.len()] };
     let mut best = 0.0;
@@ -77,7 +80,7 @@ impl Plan<'_> {
         let is_light = self.chosen().map(|rule| self.evidence.retries[rule]).sum::<Retries>().are_tolerated();
         questions
             .iter()
-            .map(|question| question.leads.len() as f64 * self.value_for(question, is_light))
+            .map(|question| question.leads.len().max(1) as f64 * self.value_for(question, is_light))
             .sum()
     }
 
@@ -90,7 +93,8 @@ impl Plan<'_> {
         match touched[..] {
             [] => {
                 let shares = question.leads.iter().map(|lead| self.share(&lead.needs.other_suspects));
-                CLEARING * shares.sum::<f64>() / question.leads.len().max(1) as f64
+                let of_leads = shares.sum::<f64>() / question.leads.len().max(1) as f64;
+                CLEARING * of_leads.max(self.share(&question.hidden))
             }
             [lead] if lead.rules.len() > 1 => {
                 let share = self.share(&lead.rules);

@@ -1,278 +1,21 @@
-//! The search against simulated suites, with the real survey and matcher.
+//! The search against simulated suites.
 
-use std::cell::Cell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::ops::Range;
-use std::sync::Arc;
 use std::time::Duration;
 
-use growler_results::internal::{AppFailure, AppFile, Coverage, SetAsideTest};
+use growler_results::internal::AppFile;
 use growler_results::verdict::Verdict;
-use growler_workloads::internal::{Applied, CallRecord, Kind, Matcher, Outline, Survey};
-use rand::rngs::ChaCha8Rng;
-use rand::seq::SliceRandom;
-use rand::{RngExt, SeedableRng};
 
+use self::simulation::{Keys, Order, Outcome, SUITE, Suite, names, word};
 use super::super::batch::RETRIES_TOLERATED;
 use super::super::gate::Gate;
-use super::super::roster::Roster;
-use super::super::schedule::{Gaps, Schedule};
-use super::super::test_report::TestName;
 use super::super::verdict::conclude;
 use super::*;
 
-const EFFECTS: [Effect; 4] =
-    [Effect::ErrorAfterWrite, Effect::NoResponse, Effect::InternalError, Effect::Throttled];
+mod simulation;
+
 const SEEDS: Range<u64> = 0..4;
-
-#[derive(Debug, Clone, Copy, PartialEq)]
-enum Order {
-    Fixed,
-    Shuffled,
-    Parallel,
-}
-
-#[derive(Debug, Clone, Copy)]
-enum Keys {
-    Fixed,
-    Random,
-    /// From a counter that all tests share.
-    Counted,
-    /// The same in both clean runs, and then others.
-    Drifting,
-    /// All tests write one item.
-    Shared,
-}
-
-/// Tests of the same number of writes. The lines are numbered across the tests.
-#[derive(Debug, Clone, Copy)]
-struct Suite {
-    tests: u64,
-    calls: u64,
-    shapes: u64,
-    order: Order,
-    keys: Keys,
-    has_table_per_test: bool,
-    /// A test fails with more retries.
-    patience: usize,
-    flakiness: f64,
-    /// How often the first test fails by itself.
-    flakiness_of_first: f64,
-    has_junit: bool,
-    /// Whether the retry of a faulty call fails, which ends its test.
-    is_visible: bool,
-    /// Whether the ambiguous writes of these lines fail their test.
-    is_broken: fn(&[u64]) -> bool,
-}
-
-const SUITE: Suite = Suite {
-    tests: 30,
-    calls: 3,
-    shapes: 3,
-    order: Order::Fixed,
-    keys: Keys::Fixed,
-    has_table_per_test: false,
-    patience: usize::MAX,
-    flakiness: 0.0,
-    flakiness_of_first: 0.0,
-    has_junit: true,
-    is_visible: false,
-    is_broken: |_| false,
-};
-
-struct Outcome {
-    findings: Vec<Finding>,
-    coverage: Vec<Coverage>,
-    set_aside: Vec<SetAsideTest>,
-    overloads: usize,
-    gaps: Gaps,
-    runs: u32,
-}
-
-impl Outcome {
-    /// The failing tests of each finding, which must be confirmed.
-    #[track_caller]
-    fn tests(&self) -> Vec<String> {
-        assert!(self.findings.iter().all(|finding| finding.status == FindingStatus::Confirmed));
-        let tests = self.findings.iter().map(|finding| Vec::from_iter(names(finding)).join(" "));
-        Vec::from_iter(tests.collect::<BTreeSet<_>>())
-    }
-
-    fn has(&self, status: FindingStatus) -> bool {
-        self.findings.iter().any(|finding| finding.status == status)
-    }
-
-    fn baseline(&self) -> Gate {
-        let known = self.findings.iter().map(|finding| (finding.case.clone().unwrap(), names(finding)));
-        Gate { known: known.collect(), ..Gate::default() }
-    }
-}
-
-fn names(finding: &Finding) -> BTreeSet<String> {
-    finding.tests.iter().filter_map(Test::name).map(|name| name.full.clone()).collect()
-}
-
-fn word(number: u64) -> String {
-    number.to_string().bytes().map(|digit| char::from(digit - b'0' + b'k')).collect()
-}
-
-impl Suite {
-    fn lines(&self, random: &mut ChaCha8Rng) -> Vec<u64> {
-        let mut tests = Vec::from_iter(0..self.tests);
-        if self.order == Order::Shuffled {
-            tests.shuffle(random);
-        }
-
-        let mut pending: Vec<_> =
-            tests.iter().map(|test| test * self.calls..(test + 1) * self.calls).collect();
-        let workers = if self.order == Order::Parallel { 4 } else { 1 };
-        let mut lines = Vec::new();
-        while !pending.is_empty() {
-            let worker = random.random_range(0..pending.len().min(workers));
-            lines.extend(pending[worker].next());
-            pending.retain(|rest| !rest.is_empty());
-        }
-        lines
-    }
-
-    fn calls(&self, run: u32, random: &mut ChaCha8Rng) -> Vec<(u64, CallRecord)> {
-        let mut calls = Vec::new();
-        for line in self.lines(random) {
-            let table = if self.has_table_per_test { line / self.calls } else { 0 };
-            let name = if self.has_table_per_test { format!("t{run}-{table}") } else { "shop".to_owned() };
-            let outline = Arc::new(Outline::bare(&word(line % self.shapes), [name].into()));
-            let key = match self.keys {
-                Keys::Fixed => word(line),
-                Keys::Shared => word(0),
-                Keys::Random => word(random.random()),
-                Keys::Counted => format!("user{}", calls.len()),
-                Keys::Drifting => format!("{} {}", word(line), run > 2),
-            };
-
-            let mut call = CallRecord {
-                outline,
-                table,
-                written: vec![if matches!(self.keys, Keys::Shared) { 0 } else { line }],
-                effects: EFFECTS.into(),
-                ..CallRecord::default()
-            };
-            call.values.add("pk", &key);
-            // A real suite has some call that shows its order.
-            if line % self.shapes == 0 {
-                call.values.add("name", &word(line));
-            }
-            calls.push((line, call));
-        }
-        calls
-    }
-
-    fn run(&self, survey: &Survey, plan: &[Rule], number: u32, random: &mut ChaCha8Rng) -> Run {
-        let mut run = Run::default();
-        let mut matcher = Matcher::new(plan);
-        let mut hits = Vec::new();
-        let mut stopped = BTreeMap::new();
-        for (line, call) in self.calls(number, random) {
-            if stopped.contains_key(&(line / self.calls)) {
-                continue;
-            }
-            let Some(hit) = matcher.choose(&call.outline.shape(Some(&survey.names)), &call, false) else {
-                continue;
-            };
-            hits.push((line, hit.rule.effect));
-            let is_faulty = hit.rule.effect.is_ambiguous() && (self.is_broken)(&[line]);
-            if is_faulty && self.is_visible {
-                stopped.insert(line / self.calls, line);
-            }
-            run.journal.applied.push(Applied {
-                hit,
-                is_recovered: !(is_faulty && self.is_visible),
-                tables: BTreeSet::new(),
-                exchanges: Vec::new(),
-            });
-        }
-
-        for test in 0..self.tests {
-            let own: Vec<_> = hits.iter().filter(|(line, _)| line / self.calls == test).collect();
-            let ambiguous: Vec<_> =
-                own.iter().filter(|(_, effect)| effect.is_ambiguous()).map(|(line, _)| *line).collect();
-            let is_unlucky =
-                test == 0 && self.flakiness_of_first > 0.0 && random.random_bool(self.flakiness_of_first);
-            let name = TestName { full: test.to_string(), short: test.to_string() };
-            if own.len() > self.patience || (self.is_broken)(&ambiguous) || is_unlucky {
-                let frames = Vec::from_iter(stopped.get(&test).map(u64::to_string));
-                run.report.failure_order.push(name.clone());
-                run.report.failed.insert(name, AppFailure { frames, ..AppFailure::default() });
-            } else {
-                run.report.passed.insert(name);
-            }
-        }
-
-        let has_failed = !run.report.failed.is_empty() || random.random_bool(self.flakiness);
-        if !self.has_junit {
-            run.report = Default::default();
-        }
-        run.result.exit_code = Some(has_failed.into());
-        run.journal.twins = matcher.twins();
-        run
-    }
-
-    /// Searches for at most `limit` runs.
-    fn search_with(&self, gate: &Gate, seed: u64, limit: u32) -> Outcome {
-        let mut random = ChaCha8Rng::seed_from_u64(seed);
-        let clean =
-            [1, 2].map(|run| Vec::from_iter(self.calls(run, &mut random).into_iter().map(|(_, call)| call)));
-        let survey = Survey::of([&clean[0], &clean[1]], &[], &|_| false);
-
-        let runs = Cell::new(2);
-        let mut oracle = |plan: &[Rule]| {
-            if runs.get() == limit {
-                return Err(Stop::Time(None));
-            }
-            runs.set(runs.get() + 1);
-            Ok(self.run(&survey, plan, runs.get(), &mut random))
-        };
-
-        let passing = Self { flakiness: 0.0, flakiness_of_first: 0.0, ..*self };
-        let clean = passing.run(&survey, &[], 1, &mut ChaCha8Rng::seed_from_u64(seed));
-        let roster = Roster::new(&[&clean, &clean], gate.set_aside.clone());
-        let mut search =
-            Search::new(Experiment::new(Schedule::new(&survey, gate, seed), roster, gate, &mut oracle), 0);
-        let _ = search.run();
-
-        let Experiment { schedule, roster, .. } = &search.experiment;
-        let coverage = Kind::ALL.map(|kind| schedule.coverage(kind)).into();
-        let set_aside = roster.set_aside_tests(gate.is_update);
-        Outcome {
-            coverage,
-            set_aside,
-            overloads: search.overloads,
-            gaps: schedule.gaps(),
-            findings: search.findings,
-            runs: runs.get(),
-        }
-    }
-
-    fn search(&self, seed: u64) -> Outcome {
-        let outcome = self.search_with(&Gate::default(), seed, 1_000);
-        assert!(outcome.runs < 1_000, "{self:?}");
-        outcome
-    }
-
-    fn variants(self) -> Vec<Self> {
-        let mut variants = Vec::new();
-        for order in [Order::Fixed, Order::Shuffled, Order::Parallel] {
-            for keys in [Keys::Fixed, Keys::Random, Keys::Counted] {
-                variants.extend([false, true].map(|has_table_per_test| Self {
-                    order,
-                    keys,
-                    has_table_per_test,
-                    ..self
-                }));
-            }
-        }
-        variants
-    }
-}
 
 const TWO_BUGS: Suite = Suite { is_broken: |lines| lines.contains(&31) || lines.contains(&77), ..SUITE };
 
@@ -524,5 +267,18 @@ fn another_failing_test_of_a_known_shape_is_new() {
             matches!(&findings[..], [new] if names(new).contains("25") && !new.is_allowed(&gate)),
             "{after:?}"
         );
+    }
+}
+
+#[test]
+fn a_baseline_lists_a_test_under_each_of_its_causes() {
+    for is_visible in [true, false] {
+        let is_broken = |lines: &[u64]| lines.iter().any(|line| line % 3 == 0);
+        let suite = Suite { tests: 6, shapes: 18, is_visible, has_summary_test: true, is_broken, ..SUITE };
+        for seed in SEEDS {
+            let recorded = suite.search_with(&Gate { is_update: true, ..Gate::default() }, seed, 1_000);
+            let expected = Vec::from_iter((0..6).map(|test| format!("{test} all")));
+            assert_eq!(recorded.tests(), expected, "{is_visible}, seed {seed}");
+        }
     }
 }

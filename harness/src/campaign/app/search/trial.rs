@@ -11,6 +11,14 @@ pub(super) type RuleSet = BTreeSet<usize>;
 /// The rules that each test has passed with.
 pub(super) type Harmless<'t> = BTreeMap<&'t Test, RuleSet>;
 
+/// What chose the rules of a run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Source {
+    /// They are many, and mostly harmless.
+    Schedule,
+    Planner,
+}
+
 pub(super) struct Trial {
     pub(super) rules: RuleSet,
     /// The rule of each deviation that the application does not seem to have coped with, in the order of the requests.
@@ -18,17 +26,18 @@ pub(super) struct Trial {
     /// The rule at which the program stopped, if it sent fewer requests than in a clean run.
     pub(super) last: Option<usize>,
     pub(super) failed: BTreeSet<Test>,
+    /// The tests that the run did not get to.
+    pub(super) missing: BTreeSet<Test>,
     /// The tests whose failure has been dealt with, although no single rule is its cause.
     pub(super) closed: BTreeSet<Test>,
-    /// Whether its rules came from the schedule, and so are many.
-    pub(super) is_batch: bool,
+    pub(super) source: Source,
     pub(super) run: Run,
 }
 
 impl Trial {
     /// A crash or a hang says nothing of the named tests.
     pub(super) fn has_passed(&self, test: &Test) -> bool {
-        !self.failed.contains(test) && !self.failed.contains(&Test::Command)
+        !self.failed.contains(test) && !self.failed.contains(&Test::Command) && !self.missing.contains(test)
     }
 
     /// Where a test failed. None if its report does not say.

@@ -1,0 +1,282 @@
+//! Simulated suites for the tests of the search, with the real survey and matcher.
+
+use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use growler_results::internal::{AppFailure, Coverage, FindingStatus, SetAsideTest};
+use growler_workloads::internal::{Applied, CallRecord, Effect, Kind, Matcher, Outline, Rule, Survey};
+use rand::rngs::ChaCha8Rng;
+use rand::seq::SliceRandom;
+use rand::{RngExt, SeedableRng};
+
+use crate::campaign::app::finding::Finding;
+use crate::campaign::app::gate::Gate;
+use crate::campaign::app::roster::Roster;
+use crate::campaign::app::run::Run;
+use crate::campaign::app::runner::Stop;
+use crate::campaign::app::schedule::{Gaps, Schedule};
+use crate::campaign::app::search::{Experiment, Search};
+use crate::campaign::app::test_report::{Test, TestName, TestReport};
+
+const EFFECTS: [Effect; 4] =
+    [Effect::ErrorAfterWrite, Effect::NoResponse, Effect::InternalError, Effect::Throttled];
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(super) enum Order {
+    Fixed,
+    Shuffled,
+    Parallel,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Keys {
+    Fixed,
+    Random,
+    /// From a counter that all tests share.
+    Counted,
+    /// The same in both clean runs, and then others.
+    Drifting,
+    /// All tests write one item.
+    Shared,
+}
+
+/// Tests of the same number of writes. The lines are numbered across the tests.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Suite {
+    pub(super) tests: u64,
+    pub(super) calls: u64,
+    pub(super) shapes: u64,
+    pub(super) order: Order,
+    pub(super) keys: Keys,
+    pub(super) has_table_per_test: bool,
+    /// A test fails with more retries.
+    pub(super) patience: usize,
+    pub(super) flakiness: f64,
+    /// How often the first test fails by itself.
+    pub(super) flakiness_of_first: f64,
+    pub(super) has_junit: bool,
+    /// Whether the retry of a faulty call fails, which ends its test.
+    pub(super) is_visible: bool,
+    /// Whether the ambiguous writes of these lines fail their test.
+    pub(super) is_broken: fn(&[u64]) -> bool,
+    /// Whether a last test fails whenever another does.
+    pub(super) has_summary_test: bool,
+}
+
+pub(super) const SUITE: Suite = Suite {
+    tests: 30,
+    calls: 3,
+    shapes: 3,
+    order: Order::Fixed,
+    keys: Keys::Fixed,
+    has_table_per_test: false,
+    patience: usize::MAX,
+    flakiness: 0.0,
+    flakiness_of_first: 0.0,
+    has_junit: true,
+    is_visible: false,
+    is_broken: |_| false,
+    has_summary_test: false,
+};
+
+pub(super) struct Outcome {
+    pub(super) findings: Vec<Finding>,
+    pub(super) coverage: Vec<Coverage>,
+    pub(super) set_aside: Vec<SetAsideTest>,
+    pub(super) overloads: usize,
+    pub(super) gaps: Gaps,
+    pub(super) runs: u32,
+}
+
+impl Outcome {
+    /// The failing tests of each finding, which must be confirmed.
+    #[track_caller]
+    pub(super) fn tests(&self) -> Vec<String> {
+        assert!(self.findings.iter().all(|finding| finding.status == FindingStatus::Confirmed));
+        let tests = self.findings.iter().map(|finding| Vec::from_iter(names(finding)).join(" "));
+        Vec::from_iter(tests.collect::<BTreeSet<_>>())
+    }
+
+    pub(super) fn has(&self, status: FindingStatus) -> bool {
+        self.findings.iter().any(|finding| finding.status == status)
+    }
+
+    pub(super) fn baseline(&self) -> Gate {
+        let known = self.findings.iter().map(|finding| (finding.case.clone().unwrap(), names(finding)));
+        Gate { known: known.collect(), ..Gate::default() }
+    }
+}
+
+pub(super) fn names(finding: &Finding) -> BTreeSet<String> {
+    finding.tests.iter().filter_map(Test::name).map(|name| name.full.clone()).collect()
+}
+
+pub(super) fn word(number: u64) -> String {
+    number.to_string().bytes().map(|digit| char::from(digit - b'0' + b'k')).collect()
+}
+
+impl Suite {
+    fn lines(&self, random: &mut ChaCha8Rng) -> Vec<u64> {
+        let mut tests = Vec::from_iter(0..self.tests);
+        if self.order == Order::Shuffled {
+            tests.shuffle(random);
+        }
+
+        let mut pending: Vec<_> =
+            tests.iter().map(|test| test * self.calls..(test + 1) * self.calls).collect();
+        let workers = if self.order == Order::Parallel { 4 } else { 1 };
+        let mut lines = Vec::new();
+        while !pending.is_empty() {
+            let worker = random.random_range(0..pending.len().min(workers));
+            lines.extend(pending[worker].next());
+            pending.retain(|rest| !rest.is_empty());
+        }
+        lines
+    }
+
+    fn calls(&self, run: u32, random: &mut ChaCha8Rng) -> Vec<(u64, CallRecord)> {
+        let mut calls = Vec::new();
+        for line in self.lines(random) {
+            let table = if self.has_table_per_test { line / self.calls } else { 0 };
+            let name = if self.has_table_per_test { format!("t{run}-{table}") } else { "shop".to_owned() };
+            let outline = Arc::new(Outline::bare(&word(line % self.shapes), [name].into()));
+            let key = match self.keys {
+                Keys::Fixed => word(line),
+                Keys::Shared => word(0),
+                Keys::Random => word(random.random()),
+                Keys::Counted => format!("user{}", calls.len()),
+                Keys::Drifting => format!("{} {}", word(line), run > 2),
+            };
+
+            let mut call = CallRecord {
+                outline,
+                table,
+                written: vec![if matches!(self.keys, Keys::Shared) { 0 } else { line }],
+                effects: EFFECTS.into(),
+                ..CallRecord::default()
+            };
+            call.values.add("pk", &key);
+            // A real suite has some call that shows its order.
+            if line % self.shapes == 0 {
+                call.values.add("name", &word(line));
+            }
+            calls.push((line, call));
+        }
+        calls
+    }
+
+    fn run(&self, survey: &Survey, plan: &[Rule], number: u32, random: &mut ChaCha8Rng) -> Run {
+        let mut run = Run::default();
+        let mut matcher = Matcher::new(plan);
+        let mut hits = Vec::new();
+        let mut stopped = BTreeMap::new();
+        for (line, call) in self.calls(number, random) {
+            if stopped.contains_key(&(line / self.calls)) {
+                continue;
+            }
+            let Some(hit) = matcher.choose(&call.outline.shape(Some(&survey.names)), &call, false) else {
+                continue;
+            };
+            hits.push((line, hit.rule.effect));
+            let is_faulty = hit.rule.effect.is_ambiguous() && (self.is_broken)(&[line]);
+            if is_faulty && self.is_visible {
+                stopped.insert(line / self.calls, line);
+            }
+            run.journal.applied.push(Applied {
+                hit,
+                is_recovered: !(is_faulty && self.is_visible),
+                tables: BTreeSet::new(),
+                exchanges: Vec::new(),
+            });
+        }
+
+        for test in 0..self.tests {
+            let own: Vec<_> = hits.iter().filter(|(line, _)| line / self.calls == test).collect();
+            let ambiguous: Vec<_> =
+                own.iter().filter(|(_, effect)| effect.is_ambiguous()).map(|(line, _)| *line).collect();
+            let is_unlucky =
+                test == 0 && self.flakiness_of_first > 0.0 && random.random_bool(self.flakiness_of_first);
+            let name = TestName { full: test.to_string(), short: test.to_string() };
+            if own.len() > self.patience || (self.is_broken)(&ambiguous) || is_unlucky {
+                let frames = Vec::from_iter(stopped.get(&test).map(u64::to_string));
+                run.report.failure_order.push(name.clone());
+                run.report.failed.insert(name, AppFailure { frames, ..AppFailure::default() });
+            } else {
+                run.report.passed.insert(name);
+            }
+        }
+
+        let summary = TestName { full: "all".to_owned(), short: "all".to_owned() };
+        if self.has_summary_test && run.report.failed.is_empty() {
+            run.report.passed.insert(summary);
+        } else if self.has_summary_test {
+            run.report.failed.insert(summary, AppFailure::default());
+        }
+
+        let has_failed = !run.report.failed.is_empty() || random.random_bool(self.flakiness);
+        if !self.has_junit {
+            run.report = TestReport::default();
+        }
+        run.result.exit_code = Some(has_failed.into());
+        run.journal.twins = matcher.twins();
+        run
+    }
+
+    /// Searches for at most `limit` runs.
+    pub(super) fn search_with(&self, gate: &Gate, seed: u64, limit: u32) -> Outcome {
+        let mut random = ChaCha8Rng::seed_from_u64(seed);
+        let clean =
+            [1, 2].map(|run| Vec::from_iter(self.calls(run, &mut random).into_iter().map(|(_, call)| call)));
+        let survey = Survey::of([&clean[0], &clean[1]], &[], &|_| false);
+
+        let runs = Cell::new(2);
+        let mut oracle = |plan: &[Rule]| {
+            if runs.get() == limit {
+                return Err(Stop::Time(None));
+            }
+            runs.set(runs.get() + 1);
+            Ok(self.run(&survey, plan, runs.get(), &mut random))
+        };
+
+        let passing = Self { flakiness: 0.0, flakiness_of_first: 0.0, ..*self };
+        let clean = passing.run(&survey, &[], 1, &mut ChaCha8Rng::seed_from_u64(seed));
+        let roster = Roster::new(&[&clean, &clean], gate.set_aside.clone());
+        let mut search =
+            Search::new(Experiment::new(Schedule::new(&survey, gate, seed), roster, gate, &mut oracle), 0);
+        let _ = search.run();
+
+        let Experiment { schedule, roster, .. } = &search.experiment;
+        let coverage = Kind::ALL.map(|kind| schedule.coverage(kind)).into();
+        let set_aside = roster.set_aside_tests();
+        Outcome {
+            coverage,
+            set_aside,
+            overloads: search.overloads,
+            gaps: schedule.gaps(),
+            findings: search.findings,
+            runs: runs.get(),
+        }
+    }
+
+    pub(super) fn search(&self, seed: u64) -> Outcome {
+        let outcome = self.search_with(&Gate::default(), seed, 1_000);
+        assert!(outcome.runs < 1_000, "{self:?}");
+        outcome
+    }
+
+    pub(super) fn variants(self) -> Vec<Self> {
+        let mut variants = Vec::new();
+        for order in [Order::Fixed, Order::Shuffled, Order::Parallel] {
+            for keys in [Keys::Fixed, Keys::Random, Keys::Counted] {
+                variants.extend([false, true].map(|has_table_per_test| Self {
+                    order,
+                    keys,
+                    has_table_per_test,
+                    ..self
+                }));
+            }
+        }
+        variants
+    }
+}
