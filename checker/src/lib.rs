@@ -80,6 +80,7 @@ pub mod internal {
     pub use crate::accounting::final_coverage::{FinalCoverage, RunCoverage};
     pub use crate::accounting::impossible_values::without_impossible_values;
     pub use crate::collections::histogram::{Histogram, Ranks};
+    pub use crate::verdict::collector::KEPT as FINDINGS_KEPT;
     /// What reports draw of a finding.
     pub mod details {
         pub use crate::evaluation::details::*;

@@ -18,7 +18,7 @@ use crate::verdict::{Report, Validity};
 pub(crate) const LISTED: u64 = 10;
 
 /// Findings of one name that are built, so that a diagnosis can tell their causes apart.
-pub(crate) const KEPT: u64 = 1_000;
+pub const KEPT: u64 = 1_000;
 
 /// Reasons for an unknown result that a report lists.
 pub(crate) const REASONS: usize = 10;

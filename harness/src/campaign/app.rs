@@ -331,6 +331,7 @@ impl AppTest {
         } else if verdict == Verdict::Pass {
             let changes = baseline::update(path, search, &self.kinds)
                 .map_err(|error| (Verdict::Environment, format!("--baseline-update: {error}")))?;
+            file.notes.extend(baseline::without_tests(search));
             let is_partial = file.coverage.iter().any(|kind| kind.untried > 0);
             let caveat = if is_partial { "; more --time may find others" } else { "" };
             file.notes.push(format!("findings in the baseline {}: {changes}{caveat}", path.display()));

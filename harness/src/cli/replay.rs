@@ -107,7 +107,7 @@ impl ReplayCommand {
         // Not silenced by --quiet: the options may be somebody else's.
         warn(&format!("replaying: {}", command_line(&command)));
         let runs = self.repeat(|number| self.replay_once(&session, number));
-        let meaning = meaning_of_passes(&session.original, &runs);
+        let meaning = meaning_of_passes(&session.original, &runs).filter(|_| self.source.keeps_test());
         self.report(runs, &command, session.original.anomaly.as_deref(), meaning)
     }
 

@@ -72,5 +72,5 @@ fn the_commands_of_the_tutorial_do_what_it_says() {
     let example = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/tutorial");
     let copy = format!("cp '{example}/server.py' '{example}/cluster.toml' .\n");
     let (_, printed) = run(&format!("{copy}{script}"), "--recovery 60s");
-    assert!(printed.contains("would pass by luck"), "{printed}");
+    assert!(printed.contains("would pass without a fix"), "{printed}");
 }

@@ -3,20 +3,22 @@
 //! It is a clue, and no proof of a cause.
 
 use std::collections::BTreeSet;
+use std::hash::{DefaultHasher, Hash, Hasher};
 
 use growler_checker::history::{Operation, Outcome};
+use growler_checker::internal::FINDINGS_KEPT;
 
+use super::finding_context::SOON_NS;
 use crate::files::contents::Contents;
 use crate::plan::{FaultEntry, TOLD};
-use crate::text::words::{clipped, count};
-
-/// How long "just after" a fault lasts.
-const SOON_NS: u64 = 1_000_000_000;
+use crate::text::words::{count, displayed};
 
 /// A trait stands out if most findings have it, and other responses would have it that often with at most this chance.
 const CHANCE_MAX: f64 = 0.01;
 const SHARE_MIN: f64 = 0.75;
 const FINDINGS_MIN: usize = 3;
+
+const NAME_CHARS_MAX: usize = 40;
 
 /// About this many of the run's responses show what is usual.
 const SAMPLE_SIZE: usize = 10_000;
@@ -28,13 +30,13 @@ enum Trait<'a> {
     JustAfter(&'a str),
     /// Its node was the target of one.
     Targeted(&'a str),
-    /// One was active on other nodes.
-    Beside(&'a str),
+    /// One was active, on other or unknown nodes.
+    During(&'a str),
 }
 
 type Traits<'a> = BTreeSet<Trait<'a>>;
 
-/// Such as `10 of 11 findings were served by n1, just after it resumed, against 2 % of all responses`.
+/// Such as `10 of 11 wrong responses were served by n1, just after it resumed, against 2 % of all responses`.
 pub(crate) fn sentence(contents: &Contents<'_>) -> Option<String> {
     // An excerpt has mostly the operations near the findings.
     if contents.abridged.is_some() {
@@ -48,10 +50,26 @@ pub(crate) fn sentence(contents: &Contents<'_>) -> Option<String> {
         return None;
     }
 
-    let step = contents.operations.len().div_ceil(SAMPLE_SIZE);
-    let sample = contents.operations.iter().step_by(step).filter(|op| op.outcome() == Outcome::Ok);
+    let sample = contents.operations.iter().filter(|op| op.outcome() == Outcome::Ok);
+    let sample = sample.filter(|op| is_sampled(op.index, contents.operations.len()));
     let usual: Vec<_> = sample.map(|op| traits_of(op, &faults)).collect();
-    describe(&wrong, &usual)
+    let sentence = describe(&wrong, &usual)?;
+
+    let is_partial =
+        contents.results.iter().flat_map(|results| results.totals()).any(|(_, total)| total > FINDINGS_KEPT);
+    let caveat = if is_partial {
+        format!(" (only the first {} findings of a name count)", count(FINDINGS_KEPT))
+    } else {
+        String::new()
+    };
+    Some(sentence + &caveat)
+}
+
+/// Every nth operation would follow the turns of the clients, so a hash decides.
+fn is_sampled(index: u64, total: usize) -> bool {
+    let mut hasher = DefaultHasher::new();
+    index.hash(&mut hasher);
+    hasher.finish().is_multiple_of(total.div_ceil(SAMPLE_SIZE) as u64)
 }
 
 /// One for each finding that fails the run, listed or not.
@@ -79,7 +97,7 @@ fn traits_of<'a>(op: &Operation<'a>, faults: &[&'a FaultEntry]) -> Traits<'a> {
             traits.insert(if is_target {
                 Trait::Targeted(&fault.fault)
             } else {
-                Trait::Beside(&fault.fault)
+                Trait::During(&fault.fault)
             });
         } else if is_target && (to..to.saturating_add(SOON_NS)).contains(&response_ns) {
             traits.insert(Trait::JustAfter(&fault.fault));
@@ -108,7 +126,7 @@ fn describe<'a>(wrong: &[Traits<'a>], usual: &[Traits<'a>]) -> Option<String> {
     };
     let percent = 100.0 * share(&shared, usual);
     let percent = if percent < 1.0 { "under 1".to_owned() } else { format!("{percent:.0}") };
-    Some(format!("{findings} findings were served {words}, against {percent} % of all responses"))
+    Some(format!("{findings} wrong responses were served {words}, against {percent} % of all responses"))
 }
 
 /// The node, or else the timing, that stands out most.
@@ -145,14 +163,15 @@ fn words(node: Option<Trait<'_>>, timing: Option<Trait<'_>>) -> Option<String> {
     let when = match timing {
         Some(Trait::JustAfter("pause")) => "just after it resumed".to_owned(),
         Some(Trait::JustAfter("kill" | "power-loss")) => "just after it restarted".to_owned(),
-        Some(Trait::JustAfter(kind)) => format!("just after its {} ended", clipped(kind)),
-        Some(Trait::Targeted(kind)) => format!("during its {}", clipped(kind)),
-        Some(Trait::Beside(kind)) => format!("during the {} of others", clipped(kind)),
+        Some(Trait::JustAfter(kind)) => format!("just after its {} ended", displayed(kind, NAME_CHARS_MAX)),
+        Some(Trait::Targeted(kind)) => format!("during its {}", displayed(kind, NAME_CHARS_MAX)),
+        Some(Trait::During(kind)) => format!("during a {}", displayed(kind, NAME_CHARS_MAX)),
         Some(Trait::Node(_)) | None => String::new(),
     };
     match (node, when.is_empty()) {
-        (Some(Trait::Node(name)), true) => Some(format!("by {}", clipped(name))),
-        (Some(Trait::Node(name)), false) => Some(format!("by {}, {when}", clipped(name))),
+        (Some(Trait::Node(name)), true) => Some(format!("by {}", displayed(name, NAME_CHARS_MAX))),
+        (Some(Trait::Node(name)), false) => Some(format!("by {}, {when}", displayed(name, NAME_CHARS_MAX))),
+        (_, false) if matches!(timing, Some(Trait::During(_))) => Some(when),
         (_, false) => Some(format!("by a node {when}")),
         (_, true) => None,
     }
@@ -180,14 +199,18 @@ mod tests {
             (
                 responses(&[(10, &[n1, resumed]), (1, &[n2])]),
                 &three_nodes,
-                Some("10 of 11 findings were served by n1, just after it resumed, against 2 %"),
+                Some("10 of 11 wrong responses were served by n1, just after it resumed, against 2 %"),
             ),
             (
                 responses(&[(2, &[n1, resumed]), (2, &[n2, resumed])]),
                 &three_nodes,
-                Some("all 4 findings were served by a node just after it resumed"),
+                Some("all 4 wrong responses were served by a node just after it resumed"),
             ),
-            (responses(&[(9, &[n2])]), &three_nodes, Some("all 9 findings were served by n2, against 33 %")),
+            (
+                responses(&[(9, &[n2])]),
+                &three_nodes,
+                Some("all 9 wrong responses were served by n2, against 33 %"),
+            ),
             (responses(&[(3, &[n2])]), &three_nodes, None),
             (responses(&[(50, &[n1]), (50, &[n2])]), &three_nodes, None),
             (responses(&[(50, &[n1])]), &one_node, None),

@@ -8,6 +8,8 @@ mod moment;
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::anomaly::{NODE_CRASHED, NOT_RECOVERED};
+use growler_checker::finding::Facts;
+use growler_checker::history::Operation;
 use growler_checker::internal::details::Details;
 use growler_checker::internal::{CollectTree, IndexSort};
 use growler_checker::verdict::Anomaly;
@@ -23,6 +25,8 @@ use crate::verdict::{Crash, RecoveryMiss, WHOLE};
 
 /// How long a healed fault counts as recent.
 const RECENT_NS: u64 = 5_000_000_000;
+/// How long after a fault its node counts as just back from it.
+pub(crate) const SOON_NS: u64 = 1_000_000_000;
 const TITLE_CHARS_MAX: usize = 80;
 
 /// What a finding is about.
@@ -49,18 +53,25 @@ pub(crate) struct Situation<'a> {
     /// By partition: those with overlapping claims first, then those whose leader changed.
     pub(crate) leadership: Vec<Leadership<'a>>,
     pub(crate) end_ns: u64,
+    wrong: Option<&'a Operation<'a>>,
     /// The kills and power losses that may have caused it.
     crashes: Vec<&'a FaultEntry>,
     knows_all_faults: bool,
 }
 
 impl<'a> Situation<'a> {
-    /// `None` if the finding has no time.
-    pub(crate) fn of(contents: &'a Contents<'a>, check: &str, anomaly: &Anomaly) -> Option<Self> {
+    /// `None` if the finding has no time. If it `is_detailed`, its moment is worth a pass over the history.
+    pub(crate) fn of(
+        contents: &'a Contents<'a>,
+        check: &str,
+        anomaly: &Anomaly,
+        is_detailed: bool,
+    ) -> Option<Self> {
         let end_ns = contents.end_ns();
-        let details = contents.details(check, anomaly, false);
+        let details = contents.details(check, anomaly, is_detailed && moment::has_elements(contents));
         let (incident, surroundings) = incident(contents, anomaly, end_ns)?;
-        let (from, to) = moment_of(contents, anomaly, &details, &incident).unwrap_or(surroundings);
+        let (from, to) = moment_of(contents, anomaly, contents.facts(check, anomaly), &details, &incident)
+            .unwrap_or(surroundings);
         let to = to.max(from);
         let before = |fault: &FaultEntry| from.checked_sub(fault.window(u64::MAX)?.1).filter(|ns| *ns > 0);
         let mut healed: Vec<_> =
@@ -91,6 +102,7 @@ impl<'a> Situation<'a> {
             healed,
             leadership,
             end_ns,
+            wrong: details.wrong.and_then(|index| contents.operation(index)),
             crashes,
             knows_all_faults,
         })
@@ -113,7 +125,13 @@ impl<'a> Situation<'a> {
     }
 
     fn with_leaders(&self, faults: Option<String>) -> String {
-        let clauses = [faults, crashes::clause(&self.crashes), self.scenario_clause(), self.leader_clause()];
+        let clauses = [
+            faults,
+            self.return_clause(),
+            crashes::clause(&self.crashes),
+            self.scenario_clause(),
+            self.leader_clause(),
+        ];
         Vec::from_iter(clauses.into_iter().flatten()).join("; ")
     }
 
@@ -138,6 +156,27 @@ impl<'a> Situation<'a> {
             (true, true, _) if self.knows_all_faults => "no fault was active".to_owned(),
             (true, true, _) => return None,
         })
+    }
+
+    /// If the node of the wrong response had just come out of a fault: `n1 responded 4.25 ms after pause n1 ended`.
+    fn return_clause(&self) -> Option<String> {
+        // The clause on faults then says as much.
+        self.active.first()?;
+        let wrong = self.wrong?;
+        let node = wrong.node()?;
+
+        let faults = self.active.iter().chain(self.healed.iter().map(|(fault, _)| fault));
+        let own =
+            faults.filter(|fault| fault.fault != TOLD && fault.targets.iter().any(|target| target == node));
+        let ended =
+            own.filter_map(|fault| Some((wrong.end_ns()?.checked_sub(fault.window(u64::MAX)?.1)?, fault)));
+        let (ns, fault) = ended.filter(|(ns, _)| *ns < SOON_NS).min_by_key(|(ns, _)| *ns)?;
+        Some(format!(
+            "{} responded {} after {} ended",
+            displayed(node, TITLE_CHARS_MAX),
+            duration(ns),
+            title(fault)
+        ))
     }
 
     /// The scenarios of the faults in its span, or else that of the last fault before it.
@@ -189,6 +228,7 @@ pub(crate) fn titles(faults: &[&FaultEntry]) -> String {
 fn moment_of(
     contents: &Contents<'_>,
     anomaly: &Anomaly,
+    facts: &Facts,
     details: &Details,
     incident: &Incident<'_>,
 ) -> Option<(u64, u64)> {
@@ -197,7 +237,7 @@ fn moment_of(
     let proof = steps.iter().filter(|step| step.proof).map(|step| &step.op);
     let start = proof.clone().map(|op| op.start_ns()).min();
     let end = proof.map(moment::last_time).max();
-    moment::of(contents, anomaly, details).or(start.zip(end))
+    moment::of(contents, anomaly, facts, details).or(start.zip(end))
 }
 
 fn incident<'a>(

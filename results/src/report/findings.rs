@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use growler_checker::internal::IndexSort;
+use growler_checker::internal::{FINDINGS_KEPT, IndexSort};
 use growler_checker::verdict::{Anomaly, Dropped, Facet, Precedence};
 use serde::Serialize;
 use serde_json::Value;
@@ -40,6 +40,8 @@ const LISTED_MAX: usize = 3_000;
 pub(super) struct Findings {
     groups: Vec<Group>,
     detailed_max: usize,
+    /// How many of one name can have a mark.
+    marked_max: u64,
     /// How many are only in `results.json`.
     unlisted: usize,
     /// What the findings have in common.
@@ -170,7 +172,7 @@ pub(super) fn findings(
 ) -> Findings {
     let mut seen = BTreeSet::new();
     let all = listed.iter().zip(1..).map(|(&(check, anomaly), number)| {
-        let situation = Situation::of(contents, check, anomaly);
+        let situation = Situation::of(contents, check, anomaly, number <= DETAILED_MAX);
         let mut finding = brief(contents, check, anomaly, situation.as_ref(), axis);
         finding.number = number;
         finding.command = exchanges::command(contents, folder, number);
@@ -202,6 +204,7 @@ pub(super) fn findings(
     Findings {
         groups,
         detailed_max: DETAILED_MAX,
+        marked_max: FINDINGS_KEPT,
         unlisted,
         common_traits: common_traits::sentence(contents),
     }
@@ -309,6 +312,7 @@ fn picture(subject: Subject<'_>, axis: Axis) -> Option<Picture> {
     let Subject { anomaly, facts, details, contents, .. } = subject;
     // The context is cut from its end, and the wrong response must stay.
     let others = anomaly.context.iter().copied().filter(|&index| Some(index) != details.wrong);
+    let others = others.filter(|&index| !is_long_after(contents, index, details.wrong));
     let shown = Anomaly {
         context: details.wrong.into_iter().chain(others).collect(),
         ..Anomaly::claim(&anomaly.kind, shown_proof(anomaly))
@@ -317,6 +321,16 @@ fn picture(subject: Subject<'_>, axis: Axis) -> Option<Picture> {
     let story = tell(&shown, contents.operations, contents.plan.as_ref(), axis.run_ns)?;
     (ApiStory::of(facts).is_none() && story.steps.len() <= STEPS_MAX)
         .then(|| draw(&story, anomaly, facts, details, axis.run_ns))
+}
+
+/// A much later operation would fill the picture with the faults in between.
+fn is_long_after(contents: &Contents<'_>, index: u64, wrong: Option<u64>) -> bool {
+    const LONG_NS: u64 = 10_000_000_000;
+
+    let start_ns = |index| Some(contents.operation(index)?.start_ns());
+    start_ns(index)
+        .zip(wrong.and_then(start_ns))
+        .is_some_and(|(own, wrong)| own.saturating_sub(wrong) > LONG_NS)
 }
 
 fn step_row(story: &Story<'_>, step: &Step<'_>, seen: &mut BTreeSet<u64>) -> StepRow {

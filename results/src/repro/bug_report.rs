@@ -81,7 +81,9 @@ impl BugReport<'_> {
 
     /// A paragraph on the faults and leaders of the finding's time.
     fn situation(&self, contents: &Contents<'_>) -> String {
-        let Some(situation) = Situation::of(contents, self.check, self.anomaly) else { return String::new() };
+        let Some(situation) = Situation::of(contents, self.check, self.anomaly, true) else {
+            return String::new();
+        };
         // Without a recent fault or a known leader it would only repeat the list.
         if situation.healed.is_empty() && situation.leadership.is_empty() {
             return String::new();

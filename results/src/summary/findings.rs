@@ -101,7 +101,9 @@ fn add_evidence(diagnostic: &mut Diagnostic, contents: &Contents<'_>, (check, an
         .extend(also_fits.map(|names| format!("the history also fits {}", join_and(names, "or"))));
 
     // A run without faults has nothing to tell of them.
-    if let Some(situation) = contents.faults().next().and_then(|_| Situation::of(contents, check, anomaly)) {
+    if let Some(situation) =
+        contents.faults().next().and_then(|_| Situation::of(contents, check, anomaly, true))
+    {
         diagnostic.notes.extend(Some(situation.clauses()).filter(|clauses| !clauses.is_empty()));
         diagnostic.follows_fault = situation.follows_fault();
     }

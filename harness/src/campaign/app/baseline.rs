@@ -39,6 +39,17 @@ pub(super) fn absent(search: &Search<'_>) -> Option<String> {
     ))
 }
 
+/// A gate cannot tell a new failing test of such a finding from a known one.
+pub(super) fn without_tests(search: &Search<'_>) -> Option<String> {
+    let gate = search.experiment.gate;
+    let mut recorded =
+        (1..).zip(&search.findings).filter(|(_, finding)| gate.has_junit && finding.is_recorded(gate));
+    let (number, _): (usize, _) = recorded.find(|(_, finding)| finding.tests.contains(&Test::Command))?;
+    Some(format!(
+        "finding {number} names no test, as after a crash, so the baseline accepts any failure under its kind and shape"
+    ))
+}
+
 /// A rare failure looks like a fix, so an update does not remove these.
 pub(super) fn recovered(search: &Search<'_>) -> Option<String> {
     let names = search.experiment.roster.recovered();

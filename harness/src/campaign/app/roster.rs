@@ -47,8 +47,7 @@ impl Roster {
             let names = run.report.names();
             roster.expected.retain(|name| names.contains(name));
         }
-        roster.has_random_names =
-            clean_runs.iter().any(|run| run.report.names().len() > roster.expected.len());
+        roster.has_random_names = has_random_names(clean_runs);
 
         for run in clean_runs {
             roster.observe(run);
@@ -101,7 +100,7 @@ impl Roster {
 
     /// A hook may be reported only when it fails.
     fn is_recognized(&self, name: &TestName) -> bool {
-        !self.has_random_names || self.expected.contains(name)
+        !self.has_random_names || self.expected.contains(name) || self.accepted.contains(&name.full)
     }
 
     /// Whether such tests account for the whole failure. They could hide a crash, or the failure of a later step.
@@ -170,4 +169,12 @@ impl Roster {
         let accepted = self.passing.iter().filter(|name| self.accepted.contains(&name.full));
         accepted.filter(|&name| !self.records.contains_key(&Test::Named(name.clone()))).collect()
     }
+}
+
+/// Whether two runs went alike, and still name different tests. A hook that fails in one of them changes the names too.
+fn has_random_names(clean_runs: &[&Run]) -> bool {
+    let [first, second] = clean_runs else { return false };
+    first.report.failed.len() == second.report.failed.len()
+        && first.report.names().len() == second.report.names().len()
+        && first.report.names() != second.report.names()
 }

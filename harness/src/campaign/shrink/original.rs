@@ -68,6 +68,16 @@ pub(crate) struct Source {
     pub(crate) overrides: Vec<String>,
 }
 
+impl Source {
+    /// Whether the overrides change only the system, and not how it is tested.
+    pub(crate) fn keeps_test(&self) -> bool {
+        const OF_SYSTEM: [&str; 6] = ["endpoint", "cluster", "var", "client", "bug", "set"];
+
+        let overridden = self.overrides.iter().filter_map(|word| word.strip_prefix("--")?.split('=').next());
+        overridden.chain(self.without.iter().map(String::as_str)).all(|name| OF_SYSTEM.contains(&name))
+    }
+}
+
 /// A recorded run with the user's overrides, checked.
 #[derive(Debug)]
 pub(crate) struct Original {

@@ -2,15 +2,24 @@
 //!
 //! A proof may also cite operations that were right, such as the old write whose value came back. They do not date it.
 
+use growler_checker::finding::Facts;
 use growler_checker::history::Operation;
 use growler_checker::internal::details::{Details, Expected};
+use growler_checker::internal::facts::bank::BankFacts;
+use growler_checker::internal::facts::isolation::IsolationFacts;
+use growler_checker::internal::facts::object::ObjectFacts;
 use growler_checker::verdict::Anomaly;
 
 use crate::analysis::element_reads::ElementReads;
 use crate::files::contents::Contents;
 
 /// The start and the end, in nanoseconds. None if the finding has no wrong response, so that its whole proof dates it.
-pub(super) fn of(contents: &Contents<'_>, anomaly: &Anomaly, details: &Details) -> Option<(u64, u64)> {
+pub(super) fn of(
+    contents: &Contents<'_>,
+    anomaly: &Anomaly,
+    facts: &Facts,
+    details: &Details,
+) -> Option<(u64, u64)> {
     if let Some(reads) = element_reads(contents, details) {
         return Some(span(reads.last_right.unwrap_or(reads.cause), reads.first_wrong));
     }
@@ -19,14 +28,28 @@ pub(super) fn of(contents: &Contents<'_>, anomaly: &Anomaly, details: &Details) 
     // A later response may be cited as evidence, long after the moment.
     let contradicted = details.contradicts.and_then(|index| contents.operation(index));
     let contradicted = contradicted.filter(|other| other.start_ns() <= last_time(wrong));
-    // Each operation of a cycle is needed alike.
-    if contradicted.is_none() && !anomaly.dependencies.is_empty() {
-        return None;
-    }
 
     let earlier = contents.proof(anomaly).into_iter().filter(|other| other.call < wrong.call);
-    let missed = contradicted.or_else(|| earlier.max_by_key(|other| other.call));
-    Some(span(missed.unwrap_or(wrong), wrong))
+    let last_right = earlier.max_by_key(|other| other.call);
+    let start = match facts {
+        // Any read shows the total, and any add is in the set, so the one that is cited may be long past.
+        Facts::Bank(BankFacts::WrongTotal { .. } | BankFacts::BalanceOverTotal { .. }) => None,
+        _ if has_elements(contents) => None,
+        // The write may have been seen for a long time before it disappeared.
+        Facts::Isolation(IsolationFacts::LostWrite { .. })
+        | Facts::Object(ObjectFacts::CounterOutOfBounds { .. }) => {
+            last_right.into_iter().chain(contradicted).max_by_key(|other| other.call)
+        }
+        // Each operation of a cycle is needed alike.
+        _ if contradicted.is_none() && !anomaly.dependencies.is_empty() => return None,
+        _ => contradicted.or(last_right),
+    };
+    Some(span(start.unwrap_or(wrong), wrong))
+}
+
+/// Whether only the full details of a finding show its moment.
+pub(super) fn has_elements(contents: &Contents<'_>) -> bool {
+    matches!(contents.model(), Some("set" | "cart"))
 }
 
 /// The proof of a lost element may have only its add and a final read. Other reads show when it disappeared.
