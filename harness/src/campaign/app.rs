@@ -271,7 +271,7 @@ impl AppTest {
         }
         let can_go_on =
             !run.report.failed.is_empty() && !run.report.passed.is_empty() && journal.requests > 0;
-        if run.has_failed() && !can_go_on {
+        if run.has_failed() && !(can_go_on && self.gate.accepts_exit_code(&run)) {
             let hint = if journal.requests == 0 { format!("; {elsewhere}") } else { String::new() };
             return Err((
                 Verdict::Environment,
@@ -284,6 +284,7 @@ impl AppTest {
 
         for (count, which) in [
             (journal.statements, "that used PartiQL, which needs --deviations all,"),
+            (journal.stream_requests, "of the Streams API, which needs --deviations all,"),
             (journal.unlisted, "beyond the limit on calls"),
         ] {
             file.notes.extend((count > 0).then(|| format!("requests {which} did not deviate: {count}")));
@@ -296,6 +297,11 @@ impl AppTest {
         file.runs = runner.runs;
         let Experiment { schedule, roster, gate, .. } = &search.experiment;
         file.findings = records::findings(&search.findings, gate, &runner.secrets);
+        for finding in
+            file.findings.iter_mut().filter(|finding| finding.without.failed == 0 && finding.without.runs > 0)
+        {
+            finding.without.runs = finding.without.runs.max(roster.controls());
+        }
         file.set_aside_tests = roster.set_aside_tests();
         for test in &mut file.set_aside_tests {
             test.allowed |= gate.is_update && test.without.failed > 0;
@@ -324,7 +330,7 @@ impl AppTest {
     ) -> Result<(), (Verdict, String)> {
         let Some(path) = &self.baseline else { return Ok(()) };
 
-        file.notes.extend(baseline::absent(search));
+        file.notes.extend(baseline::absent(search, &self.kinds));
         file.notes.extend(baseline::recovered(search));
         if !self.gate.is_update {
             file.notes.extend(baseline::notes(search));

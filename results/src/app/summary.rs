@@ -1,6 +1,6 @@
 //! The summary of an application's test.
 
-use super::file::{AppFile, AppFinding, CommandResult, Coverage, SetAsideTest};
+use super::file::{AppFile, AppFinding, CommandResult, Coverage};
 use super::text::abridged;
 use crate::summary::data::{Fact, Summary, accepted_totals};
 use crate::summary::diagnostic::Diagnostic;
@@ -13,11 +13,14 @@ impl Summary {
     pub fn of_app(file: &AppFile) -> Self {
         let (accepted, failing): (Vec<_>, Vec<_>) =
             merged_diagnostics(file).into_iter().partition(Diagnostic::is_accepted);
+        // If the search went on, the findings matter more.
         let clean_run = file.clean_run_problem().map(clean_run);
+        let (clean_run, minor): (Vec<_>, Vec<_>) =
+            clean_run.into_iter().partition(|_| file.set_aside_tests.is_empty());
 
         let mut outcomes = accepted_totals(&accepted);
         let (untested, tested) = coverage(file);
-        outcomes.extend(set_aside(&file.set_aside_tests));
+        outcomes.extend(set_aside(file));
         outcomes.extend(untested);
         outcomes.extend(file.figures().into_iter().map(|(label, text)| Fact::new(label, text)));
 
@@ -31,7 +34,7 @@ impl Summary {
             outcomes: clean_run.into_iter().chain(outcomes).collect(),
             seed: Some(file.seed),
             notes: file.notes.clone(),
-            details: tested,
+            details: [minor, tested].concat(),
             ..Self::default()
         }
     }
@@ -39,13 +42,15 @@ impl Summary {
 
 fn lead(file: &AppFile) -> &'static str {
     match file.verdict {
-        Some(Verdict::Pass) if file.findings.is_empty() && !file.set_aside_tests.is_empty() => {
+        Some(Verdict::Pass)
+            if !file.findings.is_empty() || file.coverage.iter().any(|kind| kind.set_aside > 0) =>
+        {
+            "The command failed only under deviations that are allowed or known."
+        }
+        Some(Verdict::Pass) if !file.set_aside_tests.is_empty() => {
             "The tests that were not set aside passed under every deviation that was tried."
         }
-        Some(Verdict::Pass) if file.findings.is_empty() => {
-            "The command passed under every deviation that was tried."
-        }
-        Some(Verdict::Pass) => "The command failed only under deviations that are allowed or known.",
+        Some(Verdict::Pass) => "The command passed under every deviation that was tried.",
         Some(Verdict::Violation) => "The command fails when DynamoDB behaves as its documentation allows.",
         Some(Verdict::Unknown) => "The search could not decide.",
         Some(Verdict::Vacuous) => "Too little was tested for a pass.",
@@ -66,7 +71,8 @@ fn scope(file: &AppFile) -> Vec<Fact> {
 /// A kind may be set aside without a run, after a finding of a related kind.
 fn was_tried(kind: &Coverage, file: &AppFile) -> bool {
     let mut found = file.findings.iter().flat_map(|finding| &finding.deviations);
-    kind.passed > 0 || found.any(|deviation| deviation.kind == kind.kind)
+    let is_known = file.findings.is_empty() && kind.set_aside > 0;
+    kind.passed > 0 || is_known || found.any(|deviation| deviation.kind == kind.kind)
 }
 
 /// Why the command failed, or sent nothing, without any deviation.
@@ -77,12 +83,17 @@ fn clean_run(result: &CommandResult) -> Fact {
     }
 }
 
-fn set_aside(tests: &[SetAsideTest]) -> Option<Fact> {
-    let mut tests: Vec<_> = tests.iter().collect();
+fn set_aside(file: &AppFile) -> Option<Fact> {
+    let mut tests: Vec<_> = file.set_aside_tests.iter().collect();
     tests.sort_by_key(|test| test.allowed);
 
     let lines: Vec<_> = tests.iter().map(|test| test.describe()).collect();
-    let fact = Fact { parts: abridged(&lines), ..Fact::new("set aside", counted(tests.len(), "test")) };
+    let rejections = file.clean_run_problem().into_iter().flat_map(|result| &result.rejections);
+    let rejections = rejections.map(|rejection| format!("the store rejected {rejection}"));
+    let fact = Fact {
+        parts: abridged(&lines).into_iter().chain(rejections).collect(),
+        ..Fact::new("set aside", counted(tests.len(), "test"))
+    };
     (!tests.is_empty()).then_some(fact)
 }
 

@@ -26,6 +26,9 @@ pub struct BaselineFile {
     /// The tests that `growler app` ignores, because they fail without deviations.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub app_set_aside: BTreeSet<String>,
+    /// The exit codes that those tests gave their commands. Another one is a new failure.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub app_exit_codes: BTreeSet<i32>,
     /// The revision of the kinds of deviation at the last update with `all`, which leaves out the kinds of later ones.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub app_revision: Option<u32>,

@@ -51,6 +51,8 @@ pub struct Journal {
     pub requests: u64,
     /// How many of them were PartiQL statements that no selected kind applies to.
     pub statements: u64,
+    /// The same for requests of the Streams API.
+    pub stream_requests: u64,
     /// How many were beyond the limit on calls.
     pub unlisted: u64,
     /// The calls of a clean run.

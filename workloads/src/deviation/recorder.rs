@@ -105,6 +105,7 @@ impl Recorder {
         effects.retain(|&effect| effect != Effect::NoRecordsYet || retry.is_none());
         if effects.is_empty() && !is_always_counted(policy, request) {
             self.journal.statements += u64::from(request.call == Call::Statement);
+            self.journal.stream_requests += u64::from(request.call == Call::Streams);
             return Arrival { retry, ..Arrival::default() };
         }
 

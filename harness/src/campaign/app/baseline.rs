@@ -8,14 +8,14 @@ use growler_workloads::internal::Kind;
 
 use super::finding::Finding;
 use super::gate::{Case, Gate};
-use super::search::Search;
+use super::search::{Experiment, Search};
 use super::test_report::Test;
 use crate::terminal::counted;
 
 pub(super) fn notes(search: &Search<'_>) -> Vec<String> {
     let gate = search.experiment.gate;
     let mut notes = vec![format!("the baseline has {}", counted(gate.known.len(), "known finding"))];
-    for Case { kind, shape } in gate.known.keys().filter(|case| search.experiment.schedule.has_passed(case)) {
+    for Case { kind, shape } in gate.known.keys().filter(|case| is_fixed(search, case)) {
         notes.push(format!("{kind} no longer fails {shape}; --baseline-update removes it"));
     }
     for (number, finding) in (1..).zip(&search.findings) {
@@ -26,11 +26,22 @@ pub(super) fn notes(search: &Search<'_>) -> Vec<String> {
     notes
 }
 
+/// A test that is set aside no longer shows whether its finding is fixed.
+fn is_fixed(search: &Search<'_>, case: &Case) -> bool {
+    let Experiment { schedule, roster, gate, .. } = &search.experiment;
+    let is_hidden = gate
+        .known
+        .get(case)
+        .is_some_and(|tests| roster.failing_names().any(|name| gate.is_listed(name, tests)));
+    schedule.has_passed(case) && !is_hidden
+}
+
 /// A fix usually changes the request's shape. Its entry would then let the bug return.
-pub(super) fn absent(search: &Search<'_>) -> Option<String> {
+pub(super) fn absent(search: &Search<'_>, kinds: &[&Kind]) -> Option<String> {
     let shapes = &search.experiment.schedule.survey.calls;
-    let absent: Vec<_> =
-        search.experiment.gate.known.keys().filter(|case| !shapes.contains_key(&case.shape)).collect();
+    let selected =
+        search.experiment.gate.known.keys().filter(|case| kinds.iter().any(|kind| kind.name == case.kind));
+    let absent: Vec<_> = selected.filter(|case| !shapes.contains_key(&case.shape)).collect();
     let Case { kind, shape } = absent.first()?;
 
     let findings = counted(absent.len(), "known finding");
@@ -68,9 +79,7 @@ pub(super) fn update(path: &Path, search: &Search<'_>, kinds: &[&Kind]) -> Resul
     let mut changes = String::new();
     BaselineFile::update(path, |file| {
         let before = file.app.len();
-        file.app.retain(|known| {
-            !Case::read(known).is_some_and(|case| search.experiment.schedule.has_passed(&case))
-        });
+        file.app.retain(|known| !Case::read(known).is_some_and(|case| is_fixed(search, &case)));
         let kept = file.app.len();
 
         for finding in search.findings.iter().filter(|finding| finding.is_recorded(gate)) {
@@ -80,6 +89,7 @@ pub(super) fn update(path: &Path, search: &Search<'_>, kinds: &[&Kind]) -> Resul
 
         let set_aside = search.experiment.roster.set_aside_tests();
         file.app_set_aside.extend(set_aside.into_iter().map(|test| test.name));
+        file.app_exit_codes.extend(search.experiment.roster.clean_exit_code());
         if has_latest_kinds(kinds) {
             file.app_revision = file.app_revision.max(Some(Kind::REVISION));
         }

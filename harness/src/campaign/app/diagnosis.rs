@@ -68,10 +68,9 @@ pub(super) fn list_failures<'f>(
 }
 
 /// The tests of a run, without secrets. The exit status decides: none has failed unless the command has.
-pub(super) fn test_report(tests: Vec<ReportedTest>, has_failed: bool, secrets: &Secrets) -> TestReport {
+pub(super) fn test_report(tests: &[ReportedTest], has_failed: bool, secrets: &Secrets) -> TestReport {
     let mut report = TestReport::default();
-    for test in tests {
-        let TestName { full, short } = TestName::of(&test);
+    for (test, TestName { full, short }) in tests.iter().zip(TestName::of_all(tests)) {
         let name = TestName { full: secrets.redact(&full), short: secrets.redact(&short) };
         match &test.outcome {
             TestOutcome::Failed { message, trace } if has_failed => {

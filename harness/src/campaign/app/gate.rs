@@ -7,6 +7,7 @@ use growler_results::internal::{BaselineFile, KnownFinding};
 use growler_workloads::internal::{Kind, Rule, Shape, Survey};
 
 use super::allowance::{Allowance, is_allowed};
+use super::run::Run;
 use super::test_report::{Test, TestName, TestReport};
 
 /// A kind of deviation on a shape. It has at most one finding.
@@ -55,6 +56,8 @@ pub(crate) struct Gate {
     pub(super) known: BTreeMap<Case, BTreeSet<String>>,
     /// The tests that the baseline sets aside.
     pub(super) set_aside: BTreeSet<String>,
+    /// The exit codes that those gave their commands.
+    pub(super) exit_codes: BTreeSet<i32>,
     /// The full names of the tests in a clean run.
     pub(super) full_names: BTreeSet<String>,
     pub(super) is_update: bool,
@@ -71,6 +74,7 @@ impl Gate {
         let set_aside = baseline.app_set_aside.clone();
         let mut gate =
             Self { allowed, known: BTreeMap::new(), set_aside, is_update, has_junit, ..Self::default() };
+        gate.exit_codes.clone_from(&baseline.app_exit_codes);
         for finding in &baseline.app {
             let Some(case) = Case::read(finding) else { continue };
             gate.known.entry(case).or_default().extend(finding.tests.iter().filter(|_| has_junit).cloned());
@@ -90,6 +94,14 @@ impl Gate {
             }
         }
         gate
+    }
+
+    /// Whether failing tests may account for the exit code of a clean run. Most runners exit with 1, or with their number.
+    /// Only an update accepts another code, which may be that of an aborted suite or a later step.
+    pub(super) fn accepts_exit_code(&self, run: &Run) -> bool {
+        let Some(code) = run.result.exit_code else { return false };
+        let is_usual = code == 1 || usize::try_from(code) == Ok(run.report.failed.len());
+        is_usual || self.is_update || self.set_aside.is_empty() || self.exit_codes.contains(&code)
     }
 
     pub(super) fn allows(&self, rule: &Rule) -> bool {

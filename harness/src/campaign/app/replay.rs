@@ -15,7 +15,7 @@ use super::records;
 use super::roster::Roster;
 use super::run::Run;
 use super::runner::{Application, Runner, Stop};
-use super::test_report::Test;
+use super::test_report::{Test, TestName};
 use crate::error::CommandError;
 
 pub(crate) struct Replay {
@@ -26,8 +26,8 @@ pub(crate) struct Replay {
     precedent: Precedent,
     /// The tests that fail by themselves.
     set_aside: BTreeSet<String>,
-    /// Whether the finding is a failure of named tests.
-    names_tests: bool,
+    /// The tests that the finding fails.
+    tests: Vec<String>,
     timeout: Option<Duration>,
     /// Whether a debugger may be waiting for its user.
     is_attached: bool,
@@ -68,7 +68,7 @@ impl Replay {
             plan: finding.deviations.iter().map(records::rule).collect::<anyhow::Result<_>>()?,
             precedent: records::precedent(file),
             set_aside: file.set_aside_tests.iter().map(|test| test.name.clone()).collect(),
-            names_tests: !finding.result.failed_tests.is_empty(),
+            tests: finding.result.failed_tests.clone(),
             timeout: file.timeout_ms.map(Duration::from_millis),
             is_attached,
         })
@@ -83,6 +83,29 @@ impl Replay {
             set_aside.extend(listed.map(|name| name.full.clone()));
         }
         Roster::new(&[], set_aside).failures(run)
+    }
+
+    /// Why a run shows neither the finding nor its fix, if so.
+    fn doubt(&self, run: &Run, failed: &BTreeSet<Test>) -> Option<(Verdict, &'static str)> {
+        let has_report = !run.report.names().is_empty();
+        let is_own = |name: &TestName| self.tests.contains(&name.full) || self.tests.contains(&name.short);
+        let has_own_result = run.report.passed.iter().chain(run.report.failed.keys()).any(is_own);
+
+        match (failed.is_empty(), self.tests.is_empty()) {
+            (true, false) if has_report && !has_own_result => Some((
+                Verdict::Vacuous,
+                "the deviation was applied, but the finding's tests did not pass or fail",
+            )),
+            (true, true) if run.has_failed() => Some((
+                Verdict::Unknown,
+                "only tests that were set aside failed, which may hide this finding's crash; run `growler app` again",
+            )),
+            (false, false) if !has_report && !self.set_aside.is_empty() => Some((
+                Verdict::Unknown,
+                "the command failed without a JUnit report, so a test that was set aside may be the cause",
+            )),
+            _ => None,
+        }
     }
 
     /// A function that runs it once, and returns the verdict and the lines that explain it.
@@ -117,12 +140,12 @@ impl Replay {
                 let verdict = if failed.is_empty() { Verdict::Vacuous } else { Verdict::Environment };
                 return (verdict, [vec![why], run.result.lines()].concat());
             }
-            if !run.has_failed() {
-                return (Verdict::Pass, vec!["the deviation was applied, and the command exited with 0 (as a debugger may after a failure)".to_owned()]);
+            if let Some((verdict, why)) = self.doubt(&run, &failed) {
+                return (verdict, [vec![why.to_owned()], run.result.lines()].concat());
             }
-            if failed.is_empty() && !self.names_tests {
-                let why = "only tests that were set aside failed, which may hide this finding's crash; run `growler app` again";
-                return (Verdict::Unknown, [vec![why.to_owned()], run.result.lines()].concat());
+            if !run.has_failed() {
+                let why = "the deviation was applied, and the command exited with 0 (as a debugger may after a failure)";
+                return (Verdict::Pass, vec![why.to_owned()]);
             }
             if failed.is_empty() {
                 return (

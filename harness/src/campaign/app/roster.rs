@@ -132,6 +132,21 @@ impl Roster {
         !self.passing.is_empty() && passing.all(|test| self.is_set_aside(&test))
     }
 
+    /// The runs without deviations, apart from the two clean ones.
+    pub(super) fn controls(&self) -> u32 {
+        self.runs_without.saturating_sub(2)
+    }
+
+    /// The exit code of the first clean run, if tests failed in it.
+    pub(super) fn clean_exit_code(&self) -> Option<i32> {
+        self.clean_ending.as_ref().filter(|(failed, _)| !failed.is_empty())?.1
+    }
+
+    /// The tests that have failed, and are set aside.
+    pub(super) fn failing_names(&self) -> impl Iterator<Item = &TestName> {
+        self.records.keys().filter(|test| self.is_set_aside(test)).filter_map(Test::name)
+    }
+
     pub(super) fn failure_count(&self, test: &Test) -> u32 {
         self.records.get(test).map_or(0, |record| record.with + record.without)
     }

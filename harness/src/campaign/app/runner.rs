@@ -157,7 +157,7 @@ impl<'a> Runner<'a> {
 
         let may_have_crashed = run.has_failed() && !run.journal.applied.is_empty();
         match reported_tests(path, since).map_err(|why| self.secrets.redact(&why))? {
-            Some(tests) => Ok(test_report(tests, run.has_failed(), &self.secrets)),
+            Some(tests) => Ok(test_report(&tests, run.has_failed(), &self.secrets)),
             None if may_have_crashed => Ok(TestReport::default()),
             None => Err(format!("the command did not write {}", path.display())),
         }

@@ -311,7 +311,9 @@ fn only_rule(lead: &Lead) -> Option<usize> {
 }
 
 fn can_share_runs(question: &Question, evidence: &Evidence) -> bool {
-    let has_leads = !question.leads.is_empty() && heavy_rule(question, evidence).is_none();
+    let has_leads = !question.leads.is_empty()
+        && heavy_rule(question, evidence).is_none()
+        && !evidence.is_erratic(question);
     has_leads || !evidence.has_unexplained(&question.test)
 }
 

@@ -22,7 +22,23 @@ pub(super) struct TestName {
 }
 
 impl TestName {
-    pub(super) fn of(test: &ReportedTest) -> Self {
+    /// Tests whose names and suites are equal are numbered in the order of the report.
+    pub(super) fn of_all(tests: &[ReportedTest]) -> Vec<Self> {
+        let mut names: Vec<_> = tests.iter().map(Self::of).collect();
+        let mut places: HashMap<String, Vec<usize>> = HashMap::new();
+        for (place, name) in names.iter().enumerate() {
+            places.entry(name.full.clone()).or_default().push(place);
+        }
+
+        for namesakes in places.into_values().filter(|places| places.len() > 1) {
+            for (number, place) in (1..).zip(namesakes) {
+                names[place].full = format!("{} #{number}", names[place].full);
+            }
+        }
+        names
+    }
+
+    fn of(test: &ReportedTest) -> Self {
         let suites = test.suites.iter().filter(|suite| !test.name.starts_with(*suite));
         let parts: Vec<_> = suites.chain([&test.name]).map(String::as_str).collect();
         Self { full: parts.join(" > "), short: test.name.clone() }
@@ -85,5 +101,26 @@ impl TestReport {
         let other_names = other.names();
         let other_shorts: BTreeSet<_> = other_names.iter().map(|name| &name.short).collect();
         self.names().iter().any(|name| !other_names.contains(name) && other_shorts.contains(&name.short))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use growler_results::internal::TestOutcome;
+
+    use super::*;
+
+    #[test]
+    fn each_test_of_a_report_has_a_name_of_its_own() {
+        let tests = [("users", "lists"), ("", "lists"), ("users", "lists"), ("Shop", "Shop: adds")].map(
+            |(suite, name)| ReportedTest {
+                suites: Vec::from_iter((!suite.is_empty()).then(|| suite.to_owned())),
+                name: name.to_owned(),
+                outcome: TestOutcome::Passed,
+            },
+        );
+
+        let names = Vec::from_iter(TestName::of_all(&tests).into_iter().map(|name| name.full));
+        assert_eq!(names, ["users > lists #1", "lists", "users > lists #2", "Shop: adds"]);
     }
 }

@@ -51,6 +51,9 @@ fn a_baseline_tells_tests_apart_by_their_suites_and_accepts_those_that_are_set_a
     assert_eq!(known["app_set_aside"], json!(["legacy > never passes"]));
     suite(&project, &gate, &["users", "broken"], 0);
 
+    let later_step_fails = ["sh", "-c", "python3 programs.py suite users broken; exit 5"];
+    project.test(&[&JUNIT[..], &gate].concat(), &later_step_fails, 4);
+
     known["app"][0]["tests"] = json!(["orders > inserts"]);
     std::fs::write(&path, known.to_string()).unwrap();
     assert_eq!(

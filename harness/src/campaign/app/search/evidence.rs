@@ -245,11 +245,11 @@ impl Evidence {
         let mut leads: Vec<RuleSet> = Vec::new();
         for trial in self.unexplained(test) {
             let suspects = &trial.rules - &harmless[test];
-            if trial.rules.is_empty() {
-                return Vec::new();
+            if suspects.is_empty() && self.may_depend_on_data(test, trial, &harmless[test]) {
+                continue;
             }
             if suspects.is_empty() {
-                continue;
+                return Vec::new();
             }
 
             let mut sharing: Vec<_> = leads.iter_mut().filter(|lead| !lead.is_disjoint(&suspects)).collect();
@@ -264,6 +264,24 @@ impl Evidence {
             lead.retain(|rule| !claimed.contains(rule));
         }
         leads
+    }
+
+    /// Whether a failure had a short page, which loses nothing on some data, and another kind of short page is suspected.
+    fn may_depend_on_data(&self, test: &Test, trial: &Trial, harmless: &RuleSet) -> bool {
+        let failures = self.unexplained(test);
+        let suspects: RuleSet = failures.iter().flat_map(|other| &other.suspicious).copied().collect();
+        let suspects = &suspects - harmless;
+
+        let mut pages =
+            trial.suspicious.iter().map(|&rule| &self.rules[rule]).filter(|rule| rule.effect.is_blanket());
+        pages.any(|page| suspects.iter().any(|&suspect| is_variant(&self.rules[suspect], page)))
+    }
+
+    /// Whether a test keeps failing for no common or visible reason, as a flaky one does. One bug may give two leads, since
+    /// an ambiguous write has two effects.
+    pub(super) fn is_erratic(&self, question: &Question) -> bool {
+        let suspicious: RuleSet = self.trials.iter().flat_map(|trial| &trial.suspicious).copied().collect();
+        question.leads.iter().filter(|lead| lead.rules.is_disjoint(&suspicious)).count() > 2
     }
 
     fn lead(

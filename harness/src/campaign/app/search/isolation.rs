@@ -146,8 +146,7 @@ impl<'i, 's> Isolation<'i, 's> {
 
     /// A named test that fails now and then, and never twice with the same rules, is flaky rather than near its time limit.
     fn has_failed_before(&self) -> bool {
-        let is_ordered = self.experiment.schedule.survey.is_ordered;
-        is_ordered && self.test.name().is_some() && self.experiment.roster.failure_count(&self.test) > 1
+        self.test.name().is_some() && self.experiment.roster.failure_count(&self.test) > 1
     }
 
     fn retries(&self) -> usize {
