@@ -108,7 +108,7 @@ impl ReplayCommand {
         warn(&format!("replaying: {}", command_line(&command)));
         let runs = self.repeat(|number| self.replay_once(&session, number));
         let meaning = meaning_of_passes(&session.original, &runs).filter(|_| self.source.keeps_test());
-        self.report(runs, &command, session.original.anomaly.as_deref(), meaning)
+        self.report(runs, &command, session.original.anomaly.as_deref(), meaning.as_deref())
     }
 
     fn replay_once(&self, session: &Session, number: u32) -> (Replayed, bool) {
@@ -195,7 +195,7 @@ impl ReplayCommand {
         runs: Vec<Replayed>,
         command: &[String],
         anomaly: Option<&str>,
-        meaning: Option<String>,
+        meaning: Option<&str>,
     ) -> Result<Vec<Replayed>, CommandError> {
         let reproduced = runs.iter().filter(|run| run.reproduced).count();
         if self.source.json {
@@ -215,7 +215,7 @@ impl ReplayCommand {
             telling.iter().flat_map(|run| &run.reasons).for_each(|why| print(&format!("  {why}")));
         }
         print(&format!("{} showed in {reproduced} of {} runs", anomaly.unwrap_or("a violation"), runs.len()));
-        meaning.iter().for_each(|meaning| print(meaning));
+        meaning.into_iter().for_each(print);
         telling.iter().filter_map(|run| run.run.as_deref()).for_each(print);
         Ok(runs)
     }

@@ -235,7 +235,7 @@ fn moment_of(
     let Incident::Operations(steps) = incident else { return None };
 
     let proof = steps.iter().filter(|step| step.proof).map(|step| &step.op);
-    let start = proof.clone().map(|op| op.start_ns()).min();
+    let start = proof.clone().map(Operation::start_ns).min();
     let end = proof.map(moment::last_time).max();
     moment::of(contents, anomaly, facts, details).or(start.zip(end))
 }

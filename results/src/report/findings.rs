@@ -184,7 +184,7 @@ pub(super) fn findings(
             let subject =
                 Subject { check, anomaly, facts: contents.facts(check, anomaly), details, contents };
             if number <= DETAILED_MAX {
-                finding = detailed(finding, subject, situation, axis, &mut seen);
+                finding = detailed(finding, subject, situation.as_ref(), axis, &mut seen);
             } else {
                 finding.picture = picture(subject, axis);
             }
@@ -268,7 +268,7 @@ fn brief(
 fn detailed<'c>(
     brief: Finding,
     subject: Subject<'c>,
-    situation: Option<Situation<'c>>,
+    situation: Option<&Situation<'c>>,
     axis: Axis,
     seen: &mut BTreeSet<u64>,
 ) -> Finding {
@@ -276,7 +276,7 @@ fn detailed<'c>(
     let stored = contents.finding(check, anomaly);
     let story = tell(anomaly, contents.operations, contents.plan.as_ref(), axis.run_ns);
     let replicas = replicas(subject, axis.run_ns);
-    let surroundings = situation.as_ref().map(|situation| {
+    let surroundings = situation.map(|situation| {
         // The picture of the replicas reaches back to an earlier operation.
         let (from, to) = situation.surroundings;
         axis.interval(replicas.as_ref().map_or(from, |replicas| replicas.since_ns.min(from)), to)
@@ -296,10 +296,7 @@ fn detailed<'c>(
         untold: story.as_ref().map_or(0, |story| story.untold),
         dropped: all_set_aside(&anomaly.dropped),
         surroundings,
-        cause: situation
-            .as_ref()
-            .filter(|_| brief.period.is_some())
-            .map(|situation| cause(contents, situation)),
+        cause: situation.filter(|_| brief.period.is_some()).map(|situation| cause(contents, situation)),
         picture: replicas.is_none().then(|| picture(subject, axis)).flatten(),
         replicas,
         headline,

@@ -76,13 +76,16 @@ impl Trial {
 /// How many of the `deviations` are used up once each of the `tests` has had the next one that can have failed it.
 fn deviations_taken<'a>(
     tests: impl Iterator<Item = &'a Test>,
-    deviations: impl Iterator<Item = &'a usize> + Clone,
+    mut deviations: impl Iterator<Item = &'a usize> + Clone,
     harmless: &Harmless<'_>,
 ) -> usize {
     let mut taken = 0;
     for test in tests {
         let can_fail = |rule: &usize| harmless.get(test).is_none_or(|rules| !rules.contains(rule));
-        taken += deviations.clone().skip(taken).position(can_fail).map_or(0, |skipped| skipped + 1);
+        if let Some(skipped) = deviations.clone().position(can_fail) {
+            deviations.nth(skipped);
+            taken += skipped + 1;
+        }
     }
     taken
 }
