@@ -8,6 +8,7 @@ use growler_checker::internal::details::{Details, Expected};
 use growler_checker::internal::facts::bank::BankFacts;
 use growler_checker::internal::facts::isolation::IsolationFacts;
 use growler_checker::internal::facts::object::ObjectFacts;
+use growler_checker::internal::facts::register::RegisterFacts;
 use growler_checker::verdict::Anomaly;
 
 use crate::analysis::element_reads::ElementReads;
@@ -24,7 +25,7 @@ pub(super) fn of(
         return Some(span(reads.last_right.unwrap_or(reads.cause), reads.first_wrong));
     }
 
-    let wrong = contents.operation(details.wrong?)?;
+    let wrong = first_wrong(contents, facts, details)?;
     // A later response may be cited as evidence, long after the moment.
     let contradicted = details.contradicts.and_then(|index| contents.operation(index));
     let contradicted = contradicted.filter(|other| other.start_ns() <= last_time(wrong));
@@ -45,6 +46,16 @@ pub(super) fn of(
         _ => contradicted.or(last_right),
     };
     Some(span(start.unwrap_or(wrong), wrong))
+}
+
+/// It takes two responses to show that a value came back for good, and either may be the earlier one.
+fn first_wrong<'h>(contents: &Contents<'h>, facts: &Facts, details: &Details) -> Option<&'h Operation<'h>> {
+    let again = match facts {
+        Facts::Register(RegisterFacts::RolledBack { again, .. }) => again.index(),
+        _ => None,
+    };
+    let responses = details.wrong.into_iter().chain(again).filter_map(|index| contents.operation(index));
+    responses.min_by_key(|op| op.call)
 }
 
 /// Whether only the full details of a finding show its moment.
