@@ -77,8 +77,8 @@ pub(super) fn test_report(tests: &[ReportedTest], has_failed: bool, secrets: &Se
                 report.failure_order.push(name.clone());
                 report.failed.entry(name).or_insert_with(|| from_junit(message, trace, secrets));
             }
-            TestOutcome::Passed => drop(report.passed.insert(name)),
-            _ => drop(report.skipped.insert(name)),
+            TestOutcome::Passed | TestOutcome::Failed { .. } => drop(report.passed.insert(name)),
+            TestOutcome::Skipped => drop(report.skipped.insert(name)),
         }
     }
 
