@@ -17,6 +17,9 @@ use crate::support::{code, growler, json, latest, stderr, stdout};
 const FAULTY_RELAY: &str = include_str!("../support/faulty_relay.py");
 const FLOORS: &str = "--min-ok 1 --min-exposure 0 --min-sensitivity 0 --timeout 30s";
 
+/// A capped run takes its cases in an order from the seed. This one begins with some that `defective_store` fails.
+const SEED: &str = "--seed 5";
+
 /// Runs growler in `directory`, asserts its exit code, and returns its standard output and error.
 fn exits_with(expected: i32, directory: &Path, line: &str) -> String {
     let output = growler(&Vec::from_iter(line.split_whitespace())).current_dir(directory).output().unwrap();
@@ -68,7 +71,7 @@ fn recorded_cases_outlast_the_time_and_every_report_names_the_new_one() {
     let here = directory.path();
     let file = here.join("b.json");
     let store = defective_store();
-    let test = format!("test --endpoint {} --workload api --baseline b.json {FLOORS}", store.url());
+    let test = format!("test --endpoint {} --workload api --baseline b.json {SEED} {FLOORS}", store.url());
 
     let updated = exits_with(0, here, &format!("{test} --time 5m --max-requests 1200 --baseline-update"));
     assert!(updated.contains(" added, ") && !updated.contains("added: "), "{updated}");
@@ -116,7 +119,7 @@ fn an_audit_is_the_baseline_of_the_next() {
     let store = defective_store();
     let audit = format!("audit --endpoint {} --only api --time 5m --max-requests 1200 {FLOORS}", store.url());
 
-    exits_with(1, here, &audit);
+    exits_with(1, here, &format!("{audit} {SEED}"));
     let mut earlier: Value = serde_json::from_str(&report(here, "audit.json")).unwrap();
     let case = forget_violation(&mut earlier["baseline"]["api"]);
     fs::write(here.join("a.json"), earlier.to_string()).unwrap();
@@ -233,7 +236,7 @@ fn a_lost_server_leaves_suspects_which_the_next_update_runs_alone() {
     let (mut relay, port) = start_relay(include_str!("../support/crashing_relay.py"), &store, &[]);
 
     let test = format!(
-        "test --endpoint http://127.0.0.1:{port} --workload api --time 5m --max-requests 1200 {FLOORS}"
+        "test --endpoint http://127.0.0.1:{port} --workload api --time 5m --max-requests 1200 {SEED} {FLOORS}"
     );
     let printed = exits_with(4, here, &format!("{test} --baseline b.json --baseline-update"));
     relay.wait().unwrap();
