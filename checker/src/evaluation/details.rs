@@ -23,6 +23,7 @@ use crate::anomaly::{Anomaly, DIVERGED};
 use crate::finding::details::{Details, Expected};
 use crate::finding::{Facts, Finding};
 use crate::verdict::Report;
+use crate::verdict::collector::KEPT;
 use case::Case;
 
 /// How many findings of one name get their expectation at once. Each takes a pass over the history.
@@ -31,12 +32,38 @@ const COMPLETED: usize = 3;
 pub(super) fn complete_all(report: &mut Report, setting: Setting<'_, '_>) {
     complete_listed(&mut report.findings, setting);
 
-    for finding in std::mem::take(&mut report.unlisted) {
-        let wrong = details_of(&finding.check, &finding.anomaly, Some(&finding), setting, false).wrong;
-        if let Some(first) = report.findings.iter_mut().find(|listed| listed.name() == finding.name()) {
-            first.details.unlisted.extend(wrong.or(finding.anomaly.ops.last().copied()));
-        }
+    let mut unlisted = std::mem::take(&mut report.unlisted);
+    for finding in &mut unlisted {
+        *finding.details = details_of(&finding.check, &finding.anomaly, Some(finding), setting, false);
     }
+    note_unlisted(&mut report.findings, unlisted);
+}
+
+/// Leaves the wrong responses of the findings that are not listed with the first one of their name that is.
+pub(super) fn note_unlisted(listed: &mut [Finding], unlisted: Vec<Finding>) {
+    let mut responses: BTreeMap<String, Vec<u64>> = BTreeMap::new();
+    for mut finding in unlisted {
+        let of_name = responses.entry(finding.name().to_owned()).or_default();
+        of_name.extend(marked_response(&finding));
+        of_name.append(&mut finding.details.unlisted);
+    }
+    for finding in listed.iter_mut() {
+        responses.entry(finding.name().to_owned()).or_default().append(&mut finding.details.unlisted);
+    }
+
+    for finding in listed {
+        let mut all = responses.remove(finding.name()).unwrap_or_default();
+        all.sort_unstable();
+        all.truncate(usize::try_from(KEPT).unwrap_or(usize::MAX));
+        finding.details.unlisted = all;
+    }
+}
+
+/// Which of two diverged reads is wrong depends on how much of the details is known, so the later one stands for both.
+fn marked_response(finding: &Finding) -> Option<u64> {
+    let Details { wrong, contradicts, .. } = *finding.details;
+    let response = if finding.name() == DIVERGED { wrong.max(contradicts) } else { wrong };
+    response.or(finding.anomaly.ops.last().copied())
 }
 
 fn complete_listed(findings: &mut [Finding], setting: Setting<'_, '_>) {

@@ -10,6 +10,7 @@ use crate::accounting::checks::lists_every_key;
 use crate::collections::collect_tree::CollectTree;
 use crate::collections::index_sort::IndexSort;
 use crate::evaluation::Finished;
+use crate::evaluation::details::note_unlisted;
 use crate::finding::{Finding, Note, Verification};
 use crate::history::{History, Key};
 use crate::transactions::{self, composition};
@@ -71,6 +72,9 @@ impl Sum {
             let position = |index| operations.binary_search_by_key(index, |operation| operation.index).ok();
             let cited = finding.anomaly.ops.iter().find_map(position);
             keys.insert(cited.map_or(finding.anomaly.key.as_ref(), |at| operations[at].key()).cloned());
+
+            let unlisted = finding.details.unlisted.iter().filter_map(position);
+            keys.extend(unlisted.map(|at| operations[at].key().cloned()));
         }
         for (name, total) in &mut totals {
             *total = report.stats.get(name).and_then(Value::as_u64).unwrap_or(0).max(*total);
@@ -153,11 +157,13 @@ fn order_findings(check: &str, report: &mut Report) {
         .index_sort_by(|a, b| (a.anomaly.ops.last(), a.name()).cmp(&(b.anomaly.ops.last(), b.name())));
     let mut kinds = BTreeSet::new();
     let mut counts = BTreeMap::<String, u64>::new();
-    report.findings.retain(|finding| {
+    let unlisted = report.findings.extract_if(.., |finding| {
         let count = counts.entry(finding.name().to_owned()).or_default();
         *count += 1;
-        kinds.insert(kind_of(finding)) || *count <= LISTED
+        !kinds.insert(kind_of(finding)) && *count > LISTED
     });
+    let unlisted = unlisted.collect();
+    note_unlisted(&mut report.findings, unlisted);
 }
 
 fn add_summands(sum: &mut Finished, other: &mut Finished) {
