@@ -16,6 +16,7 @@ pub(super) fn add(sweep: &mut Sweep) {
     arithmetic(sweep);
     elements(sweep);
     interactions(sweep);
+    previous_values(sweep);
 }
 
 /// Updates the item in each syntax, and reads it.
@@ -264,5 +265,18 @@ fn interactions(sweep: &mut Sweep) {
     for (source, action) in later {
         let set_up = [address.put(document()), Call::Write(address.update(&[copy("z", source)])).into()];
         apply(sweep, &format!("interaction/after-copy/{source}"), &set_up, &[action]);
+    }
+}
+
+/// An update that changes a value in place, and keeps the previous one. Most pairs in [`interactions`] are independent,
+/// so these have topics of their own, which even a short run reaches.
+fn previous_values(sweep: &mut Sweep) {
+    let increment = Operand::Plus([at("a"), Operand::Value(number("1"))].into());
+    let append = Operand::ListAppend([at("l"), Operand::Value(list(&[string("x")]))].into());
+
+    for (topic, target, operand) in [("counter", "a", increment), ("list", "l", append)] {
+        let change = Action::Set(path(target), operand);
+        let keep = Action::Set(path("z"), at(target));
+        apply(sweep, &format!("previous/{topic}"), &[Address::first().put(document())], &[change, keep]);
     }
 }
