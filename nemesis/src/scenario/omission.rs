@@ -38,6 +38,8 @@ pub enum Obstacle {
     NoEffect,
     /// The cluster did not recover from earlier faults.
     NotRecovered,
+    /// The run ended while it was under way. Its faults may still have caused a finding.
+    CutShort,
     /// The run ended first.
     OutOfTime,
 }
@@ -56,6 +58,7 @@ impl Obstacle {
                 (Some(ScenarioOutcome::Uninterrupted), _) => Self::Uninterrupted,
                 (Some(ScenarioOutcome::NoEffect), _) => Self::NoEffect,
                 (Some(ScenarioOutcome::MaxUnavailable), _) => Self::MaxUnavailable,
+                (Some(ScenarioOutcome::OutOfTime), Some(_)) if obstacle == Self::OutOfTime => Self::CutShort,
                 _ => obstacle,
             };
         }
@@ -81,6 +84,7 @@ impl fmt::Display for Obstacle {
             }
             Self::NoEffect => write!(f, "a fault had no effect"),
             Self::NotRecovered => write!(f, "the cluster did not recover from earlier faults"),
+            Self::CutShort => write!(f, "the run ended between the first step and the last"),
             Self::OutOfTime => write!(f, "the run ended first"),
         }
     }

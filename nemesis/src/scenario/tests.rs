@@ -198,7 +198,10 @@ fn a_cluster_that_does_not_recover_ends_the_run() {
 #[test]
 fn a_stop_heals_at_once_and_a_replay_waits_no_longer() {
     let mut simulation = Simulation { election: None, stopped_at: 5 * SECOND, ..Simulation::new(3, 1) };
-    let Outcome { scenarios, faults, end, .. } = simulation.run();
+    let outcome = simulation.run();
+    assert_eq!(outcome.obstacle(&outcome.scenarios[0].name), Some(&Obstacle::CutShort));
+
+    let Outcome { scenarios, faults, end, .. } = outcome;
     assert_eq!((scenarios[0].outcome, end.as_secs()), (Some(OutOfTime), 5));
 
     simulation.stopped_at = 400 * SECOND;
