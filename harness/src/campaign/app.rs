@@ -170,7 +170,8 @@ impl AppTest {
             "the test ended before all failing tests of the findings were known; it needs more --time"
                 .to_owned()
         });
-        for reason in [runner.junit_problem.clone(), exhaustion, omission].into_iter().flatten() {
+        let not_run = baseline::newly_not_run(&search);
+        for reason in [runner.junit_problem.clone(), exhaustion, omission, not_run].into_iter().flatten() {
             verdict = verdict.combine(Verdict::Unknown);
             file.reasons.push(reason);
         }
@@ -332,6 +333,8 @@ impl AppTest {
 
         file.notes.extend(baseline::absent(search, &self.kinds));
         file.notes.extend(baseline::recovered(search));
+        file.notes.extend(baseline::not_run(search));
+        file.notes.extend(baseline::hidden(search));
         if !self.gate.is_update {
             file.notes.extend(baseline::notes(search));
         } else if verdict == Verdict::Pass {

@@ -29,6 +29,9 @@ pub struct BaselineFile {
     /// The exit codes that those tests gave their commands. Another one is a new failure.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub app_exit_codes: BTreeSet<i32>,
+    /// The tests that its findings keep from running. Any other makes the verdict `unknown`, unless this key is absent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub app_not_run: Option<BTreeSet<String>>,
     /// The revision of the kinds of deviation at the last update with `all`, which leaves out the kinds of later ones.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub app_revision: Option<u32>,

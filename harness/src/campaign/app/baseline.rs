@@ -61,6 +61,42 @@ pub(super) fn without_tests(search: &Search<'_>) -> Option<String> {
     ))
 }
 
+/// Why a gate cannot pass: known findings kept tests from running that the baseline expects to run.
+pub(super) fn newly_not_run(search: &Search<'_>) -> Option<String> {
+    let gate = search.experiment.gate;
+    let accepted = gate.not_run.as_ref().filter(|_| !gate.is_update)?;
+
+    let names = search.experiment.not_run.iter().filter_map(Test::name);
+    let new: Vec<_> = names.filter(|name| !accepted.contains(&name.full)).collect();
+    let example = &new.first()?.full;
+
+    let tests = counted(new.len(), "more test");
+    Some(format!(
+        "known findings now keep {tests} from running, such as `{example}`; --baseline-update accepts that"
+    ))
+}
+
+/// A deviation that fails one test may also fail these, unseen.
+pub(super) fn not_run(search: &Search<'_>) -> Option<String> {
+    let tests = &search.experiment.not_run;
+    let example = &tests.first()?.name()?.full;
+
+    let tests = counted(tests.len(), "test");
+    Some(format!(
+        "failures kept {tests} from running, such as `{example}`; if the runner stops at the first one (-x, --bail), turn that off"
+    ))
+}
+
+/// A test stops at its first failure, so a finding's effect on it shows only in a run without its other causes.
+pub(super) fn hidden(search: &Search<'_>) -> Option<String> {
+    let example = &search.hidden_tests.first()?.name()?.full;
+
+    let tests = counted(search.hidden_tests.len(), "test");
+    Some(format!(
+        "some requests did not recur, so not every finding was tried alone on {tests}, such as `{example}`"
+    ))
+}
+
 /// A rare failure looks like a fix, so an update does not remove these.
 pub(super) fn recovered(search: &Search<'_>) -> Option<String> {
     let names = search.experiment.roster.recovered();
@@ -90,6 +126,10 @@ pub(super) fn update(path: &Path, search: &Search<'_>, kinds: &[&Kind]) -> Resul
         let set_aside = search.experiment.roster.set_aside_tests();
         file.app_set_aside.extend(set_aside.into_iter().map(|test| test.name));
         file.app_exit_codes.extend(search.experiment.roster.clean_exit_code());
+        if gate.has_junit && !file.app.is_empty() {
+            let names = search.experiment.not_run.iter().filter_map(Test::name);
+            file.app_not_run.get_or_insert_default().extend(names.map(|name| name.full.clone()));
+        }
         if has_latest_kinds(kinds) {
             file.app_revision = file.app_revision.max(Some(Kind::REVISION));
         }

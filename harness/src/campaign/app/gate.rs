@@ -58,6 +58,8 @@ pub(crate) struct Gate {
     pub(super) set_aside: BTreeSet<String>,
     /// The exit codes that those gave their commands.
     pub(super) exit_codes: BTreeSet<i32>,
+    /// The tests that known findings may keep from running. None if the baseline does not say.
+    pub(super) not_run: Option<BTreeSet<String>>,
     /// The full names of the tests in a clean run.
     pub(super) full_names: BTreeSet<String>,
     pub(super) is_update: bool,
@@ -75,6 +77,7 @@ impl Gate {
         let mut gate =
             Self { allowed, known: BTreeMap::new(), set_aside, is_update, has_junit, ..Self::default() };
         gate.exit_codes.clone_from(&baseline.app_exit_codes);
+        gate.not_run.clone_from(&baseline.app_not_run);
         for finding in &baseline.app {
             let Some(case) = Case::read(finding) else { continue };
             gate.known.entry(case).or_default().extend(finding.tests.iter().filter(|_| has_junit).cloned());

@@ -111,8 +111,18 @@ impl Roster {
         !run.report.failed.is_empty() && self.missing(run).is_empty() && !has_other_exit_code
     }
 
-    /// The tests that a run did not get to.
-    pub(super) fn missing(&self, run: &Run) -> BTreeSet<Test> {
+    /// The tests without a result in a run: its report lacks them, or skips them although they pass in a clean run.
+    pub(super) fn not_run(&self, run: &Run) -> BTreeSet<Test> {
+        let skipped = self.passing.intersection(&run.report.skipped);
+
+        let mut tests = self.missing(run);
+        tests.extend(skipped.cloned().map(Test::Named));
+        tests.retain(|test| !self.is_set_aside(test));
+        tests
+    }
+
+    /// The tests that a run's report lacks.
+    fn missing(&self, run: &Run) -> BTreeSet<Test> {
         let reported = run.report.names();
         self.expected.iter().filter(|name| !reported.contains(name)).cloned().map(Test::Named).collect()
     }

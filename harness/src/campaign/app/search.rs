@@ -3,6 +3,9 @@
 //! A run applies a batch of rules. If tests fail, a few more batches gather further failures. Then all failing tests share
 //! the runs that narrow and confirm their causes: the [`evidence`] says what each test still needs, and the [`planner`]
 //! serves as many as it can. A failure that no single rule explains is investigated in [`isolation`].
+//!
+//! A known failure hides what the other rules of its run do to the test. Where a baseline lists tests, those rules run again
+//! without the test's causes.
 
 mod evidence;
 mod experiment;
@@ -10,6 +13,8 @@ mod flakiness;
 mod isolation;
 mod planner;
 mod trial;
+
+use std::collections::BTreeSet;
 
 use growler_results::internal::FindingStatus;
 use growler_workloads::internal::Rule;
@@ -36,15 +41,24 @@ pub(super) struct Search<'s> {
     pub(super) experiment: Experiment<'s>,
     pub(super) findings: Vec<Finding>,
     pub(super) overloads: usize,
-    /// Whether the search ended before it knew all tests of a finding that a baseline would record.
+    /// Whether the search ended before it knew all tests of a finding whose tests a baseline lists.
     pub(super) lacks_tests: bool,
+    /// The tests on which such a finding's effect stays hidden, because no run brought the two together.
+    pub(super) hidden_tests: BTreeSet<Test>,
     /// The number of requests in a clean run.
     requests: u64,
 }
 
 impl<'s> Search<'s> {
     pub(super) fn new(experiment: Experiment<'s>, requests: u64) -> Self {
-        Self { experiment, findings: Vec::new(), overloads: 0, lacks_tests: false, requests }
+        Self {
+            experiment,
+            findings: Vec::new(),
+            overloads: 0,
+            lacks_tests: false,
+            hidden_tests: BTreeSet::new(),
+            requests,
+        }
     }
 
     pub(super) fn run(&mut self) -> Result<(), Stop> {
@@ -79,7 +93,7 @@ impl<'s> Search<'s> {
 
     fn try_batch(&mut self, batch: &[Rule]) -> Result<(), Stop> {
         let run = self.experiment.run_batch(batch)?;
-        if self.experiment.surprises(&run).is_empty() {
+        if self.experiment.is_conclusive(&run) {
             self.finish(batch, &run);
             return Ok(());
         }
@@ -241,6 +255,7 @@ impl<'s> Search<'s> {
     fn isolate(&mut self, question: &Question, evidence: &mut Evidence) -> Result<(), Stop> {
         let Some(failure) = evidence.failure_to_isolate(&question.test).cloned() else {
             evidence.abandon(&question.test);
+            self.hidden_tests.insert(question.test.clone());
             return Ok(());
         };
         let hint = heavy_rule(question, evidence).map(|rule| evidence.rules[rule].clone());

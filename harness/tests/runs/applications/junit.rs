@@ -70,6 +70,23 @@ fn a_baseline_tells_tests_apart_by_their_suites_and_accepts_those_that_are_set_a
 
 #[test]
 #[ignore = "long"]
+fn a_known_finding_that_begins_to_stop_the_suite_is_no_pass() {
+    let Some(project) = Project::new() else { return };
+    let gate = ["--baseline", "known.json"];
+    let update = ["--baseline", "known.json", "--baseline-update"];
+
+    suite(&project, &update, &["users"], 0);
+    let (_, text) = suite(&project, &gate, &["users", "bail"], 2);
+    assert!(text.contains("keep 1 more test from running, such as `orders > inserts`"), "{text}");
+
+    suite(&project, &update, &["users", "bail"], 0);
+    assert_eq!(read(&project.path().join("known.json"))["app_not_run"], json!(["orders > inserts"]));
+    let (_, text) = suite(&project, &gate, &["users", "bail"], 0);
+    assert!(text.contains("--bail"), "{text}");
+}
+
+#[test]
+#[ignore = "long"]
 fn all_leaves_out_the_kinds_that_an_older_baseline_lacks() {
     let Some(project) = Project::new() else { return };
     std::fs::write(project.path().join("known.json"), r#"{"schema": 1, "workloads": {}}"#).unwrap();

@@ -328,6 +328,8 @@ def suite():
         except Rejected:
             failure = '<failure message="refused">shop.py:7: in insert</failure>' if name in options else ""
         xml += f'<testsuite name="{name}"><testcase name="inserts">{failure}</testcase></testsuite>'
+        if failure and "bail" in options:
+            break
 
     call("Query", TableName="items", KeyConditionExpression="pk = :p", ExpressionAttributeValues={":p": {"S": "none"}})
     if "broken" in options:

@@ -58,8 +58,8 @@ pub(super) struct Question {
     pub(super) leads: Vec<Lead>,
     /// The causes of other tests whose effect on this one its own causes may have hidden.
     pub(super) hidden: RuleSet,
-    /// The rules that are known to fail it.
-    pub(super) causes: RuleSet,
+    /// The rules that are known to fail it, or that may keep it from running.
+    pub(super) obstacles: RuleSet,
 }
 
 /// Whether a rule that fails a test must be confirmed.
@@ -75,7 +75,7 @@ pub(super) struct Evidence {
     indexes: HashMap<Rule, usize>,
     trials: Vec<Trial>,
     causes: BTreeMap<Test, RuleSet>,
-    /// The confirmed rules whose failing tests a baseline will list.
+    /// The rules whose failing tests a baseline lists, or will list.
     recorded: RuleSet,
     /// The tests for which no run can show what is hidden.
     abandoned: BTreeSet<Test>,
@@ -88,12 +88,15 @@ impl Evidence {
 
     pub(super) fn add(&mut self, mut run: Run, source: Source, experiment: &Experiment<'_>) {
         let failed = experiment.roster.failures(&run);
-        let missing = experiment.roster.missing(&run);
+        let missing = experiment.roster.not_run(&run);
 
         let mut rules = RuleSet::new();
         for rule in run.rules() {
             let index = self.index_of(&rule, &run);
             rules.insert(index);
+            if experiment.needs_all_tests(&rule) {
+                self.record(index);
+            }
             for test in failed.iter().filter(|test| experiment.is_known(&rule, test)) {
                 self.causes.entry(test.clone()).or_default().insert(index);
             }
@@ -192,13 +195,14 @@ impl Evidence {
             .collect()
     }
 
-    fn failed_tests(&self) -> BTreeSet<&Test> {
-        self.trials.iter().flat_map(|trial| &trial.failed).collect()
+    /// The tests that did not pass in some run.
+    fn affected_tests(&self) -> BTreeSet<&Test> {
+        self.trials.iter().flat_map(|trial| trial.failed.iter().chain(&trial.missing)).collect()
     }
 
     /// One for each test about which something is open.
     pub(super) fn questions(&self, needs_proof: NeedsProof<'_>) -> Vec<Question> {
-        let mut open = self.failed_tests();
+        let mut open = self.affected_tests();
         let harmless: Harmless<'_> = open.iter().map(|&test| (test, self.harmless_to(test))).collect();
         open.retain(|test| self.has_unexplained(test) || !self.hidden(test, &harmless[test]).is_empty());
 
@@ -215,7 +219,12 @@ impl Evidence {
             let leads =
                 sets.iter().map(|rules| self.lead(test, rules, &sets, &claimed, needs_proof)).collect();
             let hidden = self.hidden(test, &harmless[test]);
-            questions.push(Question { test: test.clone(), leads, hidden, causes: self.causes_of(test) });
+            questions.push(Question {
+                test: test.clone(),
+                leads,
+                hidden,
+                obstacles: self.obstacles_of(test),
+            });
         }
         questions
     }
@@ -224,7 +233,17 @@ impl Evidence {
         if test.name().is_none() || self.abandoned.contains(test) {
             return RuleSet::new();
         }
-        &(&self.recorded - harmless) - &self.causes_of(test)
+        &(&self.recorded - harmless) - &self.obstacles_of(test)
+    }
+
+    /// Its causes, and those of the failures that kept it from running.
+    fn obstacles_of(&self, test: &Test) -> RuleSet {
+        let mut obstacles = self.causes_of(test);
+        for trial in self.trials.iter().filter(|trial| trial.missing.contains(test)) {
+            let causes = trial.failed.iter().filter_map(|failed| self.causes.get(failed));
+            obstacles.extend(causes.flat_map(|rules| rules & &trial.rules));
+        }
+        obstacles
     }
 
     /// Asks for every test that a rule fails.

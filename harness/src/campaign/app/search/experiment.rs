@@ -22,6 +22,8 @@ pub(in crate::campaign::app) struct Experiment<'s> {
     oracle: Oracle<'s>,
     /// The rules that are confirmed to fail a test.
     causes: Vec<(Rule, Test)>,
+    /// The tests that a baseline's findings kept from running.
+    pub(in crate::campaign::app) not_run: BTreeSet<Test>,
 }
 
 impl<'s> Experiment<'s> {
@@ -31,13 +33,26 @@ impl<'s> Experiment<'s> {
         gate: &'s Gate,
         oracle: Oracle<'s>,
     ) -> Self {
-        Self { schedule, roster, gate, oracle, causes: Vec::new() }
+        Self { schedule, roster, gate, oracle, causes: Vec::new(), not_run: BTreeSet::new() }
     }
 
     pub(super) fn run(&mut self, plan: &[Rule]) -> Result<Run, Stop> {
         let run = (self.oracle)(plan)?;
         self.roster.observe(&run);
+        if self.has_only_listed_failures(&run) {
+            self.not_run.extend(self.roster.not_run(&run));
+        }
         Ok(run)
+    }
+
+    /// Whether tests failed, and the baseline lists them all, or will after this update.
+    fn has_only_listed_failures(&self, run: &Run) -> bool {
+        let failed = self.roster.failures(run);
+        if failed.is_empty() || failed.contains(&Test::Command) {
+            return false;
+        }
+        self.gate.is_update
+            || (self.surprises(run).is_empty() && run.rules().iter().any(|rule| self.needs_all_tests(rule)))
     }
 
     pub(super) fn run_batch(&mut self, batch: &[Rule]) -> Result<Run, Stop> {
@@ -75,6 +90,27 @@ impl<'s> Experiment<'s> {
     pub(super) fn is_known(&self, rule: &Rule, test: &Test) -> bool {
         let is_expected = !self.gate.is_update && self.gate.lists(rule, test);
         is_expected || self.causes.iter().any(|(cause, failed)| failed == test && is_variant(rule, cause))
+    }
+
+    /// Whether each test that a rule fails must be found, because a baseline lists the tests of its case.
+    pub(super) fn needs_all_tests(&self, rule: &Rule) -> bool {
+        if !self.gate.is_update {
+            return self.gate.standing(rule) == Standing::KnownByTests;
+        }
+
+        let case = Case::of(rule);
+        let mut causes = self.causes.iter().filter(|(_, test)| test.name().is_some());
+        !self.gate.allows(rule) && causes.any(|(cause, _)| Case::of(cause) == case)
+    }
+
+    /// Whether a run shows all that is needed of its rules. A test that one rule is known to fail says nothing of the others.
+    pub(super) fn is_conclusive(&self, run: &Run) -> bool {
+        let failed = self.roster.failures(run);
+
+        let mut rules = run.rules();
+        rules.retain(|rule| self.needs_all_tests(rule));
+        let is_hidden = rules.iter().any(|rule| failed.iter().any(|test| !self.is_known(rule, test)));
+        !is_hidden && self.surprises(run).is_empty()
     }
 
     /// The tests that failed for no known reason.

@@ -85,7 +85,7 @@ impl Plan<'_> {
     }
 
     fn value_for(&self, question: &Question, is_light: bool) -> f64 {
-        if self.count(&question.causes) > 0 {
+        if self.count(&question.obstacles) > 0 {
             return 0.0;
         }
 

@@ -1,6 +1,5 @@
 //! The search against simulated suites.
 
-use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
@@ -279,6 +278,30 @@ fn a_baseline_lists_a_test_under_each_of_its_causes() {
             let recorded = suite.search_with(&Gate { is_update: true, ..Gate::default() }, seed, 1_000);
             let expected = Vec::from_iter((0..6).map(|test| format!("{test} all")));
             assert_eq!(recorded.tests(), expected, "{is_visible}, seed {seed}");
+        }
+    }
+}
+
+/// Test 0 is listed under the shape of line 2, and test 1 under that of line 4, which line 1 has too.
+#[test]
+fn a_listed_test_that_another_known_case_now_fails_is_new() {
+    for (is_visible, bails) in [(true, false), (false, false), (true, true)] {
+        let is_broken = |lines: &[u64]| [2, 4, 9].iter().any(|line| lines.contains(line));
+        let before = Suite { tests: 6, is_visible, bails, is_broken, ..SUITE };
+        let after =
+            Suite { is_broken: |lines| [1, 2, 4, 9].iter().any(|line| lines.contains(line)), ..before };
+        let gate = before.search_with(&Gate { is_update: true, ..Gate::default() }, 1, 1_000).baseline();
+
+        for seed in 0..10 {
+            let unchanged = before.search_with(&gate, seed, 1_000);
+            assert!(unchanged.findings.is_empty(), "{before:?}, seed {seed}");
+            assert_eq!(unchanged.not_run, if bails { 5 } else { 0 });
+
+            let findings = after.search_with(&gate, seed, 1_000).findings;
+            assert!(
+                matches!(&findings[..], [new] if names(new).contains("0") && !new.is_allowed(&gate)),
+                "{after:?}, seed {seed}: {findings:?}"
+            );
         }
     }
 }

@@ -62,6 +62,8 @@ pub(super) struct Suite {
     pub(super) is_broken: fn(&[u64]) -> bool,
     /// Whether a last test fails whenever another does.
     pub(super) has_summary_test: bool,
+    /// Whether the first failure ends the run.
+    pub(super) bails: bool,
 }
 
 pub(super) const SUITE: Suite = Suite {
@@ -78,6 +80,7 @@ pub(super) const SUITE: Suite = Suite {
     is_visible: false,
     is_broken: |_| false,
     has_summary_test: false,
+    bails: false,
 };
 
 pub(super) struct Outcome {
@@ -86,6 +89,7 @@ pub(super) struct Outcome {
     pub(super) set_aside: Vec<SetAsideTest>,
     pub(super) overloads: usize,
     pub(super) gaps: Gaps,
+    pub(super) not_run: usize,
     pub(super) runs: u32,
 }
 
@@ -172,7 +176,7 @@ impl Suite {
         let mut hits = Vec::new();
         let mut stopped = BTreeMap::new();
         for (line, call) in self.calls(number, random) {
-            if stopped.contains_key(&(line / self.calls)) {
+            if stopped.contains_key(&(line / self.calls)) || (self.bails && !stopped.is_empty()) {
                 continue;
             }
             let Some(hit) = matcher.choose(&call.outline.shape(Some(&survey.names)), &call, false) else {
@@ -192,6 +196,10 @@ impl Suite {
         }
 
         for test in 0..self.tests {
+            if self.bails && !run.report.failed.is_empty() {
+                break;
+            }
+
             let own: Vec<_> = hits.iter().filter(|(line, _)| line / self.calls == test).collect();
             let ambiguous: Vec<_> =
                 own.iter().filter(|(_, effect)| effect.is_ambiguous()).map(|(line, _)| *line).collect();
@@ -254,6 +262,7 @@ impl Suite {
             set_aside,
             overloads: search.overloads,
             gaps: schedule.gaps(),
+            not_run: search.experiment.not_run.len(),
             findings: search.findings,
             runs: runs.get(),
         }
