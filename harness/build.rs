@@ -2,11 +2,17 @@
 //!
 //! It needs no git, and machines that build the same sources agree. Only this crate has the script, and a change to any
 //! of its inputs rebuilds this crate anyway.
+//!
+//! It also gives a release build the linker options that make the program smaller, where they work.
 
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::{env, fs, io};
 
 const CRATES: [&str; 5] = ["checker", "workloads", "nemesis", "results", "store"];
+
+/// One folds identical functions, and needs LLD. The other packs relocations, and needs a recent C library.
+const SIZE_OPTIONS: [&str; 2] = ["-Wl,--icf=all", "-Wl,-z,pack-relative-relocs"];
 
 /// FNV-1a. The standard library's hash may differ between releases of Rust.
 struct Digest(u64);
@@ -54,7 +60,35 @@ fn roots() -> Vec<PathBuf> {
     [".".into()].into_iter().chain(vendored).filter(has_manifest).collect()
 }
 
+/// Whether an empty program links with this option, and then runs here.
+fn works_with(option: &str) -> io::Result<bool> {
+    let variable = |name| env::var(name).unwrap_or_default();
+    let program = Path::new(&variable("OUT_DIR")).join("probe");
+    let source = program.with_extension("rs");
+    fs::write(&source, "fn main() {}")?;
+
+    let mut rustc = Command::new(variable("RUSTC"));
+    rustc.arg(&source).arg("-o").arg(&program).args(["--target", &variable("TARGET")]);
+    rustc.args(variable("CARGO_ENCODED_RUSTFLAGS").split_terminator('\x1f'));
+    rustc.args(env::var("RUSTC_LINKER").map(|linker| format!("-Clinker={linker}")));
+    rustc.arg(format!("-Clink-arg={option}"));
+
+    Ok(succeeds(&mut rustc) && succeeds(&mut Command::new(program)))
+}
+
+fn succeeds(command: &mut Command) -> bool {
+    command.output().is_ok_and(|output| output.status.success())
+}
+
 fn main() -> io::Result<()> {
+    if env::var("PROFILE").is_ok_and(|profile| profile == "release") {
+        for option in SIZE_OPTIONS {
+            if works_with(option)? {
+                println!("cargo::rustc-link-arg-bins={option}");
+            }
+        }
+    }
+
     let mut digest = Digest(0xcbf2_9ce4_8422_2325);
     digest.add(env::var("PROFILE").unwrap_or_default().as_bytes());
     for root in roots() {

@@ -139,7 +139,8 @@ pub(crate) fn unfinished_cases(test: &TestFile, evaluation: &Evaluation) -> Opti
     let first = undecided.first().filter(|_| must_decide_all)?;
 
     let count = counted(undecided.len(), "case");
-    let remedy = if test.baseline.is_some() { "; with --time, an update records the others" } else { "" };
+    let remedy =
+        if test.baseline.is_some() { "; raise --timeout, or give --time to record the others" } else { "" };
     Some(format!("timeouts, errors or a cap left {count} undecided, such as {}{remedy}", first.id))
 }
 

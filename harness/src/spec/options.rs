@@ -28,6 +28,8 @@ const CONCURRENCY_DEFAULT: usize = 24;
 
 /// The length of a run without `--time`, or its least length.
 pub(crate) const TIME_DEFAULT: Duration = Duration::from_secs(30);
+const TIMEOUT_DEFAULT: Duration = Duration::from_secs(2);
+const API_TIMEOUT_DEFAULT: Duration = Duration::from_secs(10);
 
 /// The planners that `--plan` can name.
 pub(crate) const PLAN_RANDOM: &str = "random";
@@ -219,10 +221,10 @@ pub(crate) struct TestOptions {
     #[arg(help_heading = LOAD, hide_short_help = true)]
     pub(crate) ops_per_key: u64,
 
-    /// Request timeout
-    #[arg(long, default_value = "2s", value_parser = duration, value_name = "TIME")]
+    /// Request timeout [default: 2s, or 10s for api without faults]
+    #[arg(long, value_parser = duration, value_name = "TIME")]
     #[arg(help_heading = LOAD, hide_short_help = true)]
-    pub(crate) timeout: Duration,
+    pub(crate) timeout: Option<Duration>,
 
     /// Send at most this many requests, then end the load
     #[arg(long, value_name = "N")]
@@ -396,7 +398,32 @@ impl TestOptions {
         self.concurrency.unwrap_or(if self.workload == API { LOCAL_SESSIONS } else { CONCURRENCY_DEFAULT })
     }
 
+    /// Without faults, a timeout only leaves a case of `api` undecided, and a busy emulator takes seconds for the largest.
+    pub(super) fn timeout_or_default(&self, has_faults: bool) -> Duration {
+        let is_patient = self.workload == API && !has_faults;
+        self.timeout.unwrap_or(if is_patient { API_TIMEOUT_DEFAULT } else { TIMEOUT_DEFAULT })
+    }
+
     pub(super) fn time_or_default(&self) -> Duration {
         self.time.unwrap_or(TIME_DEFAULT)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::spec::{Arguments, TestSpec};
+
+    #[test]
+    fn only_api_without_faults_has_a_longer_timeout() {
+        for (line, seconds) in [
+            ("--workload api --faults none", 10),
+            ("--workload api --faults none --timeout 2s", 2),
+            ("--workload api --faults kill", 2),
+            ("--workload register --faults none", 2),
+        ] {
+            let words: Vec<_> = line.split(' ').map(str::to_owned).collect();
+            let options = Arguments::parse(&words).unwrap().options().unwrap();
+            assert_eq!(TestSpec::of(&options).unwrap().load.timeout.as_secs(), seconds, "{line}");
+        }
     }
 }

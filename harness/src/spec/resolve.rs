@@ -110,7 +110,8 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
     objectives::check(&options.slo, workload)?;
     let promise = find_promise(options, workload, &target, &kinds, has_client)?;
     options.bounds.check(workload.model, &promise, workload.lags)?;
-    let window = options.fault_window.unwrap_or_else(|| fault_window(&target, options.timeout));
+    let timeout = options.timeout_or_default(!kinds.is_empty());
+    let window = options.fault_window.unwrap_or_else(|| fault_window(&target, timeout));
     let maintenance =
         maintenance::select(target.cluster(), &options.maintenance, workload.name, !kinds.is_empty())?;
     let mut baseline = options.known.gate(workload.name)?;
@@ -124,7 +125,7 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
         client,
         promise,
         faults: Faults { kinds, warnings, window, plan, main_start_ns, recipe, scenarios, maintenance },
-        load: load(options),
+        load: load(options, timeout),
         recovery: options.recovery,
         fail_fast: options.fail_fast,
         seeds: Seeds::new(options.seed.unwrap_or_else(any_seed)),
@@ -206,7 +207,7 @@ fn check_values(options: &TestOptions) -> anyhow::Result<()> {
     if let Some(time) = options.time.filter(|time| *time < Duration::from_secs(1)) {
         bail!("--time {time:?}: a run must last at least one second");
     }
-    if options.timeout.is_zero() {
+    if options.timeout == Some(Duration::ZERO) {
         bail!("--timeout 0: the timeout must be positive");
     }
     Ok(())
@@ -466,7 +467,7 @@ fn fault_window(target: &Target, timeout: Duration) -> Duration {
     }
 }
 
-fn load(options: &TestOptions) -> Load {
+fn load(options: &TestOptions, timeout: Duration) -> Load {
     Load {
         time: options.time_or_default().min(TIME_MAX),
         longest: None,
@@ -476,7 +477,7 @@ fn load(options: &TestOptions) -> Load {
         keys: options.keys,
         popularity: options.key_popularity.clone(),
         ops_per_key: options.ops_per_key,
-        timeout: options.timeout,
+        timeout,
         caps: [options.max_requests, options.max_write_units, options.max_read_units],
     }
 }

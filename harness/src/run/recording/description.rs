@@ -91,6 +91,7 @@ fn resolved(spec: &TestSpec) -> Vec<(&'static str, Value)> {
         ("planner", json!(spec.faults.scenarios.as_ref().map(|_| PLAN_SCENARIOS))),
         ("time", json!(time(spec.load.time))),
         ("concurrency", json!(spec.load.concurrency)),
+        ("timeout", json!(time(spec.load.timeout))),
         ("fault-window", json!(time(spec.faults.window))),
         ("promise", json!(spec.promise)),
         ("seed", json!(spec.seeds.root())),
