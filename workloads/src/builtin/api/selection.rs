@@ -131,7 +131,7 @@ impl Selection {
             // The run may not reach them all, so another seed tests others.
             None => {
                 let (owed, others): (Vec<_>, _) = self.selected().partition(|case| self.is_owed(case));
-                owed.into_iter().chain(sweep::interleaved(others, seed)).map(Cow::Borrowed).collect()
+                owed.into_iter().chain(sweep::sampled(others, seed)).map(Cow::Borrowed).collect()
             }
         };
         cases.retain(|case| self.is_supported(case) && !self.is_skipped(case) && self.is_worth_risk(case));

@@ -28,6 +28,7 @@ mod updates;
 mod values;
 
 use std::borrow::Borrow;
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
@@ -65,7 +66,7 @@ pub(super) fn cases() -> &'static [Case] {
     static CASES: LazyLock<Vec<Case>> = LazyLock::new(|| {
         let mut sweep = Sweep::default();
         AREAS.iter().for_each(|add| add(&mut sweep));
-        interleaved(sweep.cases, 0)
+        interleaved(shuffled_topics(sweep.cases, 0))
     });
     &CASES
 }
@@ -110,19 +111,40 @@ fn needs_whole_table(request: &Request) -> bool {
         || matches!(&request.call, Call::Search(search) if search.key.is_empty() || search.rounds > 0)
 }
 
-/// Orders the cases so that a short run samples every topic, which is the first two parts of an identity. A topic's share
-/// grows with the square root of its size, so that the large products do not crowd out the others.
-pub(super) fn interleaved<C: Borrow<Case>>(mut cases: Vec<C>, seed: u64) -> Vec<C> {
+/// The cases whose identities share their first two parts, each with its place among all cases.
+type Topic<C> = Vec<(usize, C)>;
+
+/// The order for a run that may not reach all cases. Each topic begins with the form of request that most applications use.
+pub(super) fn sampled(cases: Vec<&Case>, seed: u64) -> Vec<&Case> {
+    let mut topics = shuffled_topics(cases, seed);
+    for topic in &mut topics {
+        let plainest = (0..topic.len()).min_by_key(|&at| Reverse(plainness(topic[at].1)));
+        topic[..=plainest.unwrap_or(0)].rotate_right(1);
+    }
+    interleaved(topics)
+}
+
+/// Highest for a call on a single item, with expressions.
+fn plainness(case: &Case) -> usize {
+    case.id.split('/').skip(2).filter(|part| ["single", "expression"].contains(part)).count()
+}
+
+fn shuffled_topics<C: Borrow<Case>>(mut cases: Vec<C>, seed: u64) -> Vec<Topic<C>> {
     cases.shuffle(&mut ChaCha8Rng::seed_from_u64(seed));
 
-    let mut topics: BTreeMap<String, Vec<(usize, C)>> = BTreeMap::new();
+    let mut topics: BTreeMap<String, Topic<C>> = BTreeMap::new();
     for (place, case) in cases.into_iter().enumerate() {
         let topic = case.borrow().id.split_inclusive('/').take(2).collect();
         topics.entry(topic).or_default().push((place, case));
     }
+    topics.into_values().collect()
+}
 
+/// Orders the cases so that a short run samples every topic. A topic's share grows with the square root of its size, so that
+/// the large products do not crowd out the others.
+fn interleaved<C: Borrow<Case>>(topics: Vec<Topic<C>>) -> Vec<C> {
     let mut ordered = BTreeMap::new();
-    for topic in topics.into_values() {
+    for topic in topics {
         let share = topic.len().isqrt();
         for (rank, (place, case)) in topic.into_iter().enumerate() {
             ordered.insert((case.borrow().is_hazard(), 1_000 * rank / share, place), case);

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use growler_checker::internal::api::Schema;
 use serde_json::json;
 
-use super::{Case, cases, hazards};
+use super::{Case, cases, hazards, sampled};
 use crate::builtin::api::tables;
 
 #[test]
@@ -30,6 +30,16 @@ fn the_first_cases_sample_every_area() {
     let mut early = areas(300);
     assert!(early.insert(hazards::AREA), "hazards run last");
     assert_eq!(early, areas(usize::MAX));
+}
+
+#[test]
+fn a_sample_begins_each_topic_with_a_plain_request_that_depends_on_the_seed() {
+    let firsts: BTreeSet<_> = (0..5)
+        .map(|seed| sampled(cases().iter().collect(), seed))
+        .map(|order| order.into_iter().find(|case| case.id.starts_with("same-key/update/")).unwrap())
+        .map(|case| case.id.as_str())
+        .collect();
+    assert!(firsts.len() > 1 && firsts.iter().all(|id| id.ends_with("/single/expression")), "{firsts:?}");
 }
 
 /// A checksum of what a case sends, and of the tables that it sends it to.
