@@ -29,8 +29,9 @@ pub(super) struct Listeners {
 }
 
 impl Listeners {
+    /// Its case has just polled the table, for the other listeners too.
     pub(super) fn add(&mut self, listener: Listener, now: Duration) {
-        self.polled.entry(listener.table.clone()).or_insert(now);
+        self.note_poll(&listener.table, now);
         self.all.push(listener);
     }
 
