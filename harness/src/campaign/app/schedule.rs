@@ -225,6 +225,17 @@ impl<'s> Schedule<'s> {
         batch.rules.len() == rules.len()
     }
 
+    /// Whether other deviations have kept a rule from a call that came. A write cannot conflict, for example, if an
+    /// earlier test failed before it created the item.
+    pub(super) fn has_spared(&self, rule: &Rule, run: &Run) -> bool {
+        let Some(entry) = self.entries.iter().find(|entry| entry.is_for(rule)) else { return false };
+        let possible = rule.numbers.iter().filter(|number| entry.target.possible.contains(number)).count();
+        let calls = run.journal.twins.get(rule).map_or(0, |&twins| twins as usize);
+
+        let hits = run.hits(rule).count();
+        hits < possible.min(calls) && hits < run.journal.applied.len()
+    }
+
     /// Notes rules that passed, or `have_failed` as expected. Returns the rules that got no further.
     pub(super) fn advance(&mut self, plan: &[Rule], run: &Run, have_failed: bool) -> Vec<Rule> {
         let mut missed = Vec::new();

@@ -91,11 +91,15 @@ impl Evidence {
         let missing = experiment.roster.not_run(&run);
 
         let mut rules = RuleSet::new();
+        let mut tested = RuleSet::new();
         for rule in run.rules() {
             let index = self.index_of(&rule, &run);
             rules.insert(index);
             if experiment.needs_all_tests(&rule) {
                 self.record(index);
+            }
+            if !experiment.schedule.has_spared(&rule, &run) {
+                tested.insert(index);
             }
             for test in failed.iter().filter(|test| experiment.is_known(&rule, test)) {
                 self.causes.entry(test.clone()).or_default().insert(index);
@@ -111,6 +115,7 @@ impl Evidence {
         run.keep_one_example_of_each_rule();
         self.trials.push(Trial {
             rules,
+            tested,
             suspicious,
             last,
             failed,
@@ -135,12 +140,12 @@ impl Evidence {
 
     pub(super) fn is_harmless(&self, rule: &Rule, test: &Test) -> bool {
         let Some(index) = self.indexes.get(rule) else { return false };
-        self.trials.iter().any(|trial| trial.has_passed(test) && trial.rules.contains(index))
+        self.trials.iter().any(|trial| trial.has_passed(test) && trial.tested.contains(index))
     }
 
     fn harmless_to(&self, test: &Test) -> RuleSet {
         let passes = self.trials.iter().filter(|trial| trial.has_passed(test));
-        passes.flat_map(|trial| &trial.rules).copied().collect()
+        passes.flat_map(|trial| &trial.tested).copied().collect()
     }
 
     /// What crashes the command fails each test.

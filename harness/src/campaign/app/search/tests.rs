@@ -5,6 +5,9 @@ use std::time::Duration;
 
 use growler_results::internal::AppFile;
 use growler_results::verdict::Verdict;
+use growler_workloads::internal::Effect;
+use rand::rngs::ChaCha8Rng;
+use rand::{RngExt, SeedableRng};
 
 use self::simulation::{Keys, Order, Outcome, SUITE, Suite, names, word};
 use super::super::batch::RETRIES_TOLERATED;
@@ -303,5 +306,36 @@ fn a_listed_test_that_another_known_case_now_fails_is_new() {
                 "{after:?}, seed {seed}: {findings:?}"
             );
         }
+    }
+}
+
+/// The oracle is the suite's own rule. Twins change their numbers when a test stops early, and one call can be spared.
+#[test]
+fn an_update_lists_every_failing_test_and_its_gate_passes() {
+    for seed in 0..300 {
+        let mut random = ChaCha8Rng::seed_from_u64(seed);
+        let dependent = random.random_range(2..12);
+        let suite = Suite {
+            tests: 4,
+            shapes: random.random_range(3..6),
+            keys: if random.random() { Keys::Random } else { Keys::Fixed },
+            is_visible: true,
+            faulty_lines: random.random(),
+            effects: &[Effect::ErrorAfterWrite],
+            dependency: Some([dependent, dependent - random.random_range(1..3)]),
+            ..SUITE
+        };
+        let faulty = (0..12).filter(|&line| suite.is_failed_by(&[line]));
+        let expected: BTreeSet<_> =
+            faulty.map(|line| (word(line % suite.shapes), (line / 3).to_string())).collect();
+
+        let gate = suite.search_with(&Gate { is_update: true, ..Gate::default() }, seed, 1_000).baseline();
+        let mut listed = BTreeSet::new();
+        for (case, tests) in &gate.known {
+            listed.extend(tests.iter().map(|test| (case.shape.operation.clone(), test.clone())));
+        }
+
+        assert_eq!(listed, expected, "{suite:?}");
+        assert!(suite.search_with(&gate, seed + 1, 1_000).findings.is_empty(), "{suite:?}");
     }
 }

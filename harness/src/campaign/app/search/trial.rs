@@ -21,6 +21,8 @@ pub(super) enum Source {
 
 pub(super) struct Trial {
     pub(super) rules: RuleSet,
+    /// Those that a test's pass clears. One that has spared a call may have spared the test's.
+    pub(super) tested: RuleSet,
     /// The rule of each deviation that the application does not seem to have coped with, in the order of the requests.
     pub(super) suspicious: Vec<usize>,
     /// The rule at which the program stopped, if it sent fewer requests than in a clean run.

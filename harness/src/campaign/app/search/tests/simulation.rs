@@ -60,8 +60,13 @@ pub(super) struct Suite {
     pub(super) is_visible: bool,
     /// Whether the ambiguous writes of these lines fail their test.
     pub(super) is_broken: fn(&[u64]) -> bool,
+    /// The lines that are broken as well, one bit for each.
+    pub(super) faulty_lines: u64,
+    pub(super) effects: &'static [Effect],
     /// Whether a last test fails whenever another does.
     pub(super) has_summary_test: bool,
+    /// A line that allows no effect once the other one has deviated.
+    pub(super) dependency: Option<[u64; 2]>,
     /// Whether the first failure ends the run.
     pub(super) bails: bool,
 }
@@ -79,7 +84,10 @@ pub(super) const SUITE: Suite = Suite {
     has_junit: true,
     is_visible: false,
     is_broken: |_| false,
+    faulty_lines: 0,
+    effects: &EFFECTS,
     has_summary_test: false,
+    dependency: None,
     bails: false,
 };
 
@@ -121,6 +129,10 @@ pub(super) fn word(number: u64) -> String {
 }
 
 impl Suite {
+    pub(super) fn is_failed_by(&self, lines: &[u64]) -> bool {
+        (self.is_broken)(lines) || lines.iter().any(|&line| line < 64 && self.faulty_lines >> line & 1 == 1)
+    }
+
     fn lines(&self, random: &mut ChaCha8Rng) -> Vec<u64> {
         let mut tests = Vec::from_iter(0..self.tests);
         if self.order == Order::Shuffled {
@@ -157,7 +169,7 @@ impl Suite {
                 outline,
                 table,
                 written: vec![if matches!(self.keys, Keys::Shared) { 0 } else { line }],
-                effects: EFFECTS.into(),
+                effects: self.effects.into(),
                 ..CallRecord::default()
             };
             call.values.add("pk", &key);
@@ -175,15 +187,21 @@ impl Suite {
         let mut matcher = Matcher::new(plan);
         let mut hits = Vec::new();
         let mut stopped = BTreeMap::new();
-        for (line, call) in self.calls(number, random) {
+        for (line, mut call) in self.calls(number, random) {
             if stopped.contains_key(&(line / self.calls)) || (self.bails && !stopped.is_empty()) {
                 continue;
+            }
+            if let Some([dependent, other]) = self.dependency
+                && line == dependent
+                && hits.iter().any(|(earlier, _)| *earlier == other)
+            {
+                call.effects.clear();
             }
             let Some(hit) = matcher.choose(&call.outline.shape(Some(&survey.names)), &call, false) else {
                 continue;
             };
             hits.push((line, hit.rule.effect));
-            let is_faulty = hit.rule.effect.is_ambiguous() && (self.is_broken)(&[line]);
+            let is_faulty = hit.rule.effect.is_ambiguous() && self.is_failed_by(&[line]);
             if is_faulty && self.is_visible {
                 stopped.insert(line / self.calls, line);
             }
@@ -206,7 +224,7 @@ impl Suite {
             let is_unlucky =
                 test == 0 && self.flakiness_of_first > 0.0 && random.random_bool(self.flakiness_of_first);
             let name = TestName { full: test.to_string(), short: test.to_string() };
-            if own.len() > self.patience || (self.is_broken)(&ambiguous) || is_unlucky {
+            if own.len() > self.patience || self.is_failed_by(&ambiguous) || is_unlucky {
                 let frames = Vec::from_iter(stopped.get(&test).map(u64::to_string));
                 run.report.failure_order.push(name.clone());
                 run.report.failed.insert(name, AppFailure { frames, ..AppFailure::default() });
