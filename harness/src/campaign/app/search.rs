@@ -187,13 +187,18 @@ impl<'s> Search<'s> {
 
             match self.shared_plan(questions, &inquiry.evidence, runs).filter(|_| has_progressed) {
                 Some(plan) => {
-                    let run = self.experiment.run(&plan)?;
-                    self.record(&mut inquiry.evidence, &plan, run, Source::Planner);
+                    self.run_plan(&plan, &mut inquiry.evidence)?;
                     runs += 1;
                 }
                 None => self.isolate(&first, &mut inquiry.evidence)?,
             }
         }
+        Ok(())
+    }
+
+    fn run_plan(&mut self, plan: &[Rule], evidence: &mut Evidence) -> Result<(), Stop> {
+        let run = self.experiment.run(plan)?;
+        self.record(evidence, plan, run, Source::Planner);
         Ok(())
     }
 
@@ -254,9 +259,7 @@ impl<'s> Search<'s> {
 
     fn isolate(&mut self, question: &Question, evidence: &mut Evidence) -> Result<(), Stop> {
         let Some(failure) = evidence.failure_to_isolate(&question.test).cloned() else {
-            evidence.abandon(&question.test);
-            self.hidden_tests.insert(question.test.clone());
-            return Ok(());
+            return self.try_hidden_rule(question, evidence);
         };
         let hint = heavy_rule(question, evidence).map(|rule| evidence.rules[rule].clone());
         evidence.close(&question.test);
@@ -286,6 +289,17 @@ impl<'s> Search<'s> {
             }
         }
         outcome
+    }
+
+    /// Runs a rule alone, so that no other can keep it from its calls. Gives the test up once all have had that.
+    fn try_hidden_rule(&mut self, question: &Question, evidence: &mut Evidence) -> Result<(), Stop> {
+        if let Some(rule) = evidence.single_out(&question.hidden) {
+            return self.run_plan(&[rule], evidence);
+        }
+
+        evidence.abandon(&question.test);
+        self.hidden_tests.insert(question.test.clone());
+        Ok(())
     }
 
     /// Whether all suspects of a failure are of cases that already fail the test. Only a baseline would need to know more.

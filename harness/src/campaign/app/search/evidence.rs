@@ -77,6 +77,8 @@ pub(super) struct Evidence {
     causes: BTreeMap<Test, RuleSet>,
     /// The rules whose failing tests a baseline lists, or will list.
     recorded: RuleSet,
+    /// The rules that have had a run of their own, because shared ones left them hidden.
+    singled_out: RuleSet,
     /// The tests for which no run can show what is hidden.
     abandoned: BTreeSet<Test>,
 }
@@ -254,6 +256,13 @@ impl Evidence {
     /// Asks for every test that a rule fails.
     pub(super) fn record(&mut self, rule: usize) {
         self.recorded.insert(rule);
+    }
+
+    /// One of these rules that has not been returned before.
+    pub(super) fn single_out(&mut self, rules: &RuleSet) -> Option<Rule> {
+        let rule = *rules.difference(&self.singled_out).next()?;
+        self.singled_out.insert(rule);
+        Some(self.rules[rule].clone())
     }
 
     pub(super) fn abandon(&mut self, test: &Test) {

@@ -329,7 +329,10 @@ fn an_update_lists_every_failing_test_and_its_gate_passes() {
         let expected: BTreeSet<_> =
             faulty.map(|line| (word(line % suite.shapes), (line / 3).to_string())).collect();
 
-        let gate = suite.search_with(&Gate { is_update: true, ..Gate::default() }, seed, 1_000).baseline();
+        let recorded = suite.search_with(&Gate { is_update: true, ..Gate::default() }, seed, 1_000);
+        assert_eq!(recorded.hidden_tests, 0, "{suite:?}");
+
+        let gate = recorded.baseline();
         let mut listed = BTreeSet::new();
         for (case, tests) in &gate.known {
             listed.extend(tests.iter().map(|test| (case.shape.operation.clone(), test.clone())));

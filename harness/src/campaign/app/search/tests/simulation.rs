@@ -98,6 +98,7 @@ pub(super) struct Outcome {
     pub(super) overloads: usize,
     pub(super) gaps: Gaps,
     pub(super) not_run: usize,
+    pub(super) hidden_tests: usize,
     pub(super) runs: u32,
 }
 
@@ -280,6 +281,7 @@ impl Suite {
             set_aside,
             overloads: search.overloads,
             gaps: schedule.gaps(),
+            hidden_tests: search.hidden_tests.len(),
             not_run: search.experiment.not_run.len(),
             findings: search.findings,
             runs: runs.get(),
