@@ -99,12 +99,7 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
     let script: Vec<_> =
         script.into_iter().flatten().filter_map(|scenario| scenario.with_only(&kinds)).collect();
     let scenarios = (!script.is_empty()).then_some(Scenarios::Written(script));
-    let target = match target {
-        Target::Cluster(file) if !Property::UsesSpares.holds_for_any(&kinds) => {
-            Target::Cluster(Arc::new(file.without_spares()))
-        }
-        target => target,
-    };
+    let target = if Property::UsesSpares.holds_for_any(&kinds) { target } else { without_spares(target) };
     check_min_failovers(options, &target)?;
     check_anomalies(&options.allow, &options.expect)?;
     objectives::check(&options.slo, workload)?;
@@ -137,6 +132,13 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
     planner::choose(&mut spec)?;
     planner::enable_crash_points(&mut spec);
     Ok(spec)
+}
+
+fn without_spares(target: Target) -> Target {
+    match target {
+        Target::Cluster(file) => Target::Cluster(Arc::new(file.without_spares())),
+        target => target,
+    }
 }
 
 /// The recipe or the file that `--plan` names.
