@@ -9,6 +9,7 @@
 //!
 //! A write that timed out may be applied at any time. It is due only once [`SETTLE`] has passed, and an earlier read shows it.
 //! Reads that are not settled show a loss only if the history's [lag does not explain them](QuietPeriods::lag_that_explains).
+//! Those that come [too soon](QuietPeriods::is_too_soon) after a write that no read has seen prove none.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,6 +23,9 @@ pub const SETTLE: Duration = Duration::from_secs(5);
 
 /// A delay of this many times the longest known lag is no longer taken for lag.
 const LAG_MARGIN: u64 = 3;
+
+/// Lag may begin with the last write, so a shorter delay may be lag even in a history that shows none.
+const ORDINARY_LAG: Duration = Duration::from_millis(500);
 
 /// The longest delay that is taken for lag, in a history that shows so much.
 pub(crate) fn longest_delay_of_lag(lag_ns: u64) -> u64 {
@@ -168,6 +172,13 @@ impl<'h> QuietPeriods<'h> {
         let is_late = read.is_marked_final() || self.is_settled(read, written_ns);
         let is_settled = is_late && self.fault_during(read).is_none();
         (!is_settled).then(|| read.start_ns().saturating_sub(written_ns) / LAG_MARGIN + 1)
+    }
+
+    /// Whether ordinary lag explains a read that lacks a write, whatever the rest of the history shows.
+    pub(crate) fn is_too_soon(&self, read: &Operation<'_>, written_ns: u64) -> bool {
+        let delay = Duration::from_nanos(read.start_ns().saturating_sub(written_ns));
+        let has_times = read.start_ns() > 0;
+        has_times && delay < ORDINARY_LAG && self.lag_that_explains(read, written_ns).is_some()
     }
 
     /// The event that began a fault which keeps this read from being final.

@@ -1,6 +1,6 @@
 //! What keeps a history from passing. Every verdict, of a command or of the library, comes from [`obstacles`].
 
-use super::final_state::is_accepted_doubt;
+use super::final_state::{UNDECIDED, is_accepted_doubt, is_unproven_loss};
 use super::{Evaluation, Vacuity};
 use crate::anomaly;
 use crate::finding::{Finding, Severity, Verification};
@@ -26,6 +26,17 @@ pub enum Obstacle<'e> {
     DiscardedResponses(u64),
     /// The history proves too little.
     Vacuous(Vacuity),
+}
+
+/// A finding that is not accepted is a violation, unless it may be a case of an anomaly that is.
+fn of_finding<'e>(check: &'e str, finding: &'e Finding, accepts: &dyn Fn(&str) -> bool) -> Obstacle<'e> {
+    if may_be_permitted(finding, accepts) {
+        Obstacle::UndiagnosedFinding(finding)
+    } else if is_unproven_loss(finding) && accepts(anomaly::STALE_READ) {
+        Obstacle::Undecided { check, is_partial: true, why: Some(UNDECIDED) }
+    } else {
+        Obstacle::Finding(finding)
+    }
 }
 
 /// Whether a finding lacks its cause, and the user accepts a name that it might get.
@@ -67,6 +78,7 @@ pub fn obstacles_with_baseline<'e>(
     permits: &dyn Fn(&str) -> bool,
     is_known: &dyn Fn(&str) -> bool,
 ) -> Vec<Obstacle<'e>> {
+    let accepts = |name: &str| permits(name) || is_known(name);
     let mut obstacles = Vec::new();
     obstacles.extend(evaluation.defects.iter().map(|defect| Obstacle::Defect(defect)));
 
@@ -74,12 +86,7 @@ pub fn obstacles_with_baseline<'e>(
         let standing = report.findings.iter().filter(|finding| finding.verification != Verification::Refuted);
         for finding in standing.filter(|finding| !finding.names().any(permits) && !finding.passes_baseline())
         {
-            let is_open = may_be_permitted(finding, permits) || may_be_permitted(finding, is_known);
-            obstacles.push(if is_open {
-                Obstacle::UndiagnosedFinding(finding)
-            } else {
-                Obstacle::Finding(finding)
-            });
+            obstacles.push(of_finding(check, finding, &accepts));
         }
 
         let status = CheckStatus::of_report(report);
@@ -87,7 +94,6 @@ pub fn obstacles_with_baseline<'e>(
             obstacles.push(Obstacle::FailedCheck(check));
         }
 
-        let accepts = |name: &str| permits(name) || is_known(name);
         let why =
             report.unknown.iter().map(String::as_str).find(|why| !is_accepted_doubt(why, report, &accepts));
         if status == CheckStatus::Undecided || why.is_some() {

@@ -221,7 +221,7 @@ fn the_mildest_cause_that_explains_the_later_reads_is_the_name() {
     // The name, the count, the other causes that fit, and whether the rest could be checked.
     for (text, expected) in [
         ("50,50 a3b 50,50", r#"stale-read 1 ["lost-write"] true"#),
-        ("50,50 a3b 50,50 50,50", "lost-write 2 [] true"),
+        ("50,50 a3b 50,50 50,50", r#"lost-write 2 ["stale-read"] true"#),
         ("50,50 a3b 47,53 50,50 50,50", "lost-write 2 [] true"),
         ("50,50 a3b? 47,53 50,50 50,50", "lost-write 2 [] true"),
         ("50,50 a3b 50,50 50,50 47,53", "stale-read 2 [] true"),
@@ -233,7 +233,7 @@ fn the_mildest_cause_that_explains_the_later_reads_is_the_name() {
         ("50,50 a3b! 47,53 50,50 50,50", "aborted-read 1 [] true"),
         ("50,50 a3b! 47,53 47,53 a1b 49,51 49,51", "aborted-read 2 [] true"),
         ("50,50,50 a3b b3a! 50,50,50 b1c 50,49,51", r#"aborted-read 2 ["lost-write"] true"#),
-        ("50,50 a3b a4b 50,50 50,50", "lost-write 2 [] true"),
+        ("50,50 a3b a4b 50,50 50,50", r#"lost-write 2 ["stale-read"] true"#),
         ("50,50,50 a3b a5c b1c 50,49,51 50,49,51", "lost-write 2 [] false"),
         ("50,50 a3b 41,59 47,53", "nonlinearizable 1 [] true"),
         ("50,50 a3b a1b 49,51 49,51 46,54 46,54", "nonlinearizable 2 [] true"),

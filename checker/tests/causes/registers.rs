@@ -297,13 +297,13 @@ fn summary(history: HistoryBuilder) -> Vec<String> {
 #[test]
 fn reads_that_miss_a_write_are_stale_only_if_later_operations_allow_it() {
     let missed = || new().write(0, 1).write(0, 2).read(1, 1).read(1, 1);
-    assert_eq!(summary(missed()), ["lost-write × 2 ()"]);
+    assert_eq!(summary(missed()), ["lost-write × 2 (stale-read)"]);
     assert_eq!(summary(missed().read(1, 2)), ["stale-read × 2 ()"]);
     assert_eq!(summary(missed().write(0, 3).read(1, 3)), ["stale-read × 2 (lost-write)"]);
     assert_eq!(summary(missed().write(0, 3).read(1, 1).read(1, 3)), ["stale-read × 3 ()"]);
-    assert_eq!(summary(missed().invoke(0, "write", 3).info(0)), ["lost-write × 2 ()"]);
+    assert_eq!(summary(missed().invoke(0, "write", 3).info(0)), ["lost-write × 2 (stale-read)"]);
     assert_eq!(summary(missed().invoke(0, "write", 3).info(0).read(1, 3)), ["stale-read × 2 (lost-write)"]);
-    assert_eq!(summary(missed().write(0, 3).read(1, 1).read(1, 1)), ["lost-write × 4 ()"]);
+    assert_eq!(summary(missed().write(0, 3).read(1, 1).read(1, 1)), ["lost-write × 4 (stale-read)"]);
     // No lagging replica explains a write that acts on the old value.
     assert_eq!(summary(missed().invoke(0, "write", 3).ok_observed(0, 1)), ["lost-write × 3 ()"]);
     let rejected = missed().invoke(0, "cas", json!([2, 3])).condition_failed(0);
@@ -325,18 +325,21 @@ fn a_read_that_found_nothing_is_stale_unless_a_delete_was_acknowledged() {
         assert!(blamed.iter().any(|dropped| dropped.op == Some(3)), "{blamed:?}");
         assert_eq!(summary(history), [expected]);
     }
-    assert_eq!(summary(pending().ok(2, ()).read(1, 1).read(1, 1)), ["resurrected × 2 ()"]);
+    assert_eq!(summary(pending().ok(2, ()).read(1, 1).read(1, 1)), ["resurrected × 2 (stale-read)"]);
 }
 
 #[test]
 fn a_failed_write_that_was_seen_is_one_aborted_read() {
     let failed = |value: Value| new().write(0, 1).invoke(0, "write", value).fail(0);
     let deleted = || failed(Value::Null).read(1, ()).read(1, ());
-    assert_eq!(summary(deleted()), ["aborted-read × 2 (lost-write)"]);
+    assert_eq!(summary(deleted()), ["aborted-read × 2 (lost-write stale-read)"]);
     let evaluation = evaluated("register", "linearizable", &deleted().events());
     let sentence = &of_linearizable(&evaluation)[0].anomaly.explanation;
     assert!(evaluation.passes(&[ABORTED]) && sentence.contains("failed to delete"), "{sentence}");
-    assert_eq!(summary(failed(Value::Null).write(0, 2).read(1, ()).read(1, ())), ["lost-write × 2 ()"]);
+    assert_eq!(
+        summary(failed(Value::Null).write(0, 2).read(1, ()).read(1, ())),
+        ["lost-write × 2 (stale-read)"]
+    );
 
     let dirty = || failed(json!(2)).read(1, 2);
     assert_eq!(summary(dirty().read(1, 1)), ["aborted-read × 1 ()"]);
@@ -353,7 +356,7 @@ fn a_failed_write_that_was_seen_is_one_aborted_read() {
 fn an_indeterminate_delete_is_applied_once() {
     let deleted = || new().write(0, 1).invoke(2, "write", ()).info(2).read(1, ());
     let missed = |history: HistoryBuilder| summary(history.read(1, ()).read(1, ()));
-    assert_eq!(missed(deleted().cas(0, (), 2)), ["lost-write × 2 ()"]);
+    assert_eq!(missed(deleted().cas(0, (), 2)), ["lost-write × 2 (stale-read)"]);
     // Here the first read may be stale, and the delete applied last.
     assert_eq!(missed(deleted().write(0, 2)), ["stale-read × 1 (lost-write)"]);
 }

@@ -27,7 +27,8 @@ struct Jepsen {
     attempts: u64,
     stable: u64,
     lost: u64,
-    /// Those that Jepsen calls lost, although their last read is within three times the longest latency.
+    /// Those that Jepsen calls lost, although their last read is within three times the longest latency, or
+    /// within half a second if they were never present and the set is read under load.
     lagging: u64,
     never_read: u64,
     stale: u64,
@@ -64,6 +65,8 @@ fn jepsen(ops: &[Op]) -> Jepsen {
     }
     let mut result = Jepsen { attempts: elements.len() as u64, ..Jepsen::default() };
     let mut delays_ns = Vec::new();
+    let first_read = ops.iter().filter(|op| op.f == "read" && op.out == Out::Ok).map(|op| op.call).min();
+    let is_read_under_load = first_read < ops.iter().filter(|op| op.f == "add").map(|op| op.call).max();
     for (name, element) in &elements {
         let at = |moment: Option<(usize, u64)>| moment.map_or(-1, |(at, _)| at as i64);
         let since = |moment: Option<(usize, u64)>| {
@@ -83,7 +86,8 @@ fn jepsen(ops: &[Op]) -> Jepsen {
             let is_added =
                 |op: &Op| op.f == "add" && op.out != Out::Fail && name.eq(&op.argument.to_string());
             let times = element.absent.zip(element.known).filter(|_| ops.iter().any(is_added));
-            delays_ns.extend(times.map(|(absent, known)| absent.1.saturating_sub(known.1)));
+            let floor_ns = if is_read_under_load && element.present.is_none() { 500_000_000 } else { 0 };
+            delays_ns.extend(times.map(|(absent, known)| (absent.1.saturating_sub(known.1), floor_ns)));
         } else {
             result.never_read += 1;
         }
@@ -91,7 +95,9 @@ fn jepsen(ops: &[Op]) -> Jepsen {
     result.latencies_ms.sort_unstable();
 
     let lag_ns = result.latencies_ms.last().unwrap_or(&0) * 1_000_000;
-    result.lagging = delays_ns.iter().filter(|&&delay_ns| delay_ns < 3 * lag_ns).count() as u64;
+    result.lagging =
+        delays_ns.iter().filter(|&&(delay_ns, floor_ns)| delay_ns < (3 * lag_ns).max(floor_ns)).count()
+            as u64;
     result.lost -= result.lagging;
     result
 }

@@ -9,6 +9,9 @@
 //!   object's writes with a single read, which it calls stale if lag can explain it.
 //!
 //! Otherwise the finding is a `stale-read`, with the same proof. The loss also fits, so allowing only stale reads gives `unknown`.
+//!
+//! A loss that keeps its name may still rest on reads that came [too soon](QuietPeriods::is_too_soon). A stale read then
+//! also fits, with the same result.
 
 use std::cmp::Reverse;
 
@@ -34,7 +37,7 @@ const RECHECKED_MAX: usize = 5_000_000;
 /// This many reads of an object are searched for lag that no finding lists.
 const PROBED_READS: usize = 64;
 
-const UNDECIDED: &str =
+pub(in crate::evaluation) const UNDECIDED: &str =
     "the reads end too soon after the last writes to tell lag from a loss: add final reads";
 
 /// A read, and the earliest operation whose effect it is known to lack.
@@ -131,7 +134,8 @@ fn name_lagging_reads<'h>(
     let lasting = findings.iter().enumerate().filter(|(_, finding)| is_lasting(finding.name()));
     let misses: Vec<_> =
         lasting.filter_map(|(at, finding)| Some((at, Miss::of(finding, setting)?))).collect();
-    if misses.is_empty() || !findings.iter().any(is_lag) {
+    let shows_lag = findings.iter().any(is_lag);
+    if !misses.iter().any(|(_, miss)| shows_lag || miss.is_too_soon(&quiet)) {
         return false;
     }
 
@@ -155,11 +159,19 @@ fn name_lagging_reads<'h>(
     let mut has_renamed = false;
     for (at, miss) in misses {
         let finding = &mut findings[at];
-        let Some(diagnosis) = losses.explain_by_lag(finding, miss, examine) else { continue };
-        name_as_stale(finding, finding.name().to_owned(), diagnosis);
-        has_renamed = true;
+        if let Some(diagnosis) = losses.explain_by_lag(finding, miss, examine) {
+            name_as_stale(finding, finding.name().to_owned(), diagnosis);
+            has_renamed = true;
+        } else if losses.ends_too_soon(finding, miss, examine) {
+            finding.also_fits.push(STALE_READ.to_owned());
+        }
     }
     has_renamed
+}
+
+/// Whether a finding is named after a loss, although its reads may only lag.
+pub(in crate::evaluation) fn is_unproven_loss(finding: &Finding) -> bool {
+    is_lasting(finding.name()) && !is_lag(finding) && finding.also_fits.iter().any(|name| name == STALE_READ)
 }
 
 /// Whether a reason for `unknown` is the doubt between lag and a loss.
@@ -240,6 +252,10 @@ impl<'h> Miss<'h> {
     fn delay_ns(&self) -> u64 {
         self.read.start_ns().saturating_sub(self.since_ns())
     }
+
+    fn is_too_soon(&self, quiet: &QuietPeriods<'_>) -> bool {
+        quiet.is_too_soon(&self.read, self.since_ns())
+    }
 }
 
 /// What a counter's sum lacks to reach its bound. Its finding does not say which increment that is.
@@ -283,6 +299,26 @@ impl<'h> Losses<'_, 'h> {
             delay_ns: Miss { read: last_read, ..miss }.delay_ns(),
             lag_ns: listed_ns.max(needed_ns),
         })
+    }
+
+    /// Whether the reads end so soon after an operation that they may just not have seen it yet.
+    fn ends_too_soon(&mut self, finding: &Finding, miss: Miss<'h>, examine: Examine<'_>) -> bool {
+        let Some(last_read) = self.last_read(miss) else { return false };
+        Miss { read: last_read, ..miss }.is_too_soon(&self.quiet)
+            && self.rechecked <= RECHECKED_MAX
+            && !self.was_seen(miss, examine)
+            && self.are_earlier_states(finding, miss, &last_read, examine)
+    }
+
+    /// Whether the first read after the operation showed it.
+    fn was_seen(&mut self, miss: Miss<'h>, examine: Examine<'_>) -> bool {
+        let since = miss.missed.ret.unwrap_or(miss.missed.call);
+        let later = self.reads(miss).filter(|read| read.call > since);
+        let Some(first) = later.min_by_key(|read| read.call) else { return false };
+
+        let part = self.part(miss, &FxHashSet::from_iter([first.index]));
+        let events = self.events(miss, &part, |_| None);
+        self.examine(&events, examine).is_some_and(|report| report.valid == Validity::Valid)
     }
 
     /// Transfers can cancel each other, so a check may blame an old one for reads that lack only the latest. Lag explains
@@ -351,12 +387,18 @@ impl<'h> Losses<'_, 'h> {
         self.examine(&events, examine).is_some_and(|report| report.findings.iter().any(is_certainly_lag))
     }
 
-    /// The last read of the objects on which the read can have missed the operation.
-    fn last_read(&self, miss: Miss<'h>) -> Option<Operation<'h>> {
+    /// The reads of the objects on which the read can have missed the operation.
+    fn reads(&self, miss: Miss<'h>) -> impl Iterator<Item = Operation<'h>> {
         let of_read = accessed(self.state, &miss.read);
-        let shared = accessed(self.state, &miss.missed).into_iter().filter(|object| of_read.contains(object));
-        let last_reads = shared.filter_map(|object| self.accesses[&object].iter().rfind(|one| one.is_read()));
-        last_reads.map(|access| access.operation).max_by_key(|read| read.call)
+        let mut shared = accessed(self.state, &miss.missed);
+        shared.retain(|object| of_read.contains(object));
+
+        let accesses = shared.into_iter().flat_map(|object| &self.accesses[&object]);
+        accesses.filter(|access| access.is_read()).map(|access| access.operation)
+    }
+
+    fn last_read(&self, miss: Miss<'h>) -> Option<Operation<'h>> {
+        self.reads(miss).max_by_key(|read| read.call)
     }
 
     /// Whether the check calls the finding's read stale if no other confirms it, and finds nothing worse in the last read.

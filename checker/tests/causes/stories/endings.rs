@@ -1,12 +1,13 @@
 //! The rule for final states in every data model: what proves a loss, a divergence and convergence.
 
 use growler_checker::history::{Event, EventType, HistoryBuilder};
+use growler_checker::internal::{Obstacle, obstacles};
 use growler_checker::{Evaluation, Options};
 use serde_json::{Value, json};
 
 use super::super::support::evaluated_with;
 use super::dialect::{Dialect, INITIAL_BALANCE, PLANTED, Request};
-use super::{outcome, telling};
+use super::{cause, outcome, telling};
 
 const MS: u64 = 1_000_000;
 
@@ -148,6 +149,43 @@ fn a_loss_needs_settled_reads_or_a_delay_well_beyond_the_lag() {
             let found = outcome(&story.evaluate(promise));
             if found != expected {
                 wrong.push(format!("{model} as {promise}, {lag_ms}, {delay_ms}, {is_final}: {found}"));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[test]
+fn reads_just_after_the_last_write_prove_no_loss() {
+    // The lag, the delay of the two last reads, whether they are marked, and whether they prove a loss.
+    let table = [
+        (0, 0, false, false),
+        (1, 10, false, false),
+        (0, 400, false, false),
+        (0, 600, false, true),
+        (1, 600, false, true),
+        (0, 0, true, true),
+    ];
+    let mut wrong = Vec::new();
+    for (model, promise) in REAL_TIME.into_iter().chain([("set", "eventual")]) {
+        for (lag_ms, delay_ms, is_final, is_proven) in table {
+            let mut story = Story::new(model);
+            let state = lag(&mut story, lag_ms);
+            story.write(PLANTED + 1, &state, EventType::Ok);
+            story.waited_ms += delay_ms;
+            story.is_final = is_final;
+            story.read(&state);
+            story.read(&state);
+
+            let evaluation = story.evaluate(promise);
+            let is_lag = |name: &str| cause(name) == "stale-read";
+            let obstacles = obstacles(&evaluation, &is_lag);
+            let is_violation = obstacles.iter().any(|obstacle| matches!(obstacle, Obstacle::Finding(_)));
+            if obstacles.is_empty() || is_violation != is_proven {
+                wrong.push(format!(
+                    "{model} as {promise}, {lag_ms}, {delay_ms}, {is_final}: {}",
+                    outcome(&evaluation)
+                ));
             }
         }
     }
