@@ -320,6 +320,15 @@ impl AppTest {
             file.notes
                 .push(format!("{failures} occurred only with many retries at once, so later runs had fewer"));
         }
+
+        let unexplained = search.unexplained_tests();
+        if let Some(example) = unexplained.first() {
+            let tests = counted(unexplained.len(), "test");
+            file.notes.push(format!(
+                "no finding names {tests} that failed in some run with deviations, such as `{}`",
+                example.full
+            ));
+        }
     }
 
     /// An update accepts each confirmed finding, so any verdict but a pass means that something else went wrong.

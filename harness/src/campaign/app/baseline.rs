@@ -92,9 +92,7 @@ pub(super) fn hidden(search: &Search<'_>) -> Option<String> {
     let example = &search.hidden_tests.first()?.name()?.full;
 
     let tests = counted(search.hidden_tests.len(), "test");
-    Some(format!(
-        "some requests did not recur, so not every finding was tried alone on {tests}, such as `{example}`"
-    ))
+    Some(format!("no run showed whether every finding fails {tests}, such as `{example}`"))
 }
 
 /// A rare failure looks like a fix, so an update does not remove these.

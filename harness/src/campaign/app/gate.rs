@@ -127,6 +127,11 @@ impl Gate {
         tests.is_empty() || test.name().is_some_and(|name| self.is_listed(name, tests))
     }
 
+    /// Whether the baseline lets any rule fail this test.
+    pub(super) fn lists_anywhere(&self, name: &TestName) -> bool {
+        self.known.values().any(|tests| tests.is_empty() || self.is_listed(name, tests))
+    }
+
     /// A name without suites comes from an older baseline, unless it is the full name of another test.
     pub(super) fn is_listed(&self, name: &TestName, listed: &BTreeSet<String>) -> bool {
         listed.contains(&name.full)

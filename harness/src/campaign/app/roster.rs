@@ -157,6 +157,11 @@ impl Roster {
         self.records.keys().filter(|test| self.is_set_aside(test)).filter_map(Test::name)
     }
 
+    /// The tests that have failed, and still count.
+    pub(super) fn failed_with_deviations(&self) -> Vec<&TestName> {
+        self.records.keys().filter(|test| !self.is_set_aside(test)).filter_map(Test::name).collect()
+    }
+
     pub(super) fn failure_count(&self, test: &Test) -> u32 {
         self.records.get(test).map_or(0, |record| record.with + record.without)
     }

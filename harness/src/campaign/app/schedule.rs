@@ -38,6 +38,10 @@ struct Entry {
     standing: Standing,
     /// The twins that have not had the effect.
     left: Vec<u32>,
+    /// The twins that may not have had it. A test that fails skips its further calls, which shifts the later numbers.
+    uncertain: Vec<u32>,
+    /// Whether a run has hit all the twins that came, and none has spared one. Their numbers then do not matter.
+    hits_all: Option<bool>,
     passed: usize,
     misses: u8,
     /// Whether its twins had the effect in different runs.
@@ -56,6 +60,8 @@ impl Entry {
             left: target.possible.clone(),
             target,
             standing,
+            uncertain: Vec::new(),
+            hits_all: None,
             passed: 0,
             misses: 0,
             is_split: false,
@@ -110,11 +116,45 @@ impl Entry {
         rule
     }
 
+    /// Whether a call came that the rule selects, and did not get the effect.
+    fn has_spared(&self, rule: &Rule, run: &Run) -> bool {
+        let possible = rule.numbers.iter().filter(|number| self.target.possible.contains(number)).count();
+        let calls = run.journal.twins.get(rule).map_or(0, |&twins| twins as usize);
+        run.hits(rule).count() < possible.min(calls)
+    }
+
+    /// Once a twin has been spared, only its number can bring the effect to it, so the uncertain ones are tried again.
+    fn observe(&mut self, run: &Run) {
+        if !self.has_spared(&self.target.rule, run) {
+            self.hits_all.get_or_insert(true);
+            return;
+        }
+
+        self.hits_all = Some(false);
+        self.left.append(&mut self.uncertain);
+        self.left.sort_unstable();
+        self.left.dedup();
+        if self.rounds == 0 {
+            self.passed = self.passed.min(self.target.possible.len() - self.left.len());
+        }
+    }
+
     /// Strikes the twins that a run hit, and returns their number.
     fn strike(&mut self, rule: &Rule, run: &Run) -> usize {
         let is_aligned = run.journal.twins.get(rule).is_some_and(|&twins| twins >= self.target.twins);
         let hits = run.hits(rule).filter(|applied| is_aligned || !applied.hit.is_doubtful);
-        let numbers: Vec<_> = hits.map(|applied| applied.hit.number).collect();
+        let mut numbers: Vec<_> = hits.map(|applied| applied.hit.number).collect();
+
+        if run.has_failed() && !is_aligned {
+            let first = run.journal.applied.first().filter(|first| *first.hit.rule == *rule);
+            let is_certain = |number: &u32| first.is_some_and(|first| first.hit.number == *number);
+            if self.hits_all == Some(true) {
+                let struck = numbers.iter().filter(|number| self.left.contains(number));
+                self.uncertain.extend(struck.filter(|number| !is_certain(number)));
+            } else {
+                numbers.retain(is_certain);
+            }
+        }
 
         let before = self.left.len();
         let is_whole = *rule == self.target.rule && numbers.len() >= self.target.possible.len();
@@ -173,6 +213,10 @@ impl<'s> Schedule<'s> {
         }
     }
 
+    fn entry(&self, rule: &Rule) -> Option<&Entry> {
+        self.entries.iter().find(|entry| entry.is_for(rule))
+    }
+
     fn waiting(&self) -> impl Iterator<Item = &Entry> {
         let open = self.entries.iter().filter(|entry| !entry.left.is_empty() && entry.misses < MISSES_MAX);
         open.filter(|entry| !self.set_aside.contains(&entry.case))
@@ -217,7 +261,7 @@ impl<'s> Schedule<'s> {
     pub(super) fn fit_together(&self, rules: &[&Rule]) -> bool {
         let mut batch = Batch::default();
         for &rule in rules {
-            let Some(entry) = self.entries.iter().find(|entry| entry.is_for(rule)) else {
+            let Some(entry) = self.entry(rule) else {
                 return rules.len() == 1;
             };
             self.offer(&mut batch, rule.clone(), entry);
@@ -228,12 +272,17 @@ impl<'s> Schedule<'s> {
     /// Whether other deviations have kept a rule from a call that came. A write cannot conflict, for example, if an
     /// earlier test failed before it created the item.
     pub(super) fn has_spared(&self, rule: &Rule, run: &Run) -> bool {
-        let Some(entry) = self.entries.iter().find(|entry| entry.is_for(rule)) else { return false };
-        let possible = rule.numbers.iter().filter(|number| entry.target.possible.contains(number)).count();
-        let calls = run.journal.twins.get(rule).map_or(0, |&twins| twins as usize);
+        let has_others = run.hits(rule).count() < run.journal.applied.len();
+        has_others && self.entry(rule).is_some_and(|entry| entry.has_spared(rule, run))
+    }
 
-        let hits = run.hits(rule).count();
-        hits < possible.min(calls) && hits < run.journal.applied.len()
+    /// Notes which rules a run had for all their twins. Call it for every run, whatever its result.
+    pub(super) fn observe(&mut self, run: &Run) {
+        for entry in &mut self.entries {
+            if run.journal.twins.contains_key(&entry.target.rule) {
+                entry.observe(run);
+            }
+        }
     }
 
     /// Notes rules that passed, or `have_failed` as expected. Returns the rules that got no further.
@@ -277,7 +326,7 @@ impl<'s> Schedule<'s> {
     /// A call is lost if a value changes that the clean runs agreed on. Then all calls of its shape get the effect.
     fn add_unfiltered(&mut self, lost: &Rule, standing: Standing) {
         let rule = self.for_shape(lost);
-        if self.entries.iter().any(|entry| entry.is_for(&rule)) {
+        if self.entry(&rule).is_some() {
             return;
         }
 
@@ -294,7 +343,7 @@ impl<'s> Schedule<'s> {
 
     /// The rule for all twins of this one's calls.
     pub(super) fn for_twins(&self, rule: &Rule) -> Rule {
-        self.entries.iter().find(|entry| entry.is_for(rule)).map_or(rule, |entry| &entry.target.rule).clone()
+        self.entry(rule).map_or(rule, |entry| &entry.target.rule).clone()
     }
 
     /// The rule for all calls of its shape, if any of them may have its effect.

@@ -29,7 +29,7 @@ use super::finding::Finding;
 use super::gate::{Case, Standing};
 use super::run::{Run, suspicion};
 use super::runner::Stop;
-use super::test_report::Test;
+use super::test_report::{Test, TestName};
 
 /// The search ends after this many failures of the whole command that did not repeat.
 const FLAKY_MAX: usize = 3;
@@ -76,6 +76,18 @@ impl<'s> Search<'s> {
         }
     }
 
+    /// The tests that failed in some run, and that no finding or baseline names. They may be further tests of a violation,
+    /// overloaded, or flaky.
+    pub(super) fn unexplained_tests(&self) -> Vec<&TestName> {
+        let Experiment { roster, gate, .. } = &self.experiment;
+        let mut names = roster.failed_with_deviations();
+        names.retain(|&name| {
+            let test = Test::Named(name.clone());
+            !gate.lists_anywhere(name) && !self.findings.iter().any(|finding| finding.tests.contains(&test))
+        });
+        names
+    }
+
     fn next_batch(&self) -> Option<Vec<Rule>> {
         if self.is_hopeless() {
             return None;
@@ -106,6 +118,7 @@ impl<'s> Search<'s> {
         let outcome = gathered.and_then(|()| self.explain(&mut inquiry));
 
         let open = self.questions(&inquiry);
+        self.hidden_tests.append(&mut inquiry.evidence.abandoned);
         self.lacks_tests |= open.iter().any(|question| !question.hidden.is_empty());
         if !self.has_unfinished_finding() {
             self.findings.extend(inquiry.evidence.unfinished(&open));
@@ -262,13 +275,14 @@ impl<'s> Search<'s> {
             return self.try_hidden_rule(question, evidence);
         };
         let hint = heavy_rule(question, evidence).map(|rule| evidence.rules[rule].clone());
+        let may_be_flaky = evidence.has_failed_with_harmless_rules(&question.test);
         evidence.close(&question.test);
-        if self.is_covered_by_findings(&failure) {
+        if !may_be_flaky && self.is_covered_by_findings(&failure) {
             return Ok(());
         }
 
-        let (finding, outcome) =
-            Isolation::new(&mut self.experiment, &question.test, failure).explain(hint.as_ref());
+        let isolation = Isolation::new(&mut self.experiment, &question.test, failure, may_be_flaky);
+        let (finding, outcome) = isolation.explain(hint.as_ref());
         let Some(finding) = finding else {
             self.overloads += 1;
             // The other failures of that run are likely to be overloads too. If not, they will come again.
@@ -297,12 +311,11 @@ impl<'s> Search<'s> {
             return self.run_plan(&[rule], evidence);
         }
 
-        evidence.abandon(&question.test);
-        self.hidden_tests.insert(question.test.clone());
+        evidence.abandoned.insert(question.test.clone());
         Ok(())
     }
 
-    /// Whether all suspects of a failure are of cases that already fail the test. Only a baseline would need to know more.
+    /// Whether all suspects of a failure are of cases that already have a violation. Only a baseline would need to know more.
     fn is_covered_by_findings(&self, failure: &Run) -> bool {
         let gate = self.experiment.gate;
         let violations = self

@@ -80,7 +80,7 @@ pub(super) struct Evidence {
     /// The rules that have had a run of their own, because shared ones left them hidden.
     singled_out: RuleSet,
     /// The tests for which no run can show what is hidden.
-    abandoned: BTreeSet<Test>,
+    pub(super) abandoned: BTreeSet<Test>,
 }
 
 impl Evidence {
@@ -90,7 +90,7 @@ impl Evidence {
 
     pub(super) fn add(&mut self, mut run: Run, source: Source, experiment: &Experiment<'_>) {
         let failed = experiment.roster.failures(&run);
-        let missing = experiment.roster.not_run(&run);
+        let not_run = experiment.roster.not_run(&run);
 
         let mut rules = RuleSet::new();
         let mut tested = RuleSet::new();
@@ -121,7 +121,7 @@ impl Evidence {
             suspicious,
             last,
             failed,
-            missing,
+            not_run,
             closed: BTreeSet::new(),
             source,
             run,
@@ -204,7 +204,7 @@ impl Evidence {
 
     /// The tests that did not pass in some run.
     fn affected_tests(&self) -> BTreeSet<&Test> {
-        self.trials.iter().flat_map(|trial| trial.failed.iter().chain(&trial.missing)).collect()
+        self.trials.iter().flat_map(|trial| trial.failed.iter().chain(&trial.not_run)).collect()
     }
 
     /// One for each test about which something is open.
@@ -246,7 +246,7 @@ impl Evidence {
     /// Its causes, and those of the failures that kept it from running.
     fn obstacles_of(&self, test: &Test) -> RuleSet {
         let mut obstacles = self.causes_of(test);
-        for trial in self.trials.iter().filter(|trial| trial.missing.contains(test)) {
+        for trial in self.trials.iter().filter(|trial| trial.not_run.contains(test)) {
             let causes = trial.failed.iter().filter_map(|failed| self.causes.get(failed));
             obstacles.extend(causes.flat_map(|rules| rules & &trial.rules));
         }
@@ -265,12 +265,14 @@ impl Evidence {
         Some(self.rules[rule].clone())
     }
 
-    pub(super) fn abandon(&mut self, test: &Test) {
-        self.abandoned.insert(test.clone());
-    }
-
     pub(super) fn has_unexplained(&self, test: &Test) -> bool {
         !self.unexplained(test).is_empty()
+    }
+
+    /// Whether a named test has passed with each rule of an unexplained failure, as a flaky one does.
+    pub(super) fn has_failed_with_harmless_rules(&self, test: &Test) -> bool {
+        let harmless = self.harmless_to(test);
+        test.name().is_some() && self.unexplained(test).iter().any(|trial| trial.rules.is_subset(&harmless))
     }
 
     /// Failures with a suspect in common are taken to have one cause. If that is wrong, the suspect proves harmless.

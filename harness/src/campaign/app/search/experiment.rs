@@ -39,6 +39,7 @@ impl<'s> Experiment<'s> {
     pub(super) fn run(&mut self, plan: &[Rule]) -> Result<Run, Stop> {
         let run = (self.oracle)(plan)?;
         self.roster.observe(&run);
+        self.schedule.observe(&run);
         if self.has_only_listed_failures(&run) {
             self.not_run.extend(self.roster.not_run(&run));
         }

@@ -206,6 +206,21 @@ fn a_flaky_test_is_set_aside_and_hides_no_finding() {
 }
 
 #[test]
+fn a_flaky_test_is_named_among_many_findings() {
+    let is_broken = |lines: &[u64]| lines.iter().any(|&line| line > 2 && line % 4 == 0);
+    for (shapes, flakiness_of_first) in [(3, 0.05), (3, 0.25), (12, 0.05), (12, 0.25), (90, 0.25)] {
+        let suite = Suite { flakiness_of_first, shapes, is_visible: true, is_broken, ..SUITE };
+        for seed in 0..20 {
+            let outcome = suite.search(seed);
+            let is_blamed = outcome.findings.iter().any(|finding| names(finding).contains("0"));
+            let is_set_aside = outcome.set_aside.iter().any(|test| test.name == "0");
+            let is_named = is_blamed || is_set_aside || outcome.unexplained.contains(&"0".to_owned());
+            assert_eq!(is_named, outcome.failures_of_first > 0, "{suite:?}, seed {seed}");
+        }
+    }
+}
+
+#[test]
 fn a_failure_that_the_time_cuts_short_is_not_confirmed() {
     let outcome = Suite { is_broken: |lines| !lines.is_empty(), ..SUITE }.search_with(&Gate::default(), 1, 4);
     assert_eq!(
@@ -312,7 +327,7 @@ fn a_listed_test_that_another_known_case_now_fails_is_new() {
 /// The oracle is the suite's own rule. Twins change their numbers when a test stops early, and one call can be spared.
 #[test]
 fn an_update_lists_every_failing_test_and_its_gate_passes() {
-    for seed in 0..300 {
+    for seed in 0..1_000 {
         let mut random = ChaCha8Rng::seed_from_u64(seed);
         let dependent = random.random_range(2..12);
         let suite = Suite {
@@ -322,7 +337,7 @@ fn an_update_lists_every_failing_test_and_its_gate_passes() {
             is_visible: true,
             faulty_lines: random.random(),
             effects: &[Effect::ErrorAfterWrite],
-            dependency: Some([dependent, dependent - random.random_range(1..3)]),
+            dependency: Some([dependent, random.random_range(0..dependent)]),
             ..SUITE
         };
         let faulty = (0..12).filter(|&line| suite.is_failed_by(&[line]));

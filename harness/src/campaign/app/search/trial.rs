@@ -29,7 +29,7 @@ pub(super) struct Trial {
     pub(super) last: Option<usize>,
     pub(super) failed: BTreeSet<Test>,
     /// The tests that the run did not get to.
-    pub(super) missing: BTreeSet<Test>,
+    pub(super) not_run: BTreeSet<Test>,
     /// The tests whose failure has been dealt with, although no single rule is its cause.
     pub(super) closed: BTreeSet<Test>,
     pub(super) source: Source,
@@ -39,7 +39,7 @@ pub(super) struct Trial {
 impl Trial {
     /// A crash or a hang says nothing of the named tests.
     pub(super) fn has_passed(&self, test: &Test) -> bool {
-        !self.failed.contains(test) && !self.failed.contains(&Test::Command) && !self.missing.contains(test)
+        !self.failed.contains(test) && !self.failed.contains(&Test::Command) && !self.not_run.contains(test)
     }
 
     /// Where a test failed. None if its report does not say.

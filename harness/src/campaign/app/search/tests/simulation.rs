@@ -99,6 +99,8 @@ pub(super) struct Outcome {
     pub(super) gaps: Gaps,
     pub(super) not_run: usize,
     pub(super) hidden_tests: usize,
+    pub(super) failures_of_first: u32,
+    pub(super) unexplained: Vec<String>,
     pub(super) runs: u32,
 }
 
@@ -276,7 +278,10 @@ impl Suite {
         let Experiment { schedule, roster, .. } = &search.experiment;
         let coverage = Kind::ALL.map(|kind| schedule.coverage(kind)).into();
         let set_aside = roster.set_aside_tests();
+        let first = TestName { full: "0".to_owned(), short: "0".to_owned() };
         Outcome {
+            failures_of_first: roster.failure_count(&Test::Named(first)),
+            unexplained: search.unexplained_tests().iter().map(|name| name.full.clone()).collect(),
             coverage,
             set_aside,
             overloads: search.overloads,
