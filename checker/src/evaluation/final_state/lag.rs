@@ -420,7 +420,8 @@ impl<'h> Losses<'_, 'h> {
         };
 
         recheck(&miss.read).is_some_and(|report| report.valid == Validity::Invalid)
-            && recheck(last_read).is_some_and(|report| report.valid != Validity::Unknown)
+            && recheck(last_read)
+                .is_some_and(|report| report.valid != Validity::Unknown && report.unknown.is_empty())
     }
 
     /// The operations on the objects of the missed one, without the reads that are not `kept`.
