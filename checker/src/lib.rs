@@ -94,7 +94,8 @@ pub mod internal {
         ClientFailure, ErrorClass, concerns_access, is_cancelled_as_invalid, says_unsupported,
     };
     pub use crate::evaluation::{
-        DISCARDED_RESULT, Finished, Obstacle, Plan, Progress, obstacles, obstacles_with_baseline, with_run,
+        DISCARDED_RESULT, Finished, Obstacle, Plan, Progress, is_unproven_loss, obstacles,
+        obstacles_with_baseline, with_run,
     };
     pub use crate::finding::register_parts::repeated_write;
     pub use crate::finding::wording::who;

@@ -21,7 +21,8 @@ use crate::model::built_in;
 use crate::model::descriptor::{Descriptor, FinalState};
 use crate::promise::{constrains_final_state, reads_may_lag};
 use crate::verdict::Report;
-pub(super) use lag::{UNDECIDED, is_accepted_doubt, is_doubt, is_unproven_loss};
+pub use lag::is_unproven_loss;
+pub(super) use lag::{UNDECIDED, is_accepted_doubt, is_doubt};
 use reads::FinalReads;
 
 /// How many of each key's last ordinary reads each further check keeps. They show which indeterminate writes were applied,

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
+use super::is_unproven_loss;
 use super::part;
 use crate::dynamodb::diagnosis::diagnose_findings;
 use crate::dynamodb::has_calls;
@@ -64,7 +65,8 @@ fn recount(report: &mut Report, before: &BTreeMap<String, u64>, listed: usize) {
     let mut place = 0;
     let unlisted = report.findings.extract_if(.., |finding| {
         place += 1;
-        !seen.insert(finding.names().map(str::to_owned).collect::<Vec<_>>()) && place > listed
+        let names: Vec<_> = finding.names().map(str::to_owned).collect();
+        !seen.insert((names, is_unproven_loss(finding))) && place > listed
     });
     report.unlisted = unlisted.collect();
 }

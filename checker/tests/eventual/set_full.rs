@@ -294,3 +294,12 @@ fn a_lost_disk_excuses_only_an_unacknowledged_element_that_it_may_have_held() {
         assert_eq!(lost(history).len(), 1, "{why}");
     }
 }
+
+#[test]
+fn a_read_that_lacks_an_element_added_after_the_replica_reads_is_no_pass() {
+    let asked = |event: &mut Event| event.node = Some("n1".into());
+    let set = HistoryBuilder::new().on("s").invoke(0, "add", 1).ok(0, 1).read(1, json!([1]));
+    let set = set.invoke(9, "replica-read", ()).edit(asked).ok(9, json!([1])).edit(asked);
+    let set = set.invoke(0, "add", 2).ok(0, 2).read(1, json!([1]));
+    assert_eq!(SetFull::eventual().check(&set.events(), &Budget::default()).valid, Validity::Unknown);
+}

@@ -8,8 +8,10 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
+use growler_checker::anomaly::STALE_READ;
 use growler_checker::anomaly::{SLO_MISSED, admits};
 use growler_checker::finding::Severity;
+use growler_checker::internal::is_unproven_loss;
 use growler_checker::verdict::{CheckResult, Validity};
 use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, TestSuite};
 
@@ -206,14 +208,25 @@ fn status(
 ) -> TestCaseStatus {
     let found = results.findings_of(name);
     let forbidden = found.iter().filter(|finding| !expectations.permit_finding(finding, &admits));
-    let worst =
-        forbidden.min_by_key(|finding| Reverse(Severity::of(finding.name()))).map(|finding| &finding.anomaly);
+    let allows_lag = expectations.permit(STALE_READ, &admits);
+    let (unproven, proven): (Vec<_>, Vec<_>) =
+        forbidden.partition(|finding| allows_lag && is_unproven_loss(finding));
+    let worst = proven
+        .into_iter()
+        .min_by_key(|finding| Reverse(Severity::of(finding.name())))
+        .map(|finding| &finding.anomaly);
     match check.valid {
         Validity::Invalid if worst.is_some() || check.anomalies.is_empty() => {
             let kind = worst.map_or("violation", |a| &a.kind);
             let message = worst.map_or("the check failed", |a| &a.explanation);
             failed(NonSuccessKind::Failure, kind, message, findings)
         }
+        _ if !unproven.is_empty() => failed(
+            NonSuccessKind::Error,
+            "unknown",
+            "the reads end too soon to tell lag from a loss",
+            findings,
+        ),
         _ if !check.unknown.is_empty() || check.valid == Validity::Unknown => {
             failed(NonSuccessKind::Error, "unknown", "the check could not decide", &check.unknown)
         }

@@ -4,8 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::finding::{Finding, Severity};
-use growler_checker::internal::Report;
-use growler_checker::internal::{CollectTree, IndexSort};
+use growler_checker::internal::{CollectTree, IndexSort, Report, is_unproven_loss};
 use growler_checker::verdict::Anomaly;
 use serde_json::Value;
 
@@ -34,7 +33,8 @@ pub(super) fn shorten(report: &mut Report) {
         let of_key = by_key.entry(&finding.anomaly.key).or_insert(0);
         *of_key += 1;
         is_early.push(*of_key <= share);
-        if seen.insert((finding.name(), &finding.general_names)) && *of_key > share {
+        let kind = (finding.name(), &finding.general_names, is_unproven_loss(finding));
+        if seen.insert(kind) && *of_key > share {
             whole.insert(finding.anomaly.key.clone());
         }
     }

@@ -35,6 +35,8 @@ pub(super) struct Missing<'h> {
     /// Where its `add` was acknowledged, and that add.
     acknowledged: usize,
     add: &'h Operation<'h>,
+    /// Why an ordinary read that lacks it proves no loss.
+    doubt: Option<String>,
 }
 
 /// How many elements there were of each fate.
@@ -118,7 +120,8 @@ impl Audit {
                 && (doubt.is_some() || !matches!(fate, ElementOutcome::Lost { .. }))
                 && let Some((acknowledged, add)) = element.acknowledged
             {
-                missing.push(Missing { key: object.key, value: element.value, acknowledged, add });
+                let doubt = doubt.clone();
+                missing.push(Missing { key: object.key, value: element.value, acknowledged, add, doubt });
             }
             let is_held = || {
                 object.held.contains(element.value) || (holders > 0 && holders == object.final_reads.len())
@@ -208,15 +211,19 @@ impl Audit {
                 endings.insert(key, end);
             }
         }
-        for Missing { key, value, acknowledged, add } in missing {
-            let Some(Some(end)) = endings.get(&key) else { continue };
+        for Missing { key, value, acknowledged, add, doubt } in missing {
             // A read of only some elements lists them in its argument.
             let asks = |&place: &OpId| {
                 index.operation(place).argument().as_array().is_none_or(|asked| asked.contains(value))
             };
-            if Moment::of(acknowledged) >= end.since || !end.answers.iter().all(asks) {
+            let end = endings.get(&key).and_then(Option::as_ref);
+            let end = end.filter(|end| Moment::of(acknowledged) < end.since && end.answers.iter().all(asks));
+            let Some(end) = end else {
+                if let Some(why) = doubt {
+                    self.findings.undecided(why);
+                }
                 continue;
-            }
+            };
             self.totals.lost_in_replicas += 1;
             self.findings.add_with(LOST_ELEMENT, || not_in_final_reads(index, end, add));
         }

@@ -11,6 +11,7 @@ use crate::collections::collect_tree::CollectTree;
 use crate::collections::index_sort::IndexSort;
 use crate::evaluation::Finished;
 use crate::evaluation::details::note_unlisted;
+use crate::evaluation::is_unproven_loss;
 use crate::finding::{Finding, Note, Verification};
 use crate::history::{History, Key};
 use crate::transactions::{self, composition};
@@ -45,10 +46,11 @@ pub(super) fn add_all(sums: &mut BTreeMap<&'static str, Sum>, more: BTreeMap<&'s
 }
 
 /// All that decides whether a finding is a violation.
-pub(super) fn kind_of(finding: &Finding) -> (Vec<String>, bool, bool) {
+pub(super) fn kind_of(finding: &Finding) -> (Vec<String>, bool, bool, bool) {
     (
         finding.names().map(str::to_owned).collect(),
         finding.undiagnosed,
+        is_unproven_loss(finding),
         finding.verification == Verification::Refuted,
     )
 }

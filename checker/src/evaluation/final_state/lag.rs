@@ -170,7 +170,8 @@ fn name_lagging_reads<'h>(
 }
 
 /// Whether a finding is named after a loss, although its reads may only lag.
-pub(in crate::evaluation) fn is_unproven_loss(finding: &Finding) -> bool {
+#[must_use]
+pub fn is_unproven_loss(finding: &Finding) -> bool {
     is_lasting(finding.name()) && !is_lag(finding) && finding.also_fits.iter().any(|name| name == STALE_READ)
 }
 
@@ -304,17 +305,16 @@ impl<'h> Losses<'_, 'h> {
     /// Whether the reads end so soon after an operation that they may just not have seen it yet.
     fn ends_too_soon(&mut self, finding: &Finding, miss: Miss<'h>, examine: Examine<'_>) -> bool {
         let Some(last_read) = self.last_read(miss) else { return false };
-        Miss { read: last_read, ..miss }.is_too_soon(&self.quiet)
-            && self.rechecked <= RECHECKED_MAX
+        let is_too_soon = |read: Operation<'h>| Miss { read, ..miss }.is_too_soon(&self.quiet);
+        self.rechecked <= RECHECKED_MAX
+            && self.later_reads(miss).all(is_too_soon)
             && !self.was_seen(miss, examine)
             && self.are_earlier_states(finding, miss, &last_read, examine)
     }
 
     /// Whether the first read after the operation showed it.
     fn was_seen(&mut self, miss: Miss<'h>, examine: Examine<'_>) -> bool {
-        let since = miss.missed.ret.unwrap_or(miss.missed.call);
-        let later = self.reads(miss).filter(|read| read.call > since);
-        let Some(first) = later.min_by_key(|read| read.call) else { return false };
+        let Some(first) = self.later_reads(miss).min_by_key(|read| read.call) else { return false };
 
         let part = self.part(miss, &FxHashSet::from_iter([first.index]));
         let events = self.events(miss, &part, |_| None);
@@ -387,18 +387,26 @@ impl<'h> Losses<'_, 'h> {
         self.examine(&events, examine).is_some_and(|report| report.findings.iter().any(is_certainly_lag))
     }
 
-    /// The reads of the objects on which the read can have missed the operation.
-    fn reads(&self, miss: Miss<'h>) -> impl Iterator<Item = Operation<'h>> {
+    /// The accesses to each object on which the read can have missed the operation.
+    fn shared_accesses(&self, miss: Miss<'h>) -> impl Iterator<Item = &[Access<'h>]> {
         let of_read = accessed(self.state, &miss.read);
         let mut shared = accessed(self.state, &miss.missed);
         shared.retain(|object| of_read.contains(object));
-
-        let accesses = shared.into_iter().flat_map(|object| &self.accesses[&object]);
-        accesses.filter(|access| access.is_read()).map(|access| access.operation)
+        shared.into_iter().map(|object| &self.accesses[&object][..])
     }
 
     fn last_read(&self, miss: Miss<'h>) -> Option<Operation<'h>> {
-        self.reads(miss).max_by_key(|read| read.call)
+        let last_reads = self.shared_accesses(miss).filter_map(|all| all.iter().rfind(|one| one.is_read()));
+        last_reads.map(|access| access.operation).max_by_key(|read| read.call)
+    }
+
+    /// The reads that began after the operation, the last of each object first.
+    fn later_reads(&self, miss: Miss<'h>) -> impl Iterator<Item = Operation<'h>> {
+        let since = miss.missed.ret.unwrap_or(miss.missed.call);
+        let later = self
+            .shared_accesses(miss)
+            .flat_map(move |all| all.iter().rev().take_while(move |one| one.operation.call > since));
+        later.filter(|access| access.is_read()).map(|access| access.operation)
     }
 
     /// Whether the check calls the finding's read stale if no other confirms it, and finds nothing worse in the last read.

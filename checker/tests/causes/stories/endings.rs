@@ -193,6 +193,22 @@ fn reads_just_after_the_last_write_prove_no_loss() {
 }
 
 #[test]
+fn a_final_read_proves_a_loss_although_an_ordinary_one_follows_at_once() {
+    for (model, promise) in REAL_TIME {
+        let mut story = Story::new(model);
+        let state = lag(&mut story, 0);
+        story.write(PLANTED + 1, &state, EventType::Ok);
+        story.final_read("n0", Some(&state));
+        story.is_final = false;
+        story.read(&state);
+
+        let evaluation = story.evaluate(promise);
+        let obstacles = obstacles(&evaluation, &|name| cause(name) == "stale-read");
+        assert!(matches!(obstacles[..], [Obstacle::Finding(_), ..]), "{model} as {promise}");
+    }
+}
+
+#[test]
 fn lag_counts_although_its_reads_are_merged_into_one_finding() {
     for (model, promise) in REAL_TIME {
         let mut story = Story::new(model);

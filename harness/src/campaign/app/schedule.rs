@@ -32,6 +32,33 @@ pub(super) const SAMPLING_ROUNDS: usize = 7;
 /// How many untested shapes are listed for a kind.
 const LISTED: usize = 50;
 
+/// What became of the rules of a run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Outcome {
+    /// No test failed that counts.
+    Passed,
+    /// Other rules failed tests.
+    Harmless,
+    /// They failed tests, as expected.
+    Failed,
+}
+
+impl Outcome {
+    pub(super) fn of(has_failed: bool) -> Self {
+        if has_failed { Self::Failed } else { Self::Passed }
+    }
+}
+
+/// What the runs with all twins of an entry have shown.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Reach {
+    Unknown,
+    /// Each twin that came had the effect, so their numbers do not matter.
+    Complete,
+    /// A twin came, and was spared.
+    Partial,
+}
+
 struct Entry {
     target: Target,
     case: Case,
@@ -40,8 +67,7 @@ struct Entry {
     left: Vec<u32>,
     /// The twins that may not have had it. A test that fails skips its further calls, which shifts the later numbers.
     uncertain: Vec<u32>,
-    /// Whether a run has hit all the twins that came, and none has spared one. Their numbers then do not matter.
-    hits_all: Option<bool>,
+    reach: Reach,
     passed: usize,
     misses: u8,
     /// Whether its twins had the effect in different runs.
@@ -61,7 +87,7 @@ impl Entry {
             target,
             standing,
             uncertain: Vec::new(),
-            hits_all: None,
+            reach: Reach::Unknown,
             passed: 0,
             misses: 0,
             is_split: false,
@@ -126,11 +152,13 @@ impl Entry {
     /// Once a twin has been spared, only its number can bring the effect to it, so the uncertain ones are tried again.
     fn observe(&mut self, run: &Run) {
         if !self.has_spared(&self.target.rule, run) {
-            self.hits_all.get_or_insert(true);
+            if self.reach == Reach::Unknown {
+                self.reach = Reach::Complete;
+            }
             return;
         }
 
-        self.hits_all = Some(false);
+        self.reach = Reach::Partial;
         self.left.append(&mut self.uncertain);
         self.left.sort_unstable();
         self.left.dedup();
@@ -140,15 +168,15 @@ impl Entry {
     }
 
     /// Strikes the twins that a run hit, and returns their number.
-    fn strike(&mut self, rule: &Rule, run: &Run) -> usize {
+    fn strike(&mut self, rule: &Rule, run: &Run, outcome: Outcome) -> usize {
         let is_aligned = run.journal.twins.get(rule).is_some_and(|&twins| twins >= self.target.twins);
         let hits = run.hits(rule).filter(|applied| is_aligned || !applied.hit.is_doubtful);
         let mut numbers: Vec<_> = hits.map(|applied| applied.hit.number).collect();
 
-        if run.has_failed() && !is_aligned {
+        if outcome != Outcome::Passed && !is_aligned {
             let first = run.journal.applied.first().filter(|first| *first.hit.rule == *rule);
             let is_certain = |number: &u32| first.is_some_and(|first| first.hit.number == *number);
-            if self.hits_all == Some(true) {
+            if self.reach == Reach::Complete {
                 let struck = numbers.iter().filter(|number| self.left.contains(number));
                 self.uncertain.extend(struck.filter(|number| !is_certain(number)));
             } else {
@@ -285,15 +313,15 @@ impl<'s> Schedule<'s> {
         }
     }
 
-    /// Notes rules that passed, or `have_failed` as expected. Returns the rules that got no further.
-    pub(super) fn advance(&mut self, plan: &[Rule], run: &Run, have_failed: bool) -> Vec<Rule> {
+    /// Notes the rules that a run has tried. Returns the rules that got no further.
+    pub(super) fn advance(&mut self, plan: &[Rule], run: &Run, outcome: Outcome) -> Vec<Rule> {
         let mut missed = Vec::new();
         for rule in plan {
             let Some(entry) = self.entries.iter_mut().find(|entry| entry.is_for(rule)) else { continue };
 
-            match entry.strike(rule, run) {
+            match entry.strike(rule, run, outcome) {
                 0 => missed.push(rule.clone()),
-                _ if have_failed => entry.has_failed = true,
+                _ if outcome == Outcome::Failed => entry.has_failed = true,
                 count if entry.rounds == 0 => entry.passed += count,
                 _ => {}
             }
@@ -304,7 +332,7 @@ impl<'s> Schedule<'s> {
 
     /// Like [`advance`](Self::advance), for a batch: its rules are given up if they are missed too often.
     pub(super) fn finish(&mut self, batch: &[Rule], run: &Run, has_failed: bool) {
-        let missed = self.advance(batch, run, has_failed);
+        let missed = self.advance(batch, run, Outcome::of(has_failed));
         // A failure may have kept the program from the rest.
         if has_failed && missed.len() < batch.len() {
             return;

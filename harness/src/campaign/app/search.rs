@@ -29,6 +29,7 @@ use super::finding::Finding;
 use super::gate::{Case, Standing};
 use super::run::{Run, suspicion};
 use super::runner::Stop;
+use super::schedule::Outcome;
 use super::test_report::{Test, TestName};
 
 /// The search ends after this many failures of the whole command that did not repeat.
@@ -156,7 +157,8 @@ impl<'s> Search<'s> {
         } else if !failed.contains(&Test::Command) {
             let mut passed = plan.to_vec();
             passed.retain(|rule| failed.iter().all(|test| evidence.is_harmless(rule, test)));
-            self.experiment.schedule.advance(&passed, &run, false);
+            let outcome = if failed.is_empty() { Outcome::Passed } else { Outcome::Harmless };
+            self.experiment.schedule.advance(&passed, &run, outcome);
         }
 
         evidence.add(run, source, &self.experiment);
@@ -281,7 +283,7 @@ impl<'s> Search<'s> {
             return Ok(());
         }
 
-        let isolation = Isolation::new(&mut self.experiment, &question.test, failure, may_be_flaky);
+        let isolation = Isolation::new(&mut self.experiment, &question.test, failure);
         let (finding, outcome) = isolation.explain(hint.as_ref());
         let Some(finding) = finding else {
             self.overloads += 1;

@@ -9,7 +9,7 @@ use super::super::gate::{Case, Gate, Standing, is_variant};
 use super::super::roster::Roster;
 use super::super::run::Run;
 use super::super::runner::Stop;
-use super::super::schedule::Schedule;
+use super::super::schedule::{Outcome, Schedule};
 use super::super::test_report::Test;
 
 /// Runs the command with these rules.
@@ -73,7 +73,7 @@ impl<'s> Experiment<'s> {
         let is_allowed = finding.is_allowed(self.gate);
         // The other calls of a known shape may still fail a new test.
         let may_fail_new_test = is_allowed && self.gate.standing(blamed) == Standing::KnownByTests;
-        let has_progressed = self.schedule.advance(&rules, &finding.run, true).is_empty();
+        let has_progressed = self.schedule.advance(&rules, &finding.run, Outcome::Failed).is_empty();
 
         if finding.is_recorded(self.gate) && !finding.tests.contains(&Test::Command) {
             self.schedule.require_rest(blamed);
@@ -126,7 +126,7 @@ impl<'s> Experiment<'s> {
     pub(super) fn credit(&mut self, plan: &[Rule], run: &Run) {
         if self.surprises(run).is_empty() {
             let has_failed = !self.roster.failures(run).is_empty();
-            self.schedule.advance(plan, run, has_failed);
+            self.schedule.advance(plan, run, Outcome::of(has_failed));
         }
     }
 }

@@ -22,9 +22,6 @@ use super::experiment::Experiment;
 const REPEATS: u32 = 2;
 const DOUBTFUL_REPEATS: u32 = 5;
 
-/// How often a test that may be flaky must fail again. Narrowing a chance failure takes many runs, and ends as an overload.
-const FLAKY_REPEATS: u32 = 3;
-
 /// How often each twin deviates before their failure counts as an overload, if the order is fixed.
 const ORDERED_ROUNDS: usize = 2;
 
@@ -45,18 +42,12 @@ pub(super) struct Isolation<'i, 's> {
     finding: Finding,
     /// Whether the failure has not repeated, so that a cause needs more proof.
     is_wary: bool,
-    may_be_flaky: bool,
 }
 
 impl<'i, 's> Isolation<'i, 's> {
-    pub(super) fn new(
-        experiment: &'i mut Experiment<'s>,
-        test: &Test,
-        failure: Run,
-        may_be_flaky: bool,
-    ) -> Self {
+    pub(super) fn new(experiment: &'i mut Experiment<'s>, test: &Test, failure: Run) -> Self {
         let finding = Finding::new(failure, BTreeSet::from([test.clone()]));
-        Self { experiment, test: test.clone(), finding, is_wary: false, may_be_flaky }
+        Self { experiment, test: test.clone(), finding, is_wary: false }
     }
 
     /// The finding, which is unfinished after a stop. None for an overload. `hint` is a rule to try first.
@@ -102,29 +93,19 @@ impl<'i, 's> Isolation<'i, 's> {
         Ok(has_failed)
     }
 
-    fn fails_reliably(&mut self, plan: &[Rule]) -> Result<bool, Stop> {
-        let repeats = if self.may_be_flaky { FLAKY_REPEATS } else { 1 };
-        for _ in 0..repeats {
-            if !self.fails(plan)? {
-                return Ok(false);
-            }
-        }
-        Ok(true)
-    }
-
     fn cause(&mut self, hint: Option<&Rule>) -> Result<Cause, Stop> {
         let mut needed = None;
         if let Some(rule) = hint {
             needed = self.try_alone(rule)?;
         }
-        if needed.is_none() && self.fails_reliably(&self.finding.run.rules())? {
+        if needed.is_none() && self.fails(&self.finding.run.rules())? {
             needed = self.minimize()?;
         }
 
         if needed.is_none() {
             self.is_wary = true;
             let wider = self.wider_rules();
-            if !wider.is_empty() && self.fails_reliably(&wider)? {
+            if !wider.is_empty() && self.fails(&wider)? {
                 needed = self.minimize()?;
             }
         }
