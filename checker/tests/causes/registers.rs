@@ -336,10 +336,8 @@ fn a_failed_write_that_was_seen_is_one_aborted_read() {
     let evaluation = evaluated("register", "linearizable", &deleted().events());
     let sentence = &of_linearizable(&evaluation)[0].anomaly.explanation;
     assert!(evaluation.passes(&[ABORTED]) && sentence.contains("failed to delete"), "{sentence}");
-    assert_eq!(
-        summary(failed(Value::Null).write(0, 2).read(1, ()).read(1, ())),
-        ["lost-write × 2 (stale-read)"]
-    );
+    let overwritten = failed(Value::Null).write(0, 2).read(1, ()).read(1, ());
+    assert_eq!(summary(overwritten), ["lost-write × 2 (stale-read)"]);
 
     let dirty = || failed(json!(2)).read(1, 2);
     assert_eq!(summary(dirty().read(1, 1)), ["aborted-read × 1 ()"]);
