@@ -116,11 +116,14 @@ fn overlapping_claims_differ_from_a_change_of_leader() {
     let (old, new) = (("p0", "n3"), ("p0", "n1"));
     leaders(&run, &[(0, &[old]), (5_000, &[old, new]), (6_000, &[new])]);
     assert_in_order(&cause(&run), &["n1 and n3 both claimed to lead p0 from 5.000 s to 6.000 s"]);
-    assert_in_order(&page(&run), &["During partition n1 and kill n2; n1 and n3 both claimed to lead p0."]);
+    assert_in_order(
+        &page(&run),
+        &["During partition n1 and kill n2; n1 and n3 both claimed to lead p0; n1 was first seen"],
+    );
     let bug_report = Repro::of(&run, 1).unwrap().bug_report;
     assert_in_order(
         &bug_report,
-        &["## Active faults", "n1 and n3 both claimed to lead p0.", "- partition of n1"],
+        &["## Active faults", "n1 and n3 both claimed to lead p0; n1 was first seen", "- partition of n1"],
     );
     leaders(&run, &[(0, &[old]), (5_650, &[new])]);
     assert_in_order(&cause(&run), &["the leader of p0 changed from n3 to n1"]);
@@ -128,6 +131,19 @@ fn overlapping_claims_differ_from_a_change_of_leader() {
     assert_in_order(&cause(&run), &["n1 was the leader of p0 (n1 from 1.000 s"]);
     leaders(&run, &[(0, &[("", "n1")]), (1_000, &[])]);
     assert_in_order(&page(&run), &["; no node was known to lead."]);
+}
+
+#[test]
+fn an_election_that_polls_notice_after_the_wrong_response_is_told() {
+    let (_out, run) = stale_read();
+    let (old, new) = (("p0", "n3"), ("p0", "n1"));
+    leaders(&run, &[(0, &[old]), (5_900, &[new])]);
+    assert_in_order(&page(&run), &["n1 was first seen to lead 181 ms after its response"]);
+
+    leaders(&run, &[(0, &[old]), (7_000, &[new])]);
+    assert!(!page(&run).contains("first seen to lead"));
+    leaders(&run, &[(5_500, &[new])]);
+    assert!(!page(&run).contains("first seen to lead"));
 }
 
 #[test]

@@ -54,6 +54,8 @@ pub(crate) struct Situation<'a> {
     pub(crate) leadership: Vec<Leadership<'a>>,
     pub(crate) end_ns: u64,
     wrong: Option<&'a Operation<'a>>,
+    /// The tenure that its node had just begun, or was about to.
+    new_tenure: Option<&'a Tenure>,
     /// The kills and power losses that may have caused it.
     crashes: Vec<&'a FaultEntry>,
     knows_all_faults: bool,
@@ -88,6 +90,8 @@ impl<'a> Situation<'a> {
         // The last tenures end with the run, and a crash may be noticed later.
         let within = (from.min(end_ns), to.min(end_ns));
         let leadership = Leadership::during(&contents.leaders, &partitions, within);
+        let wrong = details.wrong.and_then(|index| contents.operation(index));
+        let new_tenure = wrong.and_then(|wrong| new_tenure(&contents.leaders, &leadership, wrong));
         let knows_all_faults = contents.knows_all_faults();
         let crashes = match &incident {
             Incident::Operations(steps) => crashes::before_response(contents, &details, steps),
@@ -102,7 +106,8 @@ impl<'a> Situation<'a> {
             healed,
             leadership,
             end_ns,
-            wrong: details.wrong.and_then(|index| contents.operation(index)),
+            wrong,
+            new_tenure,
             crashes,
             knows_all_faults,
         })
@@ -131,6 +136,7 @@ impl<'a> Situation<'a> {
             crashes::clause(&self.crashes),
             self.scenario_clause(),
             self.leader_clause(),
+            self.election_clause(),
         ];
         Vec::from_iter(clauses.into_iter().flatten()).join("; ")
     }
@@ -147,8 +153,10 @@ impl<'a> Situation<'a> {
                 _ => true,
             });
         Some(match (during.is_empty(), between.is_empty(), self.healed.first()) {
-            (false, true, _) => format!("during {}", titles(&during)),
-            (false, false, _) => format!("during {}, with {} in between", titles(&during), titles(&between)),
+            (false, true, _) => format!("during {}", titles_in_sequence(&during)),
+            (false, false, _) => {
+                format!("during {}, with {} in between", titles_in_sequence(&during), titles(&between))
+            }
             (true, false, _) => format!("between the operations: {}", titles(&between)),
             (true, true, Some((fault, ns))) if *ns <= RECENT_NS => {
                 format!("{} after {} ended", duration(*ns), qualified_title(fault))
@@ -195,6 +203,17 @@ impl<'a> Situation<'a> {
         })
     }
 
+    /// `n2 was first seen to lead 122 ms after its response`.
+    fn election_clause(&self) -> Option<String> {
+        let tenure = self.new_tenure?;
+        let responded_ns = self.wrong?.end_ns()?;
+
+        let node = displayed(&tenure.node, TITLE_CHARS_MAX);
+        let gap = duration(tenure.from_ns.abs_diff(responded_ns));
+        let side = if tenure.from_ns < responded_ns { "before" } else { "after" };
+        Some(format!("{node} was first seen to lead {gap} {side} its response"))
+    }
+
     fn leader_clause(&self) -> Option<String> {
         match self.leadership.as_slice() {
             [first, _, ..] if first.is_steady() => Some("no leader changed".to_owned()),
@@ -223,6 +242,35 @@ pub(crate) fn titles(faults: &[&FaultEntry]) -> String {
     titles.extend((faults.len() > named).then(|| format!("{} more faults", faults.len() - named)));
     titles.dedup();
     join_and(&titles, "and")
+}
+
+/// The same, but says so if one of two faults ended before the other began.
+fn titles_in_sequence(faults: &[&FaultEntry]) -> String {
+    let windows: Vec<_> = faults.iter().filter_map(|fault| fault.window(u64::MAX)).collect();
+    match (faults, &windows[..]) {
+        ([first, second], [(_, ended), (began, _)]) if ended < began => {
+            format!("{} and then {}", qualified_title(first), qualified_title(second))
+        }
+        _ => titles(faults),
+    }
+}
+
+/// The tenure that a node was first seen in at about the time of its wrong response. Polls notice an election late.
+fn new_tenure<'a>(
+    tenures: &'a [Tenure],
+    leadership: &[Leadership<'_>],
+    wrong: &Operation<'_>,
+) -> Option<&'a Tenure> {
+    let responded_ns = wrong.end_ns()?;
+    let is_concerned = |tenure: &&Tenure| leadership.iter().any(|one| one.partition == tenure.partition);
+
+    let mut own = tenures.iter().filter(is_concerned).filter(|tenure| Some(&*tenure.node) == wrong.node());
+    own.find(|tenure| follows_another(tenures, tenure) && tenure.from_ns.abs_diff(responded_ns) < SOON_NS)
+}
+
+/// The first leader that polls find may have led for long.
+fn follows_another(tenures: &[Tenure], tenure: &Tenure) -> bool {
+    tenures.iter().any(|other| other.partition == tenure.partition && other.from_ns < tenure.from_ns)
 }
 
 fn moment_of(
