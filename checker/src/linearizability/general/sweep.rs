@@ -46,6 +46,9 @@ const CLUES: usize = 16;
 /// This many comparisons of configurations count as one step.
 const COMPARISONS: u64 = 16;
 
+/// A step includes trying this many open reads. Further ones count as comparisons, since thousands are open if they may lag.
+const READS_OF_STEP: u64 = 64;
+
 /// A greedy sweep extends at most this many configurations at one return.
 const GREEDY_ROWS: usize = 4_096;
 
@@ -476,8 +479,10 @@ impl<'a, M: Model> Sweep<'a, M> {
 
     /// Applies every open free job that leaves this state unchanged.
     fn settle(&mut self, state: u32) {
+        let mut tried: u64 = 0;
         for word in 0..self.open_jobs.layout.mask {
             let mut left = self.open_jobs.roles.free[word] & !self.next[1 + word];
+            tried += u64::from(left.count_ones());
             while left != 0 {
                 let bit = left.trailing_zeros();
                 left &= left - 1;
@@ -489,5 +494,6 @@ impl<'a, M: Model> Sweep<'a, M> {
                 }
             }
         }
+        self.steps += tried.saturating_sub(READS_OF_STEP) / COMPARISONS;
     }
 }

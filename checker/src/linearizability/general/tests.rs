@@ -449,3 +449,15 @@ fn any_number_of_indeterminate_jobs_may_be_told_apart() {
         assert_eq!(search(&Register, &Unguided, &jobs, PLENTY).answer, not_at(1_003));
     }
 }
+
+#[test]
+fn reads_that_stay_open_count_against_the_budget() {
+    let reads = (0..3_000).map(|call| must(Op::Sum(9), call, 20_000 + call));
+    let write = |turn: u32| {
+        must(if turn.is_multiple_of(2) { Op::Put(1) } else { Op::Take }, 4_000 + 2 * turn, 4_001 + 2 * turn)
+    };
+    let jobs: Vec<_> = reads.chain((0..2_000).map(write)).collect();
+
+    let outcome = search(&Bag, &Unguided, &jobs, Limits { steps: 100_000, bytes: 1 << 30 });
+    assert!(matches!(outcome.answer, Answer::Unknown { why: Exhausted::Steps, .. }), "{:?}", outcome.answer);
+}
