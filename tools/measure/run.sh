@@ -5,7 +5,7 @@
 #   tools/measure/run.sh 'dynoxide=dynoxide serve --port {port}'
 #
 # One node with its data in memory (/dev/shm) goes first, then three nodes on the disk that has TMPDIR. Prints two tables, in
-# Markdown: bench/README.md has those of ours. ROUNDS=5 for more than three rounds; GROWLER=… for a binary that is there.
+# Markdown. ROUNDS=5 for more than three rounds; GROWLER=… for a binary that is there.
 # BEFORE=… is another binary of growler, whose three nodes take turns with these. Takes about half a minute a server and round.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
