@@ -21,8 +21,7 @@ use std::sync::{Mutex, PoisonError};
 
 use serde_json::Value;
 
-pub use final_state::is_unproven_loss;
-pub use obstacles::{Obstacle, obstacles, obstacles_with_baseline};
+pub use obstacles::{Obstacle, is_violation, obstacles, obstacles_with_baseline};
 pub use plan::{EvaluationError, Options, Plan};
 pub use responses::DISCARDED_RESULT;
 use responses::Responses;

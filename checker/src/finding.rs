@@ -15,6 +15,7 @@
 
 pub(crate) mod api_parts;
 pub(crate) mod cause;
+pub(crate) mod class;
 pub(crate) mod details;
 #[doc(hidden)]
 pub mod facts;

@@ -94,9 +94,10 @@ pub mod internal {
         ClientFailure, ErrorClass, concerns_access, is_cancelled_as_invalid, says_unsupported,
     };
     pub use crate::evaluation::{
-        DISCARDED_RESULT, Finished, Obstacle, Plan, Progress, is_unproven_loss, obstacles,
+        DISCARDED_RESULT, Finished, Obstacle, Plan, Progress, is_violation, obstacles,
         obstacles_with_baseline, with_run,
     };
+    pub use crate::finding::class::FindingClass;
     pub use crate::finding::register_parts::repeated_write;
     pub use crate::finding::wording::who;
     pub use crate::finding::{Op, facts};

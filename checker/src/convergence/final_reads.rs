@@ -9,7 +9,7 @@
 //!
 //! A write that timed out may be applied at any time. It is due only once [`SETTLE`] has passed, and an earlier read shows it.
 //! Reads that are not settled show a loss only if the history's [lag does not explain them](QuietPeriods::lag_that_explains).
-//! Those that come [too soon](QuietPeriods::is_too_soon) after a write that no read has seen prove none.
+//! Those that come [too soon](QuietPeriods::is_too_soon) after the write or a heal prove none by themselves.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -174,11 +174,13 @@ impl<'h> QuietPeriods<'h> {
         (!is_settled).then(|| read.start_ns().saturating_sub(written_ns) / LAG_MARGIN + 1)
     }
 
-    /// Whether ordinary lag explains a read that lacks a write, whatever the rest of the history shows.
+    /// Whether ordinary lag explains a read that lacks a write, whatever the rest of the history shows. Without
+    /// times, that is every read that is not marked as final.
     pub(crate) fn is_too_soon(&self, read: &Operation<'_>, written_ns: u64) -> bool {
-        let delay = Duration::from_nanos(read.start_ns().saturating_sub(written_ns));
-        let has_times = read.start_ns() > 0;
-        has_times && delay < ORDINARY_LAG && self.lag_that_explains(read, written_ns).is_some()
+        // A replica may have had no way to catch up before the heal.
+        let since_ns = written_ns.max(self.healed_before(read.call));
+        let delay = Duration::from_nanos(read.start_ns().saturating_sub(since_ns));
+        delay < ORDINARY_LAG && self.lag_that_explains(read, written_ns).is_some()
     }
 
     /// The event that began a fault which keeps this read from being final.

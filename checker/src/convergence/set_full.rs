@@ -24,8 +24,8 @@
 //! `remove` that did not fail may come and go, so it is only counted as `removed`. In an eventually consistent store reads
 //! may lag, so "lost" assumes that a set's last read is final. The element is undecided instead if that read began during a
 //! fault, or before the replicas had settled while another node had the element, or if the
-//! [lag](QuietPeriods::lag_that_explains) of the set's stable elements explains it. So is one that no read has shown, if
-//! the set is read under load and its last read came [too soon](QuietPeriods::is_too_soon).
+//! [lag](QuietPeriods::lag_that_explains) of the set's stable elements explains it, or if that read came
+//! [too soon](QuietPeriods::is_too_soon).
 //!
 //! If there are `replica-read`s, they decide. An element that any replica finally holds is not lost ([`super::replicas`]
 //! checks whether they agree). An element is lost if it was acknowledged before the final reads
@@ -379,14 +379,6 @@ impl<'h> Object<'h> {
         self.elements.iter().map(latency_ms).max().unwrap_or(0) * NANOSECONDS_PER_MS
     }
 
-    /// Whether no read has shown an element of a set that is read under load. In Jepsen's tests, a set that is read only
-    /// after its last `add` has only final reads.
-    fn may_yet_appear(&self, element: &Element<'_>) -> bool {
-        let first_read = self.reads.iter().next().map(|read| read.operation.call);
-        let last_add = self.elements.iter().next_back().map(|last| last.call);
-        element.last_present.is_none() && first_read < last_add
-    }
-
     /// Why a read that may lag, and lacks an element, does not prove its loss.
     fn why_not_lost(
         &self,
@@ -412,7 +404,7 @@ impl<'h> Object<'h> {
             None if lag_ns >= quiet.lag_that_explains(read, element.known?.time)? => {
                 format!("it had not settled, and other elements took up to {} to show", seconds(lag_ns))
             }
-            None if self.may_yet_appear(element) && quiet.is_too_soon(read, element.known?.time) => {
+            None if quiet.is_too_soon(read, element.known?.time) => {
                 "it began too soon to tell lag from a loss".to_owned()
             }
             None => return None,

@@ -11,9 +11,9 @@ mod reads;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::details::{Setting, details_of};
-use crate::anomaly::{self, DIVERGED, PHANTOM_VALUE, STALE_READ};
+use crate::anomaly::{self, DIVERGED, STALE_READ};
 use crate::finding::cause::name_in_final_state;
-use crate::finding::facts::isolation::IsolationFacts;
+use crate::finding::class::{is_lag, is_lasting};
 use crate::finding::facts::object::ObjectFacts;
 use crate::finding::{Facts, Finding, Op, Severity};
 use crate::history::{Event, History, Operation};
@@ -21,7 +21,6 @@ use crate::model::built_in;
 use crate::model::descriptor::{Descriptor, FinalState};
 use crate::promise::{constrains_final_state, reads_may_lag};
 use crate::verdict::Report;
-pub use lag::is_unproven_loss;
 pub(super) use lag::{UNDECIDED, is_accepted_doubt, is_doubt};
 use reads::FinalReads;
 
@@ -92,17 +91,6 @@ fn compared_model(setting: Setting<'_, '_>) -> Option<&'static Descriptor> {
     built_in(setting.model).filter(|model| {
         is_real_time && matches!(model.final_state, FinalState::Reads(_) | FinalState::Transactions)
     })
-}
-
-/// Transactions name a stale read after the cycle that it closes.
-fn is_lag(finding: &Finding) -> bool {
-    let is_cycle = matches!(finding.facts, Facts::Isolation(IsolationFacts::DependencyCycle { .. }));
-    finding.name() == STALE_READ || (is_cycle && finding.also_fits.iter().any(|name| name == STALE_READ))
-}
-
-/// Whether an anomaly says that the stored state has changed for good.
-pub(super) fn is_lasting(name: &str) -> bool {
-    Severity::of(name) >= Severity::Corrupt && name != PHANTOM_VALUE
 }
 
 /// Whether a finding of the whole history accounts for a wrong final state. It had more evidence of the cause.

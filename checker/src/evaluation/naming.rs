@@ -8,11 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::is_unproven_loss;
 use super::part;
 use crate::dynamodb::diagnosis::diagnose_findings;
 use crate::dynamodb::has_calls;
 use crate::finding::Finding;
+use crate::finding::class::FindingClass;
 use crate::history::History;
 use crate::verdict::Report;
 
@@ -44,7 +44,7 @@ fn counts(findings: &[Finding]) -> BTreeMap<String, u64> {
     counts
 }
 
-/// Counts the findings by their new names. Keeps the first `listed`, and the first of each other combination of names.
+/// Counts the findings by their new names. Keeps the first `listed`, and the first of each other class.
 fn recount(report: &mut Report, before: &BTreeMap<String, u64>, listed: usize) {
     let mut after = counts(&report.findings);
     // A finding that keeps its name stands for the undiagnosed ones too.
@@ -65,8 +65,7 @@ fn recount(report: &mut Report, before: &BTreeMap<String, u64>, listed: usize) {
     let mut place = 0;
     let unlisted = report.findings.extract_if(.., |finding| {
         place += 1;
-        let names: Vec<_> = finding.names().map(str::to_owned).collect();
-        !seen.insert((names, is_unproven_loss(finding))) && place > listed
+        !seen.insert(FindingClass::of(finding)) && place > listed
     });
     report.unlisted = unlisted.collect();
 }

@@ -1,8 +1,9 @@
 //! What keeps a history from passing. Every verdict, of a command or of the library, comes from [`obstacles`].
 
-use super::final_state::{UNDECIDED, is_accepted_doubt, is_unproven_loss};
+use super::final_state::{UNDECIDED, is_accepted_doubt};
 use super::{Evaluation, Vacuity};
 use crate::anomaly;
+use crate::finding::class::is_unproven_loss;
 use crate::finding::{Finding, Severity, Verification};
 use crate::verdict::status::CheckStatus;
 
@@ -37,6 +38,11 @@ fn of_finding<'e>(check: &'e str, finding: &'e Finding, accepts: &dyn Fn(&str) -
     } else {
         Obstacle::Finding(finding)
     }
+}
+
+/// Whether a finding that is not accepted makes its check fail, and not only undecided.
+pub fn is_violation(check: &str, finding: &Finding, accepts: &dyn Fn(&str) -> bool) -> bool {
+    matches!(of_finding(check, finding, accepts), Obstacle::Finding(_))
 }
 
 /// Whether a finding lacks its cause, and the user accepts a name that it might get.

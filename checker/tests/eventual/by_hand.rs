@@ -433,7 +433,9 @@ fn the_elements_of_a_set_are_stable_lost_or_neither() {
     let check = SetFull::eventual();
     let set = HistoryBuilder::new().invoke(0, "add", 1).ok(0, 1).read(1, json!([1]));
     assert_eq!(judge(&check, set.clone()).valid, Validity::Valid);
-    assert_eq!(kinds(&check, set.clone().read(1, json!([]))), ["lost-element"]);
+    let missed = set.clone().read(1, json!([]));
+    assert_eq!(judge(&check, missed.clone()).valid, Validity::Unknown, "the read may lag");
+    assert_eq!(kinds(&check, missed.edit(|event| event.via = Some("final".into()))), ["lost-element"]);
     let held = holds(set.clone(), "n1", json!([1]), "", json!({}), 0).read(1, json!([]));
     assert_eq!(judge(&check, held).valid, Validity::Unknown, "a replica has it, and nothing else is stable");
     assert_eq!(judge(&check, HistoryBuilder::new().read(1, json!([]))).valid, Validity::Unknown);

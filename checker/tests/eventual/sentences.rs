@@ -23,12 +23,12 @@ fn added(history: HistoryBuilder) -> HistoryBuilder {
 fn a_lost_element_is_told_by_who_added_it_and_who_missed_it() {
     let set = || added(HistoryBuilder::new().on("k"));
     assert_eq!(
-        told(&SetFull::eventual(), set().read(1, json!([1])).read(2, json!([]))),
+        told(&SetFull::linearizable(), set().read(1, json!([1])).read(2, json!([]))),
         "Process 0 added 1 (0.000 s to 0.001 s), and nobody removed it. It was there when process 1 read \
          [1] (0.002 s to 0.003 s), but the last read lacks it: process 2 read [] (0.004 s to 0.005 s)."
     );
     assert_eq!(
-        told(&SetFull::eventual(), set().read(2, json!([]))),
+        told(&SetFull::linearizable(), set().read(2, json!([]))),
         "Process 0 added 1 (0.000 s to 0.001 s), and nobody removed it, but the last read \
          lacks it: process 2 read [] (0.002 s to 0.003 s)."
     );
@@ -39,7 +39,7 @@ fn a_long_read_is_quoted_where_the_element_is_missing() {
     let set = (1..=20)
         .fold(HistoryBuilder::new().on("k"), |set, element| set.invoke(0, "add", element).ok(0, element));
     let left: Vec<u64> = (1..=20).filter(|&element| element != 7).collect();
-    let sentence = told(&SetFull::eventual(), set.read(1, left));
+    let sentence = told(&SetFull::linearizable(), set.read(1, left));
     assert!(sentence.contains("process 1 read […, 5, 6, 8, 9, 10, …]"), "{sentence}");
 }
 
@@ -78,6 +78,6 @@ fn what_is_back_is_told_by_who_deleted_it_and_who_read_it() {
 fn without_times_operations_are_told_by_their_events() {
     let mut events = added(HistoryBuilder::new().on("k")).read(2, json!([])).events();
     events.iter_mut().for_each(|event| event.time = 0);
-    let result = SetFull::eventual().check(&events, &Budget::default());
+    let result = SetFull::linearizable().check(&events, &Budget::default());
     assert!(result.anomalies[0].explanation.contains("(events 2 to 3)"), "{:?}", result.anomalies);
 }

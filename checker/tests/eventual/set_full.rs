@@ -28,7 +28,7 @@ struct Jepsen {
     stable: u64,
     lost: u64,
     /// Those that Jepsen calls lost, although their last read is within three times the longest latency, or
-    /// within half a second if they were never present and the set is read under load.
+    /// within half a second.
     lagging: u64,
     never_read: u64,
     stale: u64,
@@ -65,8 +65,6 @@ fn jepsen(ops: &[Op]) -> Jepsen {
     }
     let mut result = Jepsen { attempts: elements.len() as u64, ..Jepsen::default() };
     let mut delays_ns = Vec::new();
-    let first_read = ops.iter().filter(|op| op.f == "read" && op.out == Out::Ok).map(|op| op.call).min();
-    let is_read_under_load = first_read < ops.iter().filter(|op| op.f == "add").map(|op| op.call).max();
     for (name, element) in &elements {
         let at = |moment: Option<(usize, u64)>| moment.map_or(-1, |(at, _)| at as i64);
         let since = |moment: Option<(usize, u64)>| {
@@ -86,8 +84,7 @@ fn jepsen(ops: &[Op]) -> Jepsen {
             let is_added =
                 |op: &Op| op.f == "add" && op.out != Out::Fail && name.eq(&op.argument.to_string());
             let times = element.absent.zip(element.known).filter(|_| ops.iter().any(is_added));
-            let floor_ns = if is_read_under_load && element.present.is_none() { 500_000_000 } else { 0 };
-            delays_ns.extend(times.map(|(absent, known)| (absent.1.saturating_sub(known.1), floor_ns)));
+            delays_ns.extend(times.map(|(absent, known)| absent.1.saturating_sub(known.1)));
         } else {
             result.never_read += 1;
         }
@@ -95,9 +92,8 @@ fn jepsen(ops: &[Op]) -> Jepsen {
     result.latencies_ms.sort_unstable();
 
     let lag_ns = result.latencies_ms.last().unwrap_or(&0) * 1_000_000;
-    result.lagging =
-        delays_ns.iter().filter(|&&(delay_ns, floor_ns)| delay_ns < (3 * lag_ns).max(floor_ns)).count()
-            as u64;
+    let longest_ns = (3 * lag_ns).max(500_000_000);
+    result.lagging = delays_ns.iter().filter(|&&delay_ns| delay_ns < longest_ns).count() as u64;
     result.lost -= result.lagging;
     result
 }
@@ -157,16 +153,21 @@ fn random(rng: &mut impl Rng) -> Vec<Event> {
     builder.events()
 }
 
+/// The same history, taking so many times as long.
+pub(super) fn slowed(events: Vec<Event>, factor: u64) -> Vec<Event> {
+    events.into_iter().map(|event| Event { time: event.time * factor, ..event }).collect()
+}
+
 fn count(result: &CheckResult, name: &str) -> u64 {
     result.stats.get(name).and_then(Value::as_u64).unwrap_or(0)
 }
 
 #[test]
 fn says_what_jepsen_says() {
-    let mut seen = [0_u64; 4];
-    for seed in 0..sample(8_000) {
+    let mut seen = [0_u64; 5];
+    for (seed, factor) in (0..sample(8_000)).flat_map(|seed| [(seed, 1), (seed, 50)]) {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        let events = random(&mut rng);
+        let events = slowed(random(&mut rng), factor);
         let expected = keys(&events).values().next().map(|ops| jepsen(ops)).unwrap_or_default();
         let result = SetFull::eventual().check(&events, &Budget::default());
         // Lost elements that nobody can have added are told apart here.
@@ -206,6 +207,7 @@ fn says_what_jepsen_says() {
         assert_eq!(count(&strict, "stale-element"), found.stale, "{seed}");
         seen[valid as usize] += 1;
         seen[3] += u64::from(found.stale > 0);
+        seen[4] += u64::from(found.lost > 0);
     }
     assert!(seen.iter().all(|&times| times > required(200)), "{seen:?}");
 }
@@ -291,7 +293,34 @@ fn a_lost_disk_excuses_only_an_unacknowledged_element_that_it_may_have_held() {
         (missed(seen(fault(start(), "replace"))), "it was added afterwards"),
         (fault(missed(seen(start())), "replace"), "it was gone before"),
     ] {
-        assert_eq!(lost(history).len(), 1, "{why}");
+        let result = SetFull::eventual().check(&slowed(history.events(), 1_000), &Budget::default());
+        assert_eq!(count(&result, "lost-element"), 1, "{why}");
+    }
+}
+
+#[test]
+fn a_read_proves_a_loss_only_if_it_is_final_or_well_after_the_add_and_the_heal() {
+    let validity = |history: &HistoryBuilder, factor| {
+        SetFull::eventual().check(&slowed(history.clone().events(), factor), &Budget::default()).valid
+    };
+    let nemesis = |history: HistoryBuilder, process, f| {
+        let info = |event: &mut Event| (event.process, event.kind) = (Process::Nemesis, EventType::Info);
+        history.invoke(process, f, json!({"fault": 0})).edit(info)
+    };
+    let added = |history: HistoryBuilder| history.invoke(0, "add", 1).ok(0, 1);
+    let (lost, unknown) = (Validity::Invalid, Validity::Unknown);
+
+    let missed = added(HistoryBuilder::new()).read(1, json!([]));
+    let marked = missed.clone().edit(|event| event.via = Some("final".into()));
+    let seen_first = added(HistoryBuilder::new()).read(2, json!([1])).read(1, json!([]));
+    let partitioned = added(nemesis(HistoryBuilder::new(), 77, "partition"));
+    let healed = nemesis(partitioned, 78, "heal").read(1, json!([]));
+
+    // A factor of 0 removes the times. Otherwise, the events are so many milliseconds apart.
+    let factors = [0, 1, 166, 167, 499, 500];
+    for (history, first_loss) in [(missed, 500), (marked, 0), (seen_first, 167), (healed, 500)] {
+        let expected = factors.map(|factor| if factor < first_loss { unknown } else { lost });
+        assert_eq!(factors.map(|factor| validity(&history, factor)), expected, "{:?}", history.events());
     }
 }
 

@@ -8,10 +8,9 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
-use growler_checker::anomaly::STALE_READ;
 use growler_checker::anomaly::{SLO_MISSED, admits};
 use growler_checker::finding::Severity;
-use growler_checker::internal::is_unproven_loss;
+use growler_checker::internal::is_violation;
 use growler_checker::verdict::{CheckResult, Validity};
 use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, TestSuite};
 
@@ -208,9 +207,9 @@ fn status(
 ) -> TestCaseStatus {
     let found = results.findings_of(name);
     let forbidden = found.iter().filter(|finding| !expectations.permit_finding(finding, &admits));
-    let allows_lag = expectations.permit(STALE_READ, &admits);
-    let (unproven, proven): (Vec<_>, Vec<_>) =
-        forbidden.partition(|finding| allows_lag && is_unproven_loss(finding));
+    let permits = |anomaly: &str| expectations.permit(anomaly, &admits);
+    let (proven, unproven): (Vec<_>, Vec<_>) =
+        forbidden.partition(|finding| is_violation(name, finding, &permits));
     let worst = proven
         .into_iter()
         .min_by_key(|finding| Reverse(Severity::of(finding.name())))
@@ -224,7 +223,7 @@ fn status(
         _ if !unproven.is_empty() => failed(
             NonSuccessKind::Error,
             "unknown",
-            "the reads end too soon to tell lag from a loss",
+            "a finding may be a case of an allowed anomaly",
             findings,
         ),
         _ if !check.unknown.is_empty() || check.valid == Validity::Unknown => {

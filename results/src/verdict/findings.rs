@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::finding::{Finding, Severity};
-use growler_checker::internal::{CollectTree, IndexSort, Report, is_unproven_loss};
+use growler_checker::internal::{CollectTree, FindingClass, IndexSort, Report};
 use growler_checker::verdict::Anomaly;
 use serde_json::Value;
 
@@ -16,7 +16,7 @@ const LISTED: usize = 1_000;
 /// Shortens the list of a report's findings, and counts all of them in its stats.
 ///
 /// Each finding relies on what the earlier ones of its key excluded, so each key keeps its first ones. It keeps all of them
-/// if a later one is the first of its name, or of its general names: those decide what `--allow` matches.
+/// if a later one is the first of its [`FindingClass`].
 pub(super) fn shorten(report: &mut Report) {
     if report.findings.len() <= LISTED {
         return;
@@ -33,8 +33,7 @@ pub(super) fn shorten(report: &mut Report) {
         let of_key = by_key.entry(&finding.anomaly.key).or_insert(0);
         *of_key += 1;
         is_early.push(*of_key <= share);
-        let kind = (finding.name(), &finding.general_names, is_unproven_loss(finding));
-        if seen.insert(kind) && *of_key > share {
+        if seen.insert(FindingClass::of(finding)) && *of_key > share {
             whole.insert(finding.anomaly.key.clone());
         }
     }

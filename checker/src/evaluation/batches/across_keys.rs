@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
-use super::merge::{Sum, add_new, kind_of};
+use super::merge::{Sum, add_new};
 use super::sample::events_of;
 use super::tally::{OBSERVATIONS, Tally};
 use super::{Run, Storage};
@@ -15,7 +15,8 @@ use crate::anomaly::{self, PHANTOM_VALUE};
 use crate::collections::collect_tree::CollectTree;
 use crate::collections::index_sort::IndexSort;
 use crate::evaluation::Evaluation;
-use crate::evaluation::final_state::{is_doubt, is_lasting};
+use crate::evaluation::final_state::is_doubt;
+use crate::finding::class::{FindingClass, is_lasting};
 use crate::finding::facts::register::{RegisterFacts, Source};
 use crate::finding::{Facts, Finding, Narrator, Op};
 use crate::history::{Event, EventType, pair};
@@ -81,9 +82,9 @@ fn recheck_together(run: &mut Run<'_, '_>, check: &str, sum: &mut Sum) -> Result
         add_new(&mut report.unknown, new.unknown.clone());
     } else {
         // Among more findings, a rare kind may be only counted.
-        let kinds: BTreeSet<_> = new.findings.iter().map(kind_of).collect_tree();
+        let kinds: BTreeSet<_> = new.findings.iter().map(FindingClass::of).collect_tree();
         let is_kept = |finding: &Finding| {
-            kinds.contains(&kind_of(finding)) || (doubt.is_some() && is_lasting(finding.name()))
+            kinds.contains(&FindingClass::of(finding)) || (doubt.is_some() && is_lasting(finding.name()))
         };
         if !new.undiagnosed.is_empty() || !report.findings.iter().all(is_kept) {
             return Ok(());

@@ -11,8 +11,8 @@ use crate::collections::collect_tree::CollectTree;
 use crate::collections::index_sort::IndexSort;
 use crate::evaluation::Finished;
 use crate::evaluation::details::note_unlisted;
-use crate::evaluation::is_unproven_loss;
-use crate::finding::{Finding, Note, Verification};
+use crate::finding::class::FindingClass;
+use crate::finding::Note;
 use crate::history::{History, Key};
 use crate::transactions::{self, composition};
 use crate::verdict::collector::{LISTED, REASONS};
@@ -43,16 +43,6 @@ pub(super) fn add_all(sums: &mut BTreeMap<&'static str, Sum>, more: BTreeMap<&'s
             None => _ = sums.insert(check, sum),
         }
     }
-}
-
-/// All that decides whether a finding is a violation.
-pub(super) fn kind_of(finding: &Finding) -> (Vec<String>, bool, bool, bool) {
-    (
-        finding.names().map(str::to_owned).collect(),
-        finding.undiagnosed,
-        is_unproven_loss(finding),
-        finding.verification == Verification::Refuted,
-    )
 }
 
 pub(super) fn add_new<T: PartialEq>(list: &mut Vec<T>, mut more: Vec<T>) {
@@ -140,8 +130,8 @@ fn is_additive(outcome: &Finished) -> bool {
 
 /// A finding may rely on the earlier ones of its key, so a key keeps all or none.
 fn keep_new_kinds(earlier: &Report, report: &mut Report) {
-    let mut kinds: BTreeSet<_> = earlier.findings.iter().map(kind_of).collect_tree();
-    let new = report.findings.iter().filter(|finding| kinds.insert(kind_of(finding)));
+    let mut kinds: BTreeSet<_> = earlier.findings.iter().map(FindingClass::of).collect_tree();
+    let new = report.findings.iter().filter(|finding| kinds.insert(FindingClass::of(finding)));
     let keys: BTreeSet<_> = new.map(|finding| finding.anomaly.key.clone()).collect_tree();
     report.findings.retain(|finding| keys.contains(&finding.anomaly.key));
     report.reach.retain(|reach| keys.contains(&reach.key));
@@ -162,7 +152,7 @@ fn order_findings(check: &str, report: &mut Report) {
     let unlisted = report.findings.extract_if(.., |finding| {
         let count = counts.entry(finding.name().to_owned()).or_default();
         *count += 1;
-        !kinds.insert(kind_of(finding)) && *count > LISTED
+        !kinds.insert(FindingClass::of(finding)) && *count > LISTED
     });
     let unlisted = unlisted.collect();
     note_unlisted(&mut report.findings, unlisted);

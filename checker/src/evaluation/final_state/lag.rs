@@ -18,12 +18,13 @@ use std::cmp::Reverse;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::reads::has_strong_response;
-use super::{Examine, counter_lag, culprit, is_lag, is_lasting};
+use super::{Examine, counter_lag, culprit};
 use crate::accounting::accesses::{Object, accessed, each_access};
 use crate::anomaly::{LOST_WRITE, STALE_READ};
 use crate::collections::index_sort::IndexSort;
 use crate::convergence::final_reads::{QuietPeriods, SETTLE, longest_delay_of_lag};
 use crate::evaluation::details::Setting;
+use crate::finding::class::{is_lag, is_lasting};
 use crate::finding::facts::object::ObjectFacts;
 use crate::finding::{Facts, Finding, Op, Severity};
 use crate::history::{Event, History, Operation, Outcome, Process};
@@ -167,12 +168,6 @@ fn name_lagging_reads<'h>(
         }
     }
     has_renamed
-}
-
-/// Whether a finding is named after a loss, although its reads may only lag.
-#[must_use]
-pub fn is_unproven_loss(finding: &Finding) -> bool {
-    is_lasting(finding.name()) && !is_lag(finding) && finding.also_fits.iter().any(|name| name == STALE_READ)
 }
 
 /// Whether a reason for `unknown` is the doubt between lag and a loss.

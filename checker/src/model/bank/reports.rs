@@ -1,6 +1,7 @@
 //! Adds up what a check found in several banks.
 
 use crate::finding::Finding;
+use crate::finding::class::FindingClass;
 use crate::sensitivity::Sensitivity;
 use crate::verdict::collector::{KEPT, LISTED, REASONS};
 use crate::verdict::{Report, Usage};
@@ -35,9 +36,9 @@ pub(super) fn add(sum: &mut Report, mut other: Report) {
     sum.notes.append(&mut other.notes);
 }
 
-/// `--allow` matches general names too, so each combination of names is counted apart.
 fn count_like(findings: &[Finding], finding: &Finding) -> u64 {
-    findings.iter().filter(|other| other.names().eq(finding.names())).count() as u64
+    let class = FindingClass::of(finding);
+    findings.iter().filter(|other| FindingClass::of(other) == class).count() as u64
 }
 
 /// The sensitivity of a history with `all` operations, of which the measured banks have `sampled`.
