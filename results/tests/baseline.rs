@@ -3,6 +3,7 @@
 mod attempts;
 mod maintenance;
 mod timeouts;
+mod unproven_losses;
 
 use std::collections::BTreeSet;
 use std::fs;

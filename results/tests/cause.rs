@@ -3,6 +3,7 @@
 use std::fs;
 use std::os::unix::fs::{FileExt, symlink};
 
+use growler_results::plan::PlanFile;
 use growler_results::repro::Repro;
 use growler_results::verdict::{Crash, Judgement, RecoveryMiss, RunEnd};
 use growler_results::{Results, RunFolder, TestFile, report};
@@ -144,6 +145,18 @@ fn an_election_that_polls_notice_after_the_wrong_response_is_told() {
     assert!(!page(&run).contains("first seen to lead"));
     leaders(&run, &[(5_500, &[new])]);
     assert!(!page(&run).contains("first seen to lead"));
+}
+
+#[test]
+fn faults_that_do_not_overlap_are_told_in_sequence() {
+    let (_out, run) = stale_read();
+    assert_in_order(&page(&run), &["During partition n1 and kill n2"]);
+
+    let mut plan: PlanFile = run.read_json(&run.plan_json()).unwrap().unwrap();
+    plan.faults[0].actual = Some((3_000 * MS, Some(5_650 * MS)));
+    plan.faults[1].actual = Some((5_700 * MS, Some(8_000 * MS)));
+    run.write_json(&run.plan_json(), &plan).unwrap();
+    assert_in_order(&page(&run), &["During partition n1 and then kill n2"]);
 }
 
 #[test]
