@@ -128,6 +128,8 @@ pub enum FindingStatus {
     Flaky,
     /// The test ended first. The deviations are the remaining suspects.
     Unfinished,
+    /// A test failed in every run with the deviation, but its data allowed that in too few runs to confirm it.
+    Rare,
 }
 
 /// A number of runs.

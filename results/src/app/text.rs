@@ -206,7 +206,7 @@ impl AppFinding {
         let status = match self.status {
             FindingStatus::Confirmed => "",
             FindingStatus::Flaky => "flaky: ",
-            FindingStatus::Unfinished => "unconfirmed: ",
+            FindingStatus::Unfinished | FindingStatus::Rare => "unconfirmed: ",
         };
         format!("{status}{cause}")
     }

@@ -38,6 +38,8 @@ pub struct Applied {
     pub hit: Hit,
     /// Whether the application sent it again, or asked for the rest, and that succeeded.
     pub is_recovered: bool,
+    /// Whether the response was a page without items.
+    pub is_empty_page: bool,
     /// Its tables, by their names in this run.
     pub tables: BTreeSet<String>,
     /// The request, and then the next ones on its tables. Kept only for a run's first deviations.

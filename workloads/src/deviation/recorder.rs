@@ -226,7 +226,14 @@ impl Recorder {
             let is_detailed = applied.len() < DETAILED && earlier < HITS_MAX;
             let exchanges = Vec::from_iter(is_detailed.then(|| Exchange::new(request, response, false)));
             index = Some(applied.len());
-            applied.push(Applied { hit, is_recovered: false, tables: request.tables(), exchanges });
+            let is_empty_page = effect.cuts_pages() && response.is_some_and(|page| json(page)["Count"] == 0);
+            applied.push(Applied {
+                hit,
+                is_recovered: false,
+                is_empty_page,
+                tables: request.tables(),
+                exchanges,
+            });
         }
         self.retries.expect(request, effect, awaited, index);
     }
@@ -320,7 +327,13 @@ impl Recorder {
         if let Some((rule, (exchange, evidence))) = late_ttl.zip(self.ttl_evidence) {
             let hit = Hit { rule: Arc::new(rule.clone()), number: 1, table: 0, is_doubtful: false };
             let is_recovered = evidence == TtlEvidence::Enabled;
-            let applied = Applied { hit, is_recovered, tables: BTreeSet::new(), exchanges: vec![exchange] };
+            let applied = Applied {
+                hit,
+                is_recovered,
+                is_empty_page: false,
+                tables: BTreeSet::new(),
+                exchanges: vec![exchange],
+            };
             self.journal.applied.insert(0, applied);
         }
 

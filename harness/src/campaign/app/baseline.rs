@@ -29,10 +29,9 @@ pub(super) fn notes(search: &Search<'_>) -> Vec<String> {
 /// A test that is set aside no longer shows whether its finding is fixed.
 fn is_fixed(search: &Search<'_>, case: &Case) -> bool {
     let Experiment { schedule, roster, gate, .. } = &search.experiment;
-    let is_hidden = gate
-        .known
-        .get(case)
-        .is_some_and(|tests| roster.failing_names().any(|name| gate.is_listed(name, tests)));
+    let mut set_aside = roster.failed_tests().filter(|test| roster.is_set_aside(test)).filter_map(Test::name);
+    let is_hidden =
+        gate.known.get(case).is_some_and(|tests| set_aside.any(|name| gate.is_listed(name, tests)));
     schedule.has_passed(case) && !is_hidden
 }
 

@@ -44,6 +44,11 @@ impl Finding {
         (self.run.rules().len() > 1) == (other.run.rules().len() > 1)
     }
 
+    /// Whether it has the cause of the tests for which another one had only rare suspects.
+    pub(super) fn supersedes(&self, other: &Self) -> bool {
+        other.status == FindingStatus::Rare && !other.has_cause() && other.tests.is_subset(&self.tests)
+    }
+
     /// Adds the tests of another finding of its case.
     pub(super) fn absorb(&mut self, other: Self) {
         for (name, failure) in other.run.report.failed {
@@ -62,10 +67,13 @@ impl Finding {
         Some(self.tests.iter().filter(is_new).cloned().collect())
     }
 
+    /// Whether one case is blamed that failed it each time, so that a baseline may list it.
+    pub(super) fn has_cause(&self) -> bool {
+        matches!(self.status, FindingStatus::Confirmed | FindingStatus::Rare) && self.case.is_some()
+    }
+
     pub(super) fn is_recorded(&self, gate: &Gate) -> bool {
-        gate.is_update
-            && self.status == FindingStatus::Confirmed
-            && !self.run.rules().iter().any(|rule| gate.allows(rule))
+        gate.is_update && self.has_cause() && !self.run.rules().iter().any(|rule| gate.allows(rule))
     }
 
     pub(super) fn is_allowed(&self, gate: &Gate) -> bool {
@@ -75,7 +83,9 @@ impl Finding {
         match self.status {
             // A baseline cannot list what two known findings do together.
             FindingStatus::Confirmed if standings.len() > 1 && least > Standing::New => true,
-            FindingStatus::Confirmed => gate.is_update || least == Standing::Accepted,
+            FindingStatus::Confirmed | FindingStatus::Rare => {
+                (gate.is_update && self.has_cause()) || least == Standing::Accepted
+            }
             FindingStatus::Flaky => least > Standing::KnownByTests,
             FindingStatus::Unfinished => least == Standing::Accepted,
         }

@@ -152,14 +152,13 @@ impl Roster {
         self.clean_ending.as_ref().filter(|(failed, _)| !failed.is_empty())?.1
     }
 
-    /// The tests that have failed, and are set aside.
-    pub(super) fn failing_names(&self) -> impl Iterator<Item = &TestName> {
-        self.records.keys().filter(|test| self.is_set_aside(test)).filter_map(Test::name)
+    /// The tests that have failed in any run.
+    pub(super) fn failed_tests(&self) -> impl Iterator<Item = &Test> {
+        self.records.keys()
     }
 
-    /// The tests that have failed, and still count.
-    pub(super) fn failed_with_deviations(&self) -> Vec<&TestName> {
-        self.records.keys().filter(|test| !self.is_set_aside(test)).filter_map(Test::name).collect()
+    pub(super) fn first_failure(&self, test: &Test) -> AppFailure {
+        self.records.get(test).map(|record| record.first.clone()).unwrap_or_default()
     }
 
     pub(super) fn failure_count(&self, test: &Test) -> u32 {

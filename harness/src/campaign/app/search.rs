@@ -2,7 +2,8 @@
 //!
 //! A run applies a batch of rules. If tests fail, a few more batches gather further failures. Then all failing tests share
 //! the runs that narrow and confirm their causes: the [`evidence`] says what each test still needs, and the [`planner`]
-//! serves as many as it can. A failure that no single rule explains is investigated in [`isolation`].
+//! serves as many as it can. A failure that no single rule explains is investigated in [`isolation`], and one
+//! that depends on random data in [`rare_pages`].
 //!
 //! A known failure hides what the other rules of its run do to the test. Where a baseline lists tests, those rules run again
 //! without the test's causes.
@@ -12,6 +13,8 @@ mod experiment;
 mod flakiness;
 mod isolation;
 mod planner;
+mod rare_pages;
+mod run_log;
 mod trial;
 
 use std::collections::BTreeSet;
@@ -63,11 +66,18 @@ impl<'s> Search<'s> {
     }
 
     pub(super) fn run(&mut self) -> Result<(), Stop> {
+        let outcome = self.try_all_batches();
+        self.add_tests_of_crashes();
+        outcome
+    }
+
+    fn try_all_batches(&mut self) -> Result<(), Stop> {
         loop {
             while let Some(batch) = self.next_batch() {
                 self.try_batch(&batch)?;
             }
 
+            self.pursue_rare_pages()?;
             add_controls(&mut self.findings, &mut self.experiment)?;
             // A finding that is withdrawn returns its rules to the schedule.
             recheck_if_flaky(&mut self.findings, &mut self.experiment)?;
@@ -77,16 +87,41 @@ impl<'s> Search<'s> {
         }
     }
 
+    /// A test may have failed in a run for another one. The schedule brings its other causes again, but not a rare page.
+    fn pursue_rare_pages(&mut self) -> Result<(), Stop> {
+        let tests: Vec<_> = self.unexplained_tests().into_iter().cloned().map(Test::Named).collect();
+        for test in tests {
+            let Some(failure) = self.experiment.log.page_failures.remove(&test) else { continue };
+            match rare_pages::pursue(&mut self.experiment, &test, &failure)? {
+                Some(finding) if finding.has_cause() => self.add(finding),
+                finding => self.findings.extend(finding),
+            }
+        }
+        Ok(())
+    }
+
+    /// What crashes the command explains the failures of all tests, so the search has not asked about those.
+    fn add_tests_of_crashes(&mut self) {
+        let names: Vec<_> = self.unexplained_tests().into_iter().cloned().collect();
+        for name in names {
+            let test = Test::Named(name.clone());
+            let Some(case) = self.experiment.crash_behind(&test).map(Case::of) else { continue };
+
+            let mut crashes = self.findings.iter_mut().filter(|found| found.tests.contains(&Test::Command));
+            if let Some(finding) = crashes.find(|found| found.case.as_ref() == Some(&case)) {
+                finding.run.report.failed.insert(name, self.experiment.roster.first_failure(&test));
+                finding.tests.insert(test);
+            }
+        }
+    }
+
     /// The tests that failed in some run, and that no finding or baseline names. They may be further tests of a violation,
     /// overloaded, or flaky.
     pub(super) fn unexplained_tests(&self) -> Vec<&TestName> {
         let Experiment { roster, gate, .. } = &self.experiment;
-        let mut names = roster.failed_with_deviations();
-        names.retain(|&name| {
-            let test = Test::Named(name.clone());
-            !gate.lists_anywhere(name) && !self.findings.iter().any(|finding| finding.tests.contains(&test))
-        });
-        names
+        let mut tests: Vec<_> = roster.failed_tests().filter(|test| !roster.is_set_aside(test)).collect();
+        tests.retain(|test| !self.findings.iter().any(|finding| finding.tests.contains(test)));
+        tests.into_iter().filter_map(Test::name).filter(|name| !gate.lists_anywhere(name)).collect()
     }
 
     fn next_batch(&self) -> Option<Vec<Rule>> {
@@ -279,7 +314,8 @@ impl<'s> Search<'s> {
         let hint = heavy_rule(question, evidence).map(|rule| evidence.rules[rule].clone());
         let may_be_flaky = evidence.has_failed_with_harmless_rules(&question.test);
         evidence.close(&question.test);
-        if !may_be_flaky && self.is_covered_by_findings(&failure) {
+        let has_rare_page = !rare_pages::suspects(&self.experiment, &question.test, &failure).is_empty();
+        if !may_be_flaky && !has_rare_page && self.is_covered_by_findings(&failure) {
             return Ok(());
         }
 
@@ -295,7 +331,7 @@ impl<'s> Search<'s> {
         let is_about_command = finding.without.failed > 0 && finding.tests.contains(&Test::Command);
         match (finding.status, question.test.name()) {
             (FindingStatus::Flaky, Some(name)) if !is_about_command => self.experiment.roster.set_aside(name),
-            (FindingStatus::Confirmed, _) => {
+            _ if finding.has_cause() => {
                 finding.tests.iter().for_each(|test| evidence.close(test));
                 self.add(finding);
             }
@@ -330,9 +366,10 @@ impl<'s> Search<'s> {
         suspects.peek().is_some() && suspects.all(|applied| cases.contains(&&Case::of(&applied.hit.rule)))
     }
 
-    /// Adds a confirmed finding, or its tests to that of its case.
+    /// Adds a finding that has a cause, or its tests to the confirmed one of its case.
     fn add(&mut self, finding: Finding) {
         self.experiment.note_finding(&finding);
+        self.findings.retain(|earlier| !finding.supersedes(earlier));
 
         let mut confirmed =
             self.findings.iter_mut().filter(|earlier| earlier.status == FindingStatus::Confirmed);

@@ -66,6 +66,11 @@ pub(super) fn conclude(file: &mut AppFile, stop: Option<Stop>, gaps: &Gaps, elap
             "the test ended before a failure was confirmed; it needs more --time".to_owned(),
         ));
     }
+    if has(file, FindingStatus::Rare) {
+        let reason =
+            "a test failed on an empty page that its data rarely allows; fixed keys would confirm that";
+        reasons.push((Verdict::Unknown, reason.to_owned()));
+    }
     if file.findings.is_empty() && file.coverage.iter().all(|kind| kind.passed + kind.set_aside == 0) {
         reasons.push((Verdict::Vacuous, "no run with a deviation was completed".to_owned()));
     }

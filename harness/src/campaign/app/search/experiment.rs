@@ -11,6 +11,7 @@ use super::super::run::Run;
 use super::super::runner::Stop;
 use super::super::schedule::{Outcome, Schedule};
 use super::super::test_report::Test;
+use super::run_log::RunLog;
 
 /// Runs the command with these rules.
 pub(in crate::campaign::app) type Oracle<'o> = &'o mut dyn FnMut(&[Rule]) -> Result<Run, Stop>;
@@ -19,6 +20,7 @@ pub(in crate::campaign::app) struct Experiment<'s> {
     pub(in crate::campaign::app) schedule: Schedule<'s>,
     pub(in crate::campaign::app) roster: Roster,
     pub(in crate::campaign::app) gate: &'s Gate,
+    pub(super) log: RunLog,
     oracle: Oracle<'s>,
     /// The rules that are confirmed to fail a test.
     causes: Vec<(Rule, Test)>,
@@ -33,13 +35,22 @@ impl<'s> Experiment<'s> {
         gate: &'s Gate,
         oracle: Oracle<'s>,
     ) -> Self {
-        Self { schedule, roster, gate, oracle, causes: Vec::new(), not_run: BTreeSet::new() }
+        Self {
+            schedule,
+            roster,
+            gate,
+            log: RunLog::default(),
+            oracle,
+            causes: Vec::new(),
+            not_run: BTreeSet::new(),
+        }
     }
 
     pub(super) fn run(&mut self, plan: &[Rule]) -> Result<Run, Stop> {
         let run = (self.oracle)(plan)?;
         self.roster.observe(&run);
         self.schedule.observe(&run);
+        self.log.add(&run, &self.roster);
         if self.has_only_listed_failures(&run) {
             self.not_run.extend(self.roster.not_run(&run));
         }
@@ -91,6 +102,18 @@ impl<'s> Experiment<'s> {
     pub(super) fn is_known(&self, rule: &Rule, test: &Test) -> bool {
         let is_expected = !self.gate.is_update && self.gate.lists(rule, test);
         is_expected || self.causes.iter().any(|(cause, failed)| failed == test && is_variant(rule, cause))
+    }
+
+    /// Whether a finding or the baseline has a cause for this test.
+    pub(super) fn has_cause(&self, test: &Test) -> bool {
+        let is_listed = test.name().is_some_and(|name| self.gate.lists_anywhere(name));
+        is_listed || self.causes.iter().any(|(_, failed)| failed == test)
+    }
+
+    /// A rule that crashes the command, and that each failure of this test had.
+    pub(super) fn crash_behind(&self, test: &Test) -> Option<&Rule> {
+        let crashes = self.causes.iter().filter(|(_, failed)| *failed == Test::Command);
+        crashes.map(|(rule, _)| rule).find(|rule| self.log.has_failed_only_with(rule, test))
     }
 
     /// Whether each test that a rule fails must be found, because a baseline lists the tests of its case.

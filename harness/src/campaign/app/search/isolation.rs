@@ -17,6 +17,7 @@ use super::super::runner::Stop;
 use super::super::schedule::SAMPLING_ROUNDS;
 use super::super::test_report::Test;
 use super::experiment::Experiment;
+use super::rare_pages;
 
 /// The further runs that confirm one rule, and any other cause. A flaky test usually leads to the latter.
 const REPEATS: u32 = 2;
@@ -56,6 +57,7 @@ impl<'i, 's> Isolation<'i, 's> {
             return (Some(self.finding), Ok(()));
         }
 
+        let failure = self.finding.run.clone();
         let outcome = match self.cause(hint) {
             Ok(Cause::Overload) => return (None, Ok(())),
             _ if self.finding.run.journal.applied.is_empty() => {
@@ -70,7 +72,19 @@ impl<'i, 's> Isolation<'i, 's> {
             }
             Err(stop) => Err(stop),
         };
+        let outcome = outcome.and_then(|()| self.blame_rare_page(&failure));
         (Some(self.finding), outcome)
+    }
+
+    /// A failure that did not repeat is not flaky if the repeats lacked its empty page.
+    fn blame_rare_page(&mut self, failure: &Run) -> Result<(), Stop> {
+        if self.finding.status == FindingStatus::Flaky
+            && self.finding.without.failed == 0
+            && let Some(finding) = rare_pages::pursue(self.experiment, &self.test, failure)?
+        {
+            self.finding = finding;
+        }
+        Ok(())
     }
 
     /// A run may name its failed tests one time and not the next, as when it times out on a busy machine.
@@ -103,6 +117,10 @@ impl<'i, 's> Isolation<'i, 's> {
         }
 
         if needed.is_none() {
+            if !rare_pages::suspects(self.experiment, &self.test, &self.finding.run).is_empty() {
+                return Ok(Cause::Unknown);
+            }
+
             self.is_wary = true;
             let wider = self.wider_rules();
             if !wider.is_empty() && self.fails(&wider)? {

@@ -210,13 +210,72 @@ fn a_flaky_test_is_named_among_many_findings() {
     let is_broken = |lines: &[u64]| lines.iter().any(|&line| line > 2 && line % 4 == 0);
     for (shapes, flakiness_of_first) in [(3, 0.05), (3, 0.25), (12, 0.05), (12, 0.25), (90, 0.25)] {
         let suite = Suite { flakiness_of_first, shapes, is_visible: true, is_broken, ..SUITE };
+        let mut set_aside = 0;
         for seed in 0..20 {
             let outcome = suite.search(seed);
             let is_blamed = outcome.findings.iter().any(|finding| names(finding).contains("0"));
             let is_set_aside = outcome.set_aside.iter().any(|test| test.name == "0");
             let is_named = is_blamed || is_set_aside || outcome.unexplained.contains(&"0".to_owned());
             assert_eq!(is_named, outcome.failures_of_first > 0, "{suite:?}, seed {seed}");
+            set_aside += usize::from(is_set_aside);
         }
+        assert!(flakiness_of_first < 0.1 || set_aside >= 15, "{suite:?}: {set_aside} set aside");
+    }
+}
+
+/// The oracle is the suite's own rule. A page that was never empty cannot have failed its test.
+#[test]
+fn a_page_that_is_only_sometimes_empty_is_blamed_for_its_test() {
+    const FIRST: &[Effect] = &[Effect::EmptyFirstPage, Effect::Throttled];
+    const EACH: &[Effect] = &[Effect::EmptyPages, Effect::Throttled];
+    let is_broken = |lines: &[u64]| lines.contains(&1) || lines.contains(&31);
+
+    let mut statuses = Vec::new();
+    for (effects, chance_of_empty_page) in [(FIRST, 0.2), (FIRST, 0.6), (EACH, 0.2), (EACH, 0.6)] {
+        let suite = Suite { shapes: 90, is_visible: true, effects, chance_of_empty_page, is_broken, ..SUITE };
+        for seed in 0..30 {
+            let outcome = suite.search(seed);
+            let context = format!("{suite:?}, seed {seed}");
+            assert!(outcome.set_aside.is_empty() && outcome.unexplained.is_empty(), "{context}");
+            assert_eq!(outcome.overloads, 0, "{context}");
+
+            for finding in &outcome.findings {
+                let line = if names(finding).contains("0") { 1 } else { 31 };
+                assert_eq!(Vec::from_iter(names(finding)), [(line / 3).to_string()], "{context}");
+
+                let rules = finding.run.rules();
+                assert!(rules.iter().any(|rule| rule.shape.operation == word(line)), "{context}");
+                assert_eq!(finding.has_cause(), rules.len() == 1, "{context}");
+                statuses.push(finding.status);
+            }
+        }
+    }
+    assert!(statuses.contains(&FindingStatus::Rare) && statuses.contains(&FindingStatus::Confirmed));
+}
+
+#[test]
+fn a_flaky_test_is_hardly_ever_blamed_on_the_empty_page_of_another() {
+    let suite = Suite {
+        shapes: 90,
+        is_visible: true,
+        effects: &[Effect::EmptyFirstPage, Effect::Throttled],
+        chance_of_empty_page: 0.5,
+        flakiness_of_first: 0.25,
+        ..TWO_BUGS
+    };
+    let findings = (0..100).flat_map(|seed| suite.search(seed).findings);
+    let blamed = findings.filter(|finding| names(finding).contains("0")).count();
+    assert!(blamed <= 3, "{blamed}");
+}
+
+#[test]
+fn a_finding_that_sometimes_crashes_the_command_names_its_test() {
+    let is_broken = |lines: &[u64]| lines.contains(&1);
+    let suite = Suite { shapes: 90, is_visible: true, chance_of_crash: 0.7, is_broken, ..SUITE };
+    for seed in 0..50 {
+        let outcome = suite.search(seed);
+        let is_named = outcome.findings.iter().any(|finding| names(finding).contains("0"));
+        assert_eq!(is_named, outcome.failures_of_first > 0, "seed {seed}");
     }
 }
 

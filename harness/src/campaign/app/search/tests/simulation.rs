@@ -69,6 +69,10 @@ pub(super) struct Suite {
     pub(super) dependency: Option<[u64; 2]>,
     /// Whether the first failure ends the run.
     pub(super) bails: bool,
+    /// How often the first item of a page is one that the filter rejects. A broken line stops at its first page.
+    pub(super) chance_of_empty_page: f64,
+    /// How often a failure crashes the command, which then reports no test.
+    pub(super) chance_of_crash: f64,
 }
 
 pub(super) const SUITE: Suite = Suite {
@@ -89,6 +93,8 @@ pub(super) const SUITE: Suite = Suite {
     has_summary_test: false,
     dependency: None,
     bails: false,
+    chance_of_empty_page: 0.0,
+    chance_of_crash: 0.0,
 };
 
 pub(super) struct Outcome {
@@ -203,31 +209,51 @@ impl Suite {
             let Some(hit) = matcher.choose(&call.outline.shape(Some(&survey.names)), &call, false) else {
                 continue;
             };
-            hits.push((line, hit.rule.effect));
-            let is_faulty = hit.rule.effect.is_ambiguous() && self.is_failed_by(&[line]);
-            if is_faulty && self.is_visible {
+            let effect = hit.rule.effect;
+            let is_empty_page = effect.is_blanket() && random.random_bool(self.chance_of_empty_page);
+            if effect == Effect::EmptyFirstPage && !is_empty_page {
+                continue;
+            }
+
+            hits.push((line, effect.is_ambiguous() || is_empty_page));
+            let is_faulty = (effect.is_ambiguous() || effect.is_blanket()) && self.is_failed_by(&[line]);
+            if is_faulty && self.is_visible && (effect.is_ambiguous() || is_empty_page) {
                 stopped.insert(line / self.calls, line);
             }
             run.journal.applied.push(Applied {
                 hit,
                 is_recovered: !(is_faulty && self.is_visible),
+                is_empty_page,
                 tables: BTreeSet::new(),
                 exchanges: Vec::new(),
             });
         }
 
+        run.journal.twins = matcher.twins();
+        self.judge(&mut run, &hits, &stopped, random);
+        run
+    }
+
+    /// Writes a run's results. Each of the `hits` is a line, and whether its deviation fails a broken one.
+    fn judge(
+        &self,
+        run: &mut Run,
+        hits: &[(u64, bool)],
+        stopped: &BTreeMap<u64, u64>,
+        random: &mut ChaCha8Rng,
+    ) {
         for test in 0..self.tests {
             if self.bails && !run.report.failed.is_empty() {
                 break;
             }
 
             let own: Vec<_> = hits.iter().filter(|(line, _)| line / self.calls == test).collect();
-            let ambiguous: Vec<_> =
-                own.iter().filter(|(_, effect)| effect.is_ambiguous()).map(|(line, _)| *line).collect();
+            let harmed: Vec<_> =
+                own.iter().filter(|(_, is_harmful)| *is_harmful).map(|(line, _)| *line).collect();
             let is_unlucky =
                 test == 0 && self.flakiness_of_first > 0.0 && random.random_bool(self.flakiness_of_first);
             let name = TestName { full: test.to_string(), short: test.to_string() };
-            if own.len() > self.patience || self.is_failed_by(&ambiguous) || is_unlucky {
+            if own.len() > self.patience || self.is_failed_by(&harmed) || is_unlucky {
                 let frames = Vec::from_iter(stopped.get(&test).map(u64::to_string));
                 run.report.failure_order.push(name.clone());
                 run.report.failed.insert(name, AppFailure { frames, ..AppFailure::default() });
@@ -244,12 +270,12 @@ impl Suite {
         }
 
         let has_failed = !run.report.failed.is_empty() || random.random_bool(self.flakiness);
-        if !self.has_junit {
+        let has_crashed =
+            has_failed && self.chance_of_crash > 0.0 && random.random_bool(self.chance_of_crash);
+        if !self.has_junit || has_crashed {
             run.report = TestReport::default();
         }
         run.result.exit_code = Some(has_failed.into());
-        run.journal.twins = matcher.twins();
-        run
     }
 
     /// Searches for at most `limit` runs.
