@@ -87,6 +87,24 @@ fn a_known_finding_that_begins_to_stop_the_suite_is_no_pass() {
 
 #[test]
 #[ignore = "long"]
+fn an_empty_page_that_does_not_recur_is_an_unconfirmed_finding_that_a_baseline_can_record() {
+    let Some(project) = Project::new() else { return };
+    let program = "reads_one_page_of_changing_data";
+    let gate = ["--deviations", "short-page", "--baseline", "known.json"];
+
+    let file = project.test_program(&gate[..2], program, 2);
+    let finding = &file["findings"][0];
+    assert_eq!((&finding["status"], &finding["with"]), (&json!("rare"), &json!({"runs": 1, "failed": 1})));
+    assert_eq!(finding["deviations"][0]["operation"], "Scan");
+
+    for options in [&[&gate[..], &["--baseline-update"]].concat(), &gate[..]] {
+        std::fs::remove_file(project.path().join("has-failed")).unwrap();
+        project.test_program(options, program, 0);
+    }
+}
+
+#[test]
+#[ignore = "long"]
 fn all_leaves_out_the_kinds_that_an_older_baseline_lacks() {
     let Some(project) = Project::new() else { return };
     std::fs::write(project.path().join("known.json"), r#"{"schema": 1, "workloads": {}}"#).unwrap();

@@ -260,6 +260,20 @@ def scans_to_an_empty_page():
     scans_to_the_end(stops_at_an_empty_page=True)
 
 
+def reads_one_page_of_changing_data():
+    """The filter rejects the first item, until that has failed the program once."""
+    create()
+    has_failed = Path("has-failed")
+    for sk in range(4):
+        is_rejected = sk == (2 if has_failed.exists() else 0)
+        call("PutItem", TableName="items", Item=item(sk, tag="b" if is_rejected else "a"))
+
+    page = call("Scan", TableName="items", FilterExpression="tag = :a", ExpressionAttributeValues={":a": {"S": "a"}})
+    if not page["Items"]:
+        has_failed.touch()
+        sys.exit("no items")
+
+
 def trusts_ttl():
     call("PutItem", TableName="items", Item={**item(1), "expires": {"N": str(int(time.time()) - 60)}})
     # The store deletes within a second, unless the machine is very busy.
