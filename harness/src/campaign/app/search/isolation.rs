@@ -32,6 +32,8 @@ enum Cause {
     Rules(Vec<Rule>),
     /// Too many retries. Later runs have fewer.
     Overload,
+    /// An empty page that the data allows only now and then. The finding is complete.
+    RarePage,
     /// It did not fail again.
     Unknown,
 }
@@ -57,7 +59,6 @@ impl<'i, 's> Isolation<'i, 's> {
             return (Some(self.finding), Ok(()));
         }
 
-        let failure = self.finding.run.clone();
         let outcome = match self.cause(hint) {
             Ok(Cause::Overload) => return (None, Ok(())),
             _ if self.finding.run.journal.applied.is_empty() => {
@@ -65,6 +66,7 @@ impl<'i, 's> Isolation<'i, 's> {
                 Ok(())
             }
             Ok(Cause::Rules(rules)) => self.settle(&rules),
+            Ok(Cause::RarePage) => Ok(()),
             Ok(Cause::Unknown) => {
                 self.finding.status = FindingStatus::Flaky;
                 self.finding.with.runs += 1;
@@ -72,19 +74,16 @@ impl<'i, 's> Isolation<'i, 's> {
             }
             Err(stop) => Err(stop),
         };
-        let outcome = outcome.and_then(|()| self.blame_rare_page(&failure));
         (Some(self.finding), outcome)
     }
 
-    /// A failure that did not repeat is not flaky if the repeats lacked its empty page.
-    fn blame_rare_page(&mut self, failure: &Run) -> Result<(), Stop> {
-        if self.finding.status == FindingStatus::Flaky
-            && self.finding.without.failed == 0
-            && let Some(finding) = rare_pages::pursue(self.experiment, &self.test, failure)?
-        {
-            self.finding = finding;
-        }
-        Ok(())
+    /// A failure that did not repeat is not flaky if the repeats lacked its empty page. Returns whether that is so.
+    fn blame_rare_page(&mut self) -> Result<bool, Stop> {
+        let Some(finding) = rare_pages::pursue(self.experiment, &self.test, &self.finding.run)? else {
+            return Ok(false);
+        };
+        self.finding = finding;
+        Ok(true)
     }
 
     /// A run may name its failed tests one time and not the next, as when it times out on a busy machine.
@@ -117,8 +116,8 @@ impl<'i, 's> Isolation<'i, 's> {
         }
 
         if needed.is_none() {
-            if !rare_pages::suspects(self.experiment, &self.test, &self.finding.run).is_empty() {
-                return Ok(Cause::Unknown);
+            if self.blame_rare_page()? {
+                return Ok(Cause::RarePage);
             }
 
             self.is_wary = true;
@@ -273,6 +272,10 @@ impl<'i, 's> Isolation<'i, 's> {
 
         let is_confirmed =
             self.experiment.gate.standing(blamed) == Standing::Accepted || self.confirm(rules)?;
+        if !is_confirmed && self.finding.without.failed == 0 && self.blame_rare_page()? {
+            return Ok(());
+        }
+
         self.finding.status = if is_confirmed { FindingStatus::Confirmed } else { FindingStatus::Flaky };
         self.finding.case = (self.finding.without.failed == 0).then(|| Case::of(blamed));
         Ok(())
