@@ -131,9 +131,18 @@ impl Roster {
         self.records.entry(Test::Named(name.clone())).or_default().is_set_aside = true;
     }
 
+    pub(super) fn restore(&mut self, test: &Test) {
+        if let Some(record) = self.records.get_mut(test) {
+            record.is_set_aside = false;
+        }
+    }
+
+    fn is_accepted(&self, test: &Test) -> bool {
+        test.name().is_some_and(|name| self.accepted.contains(&name.full))
+    }
+
     pub(super) fn is_set_aside(&self, test: &Test) -> bool {
-        let is_accepted = test.name().is_some_and(|name| self.accepted.contains(&name.full));
-        is_accepted || self.records.get(test).is_some_and(|record| record.is_set_aside)
+        self.is_accepted(test) || self.records.get(test).is_some_and(|record| record.is_set_aside)
     }
 
     /// Whether the suite names its tests, and none is left that could show a finding.
@@ -172,9 +181,10 @@ impl Roster {
         (self.runs_with + self.runs_without).saturating_sub(failures)
     }
 
-    /// Whether a test is set aside that has failed only with deviations. It may have a rare bug, so no update accepts it.
-    pub(super) fn has_doubtful_test(&self) -> bool {
-        self.set_aside_tests().iter().any(|test| !test.allowed && test.without.failed == 0)
+    /// The tests that are set aside, and have failed only with deviations. They may have a rare bug, so no update accepts them.
+    pub(super) fn doubtful_tests(&self) -> impl Iterator<Item = &Test> {
+        let doubtful = self.records.iter().filter(|(_, record)| record.is_set_aside && record.without == 0);
+        doubtful.map(|(test, _)| test).filter(|test| !self.is_accepted(test))
     }
 
     /// The tests that failed, and are set aside.

@@ -100,15 +100,18 @@ impl<'s> Search<'s> {
         Ok(())
     }
 
-    /// What crashes the command explains the failures of all tests, so the search has not asked about those.
+    /// An exception that crashes the command in one run may fail any test in another, and so never repeat on that test.
     fn add_tests_of_crashes(&mut self) {
-        let names: Vec<_> = self.unexplained_tests().into_iter().cloned().collect();
-        for name in names {
+        let mut names = self.unexplained_tests();
+        names.extend(self.experiment.roster.doubtful_tests().filter_map(Test::name));
+
+        for name in names.into_iter().cloned().collect::<Vec<_>>() {
             let test = Test::Named(name.clone());
             let Some(case) = self.experiment.crash_behind(&test).map(Case::of) else { continue };
 
             let mut crashes = self.findings.iter_mut().filter(|found| found.tests.contains(&Test::Command));
             if let Some(finding) = crashes.find(|found| found.case.as_ref() == Some(&case)) {
+                self.experiment.roster.restore(&test);
                 finding.run.report.failed.insert(name, self.experiment.roster.first_failure(&test));
                 finding.tests.insert(test);
             }
@@ -314,6 +317,10 @@ impl<'s> Search<'s> {
         let hint = heavy_rule(question, evidence).map(|rule| evidence.rules[rule].clone());
         let may_be_flaky = evidence.has_failed_with_harmless_rules(&question.test);
         evidence.close(&question.test);
+        if question.test.name().is_some() && self.experiment.crash_behind(&question.test).is_some() {
+            return Ok(());
+        }
+
         let has_rare_page = !rare_pages::suspects(&self.experiment, &question.test, &failure).is_empty();
         if !may_be_flaky && !has_rare_page && self.is_covered_by_findings(&failure) {
             return Ok(());

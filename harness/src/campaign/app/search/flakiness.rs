@@ -49,7 +49,7 @@ pub(super) fn add_controls(findings: &mut Vec<Finding>, experiment: &mut Experim
     }
 
     for _ in 0..CONTROLS_MAX {
-        if !experiment.gate.is_update || !experiment.roster.has_doubtful_test() {
+        if !experiment.gate.is_update || experiment.roster.doubtful_tests().next().is_none() {
             break;
         }
         experiment.run(&[])?;

@@ -25,6 +25,7 @@ struct LoggedRun {
     rules: Vec<Rule>,
     /// The cases of the empty pages at which the application stopped.
     empty_pages: BTreeSet<Case>,
+    /// With those that are set aside.
     failed: BTreeSet<Test>,
     not_run: BTreeSet<Test>,
 }
@@ -37,7 +38,9 @@ pub(super) fn ignored_empty_pages(run: &Run) -> impl Iterator<Item = &Rule> {
 
 impl RunLog {
     pub(super) fn add(&mut self, run: &Run, roster: &Roster) {
-        let failed = roster.failures(run);
+        let mut failed = roster.failures(run);
+        failed.extend(run.report.failed.keys().cloned().map(Test::Named));
+
         let pages: Vec<_> = ignored_empty_pages(run).cloned().collect();
         for test in failed.iter().filter(|_| !pages.is_empty()) {
             self.page_failures.insert(test.clone(), run.with_only(&pages));

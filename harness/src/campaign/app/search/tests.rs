@@ -280,6 +280,27 @@ fn a_finding_that_sometimes_crashes_the_command_names_its_test() {
 }
 
 #[test]
+fn the_tests_that_a_crashing_exception_hits_late_are_not_set_aside() {
+    let is_broken = |lines: &[u64]| lines.contains(&1);
+    let suite =
+        Suite { shapes: 90, is_visible: true, chance_of_crash: 0.6, fails_late: true, is_broken, ..SUITE };
+    let outcomes = (0..50).map(|seed| (seed, suite.search(seed)));
+
+    let mut crashes = 0;
+    for (seed, outcome) in outcomes {
+        if outcome
+            .findings
+            .iter()
+            .any(|finding| finding.has_cause() && finding.tests.contains(&Test::Command))
+        {
+            assert!(outcome.set_aside.is_empty() && outcome.unexplained.is_empty(), "seed {seed}");
+            crashes += 1;
+        }
+    }
+    assert!(crashes >= 25, "{crashes}");
+}
+
+#[test]
 fn a_failure_that_the_time_cuts_short_is_not_confirmed() {
     let outcome = Suite { is_broken: |lines| !lines.is_empty(), ..SUITE }.search_with(&Gate::default(), 1, 4);
     assert_eq!(

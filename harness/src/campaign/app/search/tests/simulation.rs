@@ -73,6 +73,8 @@ pub(super) struct Suite {
     pub(super) chance_of_empty_page: f64,
     /// How often a failure crashes the command, which then reports no test.
     pub(super) chance_of_crash: f64,
+    /// Whether a failure that does not crash it is also reported under some other test, as a late exception is.
+    pub(super) fails_late: bool,
 }
 
 pub(super) const SUITE: Suite = Suite {
@@ -95,6 +97,7 @@ pub(super) const SUITE: Suite = Suite {
     bails: false,
     chance_of_empty_page: 0.0,
     chance_of_crash: 0.0,
+    fails_late: false,
 };
 
 pub(super) struct Outcome {
@@ -260,6 +263,13 @@ impl Suite {
             } else {
                 run.report.passed.insert(name);
             }
+        }
+
+        if self.fails_late && !run.report.failed.is_empty() {
+            let other = random.random_range(1..4).to_string();
+            let name = TestName { full: other.clone(), short: other };
+            run.report.passed.remove(&name);
+            run.report.failed.insert(name, AppFailure::default());
         }
 
         let summary = TestName { full: "all".to_owned(), short: "all".to_owned() };
