@@ -154,7 +154,8 @@ fn a_lost_element_is_shown_with_its_neighbours_and_its_life() {
         "First missed read by process 2",
         "Still missing read by process 3",
     ];
-    assert_shows(history, &checks("set", "eventual"), &words);
+    let ending_with_a_final_read = history.edit(|event| event.via = Some("final".into()));
+    assert_shows(ending_with_a_final_read, &checks("set", "eventual"), &words);
 }
 
 #[test]

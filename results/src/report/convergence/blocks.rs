@@ -69,12 +69,12 @@ fn coverage(coverage: &str) -> Figure {
 
 /// The outcomes of the elements of sets.
 pub(super) fn sets(stats: &Stats<'_>) -> Block {
-    let lost = stats.number("lost").unwrap_or(0);
+    let lost: u64 = ["lost", "lost_in_replicas"].into_iter().filter_map(|name| stats.number(name)).sum();
     let figures = [
         stats.figure("stable", "stable", "in every final read"),
         stats
             .figure("lost", "lost", "known to be present, but missing from the final reads")
-            .map(|f| Figure { bad: lost > 0, ..f }),
+            .map(|figure| Figure { value: count(lost), bad: lost > 0, ..figure }),
         stats.figure("never_read", "never read", "not read, or not late enough to decide"),
         stats.figure("stale", "stale", "eventually stable, but missing from a read after they were known"),
     ];
