@@ -20,7 +20,7 @@ use super::experiment::Experiment;
 use super::trial::{Harmless, RuleSet, Source, Trial};
 
 /// The failures that confirm a rule.
-const FAILURES_MIN: usize = 3;
+pub(super) const FAILURES_MIN: usize = 3;
 
 /// The same if the application seems to have coped with it. The rule was then chosen because it fits some of them.
 const INVISIBLE_FAILURES_MIN: usize = 5;

@@ -13,13 +13,11 @@ use super::super::gate::Case;
 use super::super::run::Run;
 use super::super::runner::Stop;
 use super::super::test_report::Test;
+use super::evidence::FAILURES_MIN;
 use super::experiment::Experiment;
 use super::run_log::ignored_empty_pages;
 
-/// The failures that confirm the page.
-const FAILURES_MIN: u32 = 3;
-
-/// The further runs in which it may come again.
+/// The further runs in which a page may come again.
 const ATTEMPTS_MAX: usize = 6;
 
 /// The rules of a failure's empty pages that have failed the test whenever they came, and most often.
@@ -74,5 +72,5 @@ pub(super) fn pursue(
 }
 
 fn is_confirmed(experiment: &Experiment<'_>, suspects: &[Rule], test: &Test) -> bool {
-    matches!(suspects, [only] if tally(experiment, only, test).failed >= FAILURES_MIN)
+    matches!(suspects, [only] if tally(experiment, only, test).failed as usize >= FAILURES_MIN)
 }

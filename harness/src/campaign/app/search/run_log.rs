@@ -4,6 +4,7 @@
 //! run, and fail a test in the next.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 
 use growler_results::internal::Tally;
 use growler_workloads::internal::Rule;
@@ -17,7 +18,7 @@ use super::super::test_report::Test;
 pub(super) struct RunLog {
     entries: Vec<LoggedRun>,
     /// Each test's last failure, with only the rules of its ignored empty pages, if it had any.
-    pub(super) page_failures: BTreeMap<Test, Run>,
+    pub(super) page_failures: BTreeMap<Test, Rc<Run>>,
 }
 
 struct LoggedRun {
@@ -42,8 +43,9 @@ impl RunLog {
         failed.extend(run.report.failed.keys().cloned().map(Test::Named));
 
         let pages: Vec<_> = ignored_empty_pages(run).cloned().collect();
-        for test in failed.iter().filter(|_| !pages.is_empty()) {
-            self.page_failures.insert(test.clone(), run.with_only(&pages));
+        if !failed.is_empty() && !pages.is_empty() {
+            let failure = Rc::new(run.with_only(&pages));
+            self.page_failures.extend(failed.iter().map(|test| (test.clone(), Rc::clone(&failure))));
         }
 
         self.entries.push(LoggedRun {
