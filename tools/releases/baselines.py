@@ -7,7 +7,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from recording import APP_OPTIONS, APPLICATION, FLOORS, TESTS, expect, keep_latest
+from recording import APP_OPTIONS, APPLICATION, FLOORS, JUNIT_OPTIONS, SUITE, TESTS, expect, keep_latest
 from store_data import running
 
 # These strike every time.
@@ -31,19 +31,46 @@ def record_crash(binary: Path, out: Path, port: int) -> None:
             relay.kill()
 
 
+def record_sweep(binary: Path, out: Path) -> None:
+    """Record sweep.json, which names every case of `api`."""
+    test = f"test --workload api --nodes 1 --faults none --timeout 30s {FLOORS}"
+    expect(0, binary, out, f"{test} --baseline sweep.json --baseline-update")
+
+
+def record_suite(binary: Path, out: Path) -> list[str]:
+    """Record junit.json, of a suite that stops at its first failure. Returns the arguments of its gate."""
+    options = f"{JUNIT_OPTIONS} --baseline junit.json"
+    command = ["--", *SUITE, "bail"]
+    expect(0, binary, out, f"app {options} --deviations all --time 20m --baseline-update", *command)
+    shutil.rmtree(out / "results")
+
+    return [*options.split(), "--deviations", "ambiguous-write", *command]
+
+
+def add_note(file: Path) -> None:
+    """Annotate a failure, as a maintainer may."""
+    baseline = json.loads(file.read_text())
+    baseline["workloads"]["api"]["failures"][0]["note"] = "reported upstream"
+    file.write_text(json.dumps(baseline))
+
+
 def record_baselines(binary: Path, out: Path) -> None:
-    """Record baseline.json, crashes.json, a gated `run/`, an `audit/`, and commands.json, which says how to use them."""
+    """Record the baseline files, a gated `run/`, an `audit/`, and commands.json, which says how to use them."""
+    record_sweep(binary, out)
+
     with tempfile.TemporaryDirectory() as data, running(binary, Path(data), *BUGS) as store:
         record_crash(binary, out, store.port)
 
         target = f"--endpoint http://127.0.0.1:{store.port} {LIMITS} --max-requests 1200"
         expect(0, binary, out, f"test {target} --workload api {UPDATE}")
+        add_note(out / "baseline.json")
         expect(0, binary, out, f"test {target} --workload scan {UPDATE}")
         expect(1, binary, out, f"audit {target} --only api")
         keep_latest(out, out / "audit")
 
     shutil.copy(TESTS / "runs/applications/programs.py", out)
     expect(0, binary, out, f"app {APP_OPTIONS} {UPDATE} --", *APPLICATION)
+    junit = record_suite(binary, out)
 
     # With one client, both runs find the same anomalies.
     test = f"test --workload cas-register --bug condition-ignored --nodes 1 --faults none --concurrency 1 {LIMITS} --max-requests 200"
@@ -52,4 +79,4 @@ def record_baselines(binary: Path, out: Path) -> None:
     keep_latest(out, out / "run")
 
     app = [*APP_OPTIONS.split(), "--baseline", "baseline.json", "--", *APPLICATION]
-    (out / "commands.json").write_text(json.dumps({"store": ["--nodes=1", *BUGS], "app": app}))
+    (out / "commands.json").write_text(json.dumps({"store": ["--nodes=1", *BUGS], "app": app, "junit": junit}))

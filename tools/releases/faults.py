@@ -10,12 +10,13 @@ from pathlib import Path
 from recording import FLOORS, TESTS, expect
 from store_data import Json, wait_for
 
-# By name, the options that a plan needs again, and the faults from which it is drawn.
+# By name, the options that a plan needs again, and those that choose its faults.
 PLANS = {
-    "default": ("--time 12s", "partition,kill,pause,clock"),
-    "links": ("--time 20s", "delay,connection,request,restart,stutter,shutdown"),
-    "shape": ("--time 20s --zones 3 --spare-nodes 1", "zone,split,membership,replace"),
-    "regions": ("--time 20s --workload global-table --nodes 1", "region,region-partition,region-delay,region-clock"),
+    "default": ("--time 12s", "--plan random --faults partition,kill,pause,clock"),
+    "links": ("--time 20s", "--plan random --faults delay,connection,request,restart,stutter,shutdown"),
+    "shape": ("--time 20s --zones 3 --spare-nodes 1", "--plan random --faults zone,split,membership,replace"),
+    "regions": ("--time 20s --workload global-table --nodes 1", "--plan random --faults region,region-partition,region-delay,region-clock"),
+    "scenarios": ("--time 60s", "--plan scenarios"),
 }
 # A node is a file with its state, so the fixture holds the whole broken cluster. Each is named after what happens to it.
 CLUSTER = """\
@@ -24,6 +25,7 @@ max-unavailable = 5
 
 [vars]
 port = 0
+token = "only-an-example"
 
 [node]
 endpoint = "files://127.0.0.1:{{ vars.port }}"
@@ -44,13 +46,19 @@ ready = "true"
 
 [faults.whole]
 begin = "touch active/whole"
-end = "rm -f active/whole"
+end = "rm -f active/whole # {{ vars.token }}"
 proof = "test -e active/whole"
 
 [faults.each]
 begin = "touch active/each-{{ node }}"
 end = "rm -f active/each-{{ node }}"
 proof = "test -e active/each-{{ node }}"
+
+# Only the journal tells that this proof held before the fault, and so says nothing about the heal.
+[faults.lasting]
+begin = "echo broken >nodes/lasting"
+end = "echo running >nodes/lasting"
+proof = "test -e nodes/lasting"
 """
 STATES_UNDER_FAULTS = {"kill": "exited", "pause": "paused", "shutdown": "exited", "upgrade": "running"}
 
@@ -63,7 +71,7 @@ def record_plans(binary: Path, out: Path) -> None:
         (out / name / "options").write_text(options)
 
         with tempfile.TemporaryDirectory() as work:
-            expect(0, binary, Path(work), f"test {options} {FLOORS} --faults {faults}")
+            expect(0, binary, Path(work), f"test {options} {FLOORS} {faults}")
             shutil.copy(Path(work, "runs/latest/plan.json"), out / name)
 
 
@@ -76,9 +84,10 @@ def write_cluster(out: Path) -> None:
     for node in STATES_UNDER_FAULTS:
         (out / "nodes" / node).write_text("running\n")
     (out / "nodes/start").write_text("exited\n")
+    (out / "nodes/lasting").write_text("running\n")
 
     faults: list[Json] = [{"fault": name, "targets": [name]} for name in STATES_UNDER_FAULTS]
-    faults += [{"fault": "custom", "targets": ["start"], "detail": {"name": name}} for name in ("whole", "each")]
+    faults += [{"fault": "custom", "targets": ["start"], "detail": {"name": name}} for name in ("whole", "each", "lasting")]
     plan = {"main_start_ns": 0, "faults": [fault | {"planned": [0, 50 * 10**9]} for fault in faults]}
     (out / "plan.json").write_text(json.dumps(plan))
 
@@ -86,7 +95,8 @@ def write_cluster(out: Path) -> None:
 def are_all_active(out: Path) -> bool:
     """Whether every planned fault has taken effect."""
     states = {node: (out / "nodes" / node).read_text().strip() for node in STATES_UNDER_FAULTS}
-    return states == STATES_UNDER_FAULTS and len(list(out.glob("active/*"))) == 3
+    has_lasting_begun = (out / "nodes/lasting").read_text() == "broken\n"
+    return states == STATES_UNDER_FAULTS and has_lasting_begun and len(list(out.glob("active/*"))) == 3
 
 
 def record_journal(binary: Path, out: Path) -> None:

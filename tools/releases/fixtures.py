@@ -3,7 +3,7 @@
 
     tools/releases/fixtures.py COMMIT BINARY [interface] [runs] [data] [archive] [app] [baselines] [plans] [journal]
 
-Writes harness/tests/releases/fixtures/COMMIT/, which the tests beside it read. Needs tar and zstd.
+Writes harness/tests/releases/fixtures/COMMIT/, which the tests beside it read. Needs tar, zstd and FUSE.
 """
 
 import argparse
@@ -18,8 +18,9 @@ from pathlib import Path
 from typing import Any
 
 from baselines import record_baselines
+from external_runs import record_cluster_runs, record_eventual_run
 from faults import record_journal, record_plans
-from recording import APP_OPTIONS, APPLICATION, ROOT, TESTS, expect, growler, keep_latest
+from recording import APP_OPTIONS, APPLICATION, JUNIT_OPTIONS, ROOT, SUITE, TESTS, expect, growler, keep_latest
 from store_archive import record_archive
 from store_data import record_data
 
@@ -144,6 +145,9 @@ def record_runs(binary: Path, out: Path) -> None:
             record_run(binary, options | {"--bug": bug}, out / f"{workload}+{bug}")
     if EXTERNAL_RUNS.keys() <= stores.keys():
         record_external_runs(binary, out)
+    if "--maintenance=" in flags:
+        record_cluster_runs(binary, out)
+        record_eventual_run(binary, out)
 
 
 def record_external_runs(binary: Path, out: Path) -> None:
@@ -159,10 +163,15 @@ def record_external_runs(binary: Path, out: Path) -> None:
 
 
 def record_app(binary: Path, out: Path) -> None:
-    """Record `results/` with one finding of `growler app`, beside the program that it tested."""
+    """Record `results/` with one finding of `growler app`, and `suite/` with those of --junit, beside the program that they tested."""
     shutil.copy(TESTS / "runs/applications/programs.py", out)
     expect(1, binary, out, f"app {APP_OPTIONS} --", *APPLICATION)
     keep_latest(out, out / "results")
+
+    with tempfile.TemporaryDirectory() as work:
+        shutil.copy(out / "programs.py", work)
+        expect(1, binary, Path(work), f"app {JUNIT_OPTIONS} --deviations ambiguous-write --", *SUITE, "orders")
+        keep_latest(Path(work), out / "suite")
 
 
 def reject_local_paths(binary: Path, directory: Path) -> None:

@@ -11,6 +11,9 @@ FLOORS = "--seed 1 --min-ok 1 --min-exposure 0 --min-sensitivity 0"
 # A traceback would hold local paths.
 APPLICATION = ["sh", "-c", "python3 programs.py create && python3 programs.py insert 2>/dev/null"]
 APP_OPTIONS = "--seed 1 --deviations ambiguous-write --timeout 5m"
+# One of its tests fails by itself, and one under a deviation.
+SUITE = ["python3", "programs.py", "suite", "broken", "users"]
+JUNIT_OPTIONS = "--seed 1 --junit results/unit --timeout 5m"
 
 
 def growler(binary: Path, *arguments: str, cwd: Path | None = None) -> subprocess.CompletedProcess[str]:

@@ -25,3 +25,18 @@ fn a_stored_finding_is_reported_and_replays() {
         assert!(stdout(&replayed).contains("in 2 of 2 runs"), "{release}: {replayed:?}");
     }
 }
+
+#[test]
+fn the_stored_results_of_a_junit_suite_are_reported_and_replay() {
+    let project = unpack("cc3feee", "app");
+
+    let reported = growler(&["report", "suite"]).current_dir(&project).output().unwrap();
+    assert_eq!(code(reported.status), 0, "{reported:?}");
+    let page = std::fs::read_to_string(project.path().join("suite/index.html")).unwrap();
+    for test in ["users &gt; inserts", "orders &gt; inserts", "legacy &gt; never passes"] {
+        assert!(page.contains(test), "the report lacks `{test}`");
+    }
+
+    let replayed = growler(&["replay", "suite", "--allow-commands"]).current_dir(&project).output().unwrap();
+    assert_eq!(code(replayed.status), 1, "{replayed:?}");
+}

@@ -1,8 +1,10 @@
 //! Baselines of each release: what they recorded is still known, so the gates that use them stay green.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use growler_results::internal::{BaselineFile, Record};
+use growler_workloads::internal::sweep_ids;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -12,6 +14,13 @@ use crate::support::{TestRun, code, growler, json};
 
 fn projects() -> impl Iterator<Item = TempDir> {
     releases_with("baselines.tar.zst").into_iter().map(|release| unpack(&release, "baselines"))
+}
+
+/// The projects that have a file which the first releases lack. There must be one.
+fn projects_with(file: &str) -> Vec<TempDir> {
+    let found = Vec::from_iter(projects().filter(|project| project.path().join(file).exists()));
+    assert!(!found.is_empty(), "no release has {file}");
+    found
 }
 
 fn words(array: &Value) -> Vec<&str> {
@@ -55,6 +64,36 @@ fn baselines_are_read_whole() {
             assert_eq!(read["workloads"], stored[field], "{name}");
             assert_eq!(read["app"], stored["app"], "{name}");
         }
+    }
+}
+
+#[test]
+fn a_baseline_of_a_junit_suite_is_read_whole() {
+    for project in projects_with("junit.json") {
+        let file = project.path().join("junit.json");
+        let stored = json(&file);
+        let read = BaselineFile::read(&file).unwrap().unwrap();
+
+        // One by one, because a file also keeps the fields that it does not understand.
+        assert_eq!(json!(read.app), stored["app"]);
+        assert_eq!(json!(read.app_set_aside), stored["app_set_aside"]);
+        assert_eq!(json!(read.app_exit_codes), stored["app_exit_codes"]);
+        assert_eq!(json!(read.app_not_run.unwrap()), stored["app_not_run"]);
+        assert_eq!(json!(read.app_revision.unwrap()), stored["app_revision"]);
+    }
+}
+
+#[test]
+fn every_recorded_case_still_exists() {
+    let cases: BTreeSet<_> = sweep_ids().collect();
+
+    for project in projects_with("sweep.json") {
+        let read = BaselineFile::read(&project.path().join("sweep.json")).unwrap().unwrap();
+        let recorded = &read.workloads["api"].recorded;
+        let retired = Vec::from_iter(recorded.iter().filter(|case| !cases.contains(case.as_str())));
+
+        assert!(recorded.len() > 9000, "{}", recorded.len());
+        assert!(retired.is_empty(), "{retired:?}");
     }
 }
 
@@ -113,5 +152,18 @@ fn an_application_passes_with_its_known_finding() {
         let results = passes(project.path(), "app", &words(&commands["app"]));
 
         assert!(results["notes"].to_string().contains("1 known"), "{results:#}");
+    }
+}
+
+#[test]
+#[ignore = "long"]
+fn a_junit_suite_passes_with_its_known_and_failing_tests() {
+    for project in projects_with("junit.json") {
+        let commands = json(&project.path().join("commands.json"));
+
+        let results = passes(project.path(), "app", &words(&commands["junit"]));
+
+        assert!(results["notes"].to_string().contains("1 known"), "{results:#}");
+        assert_eq!(results["set_aside_tests"][0]["allowed"], true, "{results:#}");
     }
 }

@@ -10,7 +10,7 @@ use crate::support::store::Store;
 use crate::support::{PATIENCE, eventually, json};
 
 /// Whether `new` equals `old`, apart from added fields.
-fn extends(new: &Value, old: &Value) -> bool {
+pub(super) fn extends(new: &Value, old: &Value) -> bool {
     match (new, old) {
         (Value::Object(_), Value::Object(old)) => old.iter().all(|(name, old)| extends(&new[name], old)),
         (Value::Array(new), Value::Array(old)) => {

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use growler_nemesis::Plan;
+use growler_nemesis::internal::StoredPlan;
 use serde_json::{Value, json};
 
 use crate::support::fixture::{names_in, releases_with, unpack};
@@ -34,8 +35,9 @@ fn plans_are_read_whole() {
         for name in names_in(plans.path()) {
             let directory = plans.path().join(&name);
             let stored = json(&directory.join("plan.json"));
-            let plan: Plan = serde_json::from_value(stored.clone()).unwrap();
+            let plan: StoredPlan = serde_json::from_value(stored.clone()).unwrap();
             assert_eq!(json!(plan.faults), stored["faults"], "{release}/{name}");
+            assert_eq!(json!(plan)["scenarios"], stored["scenarios"], "{release}/{name}");
 
             // It warns of each field that it ignores.
             let output = run_of(&directory).options("--dry-run").output();
@@ -43,6 +45,11 @@ fn plans_are_read_whole() {
             assert_eq!(code(output.status), 0, "{release}/{name}: {printed}");
             assert!(!printed.contains("ignor"), "{release}/{name}: {printed}");
 
+            let plan = plan.repeatable();
+            assert!(plan.faults.len() + plan.scenarios.len() > 0, "{release}/{name}");
+            for scenario in &plan.scenarios {
+                assert!(printed.contains(&format!("  {}: ", scenario.name)), "{release}/{name}: {printed}");
+            }
             for fault in &plan.faults {
                 let count = plan.faults.iter().filter(|other| other.fault == fault.fault).count();
                 assert!(

@@ -4,11 +4,14 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use growler_checker::anomaly::{admits, find};
-use growler_results::Results;
-use serde_json::Value;
+use growler_nemesis::internal::StoredPlan;
+use growler_results::{Results, TestFile};
+use serde_json::{Value, json};
 
-use crate::support::fixture::{names_in, releases, unpack};
-use crate::support::{code, json, run, stderr, stdout};
+use super::data::extends;
+use crate::support::fixture::{names_in, releases, unpack, unpack_into};
+use crate::support::skip::skip;
+use crate::support::{code, growler, json, run, stderr, stdout};
 
 /// Calls `test` with the label, directory and recorded results of every run.
 fn each_run(mut test: impl FnMut(&str, &str, &Value)) {
@@ -93,6 +96,43 @@ fn stored_facts_are_read_whole() {
     assert!(compared > 20, "{compared}");
 }
 
+/// Unknown fields are ignored, so only a comparison shows their loss.
+#[test]
+fn what_a_run_stored_about_its_cluster_is_read_whole() {
+    let runs = unpack("cc3feee", "runs");
+    let mut compared = BTreeSet::new();
+
+    for name in names_in(runs.path()) {
+        let test = json(&runs.path().join(&name).join("test.json"));
+        let plan = json(&runs.path().join(&name).join("plan.json"));
+        let read_test = json!(serde_json::from_value::<TestFile>(test.clone()).unwrap());
+        let read_plan = json!(serde_json::from_value::<StoredPlan>(plan.clone()).unwrap());
+
+        let of_test = ["disruptions", "service", "pacing"].map(|field| (field, &test, &read_test));
+        let of_plan = ["scenarios", "sites"].map(|field| (field, &plan, &read_plan));
+        for (field, stored, read) in of_test.into_iter().chain(of_plan) {
+            let Some(stored) = stored.get(field) else { continue };
+            assert!(extends(&read[field], stored), "{name}: {stored} became {}", read[field]);
+            compared.insert(field);
+        }
+    }
+    assert_eq!(compared.len(), 5, "{compared:?}");
+}
+
+/// Its final reads return earlier writes, without versions. That is a loss only if writes are ordered in real time, as
+/// the release assumed of every endpoint.
+#[test]
+fn a_stored_run_under_eventual_keeps_its_order_of_writes() {
+    let runs = tempfile::tempdir().unwrap();
+    unpack_into(runs.path(), "cc3feee", "runs", "./external-eventual+lie");
+
+    let output = growler(&["check", "external-eventual+lie", "--json"]).current_dir(&runs).output().unwrap();
+
+    assert_eq!(code(output.status), 1, "{output:?}");
+    let results: Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert_eq!(anomaly_types(&results), BTreeSet::from(["lost-write"]));
+}
+
 #[test]
 #[ignore = "long"]
 fn report_shows_the_recorded_anomalies() {
@@ -106,16 +146,32 @@ fn report_shows_the_recorded_anomalies() {
     });
 }
 
+/// Why disk faults do not work on this machine, if they do not.
+fn obstacle_to_disk_faults() -> Option<String> {
+    let findings: Vec<Value> = serde_json::from_slice(&run(&["doctor", "--json"]).stdout).unwrap();
+    let fuse = findings.iter().find(|finding| finding["backend"] == "fuse").unwrap();
+
+    (fuse["works"] != true).then(|| fuse["reason"].to_string())
+}
+
 #[test]
 #[ignore = "long"]
 fn replay_accepts_the_recorded_options() {
     let out = tempfile::tempdir().unwrap();
     each_run(|label, directory, recorded| {
+        // Even a dry run checks that its faults work.
+        if label.contains("crash-points")
+            && let Some(reason) = obstacle_to_disk_faults()
+        {
+            return skip("fuse", format!("{label}: {reason}"));
+        }
+
         let mut arguments = vec!["replay", directory, "--dry-run", "--out", out.path().to_str().unwrap()];
         if label.contains("/external-") {
             arguments.push("--allow-commands");
         }
-        let output = run(&arguments);
+        // A run of a cluster has its cluster file in its directory.
+        let output = growler(&arguments).current_dir(directory).output().unwrap();
         assert_eq!(code(output.status), 0, "{label}: {}", stderr(&output));
         assert!(stdout(&output).contains(&format!(" --seed={} ", recorded["seed"])), "{label}");
     });

@@ -65,3 +65,9 @@ fn a_suite_varies_a_cluster_file() {
 fn custom_faults_are_healed() {
     assert_passes("7381558/verified-heals");
 }
+
+#[test]
+#[ignore = "long"]
+fn a_lasting_proof_is_healed_by_still_active() {
+    assert_passes("cc3feee/still-active");
+}
