@@ -6,6 +6,7 @@
 pub(crate) mod batches;
 pub(crate) mod details;
 mod final_state;
+mod lag_or_loss;
 mod naming;
 mod obstacles;
 mod part;
@@ -303,7 +304,7 @@ impl Plan {
         let mut defects = Vec::new();
         let Finished { mut report, cases, features, summands, .. } =
             guarded(&mut defects, &format!("the check {name}"), || {
-                let mut outcome = histories.examine(check, budget, progress);
+                let mut outcome = self.examine(histories, check, budget, progress);
                 account_for(name, &self.model, understood, &mut outcome.report);
                 outcome
             })
@@ -314,17 +315,16 @@ impl Plan {
             all.for_each(|finding| name.clone_into(&mut finding.check));
             progress.found(name, &|| {
                 let mut unverified = Report { unlisted: Vec::new(), ..report.clone() };
-                histories.conclude(&mut unverified, |_| {});
+                self.conclude(histories, &mut unverified, |_| {});
                 unverified
             });
             remarks.extend(verification::verify(name, &self.model, history, &mut report, &mut defects));
         }
         let mut later_defects = Vec::new();
         guarded(&mut defects, &format!("naming the findings of the check {name}"), || {
-            histories.conclude(&mut report, |report| {
+            self.conclude(histories, &mut report, |report| {
                 let mut examine =
                     |rest: &History<'_>| self.examine_again(check, rest, budget, &mut later_defects);
-                final_state::name_unproven_losses(history, self.setting(history), report, &mut examine);
                 if !self.is_of_prefix {
                     final_state::name_wrong_final_reads(
                         history,
@@ -357,21 +357,25 @@ impl Plan {
             check.name().clone_into(&mut finding.check);
         }
         verification::verify(check.name(), &self.model, part, &mut report, defects);
-        naming::diagnose(part, &mut report, |_| {});
+        self.name_findings(part, &mut report, |_| {});
         report
     }
-}
 
-impl Histories<'_, '_> {
     /// Runs a check, and passes its violations on as soon as it finds them.
-    fn examine(&self, check: &dyn Check, budget: &Budget, progress: &mut dyn Progress) -> Finished {
+    fn examine(
+        &self,
+        histories: &Histories<'_, '_>,
+        check: &dyn Check,
+        budget: &Budget,
+        progress: &mut dyn Progress,
+    ) -> Finished {
         let progress = Mutex::new(progress);
         let publish = |findings: &[Finding]| {
             let mut progress = progress.lock().unwrap_or_else(PoisonError::into_inner);
-            progress.refuted(check.name(), &|| self.interim_report(check.name(), findings));
+            progress.refuted(check.name(), &|| self.interim_report(histories, check.name(), findings));
         };
         let interim = Interim::new(&publish);
-        let report = check.examine_with(self.checked, budget, &interim);
+        let report = check.examine_with(histories.checked, budget, &interim);
 
         Finished {
             cases: interim.cases.into_inner(),
@@ -381,22 +385,30 @@ impl Histories<'_, '_> {
         }
     }
 
-    fn interim_report(&self, check: &str, findings: &[Finding]) -> Report {
+    fn interim_report(&self, histories: &Histories<'_, '_>, check: &str, findings: &[Finding]) -> Report {
         let mut report = Report { valid: Validity::Invalid, findings: findings.to_vec(), ..Report::valid() };
         for finding in &mut report.findings {
             check.clone_into(&mut finding.check);
         }
-        self.conclude(&mut report, |_| {});
+        self.conclude(histories, &mut report, |_| {});
         report
     }
 
     /// Names the findings after their causes, and puts them into the terms of the given history and into words.
-    fn conclude(&self, report: &mut Report, refine: impl FnOnce(&mut Report)) {
-        naming::diagnose(self.checked, report, refine);
-        if let Some(initial) = self.initial {
+    fn conclude(&self, histories: &Histories<'_, '_>, report: &mut Report, refine: impl FnOnce(&mut Report)) {
+        self.name_findings(histories.checked, report, refine);
+        if let Some(initial) = histories.initial {
             initial.restore_report(report);
         }
-        report.explain(self.given);
+        report.explain(histories.given);
+    }
+
+    /// `refine` may rename and add findings once lag has been told from losses.
+    fn name_findings(&self, history: &History<'_>, report: &mut Report, refine: impl FnOnce(&mut Report)) {
+        naming::diagnose(history, report, |report| {
+            lag_or_loss::name_by_fate(history, self.setting(history), &mut report.findings);
+            refine(report);
+        });
     }
 }
 

@@ -7,12 +7,13 @@
 //! To add a rule, or change a sentence, start at `checker/src/finding/facts/`.
 //!
 //! To name a cause, start at `checker/src/finding/cause.rs`; its evidence comes from `classify/missed_write.rs`,
-//! `causes/missed_writes.rs` and `modelled/lag.rs`.
+//! `causes/missed_writes.rs` and `modelled/lag.rs`. Whether a missed write is lost or late is decided in `absence.rs`.
 //!
 //! A read that misses a write may come from a lagging replica, or the write may be gone. The name is chosen from the later
 //! operations on the key, and never changes which histories are valid. A finding describes one incident, and counts the
 //! wrong responses that it explains.
 
+pub(crate) mod absence;
 pub(crate) mod api_parts;
 pub(crate) mod cause;
 pub(crate) mod class;
@@ -37,6 +38,7 @@ use crate::anomaly::Anomaly;
 #[doc(inline)]
 pub use crate::anomaly::descriptor::Severity;
 use crate::history::Key;
+use absence::Absence;
 use details::Details;
 use op::Cites;
 
@@ -60,6 +62,9 @@ pub struct Finding {
     #[serde(default, deserialize_with = "Details::or_empty", skip_serializing_if = "Details::is_empty")]
     #[cfg_attr(feature = "schema", schemars(with = "serde_json::Map<String, serde_json::Value>"))]
     pub(crate) details: Box<Details>,
+    /// What its check knows about the write that the reads miss. The evaluation takes it, and derives the names from it.
+    #[serde(skip)]
+    pub(crate) absence: Option<Absence>,
     /// The number of wrong responses that this cause explains.
     pub count: u64,
     /// Other causes that would explain the same responses. `--allow` and `--expect` do not match them.
@@ -150,6 +155,7 @@ impl Finding {
             facts: facts.into(),
             diagnosis: Facts::Unstated,
             details: Box::default(),
+            absence: None,
             count: 1,
             also_fits: Vec::new(),
             general_names: Vec::new(),
@@ -203,6 +209,7 @@ impl Finding {
     /// Counts another finding of the same cause, and takes over the observations that it excluded.
     pub(crate) fn absorb(&mut self, other: Self) {
         self.count += other.count;
+        self.absence = Absence::merged(self.absence, other.absence);
         self.anomaly.dropped.extend(other.anomaly.dropped);
     }
 

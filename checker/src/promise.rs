@@ -254,6 +254,11 @@ pub(crate) fn constrains_final_state(model: &str, promise: &str) -> bool {
     }
 }
 
+/// Whether a promise requires every read to show the writes that were acknowledged before it.
+pub(crate) fn requires_current_reads(model: &str, promise: &str) -> bool {
+    constrains_final_state(model, promise) && !reads_may_lag(promise)
+}
+
 /// Whether a promise lets one node lag behind the others.
 pub(crate) fn reads_may_lag(promise: &str) -> bool {
     matches!(promise, "eventual" | "sessions" | "causal" | "append-only")

@@ -8,29 +8,18 @@
 //! that all of them lack is lost. They prove neither if one began during a fault.
 //!
 //! A write that timed out may be applied at any time. It is due only once [`SETTLE`] has passed, and an earlier read shows it.
-//! Reads that are not settled show a loss only if the history's [lag does not explain them](QuietPeriods::lag_that_explains).
-//! Those that come [too soon](QuietPeriods::is_too_soon) after the write or a heal prove none by themselves.
+//! Whether reads that are not settled show a loss is decided in [`crate::finding::absence`].
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::faults::{Fault, faults};
+use crate::finding::absence::Delay;
 use crate::history::version_index::Action;
 use crate::history::{Event, Operation, Outcome};
 
 /// How long ordinary reads may lag behind, unless they are marked as final.
 pub const SETTLE: Duration = Duration::from_secs(5);
-
-/// A delay of this many times the longest known lag is no longer taken for lag.
-const LAG_MARGIN: u64 = 3;
-
-/// Lag may begin with the last write, so a shorter delay may be lag even in a history that shows none.
-const ORDINARY_LAG: Duration = Duration::from_millis(500);
-
-/// The longest delay that is taken for lag, in a history that shows so much.
-pub(crate) fn longest_delay_of_lag(lag_ns: u64) -> u64 {
-    lag_ns.saturating_mul(LAG_MARGIN)
-}
 
 /// The final reads of one key.
 #[derive(Debug)]
@@ -166,21 +155,16 @@ impl<'h> QuietPeriods<'h> {
         }
     }
 
-    /// The least lag that a history must show, for a read that lacks a write to be no proof of its loss. None if no lag
-    /// explains the read, because it is settled.
-    pub(crate) fn lag_that_explains(&self, read: &Operation<'_>, written_ns: u64) -> Option<u64> {
+    /// How long after a write a read began.
+    pub(crate) fn delay(&self, read: &Operation<'_>, written_ns: u64) -> Delay {
         let is_late = read.is_marked_final() || self.is_settled(read, written_ns);
-        let is_settled = is_late && self.fault_during(read).is_none();
-        (!is_settled).then(|| read.start_ns().saturating_sub(written_ns) / LAG_MARGIN + 1)
-    }
-
-    /// Whether ordinary lag explains a read that lacks a write, whatever the rest of the history shows. Without
-    /// times, that is every read that is not marked as final.
-    pub(crate) fn is_too_soon(&self, read: &Operation<'_>, written_ns: u64) -> bool {
         // A replica may have had no way to catch up before the heal.
-        let since_ns = written_ns.max(self.healed_before(read.call));
-        let delay = Duration::from_nanos(read.start_ns().saturating_sub(since_ns));
-        delay < ORDINARY_LAG && self.lag_that_explains(read, written_ns).is_some()
+        let quiet_since_ns = written_ns.max(self.healed_before(read.call));
+        Delay {
+            is_settled: is_late && self.fault_during(read).is_none(),
+            since_write_ns: read.start_ns().saturating_sub(written_ns),
+            quiet_ns: read.start_ns().saturating_sub(quiet_since_ns),
+        }
     }
 
     /// The event that began a fault which keeps this read from being final.

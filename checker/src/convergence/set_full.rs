@@ -23,9 +23,8 @@
 //! have reached the only node that had it, so it is not lost if a fault may have destroyed that copy. An element with a
 //! `remove` that did not fail may come and go, so it is only counted as `removed`. In an eventually consistent store reads
 //! may lag, so "lost" assumes that a set's last read is final. The element is undecided instead if that read began during a
-//! fault, or before the replicas had settled while another node had the element, or if the
-//! [lag](QuietPeriods::lag_that_explains) of the set's stable elements explains it, or if that read came
-//! [too soon](QuietPeriods::is_too_soon).
+//! fault, or before the replicas had settled while another node had the element, or if [`fate`] cannot tell lag
+//! from a loss.
 //!
 //! If there are `replica-read`s, they decide. An element that any replica finally holds is not lost ([`super::replicas`]
 //! checks whether they agree). An element is lost if it was acknowledged before the final reads
@@ -48,6 +47,7 @@ use super::final_reads::{QuietPeriods, SETTLE, Timing};
 use super::proof::Tally;
 use super::sensitivity::{FaultKind, Scope, measure};
 use crate::collections::ids::{Id, IdVec, ids};
+use crate::finding::absence::{Course, Fate, fate};
 use crate::finding::wording::{quoted, seconds};
 use crate::history::{History, Key, Operation, Outcome, REPLICA_READ, ValueKey};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
@@ -401,13 +401,20 @@ impl<'h> Object<'h> {
             None if self.unsettled.contains(element.value) => {
                 "another node has it, and they had not settled".to_owned()
             }
-            None if lag_ns >= quiet.lag_that_explains(read, element.known?.time)? => {
-                format!("it had not settled, and other elements took up to {} to show", seconds(lag_ns))
+            None => {
+                let course = Course::lasting(true, element.last_present.is_some());
+                // Under eventual consistency any read may lag, even if none has so far.
+                match fate(course, quiet.delay(read, element.known?.time), Some(lag_ns)) {
+                    Fate::Either { is_within_lag: true } => {
+                        format!(
+                            "it had not settled, and other elements took up to {} to show",
+                            seconds(lag_ns)
+                        )
+                    }
+                    Fate::Either { .. } => "it began too soon to tell lag from a loss".to_owned(),
+                    Fate::Stale | Fate::Lost => return None,
+                }
             }
-            None if quiet.is_too_soon(read, element.known?.time) => {
-                "it began too soon to tell lag from a loss".to_owned()
-            }
-            None => return None,
         };
         Some(format!("the read at event {} lacks {}, but {why}", read.index, quoted(element.value)))
     }

@@ -1,11 +1,9 @@
 //! The rule for the final state, under consistency models that promise real-time order.
 //!
 //! Their checks refute a wrong final read like any other, and may call it stale. But the system had settled, so the state
-//! is permanent: a divergence or a loss. Conversely, they may call a write lost whose last reads only [`lag`]. These steps
-//! run for a history that is already invalid, and decide what `--allow` accepts.
+//! is permanent: a divergence or a loss. This step runs for a history that is already invalid, and decides what `--allow`
+//! accepts.
 
-mod counter_lag;
-mod lag;
 mod reads;
 
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -18,10 +16,9 @@ use crate::finding::facts::object::ObjectFacts;
 use crate::finding::{Facts, Finding, Op, Severity};
 use crate::history::{Event, History, Operation};
 use crate::model::built_in;
-use crate::model::descriptor::{Descriptor, FinalState};
-use crate::promise::{constrains_final_state, reads_may_lag};
+use crate::model::descriptor::{Descriptor, FinalState, ModelKind};
+use crate::promise::requires_current_reads;
 use crate::verdict::Report;
-pub(super) use lag::{UNDECIDED, is_accepted_doubt, is_doubt};
 use reads::FinalReads;
 
 /// How many of each key's last ordinary reads each further check keeps. They show which indeterminate writes were applied,
@@ -35,18 +32,6 @@ struct Ending<'a, 'h> {
     history: &'a History<'h>,
     setting: Setting<'a, 'h>,
     finals: FinalReads<'h>,
-}
-
-/// Names the losses that lag explains as well as stale reads.
-pub(super) fn name_unproven_losses<'h>(
-    history: &History<'h>,
-    setting: Setting<'_, 'h>,
-    report: &mut Report,
-    examine: Examine<'_>,
-) {
-    if let Some(model) = compared_model(setting) {
-        lag::name_unproven_losses(history, setting, model, report, examine);
-    }
 }
 
 /// Names the findings about settled final reads by the rule, and adds those that other stale reads had hidden.
@@ -86,11 +71,11 @@ pub(super) fn name_wrong_final_reads<'h>(
 
 /// The data model, if this rule applies to it.
 fn compared_model(setting: Setting<'_, '_>) -> Option<&'static Descriptor> {
-    let is_real_time =
-        constrains_final_state(setting.model, setting.promise) && !reads_may_lag(setting.promise);
-    built_in(setting.model).filter(|model| {
-        is_real_time && matches!(model.final_state, FinalState::Reads(_) | FinalState::Transactions)
-    })
+    let model = built_in(setting.model)?;
+    // `api` has one client for each table, and compares each response with the one state that the table can have.
+    let has_replicas = model.kind != ModelKind::SequentialApi;
+    let is_read_whole = matches!(model.final_state, FinalState::Reads(_) | FinalState::Transactions);
+    (has_replicas && is_read_whole && requires_current_reads(setting.model, setting.promise)).then_some(model)
 }
 
 /// Whether a finding of the whole history accounts for a wrong final state. It had more evidence of the cause.
@@ -117,7 +102,8 @@ fn most_general(name: &str) -> Option<&'static str> {
     most_general(parent).or(Some(parent))
 }
 
-fn operation<'h>(setting: Setting<'_, 'h>, index: u64) -> Option<Operation<'h>> {
+/// The operation with this index.
+pub(super) fn operation<'h>(setting: Setting<'_, 'h>, index: u64) -> Option<Operation<'h>> {
     let operations = setting.operations;
     operations.binary_search_by_key(&index, |operation| operation.index).ok().map(|at| operations[at])
 }

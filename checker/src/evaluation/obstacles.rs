@@ -1,9 +1,8 @@
 //! What keeps a history from passing. Every verdict, of a command or of the library, comes from [`obstacles`].
 
-use super::final_state::{UNDECIDED, is_accepted_doubt};
 use super::{Evaluation, Vacuity};
 use crate::anomaly;
-use crate::finding::class::is_unproven_loss;
+use crate::finding::class::{LAG_OR_LOSS, unproven_loss};
 use crate::finding::{Finding, Severity, Verification};
 use crate::verdict::status::CheckStatus;
 
@@ -33,11 +32,15 @@ pub enum Obstacle<'e> {
 fn of_finding<'e>(check: &'e str, finding: &'e Finding, accepts: &dyn Fn(&str) -> bool) -> Obstacle<'e> {
     if may_be_permitted(finding, accepts) {
         Obstacle::UndiagnosedFinding(finding)
-    } else if is_unproven_loss(finding) && accepts(anomaly::STALE_READ) {
-        Obstacle::Undecided { check, is_partial: true, why: Some(UNDECIDED) }
+    } else if unproven_loss(finding).is_some() && accepts(anomaly::STALE_READ) {
+        lag_or_loss(check)
     } else {
         Obstacle::Finding(finding)
     }
+}
+
+fn lag_or_loss(check: &str) -> Obstacle<'_> {
+    Obstacle::Undecided { check, is_partial: true, why: Some(LAG_OR_LOSS) }
 }
 
 /// Whether a finding that is not accepted makes its check fail, and not only undecided.
@@ -89,10 +92,14 @@ pub fn obstacles_with_baseline<'e>(
     obstacles.extend(evaluation.defects.iter().map(|defect| Obstacle::Defect(defect)));
 
     for (check, report) in &evaluation.reports {
-        let standing = report.findings.iter().filter(|finding| finding.verification != Verification::Refuted);
-        for finding in standing.filter(|finding| !finding.names().any(permits) && !finding.passes_baseline())
+        for finding in report.findings.iter().filter(|finding| finding.verification != Verification::Refuted)
         {
-            obstacles.push(of_finding(check, finding, &accepts));
+            if !finding.names().any(permits) && !finding.passes_baseline() {
+                obstacles.push(of_finding(check, finding, &accepts));
+            } else if unproven_loss(finding).is_some_and(|loss| loss != finding.name() && !accepts(loss)) {
+                // The stale read is accepted, but not the loss that it may be.
+                obstacles.push(lag_or_loss(check));
+            }
         }
 
         let status = CheckStatus::of_report(report);
@@ -100,8 +107,7 @@ pub fn obstacles_with_baseline<'e>(
             obstacles.push(Obstacle::FailedCheck(check));
         }
 
-        let why =
-            report.unknown.iter().map(String::as_str).find(|why| !is_accepted_doubt(why, report, &accepts));
+        let why = report.unknown.first().map(String::as_str);
         if status == CheckStatus::Undecided || why.is_some() {
             obstacles.push(Obstacle::Undecided { check, is_partial: status != CheckStatus::Undecided, why });
         }

@@ -13,13 +13,11 @@
 //! | `nonlinearizable` | | none of these fits |
 //!
 //! A state is *temporary* if a later response is right again. It is *permanent* if a write acted on it, or if the history
-//! ends with two reads that miss the write, at least three times as long after it as other reads have lagged, or 5 s
-//! after it and the last heal. After writes of 1 and 2, the reads 1, 2 are a `stale-read`, and the reads 1, 1 a
-//! `lost-write`. With less evidence, `also_fits` lists the loss, and if only the delay was too short,
-//! `--allow stale-read` gives `unknown`. It does so too for a `lost-write` whose reads end within half a second of a write
-//! that none has seen: `also_fits` then lists `stale-read`. A final read is `diverged` if another one disagrees, and
-//! otherwise permanent. Some models have their own names, such as `lost-increment`. Transactions name most stale reads
-//! after their cycle. A custom model has only `nonlinearizable`.
+//! ends with two reads that miss the write. After writes of 1 and 2, the reads 1, 2 are a `stale-read`, and the reads 1, 1 a
+//! `lost-write`. With less evidence, `also_fits` lists the loss. Whether the last reads came late enough to prove it is
+//! decided in [`super::absence`]. A final read is `diverged` if another one disagrees, and otherwise permanent. Some models
+//! have their own names, such as `lost-increment`. Transactions name most stale reads after their cycle. A custom model has
+//! only `nonlinearizable`.
 //!
 //! Growler also checks the object again as if reads could lag. If that explains everything, all its findings are stale
 //! reads. If each read fits by itself but no order of the writes gives them all, `--allow stale-read` gives `unknown`.

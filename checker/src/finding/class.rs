@@ -1,6 +1,7 @@
 //! What a verdict depends on in a finding.
 
 use super::facts::isolation::IsolationFacts;
+use super::facts::object::ObjectFacts;
 use super::{Facts, Finding, Severity, Verification};
 use crate::anomaly::{PHANTOM_VALUE, STALE_READ};
 
@@ -9,7 +10,7 @@ use crate::anomaly::{PHANTOM_VALUE, STALE_READ};
 pub struct FindingClass {
     names: Vec<String>,
     is_undiagnosed: bool,
-    is_unproven_loss: bool,
+    unproven_loss: Option<String>,
     is_refuted: bool,
 }
 
@@ -20,15 +21,23 @@ impl FindingClass {
         Self {
             names: finding.names().map(str::to_owned).collect(),
             is_undiagnosed: finding.undiagnosed,
-            is_unproven_loss: is_unproven_loss(finding),
+            unproven_loss: unproven_loss(finding).map(str::to_owned),
             is_refuted: finding.verification == Verification::Refuted,
         }
     }
 }
 
-/// Whether a finding is named after a loss, although its reads may only lag.
-pub(crate) fn is_unproven_loss(finding: &Finding) -> bool {
-    is_lasting(finding.name()) && !is_lag(finding) && finding.also_fits.iter().any(|name| name == STALE_READ)
+/// Why a finding with an [`unproven_loss`] decides nothing.
+pub(crate) const LAG_OR_LOSS: &str =
+    "only a final read can tell whether a missed write is lost or late, and none follows it";
+
+/// The name of the loss that a finding may be, if its reads may also just lag.
+pub(crate) fn unproven_loss(finding: &Finding) -> Option<&str> {
+    if let Facts::Object(ObjectFacts::MissedWithinLag { loss, .. }) = &finding.diagnosis {
+        return loss.as_deref();
+    }
+    let lag_fits = finding.also_fits.iter().any(|name| name == STALE_READ);
+    (lag_fits && is_lasting(finding.name()) && !is_lag(finding)).then(|| finding.name())
 }
 
 /// Transactions name a stale read after the cycle that it closes.

@@ -324,9 +324,15 @@ impl<'h> Searches<'_, 'h> {
 
         let steps = self.recheck_steps.get().min(RECHECK_STEPS.0 + RECHECK_STEPS.1 * (before - budget.steps));
         let mut left = Budget { steps, ..*budget };
-        let simpler = recheck(problem, self.attempts, &swept, &mut left);
+        let mut simplest = recheck(problem, self.attempts, &swept, &mut left).unwrap_or(swept);
         self.recheck_steps.set(self.recheck_steps.get() - (steps - left.steps));
-        simpler.unwrap_or(swept)
+
+        // This search has steps of its own, because without it a store that only lags is accused of a loss.
+        if !simplest.only_lags() {
+            let mut own = Budget { steps: RECHECK_STEPS.0, ..*budget };
+            simplest.absence = lag::lasting_absence(problem, self.attempts, &mut own);
+        }
+        simplest
     }
 }
 

@@ -21,6 +21,7 @@ use rustc_hash::FxHashMap;
 use serde_json::Value;
 
 use super::semantics::ObjectKind;
+use crate::finding::absence::Absence;
 use crate::finding::{Facts, Finding, Op};
 use crate::history::{Event, Moment, Operation, Outcome};
 
@@ -30,6 +31,8 @@ pub(crate) struct Cause<'h> {
     pub(crate) name: &'static str,
     pub(crate) also_fits: Vec<&'static str>,
     pub(crate) facts: Facts,
+    /// What the responses show about the write that they miss, if lag may explain them.
+    pub(crate) absence: Option<Absence>,
     /// The operation at fault, or the first wrong response if no write is at fault.
     pub(crate) culprit: usize,
     /// The wrong responses. The facts are about the first.
@@ -63,6 +66,7 @@ impl Cause<'_> {
             name,
             also_fits: Vec::new(),
             facts: facts.into(),
+            absence: None,
             culprit,
             responses: vec![response],
             proof: Vec::new(),
@@ -76,6 +80,7 @@ impl Cause<'_> {
         let (first, culprit) = (&operations[self.responses[0]], operations[self.culprit].index);
         let mut finding = Finding::new(self.name, first.key(), proof, self.facts.clone());
         finding.also_fits = self.also_fits.iter().map(|&name| name.to_owned()).collect();
+        finding.absence = self.absence;
         finding.count = self.responses.len() as u64;
         let mut cited = Vec::new();
         finding.each_cited(&mut |op| cited.extend(op.index()));
@@ -97,6 +102,7 @@ impl<'h> Causes<'h> {
                 let known = &mut self.all[*place.get()];
                 known.responses.extend(cause.responses);
                 known.exclusions.extend(cause.exclusions);
+                known.absence = Absence::merged(known.absence, cause.absence);
                 known.hides_rest |= cause.hides_rest;
             }
             Entry::Vacant(place) => {
@@ -121,7 +127,7 @@ impl<'h> Causes<'h> {
 /// counters, values without an origin are left to the check of provenance.
 pub(crate) fn scan<'h>(kind: ObjectKind, operations: &[Operation<'h>]) -> Vec<Cause<'h>> {
     match kind {
-        ObjectKind::Counter => counter::scan(operations),
+        ObjectKind::Counter => counter::lag::with_absences(operations, counter::scan(operations)),
         ObjectKind::Elements => set::scan(operations),
         ObjectKind::Queue => queue::scan(operations),
         ObjectKind::Text => overwrites::of_string(operations),

@@ -18,6 +18,7 @@
 //! reads. It does so for up to 64 losses on a key, and fewer in very long histories. If reads are left unchecked,
 //! `--allow` gives `unknown`.
 
+mod absences;
 mod dependents;
 mod lists;
 mod registers;
@@ -27,6 +28,7 @@ mod tails;
 use super::observations::ParsedHistory;
 use super::versions::Versions;
 use crate::collections::groups::Groups;
+use crate::finding::absence::Absence;
 use registers::Register;
 pub(crate) use registers::{completions, stale_reads};
 pub(crate) use sightings::Missing;
@@ -36,6 +38,8 @@ pub(crate) struct Losses {
     sightings: Sightings,
     /// Sorted by write.
     pub(crate) missing: Vec<Missing>,
+    /// The record of the stale read that was furthest behind.
+    pub(crate) longest_lag: Option<Absence>,
 }
 
 impl Losses {
@@ -69,7 +73,12 @@ impl Losses {
         }
 
         missing.sort_unstable_by_key(|one| one.write);
-        Self { sightings, missing }
+        for lost in missing.iter_mut().filter(|one| one.is_lost()) {
+            let key = parsed.writes[lost.write as usize].key;
+            lost.absence = absences::lasting(parsed, versions, lost, reads.of(key));
+        }
+        let longest_lag = absences::longest_lag(parsed, versions, &sightings, &reads, &writes);
+        Self { sightings, missing, longest_lag }
     }
 
     pub(crate) fn of(&self, write: u32) -> Option<&Missing> {

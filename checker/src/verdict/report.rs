@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::{CheckResult, Facets, Reach, Validity};
+use crate::finding::class::{LAG_OR_LOSS, is_lag, unproven_loss};
 use crate::finding::{Facts, Finding, Narrator, Note};
 use crate::history::History;
 
@@ -76,6 +77,10 @@ impl Report {
             facets: self.facets,
             reach: self.reach.clone(),
         };
+        // A stale read that may be a loss does not look undecided by its name.
+        if self.findings.iter().any(|finding| is_lag(finding) && unproven_loss(finding).is_some()) {
+            result.unknown.push(LAG_OR_LOSS.to_owned());
+        }
         result.annotate(&self.findings, &self.notes, self.unchecked.as_deref());
         result
     }

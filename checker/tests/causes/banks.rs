@@ -318,10 +318,10 @@ fn a_transfer_that_later_reads_show_is_not_lost_with_others() {
             events[2 * word..][..2].iter_mut().for_each(|event| event.via = Some("query".into()));
         }
         let evaluation = run(&events);
-        let (lost, others): (Vec<_>, Vec<_>) =
-            causes(&evaluation).into_iter().partition(|&name| name == "lost-write");
+        // The transfer that shows again lagged about as long as the others are missing, so their loss is not proven.
+        let may_be_lost = |finding: &&Finding| json!(finding.diagnosis)["loss"] == "lost-write";
         assert_eq!(
-            (lost.len(), BTreeSet::from_iter(others)),
+            (evaluation.findings().filter(may_be_lost).count(), BTreeSet::from_iter(causes(&evaluation))),
             (1, ["stale-read"].into()),
             "{text}: {evaluation:#?}"
         );

@@ -325,7 +325,7 @@ fn a_read_that_found_nothing_is_stale_unless_a_delete_was_acknowledged() {
         assert!(blamed.iter().any(|dropped| dropped.op == Some(3)), "{blamed:?}");
         assert_eq!(summary(history), [expected]);
     }
-    assert_eq!(summary(pending().ok(2, ()).read(1, 1).read(1, 1)), ["resurrected × 2 (stale-read)"]);
+    assert_eq!(summary(pending().ok(2, ()).read(1, 1).read(1, 1)), ["resurrected × 2 ()"]);
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 mod dialect;
 mod endings;
+mod lag_or_loss;
 mod store;
 
 use std::collections::BTreeSet;

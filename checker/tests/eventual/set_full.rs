@@ -28,7 +28,7 @@ struct Jepsen {
     stable: u64,
     lost: u64,
     /// Those that Jepsen calls lost, although their last read is within three times the longest latency, or
-    /// within half a second.
+    /// within half a second, or within 5 s of an element that no read had.
     lagging: u64,
     never_read: u64,
     stale: u64,
@@ -84,7 +84,8 @@ fn jepsen(ops: &[Op]) -> Jepsen {
             let is_added =
                 |op: &Op| op.f == "add" && op.out != Out::Fail && name.eq(&op.argument.to_string());
             let times = element.absent.zip(element.known).filter(|_| ops.iter().any(is_added));
-            delays_ns.extend(times.map(|(absent, known)| absent.1.saturating_sub(known.1)));
+            let was_seen = element.present.is_some();
+            delays_ns.extend(times.map(|(absent, known)| (absent.1.saturating_sub(known.1), was_seen)));
         } else {
             result.never_read += 1;
         }
@@ -93,7 +94,10 @@ fn jepsen(ops: &[Op]) -> Jepsen {
 
     let lag_ns = result.latencies_ms.last().unwrap_or(&0) * 1_000_000;
     let longest_ns = (3 * lag_ns).max(500_000_000);
-    result.lagging = delays_ns.iter().filter(|&&delay_ns| delay_ns < longest_ns).count() as u64;
+    let may_lag = |&&(delay_ns, was_seen): &&(u64, bool)| {
+        delay_ns < 5_000_000_000 && (!was_seen || delay_ns < longest_ns)
+    };
+    result.lagging = delays_ns.iter().filter(may_lag).count() as u64;
     result.lost -= result.lagging;
     result
 }
@@ -317,8 +321,8 @@ fn a_read_proves_a_loss_only_if_it_is_final_or_well_after_the_add_and_the_heal()
     let healed = nemesis(partitioned, 78, "heal").read(1, json!([]));
 
     // A factor of 0 removes the times. Otherwise, the events are so many milliseconds apart.
-    let factors = [0, 1, 166, 167, 499, 500];
-    for (history, first_loss) in [(missed, 500), (marked, 0), (seen_first, 167), (healed, 500)] {
+    let factors = [0, 1, 166, 167, 499, 500, 4_999, 5_000];
+    for (history, first_loss) in [(missed, 5_000), (marked, 0), (seen_first, 167), (healed, 5_000)] {
         let expected = factors.map(|factor| if factor < first_loss { unknown } else { lost });
         assert_eq!(factors.map(|factor| validity(&history, factor)), expected, "{:?}", history.events());
     }

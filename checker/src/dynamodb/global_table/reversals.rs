@@ -8,6 +8,7 @@ use crate::anomaly::dynamodb::{REPLICATED_DELETE_UNDONE, REPLICATED_WRITE_LOST};
 use crate::collections::collect_tree::CollectTree;
 use crate::collections::index_sort::IndexSort;
 use crate::finding::Finding;
+use crate::finding::absence::{Absence, Course};
 use crate::finding::cause::{Cause, Evidence, MissedWrite, Persistence, Repetition, causes};
 use crate::finding::facts::copies::CopyFacts;
 use crate::history::Key;
@@ -168,6 +169,24 @@ impl<'a, 'h> Reversal<'a, 'h> {
         }
     }
 
+    /// None if a final read shows the old value, because the regions had time to converge before it.
+    fn absence(&self) -> Option<Absence> {
+        let missed = &self.missed().operation;
+        if self.persistence() == Persistence::Temporary {
+            return Some(Absence::temporary(missed, &self.wrong_reads().next_back()?.operation));
+        }
+        if self.wrong_reads().any(Access::is_final) || self.agreeing_regions() > 0 {
+            return None;
+        }
+
+        let was_seen = self.newer().any(|newer| !newer.is_write);
+        Absence::lasting(
+            Course::lasting(true, was_seen),
+            missed,
+            self.wrong_reads().map(|read| &read.operation),
+        )
+    }
+
     fn finding(&self, key: &Key) -> Finding {
         let later = self.later();
         let facts = CopyFacts::SupersededValue {
@@ -184,6 +203,7 @@ impl<'a, 'h> Reversal<'a, 'h> {
             .with_context(deletes.chain(later).chain(self.failed_delete()).map(Access::index))
             .caused_by(self.source(missed).unwrap_or(missed).index());
         finding.count = self.wrong_reads().count() as u64;
+        finding.absence = self.absence();
 
         for other in causes.also_fits {
             // The loss says only that the region went back for good, which is true whatever brought the value back.

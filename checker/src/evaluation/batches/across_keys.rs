@@ -15,8 +15,7 @@ use crate::anomaly::{self, PHANTOM_VALUE};
 use crate::collections::collect_tree::CollectTree;
 use crate::collections::index_sort::IndexSort;
 use crate::evaluation::Evaluation;
-use crate::evaluation::final_state::is_doubt;
-use crate::finding::class::{FindingClass, is_lasting};
+use crate::finding::class::{FindingClass, is_lasting, unproven_loss};
 use crate::finding::facts::register::{RegisterFacts, Source};
 use crate::finding::{Facts, Finding, Narrator, Op};
 use crate::history::{Event, EventType, pair};
@@ -75,26 +74,24 @@ fn recheck_together(run: &mut Run<'_, '_>, check: &str, sum: &mut Sum) -> Result
     add_new(&mut sum.outcome.defects, again.defects);
 
     let report = &mut sum.outcome.report;
-    let is_as_good = |new: &Report| new.valid == Validity::Invalid && gaps(new) <= gaps(report);
+    let is_as_good =
+        |new: &Report| new.valid == Validity::Invalid && new.unknown.len() <= report.unknown.len();
     let Some(new) = again.reports.remove(check).filter(is_as_good) else { return Ok(()) };
-    let doubt = new.unknown.iter().find(|why| is_doubt(why)).cloned();
+    let has_unproven_loss = new.findings.iter().any(|finding| unproven_loss(finding).is_some());
     if lists_every_key(check) {
         add_new(&mut report.unknown, new.unknown.clone());
     } else {
         // Among more findings, a rare kind may be only counted.
         let kinds: BTreeSet<_> = new.findings.iter().map(FindingClass::of).collect_tree();
         let is_kept = |finding: &Finding| {
-            kinds.contains(&FindingClass::of(finding)) || (doubt.is_some() && is_lasting(finding.name()))
+            kinds.contains(&FindingClass::of(finding)) || (has_unproven_loss && is_lasting(finding.name()))
         };
         if !new.undiagnosed.is_empty() || !report.findings.iter().all(is_kept) {
             return Ok(());
         }
     }
 
-    let are_counts_new = lists_every_key(check) || doubt.is_some();
-    report.unknown.retain(|why| !is_doubt(why));
-    report.unknown.extend(doubt);
-
+    let are_counts_new = lists_every_key(check) || has_unproven_loss;
     let is_replaced = |name: &str| {
         let counts_findings = anomaly::find(name).is_some() || name == "certificate_steps";
         name.starts_with("certificates_") || (counts_findings && are_counts_new)
@@ -110,17 +107,12 @@ fn recheck_together(run: &mut Run<'_, '_>, check: &str, sum: &mut Sum) -> Result
     report.stats.extend(new.stats.into_iter().filter(|(name, _)| is_replaced(name)));
     report.findings = new.findings;
     report.reach = new.reach;
-    if gaps(report) == 0 {
+    if report.unknown.is_empty() {
         report.facets = new.facets;
     }
     sum.outcome.remarks = again.remarks;
     sum.faulty_batches = 1;
     Ok(())
-}
-
-/// How many parts of the history a check could not decide.
-fn gaps(report: &Report) -> usize {
-    report.unknown.iter().filter(|why| !is_doubt(why)).count()
 }
 
 /// The value of a phantom, and its write on another key.

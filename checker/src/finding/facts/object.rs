@@ -68,7 +68,8 @@ facts! {
         /// The wrong response is a settled final read. `other` is one that disagrees with it.
         WrongFinalRead { read: Op, other: Option<Op> },
         /// A diagnosis: the last read came only `delay_ns` after the `missed` operation, and others lagged by `lag_ns`.
-        MissedWithinLag { missed: Op, read: Op, delay_ns: u64, lag_ns: u64 },
+        /// The finding may also be the anomaly `loss`.
+        MissedWithinLag { missed: Op, read: Op, delay_ns: u64, lag_ns: u64, loss: Option<String> },
     }
 
     /// A read that does not show a write. `value` is the element or the value written. An `earlier_read` showed it, if no
@@ -187,7 +188,7 @@ impl ObjectFacts {
         if let Self::WrongFinalRead { read, other } = self {
             return about_final_read(text, *read, *other, anomaly);
         }
-        if let Self::MissedWithinLag { missed, read, delay_ns, lag_ns } = *self {
+        if let Self::MissedWithinLag { missed, read, delay_ns, lag_ns, .. } = *self {
             return about_lag(text, missed, read, delay_ns, lag_ns);
         }
         let sentence = self.about_write(text).or_else(|| self.about_counter(text));
@@ -335,13 +336,16 @@ impl ObjectFacts {
 }
 
 fn about_lag(text: &Narrator<'_, '_>, missed: Op, read: Op, delay_ns: u64, lag_ns: u64) -> String {
+    let others = match lag_ns {
+        0 => String::new(),
+        _ => format!(", and other reads lagged by {} or more", seconds(lag_ns)),
+    };
     format!(
         "{}. Later, {}, which is an earlier state. The read was stale, unless that state is permanent: the last read began \
-         only {} after the first of these operations, and other reads lagged by {} or more.",
+         only {} after the first of these operations{others}.",
         capitalised(&text.clause(missed)),
         text.clause(read),
-        seconds(delay_ns),
-        seconds(lag_ns)
+        seconds(delay_ns)
     )
 }
 

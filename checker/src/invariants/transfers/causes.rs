@@ -5,11 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use super::bounds::{Bounds, OutOfBounds};
+use super::lag::operation_of;
 use super::problem::Problem;
 use super::sweep::{End, Fault, Swept};
 use super::symptom::Symptom;
 use crate::collections::collect_tree::CollectTree;
 use crate::collections::index_sort::IndexSort;
+use crate::finding::absence::{Absence, Course};
 use crate::finding::cause::{Cause, Evidence, MissedWrite, Persistence, causes};
 use crate::finding::details::Suspect;
 use crate::finding::facts::bank::{Balance, BankFacts, Reading};
@@ -34,6 +36,7 @@ struct Found<'a, 'h> {
     culprit: u64,
     /// The number of reads that show it.
     count: usize,
+    absence: Option<Absence>,
 }
 
 /// Where a sweep ended early.
@@ -42,6 +45,7 @@ struct EarlyEnd<'a, 'h> {
     read: Operation<'h>,
     account: Option<&'a str>,
     end: End,
+    absence: Option<Absence>,
 }
 
 pub(super) struct Causes<'a, 'h> {
@@ -80,7 +84,7 @@ impl<'a, 'h> Causes<'a, 'h> {
 
     /// Records the result of a sweep over all accounts, or over one.
     pub(super) fn add(&mut self, problem: &Problem<'h>, account: Option<&'a str>, swept: Swept<'h>) {
-        let Swept { faults, end, refuted } = swept;
+        let Swept { faults, end, refuted, absence: lasting } = swept;
         let operation = |read: usize| problem.reads[read].operation;
         self.refuted = self.refuted.or(refuted.map(|read| (operation(read), account)));
 
@@ -98,10 +102,16 @@ impl<'a, 'h> Causes<'a, 'h> {
             } else {
                 self.left_out.insert((read.index, account));
             }
-            self.found.push(Found { read, account, symptom, is_proven, culprit, count });
+            let absence = match symptom {
+                Symptom::OldState { missed: Some(missed), persistence: Persistence::Temporary, .. } => {
+                    operation_of(missed, self.transfers).map(|missed| Absence::temporary(missed, &read))
+                }
+                _ => lasting,
+            };
+            self.found.push(Found { read, account, symptom, is_proven, culprit, count, absence });
         }
         if let End::Unexplained { read, .. } | End::Stopped(read) = end {
-            self.rest = Some(EarlyEnd { read: operation(read), account, end });
+            self.rest = Some(EarlyEnd { read: operation(read), account, end, absence: lasting });
         }
     }
 
@@ -190,7 +200,10 @@ impl<'a, 'h> Causes<'a, 'h> {
             };
             let symptom = Symptom::old_state(Some(missed), first, Persistence::Permanent);
             let lasts = by_read.get(&found.read.index)?.iter().any(|wrong| wrong.lasts);
-            lasts.then_some((at, Found { symptom, culprit: missed.index, ..*found }))
+            let transfer = operation_of(missed, self.transfers);
+            let absence = transfer
+                .and_then(|missed| Absence::lasting(Course::Unseen, missed, [&found.read].into_iter()));
+            lasts.then_some((at, Found { symptom, culprit: missed.index, absence, ..*found }))
         };
         let mut losses: BTreeMap<_, _> = self.found.iter().enumerate().filter_map(as_loss).collect_tree();
         let mut reads: BTreeMap<u64, BTreeSet<u64>> = BTreeMap::new();
@@ -234,6 +247,7 @@ impl<'a, 'h> Causes<'a, 'h> {
         let mut finding =
             named(symptom.evidence(), first_reading(read, &accounts, proof), symptom.transfer(), earlier);
         finding.count = found.count as u64;
+        finding.absence = found.absence;
         finding.details.suspects = suspects(symptom);
 
         let suspected: Vec<u64> =
@@ -258,7 +272,7 @@ impl<'a, 'h> Causes<'a, 'h> {
         let proof = lasting.first().or(by_read.first()).copied().unwrap_or_default();
 
         let refuted = match self.rest {
-            Some(EarlyEnd { read, account, end: End::Unexplained { is_proven: true, .. } }) => {
+            Some(EarlyEnd { read, account, end: End::Unexplained { is_proven: true, .. }, .. }) => {
                 Some((read, account))
             }
             _ => self.refuted.filter(|_| !is_reported),
@@ -276,6 +290,7 @@ impl<'a, 'h> Causes<'a, 'h> {
         let mut finding =
             named(evidence, first_reading(&read, account.as_slice(), proof), None, self.before(&read));
         finding.count = by_read.len().max(1) as u64;
+        finding.absence = self.rest.and_then(|rest| rest.absence);
         finding.undiagnosed =
             matches!(end, Some(End::Stopped(_))) && causes(evidence).main == Cause::Unexplained;
         findings.add(with_proof(finding, proof).caused_by(read.index));

@@ -1,14 +1,19 @@
 //! Checks a bank again under the assumption that reads may lag.
 //!
 //! The transfers keep their real-time order, and a read may show any state from before its completion. One read at the end
-//! must be up to date, or a lost transfer would pass for lag.
+//! must be up to date, or a lost transfer would pass for lag. If only that fails, the last reads get an [`Absence`].
 
 use std::collections::BTreeSet;
 
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::problem::{BalanceVector, Move, Problem, Sides, gained};
 use super::serial_search::{Witness, search_with_lag};
+use crate::collections::index_sort::IndexSort;
+use crate::finding::absence::{Absence, Course};
+use crate::finding::cause::Persistence;
+use crate::history::Operation;
+use crate::invariants::bank::Transfer;
 use crate::verdict::Budget;
 
 /// A read of an old state, and an acknowledged transfer that it lacks.
@@ -31,11 +36,64 @@ pub(super) fn lagging_reads(
     let known = known_origin(problem);
     let is_guess = known.is_none() && optional_moves(problem, current).next().is_some();
     let origin = known.unwrap_or_else(|| implied_origin(problem, current));
-    let mut witness = search_with_lag(problem, Some(origin), current, budget);
+    let mut witness = search_with_lag(problem, Some(origin), Some(current), budget);
     if witness.is_none() && is_guess {
-        witness = search_with_lag(problem, None, current, budget);
+        witness = search_with_lag(problem, None, Some(current), budget);
     }
     Some(place_reads(problem, witness?))
+}
+
+/// What the closing reads lack, if lag explains every read, and all of those lag.
+pub(super) fn lasting_absence(
+    problem: &Problem<'_>,
+    transfers: &[Transfer<'_>],
+    budget: &mut Budget,
+) -> Option<Absence> {
+    let witness = search_with_lag(problem, known_origin(problem), None, budget)?;
+    let mut missed_by: Vec<Option<Move>> = vec![None; problem.reads.len()];
+    for lagging in place_reads(problem, with_unread_transfers(problem, witness)) {
+        missed_by[lagging.read] = lagging.missed;
+    }
+
+    let closing: Option<Vec<Move>> = missed_by.iter().rev().take(Persistence::RESPONSES).copied().collect();
+    let missed = closing?.into_iter().max_by_key(|missed| missed.ret)?;
+
+    let later = problem.reads.partition_point(|read| read.operation.call < missed.ret);
+    let shows_it = |at: &usize| missed_by[*at].is_none_or(|own| own.ret > missed.ret);
+    let last_seen = (later..problem.reads.len()).rfind(shows_it);
+    let misses = problem.reads[last_seen.map_or(later, |seen| seen + 1)..].iter().map(|read| &read.operation);
+    let absence = Absence::lasting(
+        Course::lasting(true, last_seen.is_some()),
+        operation_of(missed, transfers)?,
+        misses,
+    )?;
+
+    // A read that also lacks an earlier transfer lagged, if a later one shows that transfer.
+    let newest = missed_by.iter().rposition(|own| own.is_some_and(|own| own.index == missed.index))?;
+    let lag_ns = |at: usize| {
+        let earlier = missed_by[at].filter(|own| own.ret < missed.ret)?;
+        Absence::temporary(operation_of(earlier, transfers)?, &problem.reads[at].operation).lag_ns
+    };
+    Some(Absence { lag_ns: (later..newest).filter_map(lag_ns).max(), ..absence })
+}
+
+/// The operation of a move, among transfers in order of invocation.
+pub(super) fn operation_of<'t, 'h>(
+    transfer: Move,
+    transfers: &'t [Transfer<'h>],
+) -> Option<&'t Operation<'h>> {
+    let at = transfers.binary_search_by_key(&transfer.call, |other| other.operation.call).ok()?;
+    Some(&transfers[at].operation)
+}
+
+/// Completes an order that ends at the newest snapshot with the other acknowledged transfers.
+fn with_unread_transfers(problem: &Problem<'_>, mut witness: Witness) -> Witness {
+    let ordered: FxHashSet<u64> = witness.order.iter().map(|transfer| transfer.index).collect();
+    let mut unread = problem.moves.clone();
+    unread.retain(|transfer| transfer.doubt.is_none() && !ordered.contains(&transfer.index));
+    unread.index_sort_by_key(|transfer| transfer.ret);
+    witness.order.extend(unread);
+    witness
 }
 
 /// The initial balances, if they were given, or read before any transfer began.

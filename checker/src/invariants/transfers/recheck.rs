@@ -35,7 +35,7 @@ pub(super) fn recheck<'h>(
         None if swept.faults.len() == 1 && matches!(swept.end, End::Explained { .. }) => return None,
         None => with_faulty_transfer(problem, attempts, doubtful, budget)?,
     };
-    Some(Swept { faults, end: End::Explained { late: 0, unseen: 0 }, refuted: swept.refuted })
+    Some(Swept { faults, end: End::Explained { late: 0, unseen: 0 }, refuted: swept.refuted, absence: None })
 }
 
 fn is_permanent(fault: &Fault<'_>) -> bool {

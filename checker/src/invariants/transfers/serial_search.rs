@@ -59,15 +59,15 @@ pub(super) struct Witness {
     pub(super) order: Vec<Move>,
 }
 
-/// Searches for an order in which the transfers and the `current` snapshot follow real time, and other snapshots may lag.
+/// Searches for an order in which the transfers and any `current` snapshot follow real time, and other snapshots may lag.
 pub(super) fn search_with_lag(
     problem: &Problem<'_>,
     origin: Option<BalanceVector>,
-    current: usize,
+    current: Option<usize>,
     budget: &mut Budget,
 ) -> Option<Witness> {
     budget.steps = budget.steps.saturating_sub(SET_UP * (problem.moves.len() + problem.reads.len()) as u64);
-    let current = Some(problem.reads[current].operation.call);
+    let current = current.map(|current| problem.reads[current].operation.call);
     let search = Search { origin, current, ..Search::new(problem, &[], Respects::Nothing) };
 
     for &width in &WIDTHS[..LAG_ATTEMPTS] {

@@ -14,6 +14,7 @@ use super::search::{Limits, Order, search};
 use super::state::State;
 use super::suspects::{Suspect, suspects};
 use super::symptom::Symptom;
+use crate::finding::absence::Absence;
 use crate::finding::cause::{Cause, Persistence};
 use crate::invariants::bank::Transfer;
 use crate::verdict::Budget;
@@ -58,6 +59,16 @@ pub(super) struct Swept<'h> {
     pub(super) end: End,
     /// The first read that no order gets past. It stands whatever becomes of the faults.
     pub(super) refuted: Option<usize>,
+    /// What the closing reads lack, if lag would explain all faults as well.
+    pub(super) absence: Option<Absence>,
+}
+
+impl Swept<'_> {
+    /// Whether stale reads are all that it found.
+    pub(super) fn only_lags(&self) -> bool {
+        let are_stale_reads = self.faults.iter().all(|fault| fault.symptom.cause() == Cause::Lag);
+        are_stale_reads && matches!(self.end, End::Explained { .. })
+    }
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -124,7 +135,7 @@ pub(super) fn sweep<'h>(
         refuted: None,
     };
     let end = sweep.run(is_invalid, on_refuted);
-    Swept { faults: sweep.faults, end, refuted: sweep.refuted }
+    Swept { faults: sweep.faults, end, refuted: sweep.refuted, absence: None }
 }
 
 impl<'h> Sweep<'_, 'h> {

@@ -26,6 +26,7 @@
 //!
 //! [`cause`] adds the other causes that fit, and all responses that the same fault explains.
 
+mod absence;
 mod cause;
 mod competing_writes;
 mod denied;
@@ -202,6 +203,7 @@ pub(crate) fn finding(
         .with_context(context)
         .named_after_mildest(&causes);
     finding.cause = case.cause(&shape, denied).map(|op| (&object.ops[op]).into());
+    finding.absence = case.absence(&shape);
     finding.undiagnosed = is_undiagnosed;
     finding.count = count.max(1) as u64;
     finding.anomaly.irreducible = certificate.irreducible;

@@ -2,7 +2,7 @@
 //!
 //! A stale read returns a value that once existed, so it is modelled as a read that may take effect before its
 //! invocation. But if the history ends with two reads that both miss a write, the write counts as lost, so one of the two
-//! must be current. For example, write 1, write 2, read 1, read 2 in sequence is explained; write 1, write 2, read 1,
+//! must be current, as of the first one's invocation. For example, write 1, write 2, read 1, read 2 in sequence is explained; write 1, write 2, read 1,
 //! read 1 is not.
 
 use super::object::{Action, Entry, Object};
@@ -17,18 +17,23 @@ use crate::verdict::Facet;
 /// Stale reads explain the history if one of these problems has an order.
 pub(crate) fn problems<'o>(object: &'o Object<'_>) -> impl Iterator<Item = Problem> + 'o {
     let current = match closing_reads(object.entries.iter()) {
-        Some(reads) => reads.map(Some).into(),
+        Some([last, first]) => {
+            vec![Some(Job { call: first.call, ..as_recorded(last) }), Some(as_recorded(first))]
+        }
         None => vec![None],
     };
     current.into_iter().map(|current| relaxed(object, current))
 }
 
-/// The reads with which the history ends, the last one first, if they are enough to show a permanent state.
+/// The last reads, the last one first, if they are enough to show a permanent state and the history ends with one of them.
 pub(crate) fn closing_reads<'o>(
     entries: impl DoubleEndedIterator<Item = &'o Entry>,
 ) -> Option<[&'o Entry; Persistence::RESPONSES]> {
-    let last = entries.rev().filter(|entry| shows_state(entry)).take(Persistence::RESPONSES);
-    let reads: Vec<&Entry> = last.filter(|entry| entry.says(Facet::Reads)).collect();
+    let is_read = |entry: &&Entry| entry.says(Facet::Reads);
+    let mut last = entries.rev().filter(|entry| shows_state(entry)).peekable();
+    last.peek().filter(|entry| is_read(entry))?;
+
+    let reads: Vec<&Entry> = last.filter(is_read).take(Persistence::RESPONSES).collect();
     reads.try_into().ok()
 }
 
@@ -37,8 +42,8 @@ fn shows_state(entry: &Entry) -> bool {
 }
 
 /// The problem in which every read but the `current` one may be stale.
-pub(crate) fn relaxed(object: &Object<'_>, current: Option<&Entry>) -> Problem {
-    let mut jobs: Vec<Job<RegisterOp>> = current.map(as_recorded).into_iter().collect();
+pub(crate) fn relaxed(object: &Object<'_>, current: Option<Job<RegisterOp>>) -> Problem {
+    let mut jobs = Vec::from_iter(current);
     // Of the reads of one value, only the first to end matters.
     let mut first: Vec<Option<&Entry>> = vec![None; object.values.len()];
     for entry in &object.entries {

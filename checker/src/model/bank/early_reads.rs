@@ -65,7 +65,7 @@ impl<'a, 'h> Subject<'a, 'h> {
         let quiet = LazyCell::new(|| QuietPeriods::new(self.events, SETTLE));
         let written_ns = self.last_write_ns();
         let early = self.operations.iter().filter_map(|read| self.early_read(read, written_ns));
-        early.filter(|early| quiet.lag_that_explains(&early.read, written_ns).is_some()).collect()
+        early.filter(|early| !quiet.delay(&early.read, written_ns).is_settled).collect()
     }
 
     fn early_read(&self, read: &Operation<'h>, written_ns: u64) -> Option<EarlyRead<'a, 'h>> {

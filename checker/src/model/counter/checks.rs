@@ -14,6 +14,7 @@ use crate::linearizability::modelled::sensitivity::measure;
 use crate::linearizability::modelled::{Modelled, Object};
 use crate::provenance::causes::Causes;
 use crate::provenance::causes::counter::bounds::{Floor, observations};
+use crate::provenance::causes::counter::lag::with_absences;
 use crate::provenance::causes::counter::naming::{Namer, Rule, WrongSum};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::specification::counter::{Counter, CounterOp};
@@ -131,7 +132,7 @@ fn report(
     for wrong in wrong {
         causes.add(namer.cause(wrong, |cause| facts(Op::from(&operations[wrong.place]), wrong, cause)));
     }
-    for cause in causes.into_vec() {
+    for cause in with_absences(operations, causes.into_vec()) {
         findings
             .add_with(cause.name, || cause.finding(operations, vec![operations[cause.responses[0]].index]));
     }

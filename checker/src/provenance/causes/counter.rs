@@ -7,6 +7,7 @@
 
 pub(crate) mod bounds;
 mod culprits;
+pub(crate) mod lag;
 pub(crate) mod naming;
 
 use std::cell::Cell;
@@ -94,25 +95,31 @@ impl PossibleSums {
 }
 
 /// A read of a sum that the counter can have had by then.
-pub(crate) struct EarlierSum {
-    pub(crate) place: usize,
+struct EarlierSum {
+    place: usize,
+    sum: i128,
     /// What it lacks to be within its bounds.
-    pub(crate) difference: i128,
+    difference: i128,
 }
 
-/// The strong reads of one counter, in order of invocation. None if one has a sum that the counter cannot have had by then.
-pub(crate) fn earlier_sums(operations: &[Operation<'_>]) -> Option<Vec<EarlierSum>> {
+/// The strong reads of one counter, in order of invocation. None if one has a sum that the counter cannot have had by then,
+/// or if an increment returned a sum which shows that it acted on an older state.
+fn earlier_sums(operations: &[Operation<'_>]) -> Option<Vec<EarlierSum>> {
     let jobs = jobs(operations);
     let floors = [1, -1].map(|sign| Floor::new(&jobs, sign));
     let past = PossibleSums::new(&jobs, &floors);
 
     let mut reads = Vec::new();
-    for seen in observations(&jobs).iter().filter(|seen| operations[seen.job].f() != "add") {
-        if !past.had(seen) {
-            return None;
-        }
+    for seen in &observations(&jobs) {
         let nearest = seen.value.max(floors[0].of(seen)).min(floors[1].of(seen));
-        reads.push(EarlierSum { place: seen.job, difference: nearest - seen.value });
+        let difference = nearest - seen.value;
+        match operations[seen.job].f() {
+            "add" if difference == 0 => {}
+            "read" if past.had(seen) => {
+                reads.push(EarlierSum { place: seen.job, sum: seen.value, difference })
+            }
+            _ => return None,
+        }
     }
     Some(reads)
 }

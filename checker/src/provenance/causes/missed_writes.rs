@@ -9,6 +9,7 @@ use serde_json::Value;
 
 use super::{Cause, Causes, Exclusion, call, cite, end};
 use crate::collections::index_sort::IndexSort;
+use crate::finding::absence::{Absence, Course};
 use crate::finding::cause::{self, Evidence, MissedWrite, Persistence, Repetition};
 use crate::finding::facts::object::{Miss, ObjectFacts};
 use crate::history::Operation;
@@ -30,6 +31,8 @@ pub(super) struct Read {
     pub(super) proof: Vec<usize>,
     /// False if it shows a write that began after the missed one had taken effect.
     pub(super) once_existed: bool,
+    /// Where writes replace each other, the earliest that it misses, if a later read shows that one or a successor.
+    pub(super) lags_since: Option<usize>,
 }
 
 /// A write, and the reads that miss it.
@@ -47,6 +50,8 @@ pub(super) struct Missed<'h> {
     pub(super) overwritten_by: Option<usize>,
     /// Whether the history ends with reads that miss it, some of which are listed under a later write.
     pub(super) is_gone: bool,
+    /// The earliest of the writes that are gone and that this one stands for, and whether a read had shown any of them.
+    pub(super) gone_before: Option<(usize, bool)>,
     /// A failed write that would have undone it.
     pub(super) failed: Option<usize>,
     /// If the write is lost and these operations are weakened, the reads are right.
@@ -148,8 +153,12 @@ impl<'h> Missed<'h> {
         let mut proof = vec![read.witness.unwrap_or(self.write)];
         proof.extend(read.older);
         proof.extend(&read.proof);
+        let recovered = read.lags_since.or((persistence == Persistence::Temporary).then_some(self.write));
+        let lagged_behind = recovered.filter(|_| causes.main == cause::Cause::Lag);
         Cause {
             proof,
+            absence: lagged_behind
+                .map(|write| Absence::temporary(&operations[write], &operations[read.place])),
             also_fits: causes.other_names(),
             ..Cause::new(causes.main.name(), facts, culprit, read.place)
         }
@@ -159,6 +168,7 @@ impl<'h> Missed<'h> {
     fn undone(&self, operations: &[Operation<'_>], last: &[Read], first: &Read) -> Cause<'h> {
         let mut cause = self.cause(operations, first, last.len(), Persistence::Permanent);
         cause.responses.extend(last.iter().map(|read| read.place));
+        cause.absence = self.lasting_absence(operations, last);
 
         let is_repeated = first.older == Some(cause.culprit);
         cause.exclusions = match self.loss.as_ref().filter(|_| !is_repeated) {
@@ -166,6 +176,13 @@ impl<'h> Missed<'h> {
             None => last.iter().map(|read| self.exclusion(read)).collect(),
         };
         cause
+    }
+
+    fn lasting_absence(&self, operations: &[Operation<'_>], last: &[Read]) -> Option<Absence> {
+        let (missed, was_earlier_seen) = self.gone_before.unwrap_or((self.write, false));
+        let is_old_state = last.iter().all(|read| read.is_old_state(operations));
+        let course = Course::lasting(is_old_state, was_earlier_seen || self.last_seen.is_some());
+        Absence::lasting(course, &operations[missed], last.iter().map(|read| &operations[read.place]))
     }
 }
 

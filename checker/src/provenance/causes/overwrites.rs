@@ -97,7 +97,11 @@ impl<'h> Cell<'h> {
 
     /// The writes that took effect after a read's value began and before the read, and that it does not show. The latest
     /// comes first.
-    fn missed_by(&self, operations: &[Operation<'_>], read: &Response) -> impl Iterator<Item = usize> {
+    fn missed_by(
+        &self,
+        operations: &[Operation<'_>],
+        read: &Response,
+    ) -> impl DoubleEndedIterator<Item = usize> {
         let invoked = call(&operations[read.place]);
         let since = read.base.map_or(Moment::START, |base| self.writes[base].known(operations));
         let first = self.writes.partition_point(|write| call(&operations[write.place]) < since);
@@ -111,7 +115,7 @@ impl<'h> Cell<'h> {
     fn gone(&self, operations: &[Operation<'_>]) -> FxHashSet<usize> {
         let closing = &self.reads[self.reads.len().saturating_sub(Persistence::RESPONSES)..];
         let is_overwritten =
-            closing.first().is_some_and(|read| self.put_after(operations, read.place).is_some());
+            closing.last().is_some_and(|read| self.put_after(operations, read.place).is_some());
         if Persistence::without_recovery(closing.len(), is_overwritten) != Persistence::Permanent {
             return FxHashSet::default();
         }
@@ -164,6 +168,7 @@ impl<'h> Cell<'h> {
                 .is_some_and(|&first| end(&operations[first]) < write.known(operations)),
             proof: base.map(|base| base.proof).into_iter().chain([write.place]).collect(),
             once_existed: read.newest < write.known(operations),
+            lags_since: None,
         }
     }
 
@@ -175,6 +180,10 @@ impl<'h> Cell<'h> {
         let mut stands_for_earlier = FxHashSet::default();
         let mut total = 0;
         for read in &self.reads {
+            let is_recovered = |&at: &usize| last_kept[at].is_some_and(|kept| kept > read.place);
+            let first_missed = self.missed_by(operations, read).next_back();
+            let lags_since = first_missed.filter(is_recovered).map(|at| self.writes[at].place);
+
             let mut missed = self.missed_by(operations, read).peekable();
             let mut misses_gone_put = false;
             while let Some(at) = missed.next() {
@@ -189,7 +198,7 @@ impl<'h> Cell<'h> {
                     continue;
                 }
                 let write = &self.writes[at];
-                misses.entry(at).or_default().push(self.miss(operations, read, write));
+                misses.entry(at).or_default().push(Read { lags_since, ..self.miss(operations, read, write) });
 
                 // A write that replaces the value stands for those before it that have the same fate.
                 if write.replaces(operations) {
@@ -204,6 +213,8 @@ impl<'h> Cell<'h> {
 
         // Excluding a read of several appends would also exclude what it shows of the others.
         let has_appends = self.writes.iter().any(|write| !write.replaces(operations));
+        let first_gone = gone.iter().min().map(|&at| self.writes[at].place);
+        let was_gone_seen = gone.iter().any(|&at| !self.writes[at].seen_by.is_empty());
         let mut all = Vec::new();
         for (at, reads) in misses {
             let write = &self.writes[at];
@@ -217,6 +228,9 @@ impl<'h> Cell<'h> {
                 last_seen: if is_gone { last_kept[at] } else { write.last_read(operations) },
                 overwritten_by: self.overwriter(operations, write),
                 is_gone,
+                gone_before: first_gone
+                    .filter(|_| is_gone && stands_for_earlier.contains(&at))
+                    .map(|first| (first, was_gone_seen)),
                 failed: None,
                 loss: can_be_weakened.then(|| write.seen_by.iter().copied().chain([write.place]).collect()),
             });

@@ -173,6 +173,7 @@ impl<'o, 'h> Scan<'o, 'h> {
                 older_was_seen: false,
                 proof: Vec::new(),
                 once_existed,
+                lags_since: None,
             };
             found.entry(write).or_default().push(read);
         }
@@ -211,6 +212,7 @@ impl<'o, 'h> Scan<'o, 'h> {
             last_seen,
             overwritten_by,
             is_gone: false,
+            gone_before: None,
             failed: failed.filter(|&at| call(&operations[at]) < end(gone)),
             loss: is_unseen.then(|| vec![write]),
         }

@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::prefixes::{Marks, Prefixes};
+use crate::finding::absence::Absence;
 use crate::history::Outcome;
 use crate::transactions::analysis::{Analysis, Cycles};
 use crate::transactions::cycles::exclusion::Exclusions;
@@ -37,6 +38,8 @@ pub(crate) struct Removal {
 pub(crate) struct Traces {
     unseen: FxHashSet<(u32, Atom)>,
     missing: FxHashSet<(u32, Atom)>,
+    /// The record of the stale read that was furthest behind.
+    pub(crate) longest_lag: Option<Absence>,
 }
 
 pub(crate) struct Attribution<'c, 'h> {
@@ -60,7 +63,7 @@ fn has_failed(parsed: &ParsedHistory<'_>, write: u32) -> bool {
 
 impl Traces {
     fn new(parsed: &ParsedHistory<'_>, losses: &Losses) -> Self {
-        let mut traces = Self::default();
+        let mut traces = Self { longest_lag: losses.longest_lag, ..Self::default() };
         for write in (0..parsed.writes.len() as u32).filter(|&write| !has_failed(parsed, write)) {
             if !losses.is_seen(write) {
                 traces.unseen.insert(identity(parsed, write));

@@ -79,8 +79,10 @@ pub(super) fn cycle_finding(prover: Prover<'_>, traces: &Traces, found: &Cycles)
     let unseen = gone.iter().chain(&missed).copied().find(|&write| traces.is_unseen(parsed, write));
 
     let (anomaly, facts) = cycle(prover, found, &found.cases, unseen);
-    let also_fits = fitting_names(evidence_of_miss(is_one_late_read(steps), !gone.is_empty()));
-    Finding { count: found.count(), also_fits, ..Finding::of(anomaly, facts) }
+    let is_late_read = is_one_late_read(steps);
+    let also_fits = fitting_names(evidence_of_miss(is_late_read, !gone.is_empty()));
+    let absence = traces.longest_lag.filter(|_| is_late_read);
+    Finding { count: found.count(), also_fits, absence, ..Finding::of(anomaly, facts) }
 }
 
 /// Whether a cycle is one read that missed a write which had completed.
@@ -145,7 +147,8 @@ pub(super) fn loss_finding(
     let facts =
         IsolationFacts::LostWrite { loss: Box::new(loss), contradiction: contradiction.map(Box::new) };
 
-    let mut finding = Finding { general_names, cause, count, ..Finding::of(proof, facts) };
+    let mut finding =
+        Finding { general_names, cause, count, absence: missing.absence, ..Finding::of(proof, facts) };
     name_after(&mut finding, missing.evidence);
     finding
 }

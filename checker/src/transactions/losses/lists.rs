@@ -40,7 +40,7 @@ pub(super) fn missing(
 }
 
 /// The first append at the end of a read's list that began after an event.
-fn later_append(parsed: &ParsedHistory<'_>, read: u32, event: u32) -> Option<u32> {
+pub(super) fn later_append(parsed: &ParsedHistory<'_>, read: u32, event: u32) -> Option<u32> {
     let read = &parsed.reads[read as usize];
     let elements = parsed.others(read);
     elements[elements.len().saturating_sub(TAIL)..]

@@ -116,9 +116,23 @@ impl<'r> Register<'r> {
         let is_acted_on = (update.is_some() || is_forked) && responses(parsed, later) > 1;
         let repetition = if missing.older_seen.is_some() { Repetition::Likely } else { Repetition::Possible };
         missing.evidence.is_old_state = !is_acted_on;
-        missing.evidence.persistence = Persistence::without_recovery(misses.len(), overwritten.is_some());
+        let is_overwritten = overwritten.is_some() && !self.closing_reads_miss(write, later);
+        missing.evidence.persistence = Persistence::without_recovery(misses.len(), is_overwritten);
         missing.evidence.repetition = (!seen.is_null()).then_some(repetition);
         Some(missing)
+    }
+
+    /// Whether the key's history ends with reads that miss a write, so that no later write hides it. `later` are the reads
+    /// after it.
+    fn closing_reads_miss(&self, write: u32, later: &[u32]) -> bool {
+        let closing = &later[later.len().saturating_sub(Persistence::RESPONSES)..];
+        let began = closing.last().map(|&read| read_start(self.parsed, read));
+        let is_written_after =
+            |&other: &u32| self.parsed.acknowledged(self.parsed.writes[other as usize].by) > began;
+
+        responses(self.parsed, closing) == Persistence::RESPONSES
+            && closing.iter().all(|&read| self.is_older(read, write))
+            && !self.writes.iter().rev().any(is_written_after)
     }
 
     /// A read that missed an acknowledged write, and may have come after every read that returned it.
@@ -190,7 +204,7 @@ fn replaced(parsed: &ParsedHistory<'_>, order: &Registers, write: u32) -> Option
 }
 
 /// The event that acknowledged the write of a read's value, or [`NONE`]. The initial state precedes all events, and is None.
-fn acknowledged_by(parsed: &ParsedHistory<'_>, order: &Registers, read: &Read) -> Option<u32> {
+pub(super) fn acknowledged_by(parsed: &ParsedHistory<'_>, order: &Registers, read: &Read) -> Option<u32> {
     if read.seen.is_null() {
         return if order.begins_empty(read.key) { None } else { Some(NONE) };
     }

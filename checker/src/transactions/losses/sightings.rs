@@ -1,5 +1,6 @@
 //! When each write was read, and which reads came after the last of those.
 
+use crate::finding::absence::Absence;
 use crate::finding::cause::{Cause, Evidence, MissedWrite, Persistence, causes};
 use crate::history::Outcome;
 use crate::transactions::observations::ParsedHistory;
@@ -24,6 +25,8 @@ pub(crate) struct Missing {
     pub(crate) successor: Option<u32>,
     pub(crate) later_reads: usize,
     pub(crate) evidence: Evidence,
+    /// The record for its finding, if it counts as lost.
+    pub(crate) absence: Option<Absence>,
     /// Whether it disappeared with a lost write that its transaction made or depends on.
     pub(crate) is_dependent: bool,
 }
@@ -106,6 +109,7 @@ impl Sightings {
                 failed_write_fits: false,
                 repetition: None,
             },
+            absence: None,
             is_dependent: false,
         }
     }

@@ -252,6 +252,13 @@ impl Lists {
         self.places[write as usize]
     }
 
+    /// The write at a position among a key's versions, if a read shows it.
+    pub(crate) fn write_at(&self, key: u32, place: usize) -> Option<u32> {
+        let versions =
+            &self.order[self.starts[key as usize] as usize..self.starts[key as usize + 1] as usize];
+        versions.get(place).copied().filter(|&write| write != NONE)
+    }
+
     /// Whether a key has a version order.
     pub(crate) fn is_clear(&self, key: u32) -> bool {
         !self.unclear[key as usize]

@@ -12,18 +12,18 @@ use super::{cause, outcome, telling};
 const MS: u64 = 1_000_000;
 
 /// One client's requests, at the times of a clock that advances by a millisecond with each event.
-struct Story {
+pub(super) struct Story {
     model: &'static str,
     dialect: Dialect,
     history: HistoryBuilder,
-    waited_ms: u64,
+    pub(super) waited_ms: u64,
     process: u64,
     node: &'static str,
     is_final: bool,
 }
 
 impl Story {
-    fn new(model: &'static str) -> Self {
+    pub(super) fn new(model: &'static str) -> Self {
         let (dialect, _) = telling(model).unwrap();
         Self {
             model,
@@ -56,11 +56,11 @@ impl Story {
     }
 
     /// A write that finds this state.
-    fn write(&mut self, write: u64, state: &[u64], end: EventType) {
+    pub(super) fn write(&mut self, write: u64, state: &[u64], end: EventType) {
         self.request(self.dialect.write(write), end, self.dialect.acknowledgement(write, state));
     }
 
-    fn read(&mut self, state: &[u64]) {
+    pub(super) fn read(&mut self, state: &[u64]) {
         self.request(self.dialect.read(), EventType::Ok, self.dialect.result(state));
     }
 
@@ -78,7 +78,7 @@ impl Story {
         }
     }
 
-    fn evaluate(self, promise: &str) -> Evaluation {
+    pub(super) fn evaluate(self, promise: &str) -> Evaluation {
         let mut options = Options::default();
         options.model = Some(self.model.to_owned());
         options.promise = Some(promise.to_owned());
@@ -102,7 +102,7 @@ fn lag(story: &mut Story, lag_ms: u64) -> Vec<u64> {
     state
 }
 
-const REAL_TIME: [(&str, &str); 10] = [
+pub(super) const REAL_TIME: [(&str, &str); 10] = [
     ("register", "linearizable"),
     ("multi-register", "linearizable"),
     ("kv", "linearizable"),
@@ -156,14 +156,16 @@ fn a_loss_needs_settled_reads_or_a_delay_well_beyond_the_lag() {
 }
 
 #[test]
-fn reads_just_after_the_last_write_prove_no_loss() {
+fn only_settled_reads_prove_the_loss_of_a_write_that_none_has_seen() {
     // The lag, the delay of the two last reads, whether they are marked, and whether they prove a loss.
     let table = [
         (0, 0, false, false),
         (1, 10, false, false),
         (0, 400, false, false),
-        (0, 600, false, true),
-        (1, 600, false, true),
+        (0, 600, false, false),
+        (1, 600, false, false),
+        (0, 4_900, false, false),
+        (0, 5_000, false, true),
         (0, 0, true, true),
     ];
     let mut wrong = Vec::new();
@@ -397,8 +399,8 @@ fn a_loss_that_lag_explains_still_fits_and_says_why() {
 }
 
 #[test]
-fn an_eventual_set_loses_an_element_only_beyond_its_lag() {
-    for (delay_ms, expected) in [(170, "no pass"), (1_600, "lost-write")] {
+fn an_eventual_set_loses_an_unseen_element_only_when_settled() {
+    for (delay_ms, expected) in [(170, "no pass"), (1_600, "no pass"), (5_000, "lost-write")] {
         let mut story = Story::new("set");
         let state = lag(&mut story, 500);
         story.write(PLANTED, &state, EventType::Ok);

@@ -62,13 +62,13 @@ pub(super) fn undone(new: Symbol, is_resent: bool) -> Evidence {
 }
 
 /// The responses that followed the reappearance of an old value.
-struct Aftermath<'c> {
+pub(super) struct Aftermath<'c> {
     /// The responses that saw something newer, in order of invocation.
-    newer: Vec<&'c Entry>,
+    pub(super) newer: Vec<&'c Entry>,
     /// The entries that saw the old value before the last of those began.
-    temporary: Vec<usize>,
+    pub(super) temporary: Vec<usize>,
     /// The other entries that saw it.
-    lasting: Vec<usize>,
+    pub(super) lasting: Vec<usize>,
     /// An operation (not entry) that confirms the loss of the newer value.
     confirmation: Option<usize>,
     /// An entry that shows that the newer value was overwritten.
@@ -158,7 +158,7 @@ impl<'c> Case<'c, '_> {
         }
     }
 
-    fn aftermath(&self, back: &Reappearance) -> Aftermath<'c> {
+    pub(super) fn aftermath(&self, back: &Reappearance) -> Aftermath<'c> {
         let missed = self.missed_by(back);
         // A write that acts on the old value is no stale read, so what is newer is not judged by what follows it.
         let reads = missed.iter().filter(|&&at| at >= back.seer).take_while(|&&at| self.is_read(at));
@@ -292,7 +292,7 @@ impl<'c> Case<'c, '_> {
     }
 
     /// The acknowledged writes that certainly came after the old value.
-    fn overwrites(&self, back: &Reappearance) -> impl Iterator<Item = usize> {
+    pub(super) fn overwrites(&self, back: &Reappearance) -> impl Iterator<Item = usize> {
         let (old, only) = (back.old, self.only_writer(back.old));
         let old_by = self.old_by(back).min(only.and_then(|at| self.entry(at).ret).unwrap_or(END));
         self.places().filter(move |&at| {
@@ -382,7 +382,7 @@ impl<'c> Case<'c, '_> {
 
     /// A conditional write, begun after `since`, that acted on the old value without returning it: an indeterminate one whose
     /// value was seen, or one that was rejected although it required the newer value.
-    fn acted_on_old(&self, back: &Reappearance, since: Option<Moment>) -> Option<usize> {
+    pub(super) fn acted_on_old(&self, back: &Reappearance, since: Option<Moment>) -> Option<usize> {
         let newer = self.entry(back.newer);
         let may_follow = |entry: &&Entry| {
             entry.action.wrote().is_some_and(|value| value != back.new) && !entry.precedes(newer)

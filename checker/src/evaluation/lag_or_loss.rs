@@ -1,0 +1,64 @@
+//! Names each finding about a missed write after its [`fate`].
+//!
+//! This waits until a check has all its findings, because the stale reads of one key show how far those of another may lag.
+
+use super::details::Setting;
+use super::final_state::operation;
+use crate::anomaly::{LOST_WRITE, STALE_READ};
+use crate::convergence::final_reads::{QuietPeriods, SETTLE};
+use crate::finding::absence::{Absence, Course, Delay, Fate, fate};
+use crate::finding::class::{is_lag, is_lasting};
+use crate::finding::facts::object::ObjectFacts;
+use crate::finding::{Facts, Finding, Op};
+use crate::history::History;
+use crate::promise::requires_current_reads;
+
+/// Takes the findings' records, and derives their names from them.
+pub(super) fn name_by_fate<'h>(history: &History<'h>, setting: Setting<'_, 'h>, findings: &mut [Finding]) {
+    let absences: Vec<Option<Absence>> = findings.iter_mut().map(|finding| finding.absence.take()).collect();
+    // Without real time, a check has more reason for a loss than that the write stays away.
+    if !requires_current_reads(setting.model, setting.promise) || absences.iter().all(Option::is_none) {
+        return;
+    }
+
+    let quiet = QuietPeriods::new(history.events(), SETTLE);
+    let recovered = absences.iter().flatten().filter(|absence| absence.course == Course::Recovered);
+    let known_lag_ns = recovered.filter_map(|absence| absence.lag_ns).max();
+
+    for (finding, absence) in findings.iter_mut().zip(absences) {
+        let Some(absence) = absence.filter(|_| !is_lag(finding)) else { continue };
+        let Some(delay) = delay_of(&absence, &quiet, setting) else { continue };
+        let lag_ns = known_lag_ns.max(absence.lag_ns);
+
+        match fate(absence.course, delay, lag_ns) {
+            Fate::Stale | Fate::Lost => {}
+            Fate::Either { is_within_lag: false } if is_lasting(finding.name()) => {
+                finding.also_fits.push(STALE_READ.to_owned());
+            }
+            Fate::Either { .. } => name_after_lag(finding, &absence, delay, lag_ns.unwrap_or(0)),
+        }
+    }
+}
+
+fn delay_of(absence: &Absence, quiet: &QuietPeriods<'_>, setting: Setting<'_, '_>) -> Option<Delay> {
+    let delay = |read: u64| Some(quiet.delay(&operation(setting, read)?, absence.since_ns));
+    let of_marked_read = absence.last_marked_read.and_then(delay).filter(|delay| delay.is_settled);
+    of_marked_read.or_else(|| delay(absence.last_read))
+}
+
+/// Calls a finding a stale read, with the same proof. The loss still fits.
+fn name_after_lag(finding: &mut Finding, absence: &Absence, delay: Delay, lag_ns: u64) {
+    let name = std::mem::replace(&mut finding.anomaly.kind, STALE_READ.to_owned());
+    // A sum that lags may fit no single lost increment, and so have a general name.
+    let loss = if is_lasting(&name) { name } else { LOST_WRITE.to_owned() };
+    finding.also_fits.retain(|fitting| fitting != STALE_READ && *fitting != loss);
+    finding.also_fits.insert(0, loss.clone());
+    finding.general_names.retain(|general| !is_lasting(general));
+    finding.diagnosis = Facts::Object(ObjectFacts::MissedWithinLag {
+        missed: Op::Index(absence.missed),
+        read: Op::Index(absence.last_read),
+        delay_ns: delay.since_write_ns,
+        lag_ns,
+        loss: Some(loss),
+    });
+}
