@@ -10,11 +10,13 @@ mod final_phase;
 mod final_reads;
 mod keys;
 mod last_seen;
+mod last_writes;
 mod node_choice;
 mod popularity;
 mod recent;
 mod regions;
 mod replica_reads;
+pub(crate) mod stale_finals;
 mod sweeps;
 mod transactions;
 

@@ -37,6 +37,7 @@ use growler_nemesis::run::Outage;
 use growler_nemesis::stage::FaultId;
 use growler_results::history::Recorder;
 use growler_workloads::dynamodb::exchange;
+use growler_workloads::internal::StaleFinals;
 use growler_workloads::workload::{BACK_OFF, Completion, Context, Executor, Generator, Invocation, Next};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc, watch};
@@ -96,6 +97,8 @@ struct Source {
     rerouting: Rerouting,
     outages: Outages,
     minimums: Minimums,
+    /// None if stale final reads are not repeated.
+    stale_finals: Option<StaleFinals>,
     /// Only final reads come from now on.
     is_ending: bool,
     /// The cases that the generator gave up when the load ended.
@@ -150,6 +153,7 @@ impl Load {
                 rerouting: Rerouting::default(),
                 outages: Outages::default(),
                 minimums: Minimums::default(),
+                stale_finals: None,
                 is_ending: false,
             }),
             recorder,

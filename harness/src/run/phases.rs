@@ -16,7 +16,7 @@ use growler_results::internal::PhaseKind;
 use growler_results::internal::nodes::{NodeEvent, Time};
 use growler_results::test_file::{Pacing, StoppedEarly};
 use growler_workloads::internal::{TableKind, table_kind};
-use growler_workloads::workload::{Description, Executor};
+use growler_workloads::workload::{Description, Executor, Mode as ReadMode};
 use tokio::sync::watch;
 use tokio::task::{JoinHandle, JoinSet};
 
@@ -187,6 +187,9 @@ impl Run {
             .map(|what| format!("waiting for {what} to catch up, until {wait:?} after the last write"));
         let began = self.begin_phase(PhaseKind::FinalReads, &detail.unwrap_or_default());
 
+        if alarmed {
+            load.accept_stale_finals();
+        }
         scene.driver.begin_final_reads();
         load.begin_final_reads();
         control.tell_workers(Mode::Go);
@@ -306,6 +309,9 @@ impl Run {
         );
         load.require(self.minimums(scene));
         load.confine(self.spec.target.regions());
+        if ReadMode::of(&self.spec.promise) == ReadMode::Strong && self.spec.custom_model().is_none() {
+            load.repeat_stale_finals(&scene.before);
+        }
         let feed = control.feed();
         if let Some(feed) = &feed {
             scene.before.iter().for_each(|event| feed.send(event.clone()));

@@ -13,6 +13,7 @@ use std::time::Duration;
 use growler_checker::history::{Event, EventType, Number, Process};
 use growler_nemesis::internal::Served;
 use growler_results::internal::hold_for_session;
+use growler_workloads::internal::StaleFinals;
 use growler_workloads::workload::{Completion, Invocation, Service};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
@@ -27,6 +28,18 @@ pub(crate) fn session_step(clients: u64) -> u64 {
 }
 
 impl Load {
+    /// Follows the writes, so that stale final reads are repeated once settled. `before` was recorded before the load.
+    pub(crate) fn repeat_stale_finals(&self, before: &[Event]) {
+        let mut stale_finals = StaleFinals::default();
+        before.iter().for_each(|event| stale_finals.update(event));
+        self.source.lock().stale_finals = Some(stale_finals);
+    }
+
+    /// Lets the final reads end without waiting for the system to settle.
+    pub(crate) fn accept_stale_finals(&self) {
+        self.source.lock().stale_finals = None;
+    }
+
     /// The operations that succeed from now on. Only the first caller gets any.
     pub(crate) fn report_successes(&self) -> UnboundedReceiver<Served> {
         let (sender, receiver) = unbounded_channel();
@@ -82,6 +95,7 @@ impl Load {
         let recorded =
             if is_held { hold_for_session(&self.recorder, event) } else { self.recorder.record(event) };
         source.generator.update(&recorded);
+        source.stale_finals.iter_mut().for_each(|stale_finals| stale_finals.update(&recorded));
         source.minimums.note(&recorded);
         if let Some(feed) = self.feed.as_ref().filter(|_| !is_held) {
             feed.send(recorded.clone());

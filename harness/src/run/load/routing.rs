@@ -55,6 +55,9 @@ impl Load {
             true => source.rerouting.next(&mut *source.generator, context),
             false => source.generator.next(context),
         };
+        if let Some(stale_finals) = source.stale_finals.as_mut().filter(|_| source.is_ending) {
+            next = stale_finals.next(context, next);
+        }
 
         if let Next::Op(op) = &mut next {
             // A worker that left would borrow clients, and so cut its own session and theirs into pieces.
