@@ -14,6 +14,7 @@
 //!
 //! They share the history's [`VersionIndex`], an index of the store's version metadata that determines which responses include
 //! which writes. [`final_state`] builds on it for the replica checks, and [`session_view`] for the session checks.
+//! [`write_order`] says what they can prove without versions.
 //! `sensitivity` measures how many injected errors each check would have detected in a run.
 //!
 //! When several checks find one cause, they give it the same name, so that one `--allow` suffices:
@@ -46,6 +47,7 @@ pub mod set_full;
 pub mod siblings;
 pub mod staleness;
 mod stats;
+mod write_order;
 
 use crate::history::Outcome;
 use crate::history::version_index::{Action, Entry, Moment, OpId, VersionIndex};

@@ -4,7 +4,9 @@
 mod availability;
 mod by_hand;
 mod comparison;
+mod divergence;
 mod final_reads;
+mod leaderless;
 mod reading;
 mod rules;
 mod rules_of_siblings;
@@ -13,3 +15,4 @@ mod set_full;
 mod simulated;
 mod state;
 mod undressed;
+mod write_order;

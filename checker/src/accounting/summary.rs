@@ -65,7 +65,11 @@ pub(super) fn no_writes(pass: &Pass<'_, '_>) -> Option<&'static str> {
 
 pub(super) fn no_deletes(pass: &Pass<'_, '_>) -> Option<&'static str> {
     let has_none = pass.is_zero("deletes") && pass.count("removes").unwrap_or(0) == 0;
-    has_none.then_some("no item was deleted, and no element was removed from a set")
+    if has_none {
+        return Some("no item was deleted, and no element was removed from a set");
+    }
+    pass.is_zero("keys_ordered")
+        .then_some("without versions or --ordered-writes, a delete may lose to any write")
 }
 
 pub(super) fn no_vectors(pass: &Pass<'_, '_>) -> Option<&'static str> {
@@ -104,9 +108,10 @@ pub(super) fn unseen_state(pass: &Pass<'_, '_>) -> Vec<String> {
     let mut spots = Vec::new();
     spots.extend(pass.counted("keys_unread", "keys without a final read are not checked for convergence"));
     if pass.model.replicated == Some(Replicated::Register) {
-        spots.extend(
-            pass.counted("keys_unversioned", "keys without versions are not checked for lost writes"),
-        );
+        spots.extend(pass.counted(
+            "keys_unversioned",
+            "overwritten keys without versions are not checked for lost writes",
+        ));
     }
     if pass.report.stats.get("replica_coverage").and_then(Value::as_str) == Some("unknown") {
         spots.push(

@@ -24,7 +24,7 @@
 //! `version_index` reports a missing write only when that is certain. Version order contributes edges only where versions
 //! cannot have restarted: for clocks, whose actors get new names on a restart, and for timestamps and numbers of keys that
 //! were never deleted. If the store reports its versions truthfully, each edge of (3) goes forward in time, because a write
-//! exists before any clock that covers it.
+//! exists before any clock that covers it. Without versions, `write_order` must confirm what real time suggests.
 //!
 //! **Algorithm.** The causes of an operation precede its response in the history, or (1) applies. So one sweep over the
 //! events computes each session's vector clock: how many operations of each other session are in its past. A write stores
@@ -39,17 +39,21 @@ mod path;
 mod report;
 mod vectors;
 
+use std::cell::Cell;
+
 use super::sensitivity::{FaultKind, Scope, measure};
 use super::session_view::incarnations::Incarnations;
 use super::session_view::logs::{Logs, Trails};
 use super::session_view::observed_writes::ObservedWrites;
 use super::session_view::segments::{PartId, Parts};
 use super::stats::{self, Rate};
+use super::write_order::{SessionOrder, report_unproved};
 use crate::collections::ids::IdVec;
 use crate::history::History;
 use crate::history::version_index::{Action, Dot, OpId, Order, Rules, SessionId, VersionIndex};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
+use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
 use path::CausalOrder;
 use report::MissedCause;
@@ -74,30 +78,37 @@ impl Check for Causal {
         "causal"
     }
 
-    judge_by_examining!();
+    judge_by_examining!(with_interim);
 
-    fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
+    fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
         let index = history.version_index(self.rules);
         let shown = ObservedWrites::new(index);
         let causes = causes(index, &shown);
         let mut findings = Findings::new();
         match Vectors::new(index, &causes, budget.bytes) {
             Ok(vectors) => {
-                let mut audit = Audit::new(index, &shown, &causes, vectors);
+                let mut audit = Audit::new(index, &shown, self.rules, &causes, vectors);
                 audit.sweep(history.events().len());
-                let pasts = CausalOrder { index, causes: &causes, lines: audit.lines };
+                let pasts = CausalOrder { index, causes: &causes, order: &audit.order, lines: audit.lines };
                 report::unwritten(index, &audit.baseless, &mut findings);
                 report::lacking(&pasts, &audit.lacking, &audit.rates, &mut findings);
                 report::cycles(index, &cycle::find(index, &shown, &pasts), &mut findings);
+                report_unproved(
+                    history,
+                    self.rules,
+                    "reads that miss a cause",
+                    audit.unproved,
+                    &mut findings,
+                );
             }
             Err(reason) => findings.undecided(reason),
         }
-        stats::summarize(index, &mut findings);
-        findings.report()
+        stats::summarize(index, self.rules, &mut findings);
+        findings.report_to(interim)
     }
 
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
-        measure(self, &[FaultKind::StaleRead], Scope::History, history, plan)
+        measure(self, &[FaultKind::StaleRead], Scope::History, self.rules, history, plan)
     }
 }
 
@@ -129,6 +140,9 @@ struct Audit<'b, 'h> {
     baseless: Vec<(OpId, Option<OpId>)>,
     /// Operations that lack something of their past.
     lacking: Vec<MissedCause>,
+    order: SessionOrder<'b, 'h>,
+    /// The number of those that lack something only by real time.
+    unproved: u64,
     rates: Vec<Rate>,
 }
 
@@ -136,6 +150,7 @@ impl<'b, 'h> Audit<'b, 'h> {
     fn new(
         index: &'b VersionIndex<'h>,
         shown: &'b ObservedWrites<'h>,
+        rules: Rules,
         causes: &'b Causes,
         vectors: Vectors,
     ) -> Self {
@@ -156,6 +171,8 @@ impl<'b, 'h> Audit<'b, 'h> {
             lines: vec![Vec::new(); index.sessions.len()].into(),
             baseless: Vec::new(),
             lacking: Vec::new(),
+            order: SessionOrder::new(index, shown, rules),
+            unproved: 0,
             rates: Vec::new(),
         }
     }
@@ -201,12 +218,12 @@ impl<'b, 'h> Audit<'b, 'h> {
 
     fn judge(&mut self, place: OpId) {
         let entry = self.index.entry_at(place);
-        if self.index.order(place) == Order::Nothing {
-            return;
-        }
+        let is_suspect = Cell::new(false);
         let missed = |trail: PartId| {
             let until = self.vectors.of(entry.session, self.parts.owners[trail].0);
-            (until > 0).then(|| self.trails.missing(self.index, trail, until, place)).flatten()
+            let missing = (until > 0).then(|| self.trails.missing(self.index, trail, until, place))??;
+            is_suspect.set(true);
+            self.order.confirms(place, missing.place).then_some(missing)
         };
         let lack = self.lives.of(self.index, place).find_map(|life| {
             let recent = self.logs.recent(self.index, life, place);
@@ -221,6 +238,7 @@ impl<'b, 'h> Audit<'b, 'h> {
             self.rates.resize(kind + 1, Rate::default());
         }
         self.rates[kind].count(lack.is_some());
+        self.unproved += u64::from(is_suspect.get() && lack.is_none());
         self.lacking.extend(lack);
     }
 

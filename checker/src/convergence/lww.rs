@@ -104,7 +104,14 @@ impl Check for Lww {
     }
 
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
-        measure(self, &[FaultKind::WriteLost], Scope::Key, history, plan)
+        measure(
+            self,
+            &[FaultKind::WriteLost],
+            Scope::Key,
+            Rules { lww: true, ..Rules::default() },
+            history,
+            plan,
+        )
     }
 }
 

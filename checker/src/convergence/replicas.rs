@@ -13,9 +13,11 @@
 //! - A dot is settled if it was acknowledged or observed before the first final read was invoked.
 //! - An empty response or null is settled if no delete or `remove` is open.
 //! - Without dots, a value is settled if no open write wrote it, or if it was observed earlier and has no other writer.
-//! - If every open write is an `add`, a list element is settled if none of them adds it or it was observed earlier. Where
-//!   elements are removed or timestamps decide between lists, the elements of all open adds must have been observed
-//!   earlier, and each added only once.
+//! - In a set whose elements are stored apart, an element is settled if no open write names it, or if those that do are
+//!   adds and it was observed earlier. If it is also removed, it must have been added only once.
+//! - A cart, or a set with versions, is one item that each write stores whole. The same holds there only if every open
+//!   write is an `add`. Where elements are removed or timestamps decide between lists, the elements of all open adds must
+//!   be settled too.
 //!
 //! Any other difference is *undecided*, and the result is unknown. It is also unknown if a replica was not read, a fault
 //! was active, or no key has a final read.
@@ -28,16 +30,19 @@
 //! - Under [`Rules::lww`], a version or delete with a timestamp not less than the write's also explains its absence. So
 //!   does any write's context that covers it or a version with such a timestamp (`final_state::superseded`).
 //! - Without clocks, if the item was never deleted: the final version numbers are lower, or the item is absent.
+//! - Without versions: the item still has its stated initial value.
 //! - Without versions, under [`Rules::ordered_writes`]: it began after the writes of all final values had completed. For an
 //!   absent item these are all deletes, and for a value that only failed writes wrote, all of those. A value without a
-//!   writer counts from when it was first observed.
+//!   writer counts from when it was first observed. Under other rules such a write is only counted (`write_order`).
 //!
 //! Example: a:1 and b:1 are acknowledged, each written with an empty context. If n1 finally holds a:1 and n2 holds b:1,
 //! they have diverged. If both hold only a:1, then b:1 is lost, unless last-writer-wins discarded it.
 //!
 //! With ordinary reads instead of replica reads, the stat `replica_coverage` is `unknown`, because a replica that none of
 //! them reached may differ. A key's time to convergence (`converged_ms`) runs from the last write or heal to the first
-//! response from which all agree. It is an upper bound, and is tighter the more frequent the reads are.
+//! response from which all agree. For the whole history, `quiet_at_ns` is the time of the last write or heal, and
+//! `agreed_at_ns` the time by which every reader had shown the final state of every key that converged. These are upper
+//! bounds, and are tighter the more frequent the reads are.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -46,14 +51,16 @@ use rustc_hash::FxHashSet;
 use serde_json::Value;
 
 pub use super::final_reads::SETTLE;
-use super::final_state::contents::{Agreement, Contents, agreement, removed};
+use super::final_state::contents::{Agreement, Contents, Store, agreement, removed};
+use super::final_state::missed_write::missed_write;
 use super::final_state::replaced;
 use super::final_state::responses::{End, Ending, QuietPeriods, Source};
 use super::final_state::survivors::Survivors;
+use super::final_state::times::Times;
 use super::proof::{final_reads, finding, op, state};
 use super::sensitivity::{FaultKind, Scope, measure};
+use super::write_order::{is_written_once, report_unproved};
 use crate::anomaly::{DIVERGED, LOST_AGAINST_LWW, LOST_ELEMENT, LOST_WRITE, SIBLING_LOST};
-use crate::collections::index_sort::IndexSort;
 use crate::finding::facts::eventual::{EventualFacts, SetState};
 use crate::history::version_index::{Action, OpId, Rules, VersionIndex, covers};
 use crate::history::{History, Outcome, elements};
@@ -65,8 +72,6 @@ use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
 /// Missing elements that a finding lists. All are counted.
 const LISTED: usize = 8;
-
-const NANOSECONDS_PER_MS: u64 = 1_000_000;
 
 /// The check of convergence. Its name in verdicts is `convergence`.
 #[derive(Debug, Clone, Copy)]
@@ -121,17 +126,24 @@ impl Check for Convergence {
             rules: self.rules,
             peers: self.peers,
             findings: Findings::new(),
-            converged_ms: Vec::new(),
+            times: Times::default(),
             counts: Counts::default(),
         };
         for places in replaced::by_key(index).iter() {
             audit.key(places, &quiet);
         }
-        audit.report(interim, self.settle)
+        audit.report(history, interim, self.settle)
     }
 
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
-        measure(self, &[FaultKind::ReplicaBehind, FaultKind::WriteLost], Scope::Key, history, plan)
+        measure(
+            self,
+            &[FaultKind::ReplicaBehind, FaultKind::WriteLost],
+            Scope::Key,
+            self.rules,
+            history,
+            plan,
+        )
     }
 }
 
@@ -145,6 +157,8 @@ struct Counts {
     undecided: u64,
     unversioned: u64,
     lost: u64,
+    /// The writes that are lost only if the store orders writes in real time.
+    unproved: u64,
     uncovered: BTreeMap<String, u64>,
     unhealed: BTreeMap<u64, u64>,
 }
@@ -154,7 +168,7 @@ struct Audit<'b, 'h> {
     rules: Rules,
     peers: Peers,
     findings: Findings,
-    converged_ms: Vec<u64>,
+    times: Times,
     counts: Counts,
 }
 
@@ -183,30 +197,16 @@ impl Audit<'_, '_> {
         self.counts.by_replicas += u64::from(end.source == Source::Replicas);
         let lost = self.lost_writes(places, &end);
         self.counts.unversioned += u64::from(lost.is_none());
-        match agreement(self.index, places, &end, quiet, self.rules.lww) {
-            Agreement::Same(place) => self.converged(places, &end, place),
-
-            Agreement::Differ(one, other) => self.diverged(&end, one, other),
+        let store = Store { lww: self.rules.lww, is_set: self.peers == Peers::Sets };
+        match agreement(self.index, places, &end, quiet, store) {
+            Agreement::Same(place) => self.times.add(self.index, places, &end, place),
+            Agreement::Differ(one, other) => self.diverged(places, &end, one, other),
             Agreement::Undecided => self.counts.undecided += 1,
         }
         self.report_losses(places, &end, lost.unwrap_or_default());
     }
 
-    /// Records the key's time to convergence.
-    fn converged(&mut self, places: &[OpId], end: &End, last: OpId) {
-        let f = self.index.operation(last).f();
-        let is_answer =
-            |&&place: &&OpId| self.index.entry_at(place).is_ok() && self.index.operation(place).f() == f;
-        let mut answers: Vec<OpId> = places.iter().filter(is_answer).copied().collect();
-        answers.index_sort_by_key(|&place| std::cmp::Reverse(self.index.entry_at(place).end));
-        let agreed = Contents::of(self.index, last);
-        let same = |&&place: &&OpId| Contents::of(self.index, place).agrees_with(&agreed);
-        let first = answers.iter().take_while(same).last().copied().unwrap_or(last);
-        let time = self.index.operation(first).completion.map_or(0, |event| event.time);
-        self.converged_ms.push(time.saturating_sub(end.quiet_ns) / NANOSECONDS_PER_MS);
-    }
-
-    fn diverged(&mut self, end: &End, one: OpId, other: OpId) {
+    fn diverged(&mut self, places: &[OpId], end: &End, one: OpId, other: OpId) {
         let index = self.index;
         self.findings.add_with(DIVERGED, || {
             let set = |read: OpId, against: OpId| {
@@ -215,13 +215,17 @@ impl Audit<'_, '_> {
                 SetState { read: state(index, read), missing: listed, missing_count: missing.len() }
             };
             let (first, second, final_reads) = (set(one, other), set(other, one), final_reads(index, end));
+            let write = missed_write(index, places, [one, other]);
+            let missed = write.map(|write| op(index, write));
             let facts = if first.missing_count + second.missing_count > 0 {
-                EventualFacts::SetsDiverged { first, second, final_reads }
+                EventualFacts::SetsDiverged { first, second, missed, final_reads }
             } else {
-                EventualFacts::Diverged { first: first.read, second: second.read, final_reads }
+                EventualFacts::Diverged { first: first.read, second: second.read, missed, final_reads }
             };
             let finding = finding(index, DIVERGED, &[one, other], facts);
-            finding.with_context(end.indexes(index)).caused_by(index.operation(end.last()).index)
+            let context =
+                end.indexes(index).into_iter().chain(write.map(|write| index.operation(write).index));
+            finding.with_context(context).caused_by(index.operation(end.last()).index)
         });
     }
 
@@ -234,9 +238,16 @@ impl Audit<'_, '_> {
     }
 
     /// The acknowledged writes that are lost. `None` if the responses carry too little information.
-    fn lost_writes(&self, places: &[OpId], end: &End) -> Option<Vec<OpId>> {
-        let remains = Survivors::new(self.index, places, end, self.rules)?;
-        Some(self.acknowledged(places, end).filter(|&place| remains.lack(self.index, place)).collect())
+    fn lost_writes(&mut self, places: &[OpId], end: &End) -> Option<Vec<OpId>> {
+        let remains = Survivors::new(self.index, places, end, self.rules.lww)?;
+        let lost: Vec<OpId> =
+            self.acknowledged(places, end).filter(|&place| remains.lack(self.index, place)).collect();
+        if self.rules.ordered_writes || !matches!(remains, Survivors::Before(_)) {
+            return Some(lost);
+        }
+
+        self.counts.unproved += lost.len() as u64;
+        is_written_once(self.index, places).then(Vec::new)
     }
 
     fn report_losses(&mut self, places: &[OpId], end: &End, lost: Vec<OpId>) {
@@ -290,7 +301,7 @@ impl Audit<'_, '_> {
         });
     }
 
-    fn report(mut self, interim: &Interim<'_>, settle: Duration) -> Report {
+    fn report(mut self, history: &History<'_>, interim: &Interim<'_>, settle: Duration) -> Report {
         let counts = self.counts;
         for (node, &keys) in &counts.uncovered {
             let before = format!("{node} did not return its final state for ");
@@ -317,6 +328,7 @@ impl Audit<'_, '_> {
             );
             self.findings.undecided_unless(counts.unread < counts.keys, &reason);
         }
+        report_unproved(history, self.rules, "writes that are lost", counts.unproved, &mut self.findings);
         let coverage =
             if counts.judged > 0 && counts.by_replicas == counts.judged { "all" } else { "unknown" };
         self.findings.stat("replica_coverage", coverage);
@@ -325,7 +337,7 @@ impl Audit<'_, '_> {
         self.findings.stat("keys_unread", counts.unread);
         self.findings.stat("keys_undecided", counts.undecided);
         self.findings.stat("keys_unversioned", counts.unversioned);
-        self.findings.distribution("converged_ms", &self.converged_ms);
+        self.times.record(&mut self.findings);
         let mut report = self.findings.report_to(interim);
         // Losses with a more specific name are lost writes too.
         report.stats.extend((counts.lost > 0).then(|| (LOST_WRITE.to_owned(), counts.lost.into())));

@@ -7,9 +7,11 @@
 //! 2. Every final response ([`super::final_state::responses`]) shows such a version, whatever its clock. The delete was
 //!    forgotten before all replicas had seen it, as when a tombstone is collected too early.
 //! 3. Without dots: every final response shows a value that at most one write can have written, and an acknowledged delete
-//!    replaced it. Either the delete returned it (`observed`), or the write completed before the delete was invoked and
-//!    writes are linearizable ([`Rules::ordered_writes`]) or the delete has the greater timestamp under last-writer-wins. A
-//!    value with no writer, or only failed ones, counts as written when it was first observed.
+//!    replaced it. The delete returned it (`observed`), or the write completed before the delete was invoked. In addition,
+//!    the delete must rank above it: by its timestamp under last-writer-wins, by its version number, or because the value is
+//!    the initial one. Under [`Rules::ordered_writes`] real time suffices. Under other rules such a value is only counted,
+//!    because a delete can see a value and still lose to it. A value with no writer, or only failed ones, counts as written
+//!    when it was first observed.
 //!
 //! Example: a delete with context {a:1} gets the dot a:2. A read of version a:1 with clock {a:2} is a resurrection by (1).
 //! With clock {a:1} it is only stale, unless (2) applies.
@@ -40,6 +42,7 @@ use super::final_state::responses::{End, QuietPeriods};
 use super::proof::{Tally, final_reads, finding, op, state};
 use super::replicas::SETTLE;
 use super::sensitivity::{FaultKind, Scope, measure};
+use super::write_order::{is_unordered, report_unproved};
 use crate::anomaly;
 use crate::collections::counter_search;
 use crate::collections::index_sort::IndexSort;
@@ -89,11 +92,17 @@ impl Check for Resurrection {
     fn examine_with(&self, history: &History<'_>, _budget: &Budget, interim: &Interim<'_>) -> Report {
         let index = history.version_index(self.rules);
         let quiet = QuietPeriods::new(history.events(), self.settle);
-        let mut audit =
-            Audit { index, rules: self.rules, findings: Findings::new(), counts: Counts::default() };
+        let mut audit = Audit {
+            index,
+            rules: self.rules,
+            findings: Findings::new(),
+            counts: Counts::default(),
+            unproved: 0,
+        };
         let is_skewed = faults(history.events()).iter().any(Fault::moves_clocks);
         let mut sets = Sets::new(index, self.rules, is_skewed);
         for places in replaced::by_key(index).iter() {
+            audit.count_ordered_keys(places);
             if self.is_set
                 && places.iter().any(|&place| index.operation(place).f() == "remove")
                 && let Some(end) = quiet.ending(index, places).seen()
@@ -115,13 +124,15 @@ impl Check for Resurrection {
                 audit.version_is_back(back, count, &deletes, end.as_ref());
             }
         }
+        let unproved = audit.unproved + sets.unproved();
+        report_unproved(history, self.rules, "deletes that are undone", unproved, &mut audit.findings);
         sets.summarize(&mut audit.findings);
         super::stats::record(&audit.counts, &mut audit.findings);
         audit.findings.report_to(interim)
     }
 
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
-        measure(self, &[FaultKind::DeleteUndone], Scope::Key, history, plan)
+        measure(self, &[FaultKind::DeleteUndone], Scope::Key, self.rules, history, plan)
     }
 }
 
@@ -129,6 +140,8 @@ impl Check for Resurrection {
 #[derive(Default, serde::Serialize)]
 struct Counts {
     deletes: u64,
+    /// The keys on which a delete or a remove could be shown to be undone.
+    keys_ordered: u64,
     stale_reads: u64,
     reinserted: u64,
     concurrent: u64,
@@ -152,12 +165,21 @@ struct Audit<'b, 'h> {
     rules: Rules,
     findings: Findings,
     counts: Counts,
+    /// The values that are back only if the store orders writes in real time.
+    unproved: u64,
 }
 
 impl Audit<'_, '_> {
     fn is_delete(&self, place: OpId) -> bool {
         let entry = self.index.entry_at(place);
         entry.act == Action::Delete && entry.is_ok()
+    }
+
+    fn count_ordered_keys(&mut self, places: &[OpId]) {
+        let index = self.index;
+        let takes_away = |&place: &OpId| self.is_delete(place) || index.operation(place).f() == "remove";
+        let is_ordered = !is_unordered(index, self.rules, places[0]) || index.is_initial(places[0]);
+        self.counts.keys_ordered += u64::from(is_ordered && places.iter().any(takes_away));
     }
 
     /// Whether this version in the response is known to be a value rather than a tombstone.
@@ -290,19 +312,33 @@ impl Audit<'_, '_> {
         if writer.is_none() && stored.is_none() {
             return;
         }
-        let did_it = |&&delete: &&OpId| {
+        let is_after = |delete: OpId| stored.is_some_and(|stored| stored < index.entry_at(delete).call);
+        let has_seen = |delete: OpId| index.operation(delete).observed() == Some(shown);
+        let ranks_above = |delete: OpId| {
             let deleted = index.entry_at(delete);
-            let came_after = stored.is_some_and(|stored| stored < deleted.call);
-            let outdid = if index.order(answer) == Order::Timestamp {
-                stamp.zip(deleted.stamp).is_some_and(|(wrote, deleted)| wrote < deleted)
-            } else {
-                self.rules.ordered_writes && matches!(index.order(answer), Order::RealTime | Order::Integer)
-            };
-            index.operation(delete).observed() == Some(shown) || (came_after && outdid)
+            match index.order(answer) {
+                _ if writer.is_some_and(|writer| index.is_initial(writer)) => true,
+                Order::Timestamp => stamp.zip(deleted.stamp).is_some_and(|(wrote, deleted)| wrote < deleted),
+                Order::Integer => {
+                    index.entry_at(answer).number.is_some_and(|held| Some(held) < deleted.number)
+                }
+                _ => false,
+            }
         };
-        if let Some(&delete) = deletes.iter().find(did_it) {
-            let finding = self.finding(writer, delete, answer, Basis::FinalReads, Some(end));
-            self.findings.add(finding);
+        let is_above_by_version =
+            |&delete: &OpId| (is_after(delete) || has_seen(delete)) && ranks_above(delete);
+        let is_above_in_real_time = |&delete: &OpId| {
+            has_seen(delete)
+                || (is_after(delete) && matches!(index.order(answer), Order::RealTime | Order::Integer))
+        };
+
+        let by_version = deletes.iter().copied().find(is_above_by_version);
+        let in_real_time = deletes.iter().copied().find(is_above_in_real_time);
+        match in_real_time.filter(|_| self.rules.ordered_writes).or(by_version) {
+            Some(delete) => {
+                self.findings.add(self.finding(writer, delete, answer, Basis::FinalReads, Some(end)))
+            }
+            None => self.unproved += u64::from(in_real_time.is_some()),
         }
     }
 

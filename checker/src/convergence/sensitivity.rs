@@ -21,6 +21,10 @@
 //! mutations go undetected, and are counted as [`EXCUSED`]. The result tells the user how often such an error would have
 //! been detected in *this* run.
 //!
+//! A register without versions may end with any of its writes, unless the store orders them in real time. Only its absence
+//! before the first write is then known to be an earlier state. So it has sites of `write-lost` and `stale-read` only if it
+//! was written once, and none of `delete-undone`.
+//!
 //! **Cost.** A per-key check runs again on the mutated copy of that key. Other checks also try that copy first, because a
 //! violation in one key is a violation of the whole history: their rules relate operations that are present, and more
 //! operations cannot undo a violation. Only if the copy shows none is the whole history checked. Fewer mutations are tried
@@ -37,7 +41,7 @@ use mutations::{Change, Subject};
 
 use crate::collections::index_sort::IndexSort;
 use crate::collections::parallel::in_parallel;
-use crate::history::{Event, History};
+use crate::history::{Event, History, Rules};
 use crate::sensitivity::{
     self as sampling, AMID_WRITES, EXCUSED, NO_LATER_READ, Reason, Rng, Sensitivity, SensitivityPlan,
     UNDECIDED, tallies,
@@ -85,10 +89,11 @@ pub(super) fn measure(
     check: &dyn Check,
     kinds: &[FaultKind],
     scope: Scope,
+    rules: Rules,
     history: &History<'_>,
     plan: &SensitivityPlan<'_>,
 ) -> Option<Sensitivity> {
-    let subject = Subject::new(history);
+    let subject = Subject::new(history, rules);
     let answer = |events: &[Event]| check.check(events, &Budget::default()).valid;
     let keys: Vec<usize> = match scope {
         Scope::Key => {

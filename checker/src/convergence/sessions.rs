@@ -26,6 +26,7 @@
 //!   write under real-time order, or a missing version could explain it.
 //! - An operation precedes another in its session only if it completed before the other was invoked. A client with
 //!   concurrent operations is treated as several sessions.
+//! - Without versions, real time alone proves nothing unless the store promises that order (`write_order`).
 //! - With timestamps, seeing a newer version does not imply having seen an older one, so only clocks and values count.
 //!
 //! **Algorithm.** One sweep over the events. For each key, each session has a trail of its writes and one of its reads
@@ -44,11 +45,13 @@ use super::session_view::logs::{Logs, Missing, Trails};
 use super::session_view::observed_writes::ObservedWrites;
 use super::session_view::segments::{PartId, Parts};
 use super::stats;
+use super::write_order::{SessionOrder, report_unproved};
 use crate::anomaly;
 use crate::collections::ids::{Id, IdVec, ids};
 use crate::history::History;
 use crate::history::version_index::{Action, Dot, OpId, Order, Rules, VersionIndex};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
+use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
 use dependencies::{Dependencies, Sighting};
 use report::Violations;
@@ -103,14 +106,16 @@ impl Check for SessionGuarantees {
         "sessions"
     }
 
-    judge_by_examining!();
+    judge_by_examining!(with_interim);
 
-    fn examine(&self, history: &History<'_>, budget: &Budget) -> Report {
+    fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
         let index = history.version_index(self.rules);
         let shown = ObservedWrites::new(index);
-        let mut audit = Audit::new(index, &shown, budget);
+        let mut audit = Audit::new(index, &shown, self.rules, budget);
         audit.sweep(history.events().len());
+        let unproved = audit.violations.unproved();
         let mut findings = audit.violations.into_findings();
+        report_unproved(history, self.rules, "reads that break a session guarantee", unproved, &mut findings);
         if let Some(place) = audit.sights.exhausted {
             findings.undecided(format!(
                 "monotonic writes and writes follow reads were not checked across sessions from event {} \
@@ -118,12 +123,12 @@ impl Check for SessionGuarantees {
                 index.operation(place).index
             ));
         }
-        stats::summarize(index, &mut findings);
-        findings.report()
+        stats::summarize(index, self.rules, &mut findings);
+        findings.report_to(interim)
     }
 
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
-        measure(self, &[FaultKind::StaleRead], Scope::History, history, plan)
+        measure(self, &[FaultKind::StaleRead], Scope::History, self.rules, history, plan)
     }
 }
 
@@ -159,7 +164,12 @@ struct Audit<'b, 'h> {
 }
 
 impl<'b, 'h> Audit<'b, 'h> {
-    fn new(index: &'b VersionIndex<'h>, shown: &'b ObservedWrites<'h>, budget: &Budget) -> Self {
+    fn new(
+        index: &'b VersionIndex<'h>,
+        shown: &'b ObservedWrites<'h>,
+        rules: Rules,
+        budget: &Budget,
+    ) -> Self {
         let parts = Parts::new(index, |place| index.life(place));
         let pushes = parts.iter().map(|(place, part)| trail(part, index.entry_at(place).act));
         Self {
@@ -170,16 +180,14 @@ impl<'b, 'h> Audit<'b, 'h> {
             asked: vec![None; parts.owners.len()].into(),
             parts,
             sights: Dependencies::new(index, shown, budget.steps),
-            violations: Violations::new(index),
+            violations: Violations::new(index, SessionOrder::new(index, shown, rules)),
         }
     }
 
     fn sweep(&mut self, events: usize) {
         for (place, ends) in super::moments(self.index, events) {
             let entry = self.index.entry_at(place);
-            let judged =
-                entry.is_ok() && entry.act != Action::Other && self.index.order(place) != Order::Nothing;
-            if ends && judged {
+            if ends && entry.is_ok() && entry.act != Action::Other {
                 self.judge(place);
                 self.absorb(place);
             }

@@ -49,7 +49,7 @@ use super::sensitivity::{FaultKind, Scope, measure};
 use crate::collections::ids::{Id, IdVec, ids};
 use crate::finding::absence::{Course, Fate, fate};
 use crate::finding::wording::{quoted, seconds};
-use crate::history::{History, Key, Operation, Outcome, REPLICA_READ, ValueKey};
+use crate::history::{History, Key, Operation, Outcome, REPLICA_READ, Rules, ValueKey};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
 use crate::verdict::interim::Interim;
@@ -106,7 +106,7 @@ impl Check for SetFull {
     }
 
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
-        measure(self, &[FaultKind::WriteLost], Scope::Key, history, plan)
+        measure(self, &[FaultKind::WriteLost], Scope::Key, Rules::default(), history, plan)
     }
 }
 

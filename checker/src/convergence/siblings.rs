@@ -113,7 +113,7 @@ impl Check for Siblings {
     }
 
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
-        measure(self, &[FaultKind::SiblingDropped], Scope::Key, history, plan)
+        measure(self, &[FaultKind::SiblingDropped], Scope::Key, Rules::default(), history, plan)
     }
 }
 

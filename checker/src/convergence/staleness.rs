@@ -11,7 +11,8 @@
 //! k = 2 and Δ = 30 ms.
 //!
 //! Both are 0 for a read that lacks nothing. Both are lower bounds, because a read may lack a write that no response
-//! reveals. Under last-writer-wins, a write that lost does not count as missing.
+//! reveals. Under last-writer-wins, a write that lost does not count as missing. Without versions, both are measured
+//! by real time, so a later write that lost does count. Such a read is `too-stale` only if `write_order` confirms it.
 //!
 //! For each kind of read (`eventual`, `strong`, `eventual query`, …), the stats give the fraction of stale reads,
 //! percentiles of k and Δ, and the curve of *probabilistically bounded staleness* (Bailis et al. 2012): how many reads
@@ -29,13 +30,16 @@
 mod distribution;
 mod write_index;
 
+use std::cell::LazyCell;
 use std::time::Duration;
 
 use super::proof::{Tally, finding, state};
 use super::sensitivity::{FaultKind, Scope, measure};
 use super::session_view::incarnations::Incarnations;
 use super::session_view::logs::Logs;
+use super::session_view::observed_writes::ObservedWrites;
 use super::stats;
+use super::write_order::{is_unordered, report_unproved, shows_initial_state};
 use crate::anomaly;
 use crate::collections::ids::IdVec;
 use crate::collections::index_sort::IndexSort;
@@ -77,12 +81,18 @@ impl Check for Staleness {
         let max_ns = self.max.map(|max| u64::try_from(max.as_nanos()).unwrap_or(u64::MAX));
         let mut audit = Audit::new(index, max_ns);
         audit.sweep(history.events().len());
-        audit.report(interim)
+        let mut findings = Findings::new();
+        if max_ns.is_some() {
+            let unproved = audit.take_unproved(self.rules);
+            report_unproved(history, self.rules, "reads that are too stale", unproved, &mut findings);
+        }
+        stats::summarize(index, self.rules, &mut findings);
+        audit.report(findings, interim)
     }
 
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
         // Without a bound the check cannot fail, so it would detect no mutation.
-        self.max.and_then(|_| measure(self, &[FaultKind::StaleRead], Scope::Key, history, plan))
+        self.max.and_then(|_| measure(self, &[FaultKind::StaleRead], Scope::Key, self.rules, history, plan))
     }
 }
 
@@ -101,7 +111,7 @@ type Written = Vec<(ColumnId, Option<OpId>)>;
 fn life_written(index: &VersionIndex<'_>, write: OpId) -> Option<LifeId> {
     let entry = index.entry_at(write);
     match index.order(write) {
-        order if order == Order::Nothing || !entry.is_ok() || !entry.act.writes() => None,
+        _ if !entry.is_ok() || !entry.act.writes() => None,
         Order::Clock => index.own_dot(write).map(|dot| index.life_of(dot)),
         _ => index.life(write),
     }
@@ -141,7 +151,7 @@ impl<'b, 'h> Audit<'b, 'h> {
     fn sweep(&mut self, events: usize) {
         for (place, ends) in super::moments(self.index, events) {
             let entry = self.index.entry_at(place);
-            if !entry.is_ok() || self.index.order(place) == Order::Nothing {
+            if !entry.is_ok() {
                 continue;
             }
             if entry.act == Action::Read && !ends {
@@ -225,8 +235,17 @@ impl<'b, 'h> Audit<'b, 'h> {
         self.index.operation(read).invocation.time.saturating_sub(answered)
     }
 
-    fn report(mut self, interim: &Interim<'_>) -> Report {
-        let (index, mut findings) = (self.index, Findings::new());
+    /// Removes the reads that are too stale only by real time, and returns their number.
+    fn take_unproved(&mut self, rules: Rules) -> u64 {
+        let index = self.index;
+        let shown = LazyCell::new(|| ObservedWrites::new(index));
+        let is_unproved =
+            |read: OpId| is_unordered(index, rules, read) && !shows_initial_state(index, &shown, read);
+        self.too_stale.extract_if(.., |&mut (_, read)| is_unproved(read)).count() as u64
+    }
+
+    fn report(mut self, mut findings: Findings, interim: &Interim<'_>) -> Report {
+        let index = self.index;
         let kinds =
             self.distributions.into_iter().enumerate().filter(|(_, distribution)| distribution.reads() > 0);
         let kinds = kinds.map(|(kind, distribution)| {
@@ -236,7 +255,6 @@ impl<'b, 'h> Audit<'b, 'h> {
         });
         let by_kind = serde_json::Value::Object(kinds.collect());
         findings.stat("by", by_kind);
-        stats::summarize(index, &mut findings);
         let Some(bound_ns) = self.max_ns else { return findings.report_to(interim) };
         findings.stat("max_ns", bound_ns);
         findings.stat("too_stale", self.too_stale.len());

@@ -3,8 +3,7 @@
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
-use crate::finding::wording::named;
-use crate::history::version_index::{Action, Entry, Order, VersionIndex};
+use crate::history::version_index::{Action, Entry, Order, Rules, VersionIndex};
 use crate::verdict::collector::Findings;
 
 /// The number of operations checked, and of those that violated the guarantee.
@@ -36,13 +35,14 @@ pub(super) fn record(counts: &impl Serialize, findings: &mut Findings) {
     }
 }
 
-/// Records the stats that these checks share, including the number of keys per version order, and any unchecked keys.
-pub(super) fn summarize(index: &VersionIndex<'_>, findings: &mut Findings) {
+/// Records the stats that these checks share, including the number of keys per version order.
+pub(super) fn summarize(index: &VersionIndex<'_>, rules: Rules, findings: &mut Findings) {
     let mut orders = Map::new();
-    for order in [Order::Clock, Order::Timestamp, Order::Integer, Order::RealTime, Order::Nothing] {
+    for order in [Order::Clock, Order::Timestamp, Order::Integer, Order::RealTime] {
         let keys = index.orders.iter().filter(|&&of_key| of_key == order).count();
+        let promised = if order == Order::RealTime && !rules.ordered_writes { Order::Nothing } else { order };
         if keys > 0 {
-            orders.insert(order.name().to_owned(), json!(keys));
+            orders.insert(promised.name().to_owned(), json!(keys));
         }
     }
     let count =
@@ -54,20 +54,4 @@ pub(super) fn summarize(index: &VersionIndex<'_>, findings: &mut Findings) {
     findings.stat("reads", reads);
     findings.stat("sessions", index.sessions.len());
     findings.stat("writes", writes);
-    if let Some(reason) = incomparable(index) {
-        findings.undecided(reason);
-    }
-}
-
-/// The reason why some keys cannot be checked, if there are any.
-fn incomparable(index: &VersionIndex<'_>) -> Option<String> {
-    let read = |entry: &&Entry<'_>| entry.act == Action::Read && entry.is_ok();
-    let of = index.entries.iter().filter(read).find(|entry| index.orders[entry.key] == Order::Nothing)?;
-    let keys = index.orders.iter().filter(|&&order| order == Order::Nothing).count();
-    let name = named(index.keys[of.key]);
-    Some(format!(
-        "{keys} of {} keys (such as {name}) cannot be checked: their responses carry no versions, and the \
-         store is not known to order its writes",
-        index.keys.len()
-    ))
 }

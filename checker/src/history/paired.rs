@@ -16,7 +16,7 @@ pub struct History<'h> {
     events: &'h [Event],
     operations: Arc<Vec<Operation<'h>>>,
     /// One for each way to compare versions ([`Rules`]).
-    indexes: [OnceLock<VersionIndex<'h>>; 4],
+    indexes: [OnceLock<VersionIndex<'h>>; 2],
     /// A model that all operations were validated against. Cached because every check needs it and validation is slow.
     pub(crate) understood: OnceLock<&'static str>,
     /// The process whose operations only state initial values.
@@ -60,9 +60,12 @@ impl<'h> History<'h> {
         by_key(&self.operations)
     }
 
-    /// The version index under these rules, built on first use.
+    /// The version index under these rules, built on first use. It depends only on [`Rules::lww`].
     pub(crate) fn version_index(&self, rules: Rules) -> &VersionIndex<'h> {
-        let place = usize::from(rules.lww) * 2 + usize::from(rules.ordered_writes);
-        self.indexes[place].get_or_init(|| VersionIndex::new(&self.operations, rules))
+        self.indexes[usize::from(rules.lww)].get_or_init(|| {
+            let mut index = VersionIndex::new(&self.operations, rules);
+            index.initial_process = self.initial_process;
+            index
+        })
     }
 }

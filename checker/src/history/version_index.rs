@@ -22,9 +22,9 @@
 //!   invoked before the response arrived and had not ended before the dot's write began. But a store forgets a whole state
 //!   at once, and every later state includes that of the write's own response. So if the response still has any actor of
 //!   the write's clock, nothing was forgotten and the dot is missing.
-//! - *Real time* is used only if the caller knows that an item's writes are linearizable. An indeterminate write may take
-//!   effect at any later time, so it never counts as older. A value that several operations wrote counts as older only if
-//!   all of them are.
+//! - *Real time* is certain only under [`Rules::ordered_writes`]. Otherwise the caller must confirm what it suggests
+//!   (`convergence::write_order`). An indeterminate write may take effect at any later time, so it never counts as older.
+//!   A value that several operations wrote counts as older only if all of them are.
 //!
 //! Example: a write returns the dot `n1:3` and the clock `{n1: 3}`. A read with the clock `{n1: 2}` lacks it. A read with
 //! an empty clock lacks it only if no delete can have intervened.
@@ -46,7 +46,7 @@ use crate::collections::counter_search::upto;
 use crate::collections::groups::Groups;
 use crate::collections::ids::{Id, IdVec};
 use crate::collections::span::Span;
-use crate::history::{CausalContext, Event, Key, Objects, Operation, Outcome, Version};
+use crate::history::{CausalContext, Event, Key, Objects, Operation, Outcome, Process, Version};
 pub(crate) use crate::history::{KeyId, Moment, OpId};
 
 pub(crate) use action::{Action, OperationKinds};
@@ -89,7 +89,7 @@ pub enum Order {
     Integer,
     /// By the order of events, through unique values.
     RealTime,
-    /// They cannot be compared.
+    /// They have no versions, and the store does not promise real-time order.
     Nothing,
 }
 
@@ -154,6 +154,8 @@ pub(crate) struct VersionIndex<'h> {
     /// The sessions, in the order of their first operations. Each is a sequence.
     pub(crate) sessions: IdVec<SessionId, Session>,
     pub(crate) kinds: OperationKinds<'h>,
+    /// The process whose operations only state initial values.
+    pub(super) initial_process: Option<u64>,
     actors: Actors<'h>,
     dots: Vec<Dot>,
     /// Each key's deletes that did not fail.
@@ -194,15 +196,14 @@ impl<'h> VersionIndex<'h> {
     }
 
     fn choose(&self, rules: Rules) -> IdVec<KeyId, Order> {
-        let by_nothing = if rules.ordered_writes { Order::RealTime } else { Order::Nothing };
-        let mut orders = IdVec::from(vec![by_nothing; self.keys.len()]);
+        let mut orders = IdVec::from(vec![Order::RealTime; self.keys.len()]);
         for entry in self.entries.iter() {
             let order = &mut orders[entry.key];
             if rules.lww && entry.stamp.is_some() {
                 *order = Order::Timestamp;
             } else if entry.clock.is_some() && *order != Order::Timestamp {
                 *order = Order::Clock;
-            } else if entry.number.is_some() && matches!(order, Order::RealTime | Order::Nothing) {
+            } else if entry.number.is_some() && *order == Order::RealTime {
                 *order = Order::Integer;
             }
         }
@@ -231,6 +232,11 @@ impl<'h> VersionIndex<'h> {
 
     pub(crate) fn operation(&self, place: OpId) -> &Operation<'h> {
         &self.operations[place.index()]
+    }
+
+    /// Whether this write only states an initial value of its key.
+    pub(crate) fn is_initial(&self, write: OpId) -> bool {
+        self.initial_process.map(Process::Client) == Some(self.operation(write).invocation.process)
     }
 
     /// The clock of a response, which covers every write that its state includes.

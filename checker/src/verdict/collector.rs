@@ -11,7 +11,7 @@ use crate::collections::index_sort::IndexSort;
 use crate::finding::{Finding, Note, NoteKind, Op};
 use crate::history::Key;
 use crate::verdict::interim::Interim;
-use crate::verdict::summands::{Counted, Points, Summands};
+use crate::verdict::summands::{Counted, Evidence, Points, Summands};
 use crate::verdict::{Report, Validity};
 
 /// Findings of one name that a report lists.
@@ -151,13 +151,23 @@ impl Findings {
         self.warning(text);
     }
 
-    /// Nothing is decided unless some key has evidence.
-    pub(crate) fn undecided_unless(&mut self, has_evidence: bool, reason: &str) {
-        self.summands.has_evidence = has_evidence;
-        if !has_evidence {
-            self.summands.no_evidence = Some(reason.to_owned());
-            self.undecided(reason.to_owned());
+    /// Nothing is decided unless some key has a response to examine.
+    pub(crate) fn undecided_unless(&mut self, has_response: bool, reason: &str) {
+        if has_response {
+            self.has_evidence(Evidence::Response);
+        } else {
+            self.undecided_without(Evidence::Response, reason);
         }
+    }
+
+    pub(crate) fn has_evidence(&mut self, evidence: Evidence) {
+        self.summands.evidence = self.summands.evidence.max(Some(evidence));
+    }
+
+    /// Nothing is decided, unless another batch of keys has this evidence.
+    pub(crate) fn undecided_without(&mut self, evidence: Evidence, reason: &str) {
+        self.summands.no_evidence = Some((evidence, reason.to_owned()));
+        self.undecided(reason.to_owned());
     }
 
     pub(crate) fn summands(&mut self) -> &mut Summands {

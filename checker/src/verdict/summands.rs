@@ -11,11 +11,21 @@ use crate::collections::histogram::{Histogram, Ranks};
 pub struct Summands {
     /// The notes and reasons that count something, by their subjects.
     pub(crate) counted: BTreeMap<String, Counted>,
-    /// The reason for an unknown result that holds only while no key has evidence.
-    pub(crate) no_evidence: Option<String>,
-    pub(crate) has_evidence: bool,
+    /// The reason for an unknown result that holds only while no key has this evidence.
+    pub(crate) no_evidence: Option<(Evidence, String)>,
+    /// The best evidence that any key has.
+    pub(crate) evidence: Option<Evidence>,
     /// The values behind percentiles, by their path in the stats.
     pub(crate) distributions: BTreeMap<Vec<String>, (Points, Histogram)>,
+}
+
+/// What one key must have for a check to decide anything. A later variant implies the earlier ones.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Evidence {
+    /// A response that the check could examine.
+    Response,
+    /// A write whose loss would show in any order of the writes.
+    ProvableLoss,
 }
 
 /// A sentence around a number.

@@ -360,17 +360,18 @@ fn a_delete_that_lost_to_a_higher_timestamp_is_no_resurrection() {
 }
 
 #[test]
-fn without_versions_the_delete_must_have_seen_it_or_writes_be_ordered() {
+fn without_versions_a_delete_is_undone_only_if_writes_are_ordered() {
+    let ordered = Resurrection::new(Rules::default()).settling(Duration::ZERO);
     let told = Resurrection::new(SIBLINGS).settling(Duration::ZERO);
     let saw = HistoryBuilder::new().write(0, 1).invoke(0, "write", ()).ok_observed(0, 1);
-    assert_eq!(kinds(&told, saw.clone().read(1, 1)), ["resurrected"]);
+    assert!(kinds(&told, saw.clone().read(1, 1)).is_empty(), "a delete can see a value and lose to it");
+    assert_eq!(kinds(&ordered, saw.clone().read(1, 1)), ["resurrected"]);
     assert!(
-        kinds(&told, saw.invoke(2, "write", 1).info(2).read(1, 1)).is_empty(),
+        kinds(&ordered, saw.invoke(2, "write", 1).info(2).read(1, 1)).is_empty(),
         "it may have been written again"
     );
     let blind = HistoryBuilder::new().write(0, 1).write(0, ()).read(1, 1);
     assert!(kinds(&told, blind.clone()).is_empty());
-    let ordered = Resurrection::new(Rules::default()).settling(Duration::ZERO);
     assert_eq!(kinds(&ordered, blind), ["resurrected"]);
 }
 

@@ -128,7 +128,10 @@ fn compare(name: &str, events: &[Event], rules: Rules) -> Vec<CheckResult> {
         let invoked = |index: &u64| events[*index as usize].kind == EventType::Invoke;
         assert!(result.anomalies.iter().all(|anomaly| anomaly.ops.iter().all(invoked)), "{name}");
     }
-    assert_eq!(results[0].unknown.is_empty(), !expected.undecided, "{name}\n{}\n{:#?}", show(), results[0]);
+    // `write_order` tests when writes that only real time would call lost leave the result unknown.
+    let may_lack_proof = results[0].stats.contains_key("needs_ordered_writes");
+    let is_undecided = expected.undecided || (may_lack_proof && !results[0].unknown.is_empty());
+    assert_eq!(results[0].unknown.is_empty(), !is_undecided, "{name}\n{}\n{:#?}", show(), results[0]);
     if lww {
         let count = |stat: &str| results[2].stats[stat].as_u64().expect("a count");
         assert_eq!((count("lww_losses"), count("lww_losses_by_skew")), expected.losses, "{name}\n{}", show());

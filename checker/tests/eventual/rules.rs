@@ -317,24 +317,24 @@ pub(crate) fn resurrected(ops: &[Op], end: Option<&End<'_>>, told: Rules) -> u64
     }
     let stamps = told.lww && ops.iter().any(|op| op.stamp.is_some());
     let clocks = ops.iter().any(|op| op.clock.is_some());
-    let Some(wrote) = writers.first() else {
-        let is_ordered = told.ordered_writes && !stamps && !clocks;
-        let by_delete = deletes.iter().any(|delete| {
-            delete.observed.as_ref() == Some(shown) || (is_ordered && was_seen(ops, shown, delete))
-        });
-        return found + u64::from(by_delete && is_register(ops));
-    };
-    let by_delete = deletes.iter().any(|delete| {
-        let after = wrote.is_ok() && wrote.end < delete.call;
-        let outdid = if stamps {
-            wrote.stamp.is_some() && delete.stamp.is_some() && wrote.stamp < delete.stamp
-        } else {
-            told.ordered_writes && !clocks
+    let wrote = writers.first();
+    let undoes = |delete: &Op| {
+        let has_seen = delete.observed.as_ref() == Some(shown);
+        let is_after = match wrote {
+            Some(wrote) => wrote.is_ok() && wrote.end < delete.call,
+            None => was_seen(ops, shown, delete),
         };
-        delete.observed.as_ref() == Some(shown) || (after && outdid)
-    });
-    let is_known = wrote.own_dot().is_some_and(|dot| back.contains(&dot));
-    found + u64::from(by_delete && !is_known)
+        let has_higher_version = if stamps {
+            wrote.is_some_and(|wrote| wrote.stamp.is_some() && wrote.stamp < delete.stamp)
+        } else {
+            !clocks && last.number.is_some() && last.number < delete.number
+        };
+        let in_real_time = has_seen || (is_after && !stamps && !clocks);
+        (told.ordered_writes && in_real_time) || (has_higher_version && (has_seen || is_after))
+    };
+    let is_known = wrote.and_then(|wrote| wrote.own_dot()).is_some_and(|dot| back.contains(&dot));
+    let is_identified = wrote.is_some() || is_register(ops);
+    found + u64::from(is_identified && !is_known && deletes.iter().any(|delete| undoes(delete)))
 }
 
 /// Whether a version whose timestamp is not less, or unknown, is covered by a context that a write was sent with before

@@ -174,9 +174,11 @@ fn numbers_and_real_time_order_versions_too() {
         assert!(found(&events).contains(&("monotonic-reads-violated".to_owned(), vec![4, 6])));
     }
     let unordered = SessionGuarantees::new(Rules { lww: false, ordered_writes: false });
-    let result = unordered.check(&plain.events(), &Budget::default());
+    assert_eq!(unordered.check(&plain.events(), &Budget::default()).valid, Validity::Invalid, "one writer");
+    let two_writers = HistoryBuilder::new().on("k").write(0, 1).write(2, 2).read(1, 2).read(1, 1);
+    let result = unordered.check(&two_writers.events(), &Budget::default());
     assert_eq!(result.valid, Validity::Unknown);
-    assert!(result.unknown[0].contains("key k"), "{:?}", result.unknown);
+    assert!(result.unknown[0].contains("--ordered-writes"), "{:?}", result.unknown);
 }
 
 #[test]

@@ -84,8 +84,9 @@ fn the_worst_read_that_missed_a_write_is_shown_and_all_are_counted() {
 }
 
 #[test]
-fn keys_whose_versions_cannot_be_compared_are_unknown() {
+fn keys_without_versions_are_measured_in_real_time() {
     let events = HistoryBuilder::new().on("k").write(0, 1).read(1, 1).events();
     let unordered = Staleness::new(Rules { lww: false, ordered_writes: false }, None);
-    assert_eq!(unordered.check(&events, &Budget::default()).valid, Validity::Unknown);
+    let result = unordered.check(&events, &Budget::default());
+    assert_eq!((result.valid, &result.stats["by"]), (Validity::Valid, &check(&events, None).stats["by"]));
 }

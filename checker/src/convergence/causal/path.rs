@@ -10,6 +10,7 @@ use rustc_hash::FxHashMap;
 
 use super::Causes;
 use crate::collections::ids::IdVec;
+use crate::convergence::write_order::SessionOrder;
 use crate::finding::facts::eventual::CausalLink;
 use crate::history::version_index::{Entry, OpId, SessionId, VersionIndex};
 
@@ -19,6 +20,7 @@ pub(super) type Hop = (CausalLink, OpId);
 /// The causal order: session order and writes-into.
 pub(super) struct CausalOrder<'b, 'h> {
     pub(super) index: &'b VersionIndex<'h>,
+    pub(super) order: &'b SessionOrder<'b, 'h>,
     pub(super) causes: &'b Causes,
     /// The successful operations of each session.
     pub(super) lines: IdVec<SessionId, Vec<OpId>>,

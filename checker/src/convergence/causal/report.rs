@@ -71,7 +71,9 @@ pub(super) fn lacking(
         findings.add_with(name, || {
             let key = index.entry_at(response).key;
             let is_lacked = |earlier: OpId| {
-                index.entry_at(earlier).key == key && super::lacks(index, pasts.causes, response, earlier)
+                index.entry_at(earlier).key == key
+                    && super::lacks(index, pasts.causes, response, earlier)
+                    && pasts.order.confirms(response, earlier)
             };
             let way = (name == CAUSALITY_VIOLATED).then(|| pasts.way(response, |_| [], is_lacked)).flatten();
             let way =

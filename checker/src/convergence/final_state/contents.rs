@@ -35,6 +35,14 @@ pub(in crate::convergence) enum Agreement {
     Undecided,
 }
 
+/// What is known of how the store keeps a key.
+#[derive(Debug, Clone, Copy)]
+pub(in crate::convergence) struct Store {
+    pub(in crate::convergence) lww: bool,
+    /// Whether its lists are sets. Any other list may be a cart.
+    pub(in crate::convergence) is_set: bool,
+}
+
 impl<'b> Contents<'b> {
     pub(in crate::convergence) fn of(index: &'b VersionIndex<'_>, place: OpId) -> Self {
         Self {
@@ -91,13 +99,13 @@ pub(in crate::convergence) fn agreement(
     places: &[OpId],
     end: &End,
     quiet: &QuietPeriods<'_>,
-    lww: bool,
+    store: Store,
 ) -> Agreement {
     let whole = match differing(index, &end.answers) {
         Ok(same) => return Agreement::Same(same),
         Err((one, other)) => Agreement::Differ(one, other),
     };
-    let unsure = OpenWrites::new(index, places, end, quiet, lww);
+    let unsure = OpenWrites::new(index, places, end, quiet, store);
     if unsure.open.is_empty() {
         return whole;
     }
@@ -158,6 +166,10 @@ struct OpenWrites<'b, 'h> {
     seen: Seen<'b>,
     /// Whether no element is ever removed from the key's lists, and no list overwrites another.
     only_grow: bool,
+    /// Whether a write changes no element but its own.
+    are_elements_apart: bool,
+    /// The elements that may have been removed.
+    removed: FxHashSet<&'b Value>,
     /// The values and elements that more than one write may have written.
     repeated: FxHashSet<&'b Value>,
 }
@@ -191,7 +203,7 @@ impl<'b, 'h> OpenWrites<'b, 'h> {
         places: &[OpId],
         end: &'b End,
         quiet: &QuietPeriods<'_>,
-        lww: bool,
+        store: Store,
     ) -> Self {
         let first = index.operation(end.answers[0]);
         let writes = places.iter().copied().filter(|&place| index.entry_at(place).may_write());
@@ -203,9 +215,22 @@ impl<'b, 'h> OpenWrites<'b, 'h> {
         let open: Vec<OpId> = writes.filter(is_open).collect();
         let seen = if open.is_empty() { Seen::default() } else { Seen::new(index, places, end) };
         let removes = |&place: &OpId| index.operation(place).f() == "remove";
-        let only_grow = !lww && !places.iter().any(removes);
+        let has_removes = places.iter().any(removes);
+        let only_grow = !store.lww && !has_removes;
+        // Under last-writer-wins, an item that is written back can undo a remove. If it drops an add, that is a loss.
+        let may_be_written_back = has_versioned_write(index, places) || (store.lww && has_removes);
+        let are_elements_apart = store.is_set && !may_be_written_back;
         let repeated = if open.is_empty() { HashSet::default() } else { written_twice(index, places) };
-        Self { index, end, open, seen, only_grow, repeated }
+        Self {
+            index,
+            end,
+            open,
+            seen,
+            only_grow,
+            are_elements_apart,
+            removed: removed(index, places),
+            repeated,
+        }
     }
 
     fn holding(&self, place: OpId) -> Contents<'b> {
@@ -234,9 +259,7 @@ impl<'b, 'h> OpenWrites<'b, 'h> {
         }) && self.end.answers.iter().any(|&place| self.holding(place).value.is_array())
     }
 
-    /// Two lists that differ in a settled element: one that no open write adds, or that was observed before the final
-    /// reads. That suffices if lists only grow. Otherwise an open `add` may write back a list that lacks other elements or
-    /// has removed ones, so all open adds must already have been applied.
+    /// Two lists that differ in an element that no open write can have changed.
     fn differing_lists(&self) -> Option<(OpId, OpId)> {
         let is_sure = self.is_sure_element()?;
         let sure = |place: OpId| -> FxHashSet<&Value> {
@@ -247,19 +270,28 @@ impl<'b, 'h> OpenWrites<'b, 'h> {
         others.iter().find(|&&other| sure(other) != reference).map(|&other| (first, other))
     }
 
-    /// A predicate for the elements that no open write can have added during the final reads. `None` if open writes may
-    /// have changed the lists in other ways.
+    /// A predicate for the elements that no open write can have changed during the final reads. `None` if one may have
+    /// written back a whole list, which lacks other elements or has removed ones.
     fn is_sure_element(&self) -> Option<impl Fn(&Value) -> bool> {
-        let open = || self.open.iter().map(|&place| self.index.operation(place));
-        let has_come = |element: &Value| {
-            self.seen.elements.contains(element) && (self.only_grow || !self.repeated.contains(element))
+        let open = self.open.iter().map(|&place| self.index.operation(place));
+        let pending: Vec<_> = open.filter(|write| !self.has_come(write)).collect();
+
+        let is_confined = |write: &&Operation<'_>| match write.f() {
+            "add" => self.are_elements_apart || self.only_grow,
+            "remove" => self.are_elements_apart,
+            _ => false,
         };
-        let only_adds = open().all(|operation| operation.f() == "add");
-        if !only_adds || !self.only_grow && !open().all(|operation| has_come(operation.argument())) {
-            return None;
-        }
-        let added: FxHashSet<&Value> = open().map(Operation::argument).collect();
-        Some(move |element: &Value| !added.contains(element) || has_come(element))
+        let unsure: FxHashSet<&Value> = pending.iter().map(|write| write.argument()).collect();
+        pending.iter().all(is_confined).then_some(move |element: &Value| !unsure.contains(element))
+    }
+
+    /// Whether an open write is an `add` that can change nothing more, because its element was observed earlier.
+    fn has_come(&self, write: &Operation<'_>) -> bool {
+        let element = write.argument();
+        let stays = self.only_grow || (self.are_elements_apart && !self.removed.contains(element));
+        write.f() == "add"
+            && self.seen.elements.contains(element)
+            && (stays || !self.repeated.contains(element))
     }
 
     fn is_settled(&self, place: OpId) -> bool {
@@ -287,6 +319,14 @@ impl<'b, 'h> OpenWrites<'b, 'h> {
         let ended = |writer| self.index.entry_at(writer).end < self.end.since;
         self.index.writer(dot).is_some_and(ended) || self.seen.dots.contains(&dot)
     }
+}
+
+/// Whether a write of the key has a version. A set is then one item, and a write of any element writes all others back.
+pub(in crate::convergence) fn has_versioned_write(index: &VersionIndex<'_>, places: &[OpId]) -> bool {
+    places.iter().any(|&place| {
+        let entry = index.entry_at(place);
+        entry.may_write() && (index.dots(place).is_some() || entry.stamp.is_some() || entry.number.is_some())
+    })
 }
 
 /// The elements that these operations may have removed.

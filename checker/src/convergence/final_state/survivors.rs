@@ -8,7 +8,7 @@ use super::replaced::{self, Causes};
 use super::responses::End;
 use super::superseded::{CoveredStamps, Newest};
 use crate::history::Outcome;
-use crate::history::version_index::{Dot, Moment, OpId, Rules, VersionIndex};
+use crate::history::version_index::{Dot, Moment, OpId, VersionIndex};
 
 /// What the final responses prove about the surviving writes of a key.
 pub(in crate::convergence) enum Survivors<'h> {
@@ -16,9 +16,11 @@ pub(in crate::convergence) enum Survivors<'h> {
     Versions { versions: Vec<Dot>, replaced: Causes, newest: Option<Newest<'h>> },
     /// An item with at most this version number. It was never deleted.
     Number(i64),
-    /// A state written no later than this moment. The item's writes are ordered, so any write invoked later must have
-    /// replaced it.
+    /// A state written no later than this moment. If the item's writes are ordered in real time, any write invoked later
+    /// must have replaced it.
     Before(Moment),
+    /// The stated initial value, which every write replaces.
+    Initial,
     /// No item, although it was never deleted.
     Absent { emptied: bool },
 }
@@ -29,9 +31,8 @@ impl<'h> Survivors<'h> {
         index: &VersionIndex<'h>,
         places: &[OpId],
         end: &End,
-        rules: Rules,
+        lww: bool,
     ) -> Option<Self> {
-        let lww = rules.lww;
         if let Some(versions) = versions_of(index, &end.answers) {
             let mut replaced = replaced::of_deletes(index, places);
             for &answer in &end.answers {
@@ -52,11 +53,9 @@ impl<'h> Survivors<'h> {
             }
             return Some(Self::Versions { versions, replaced, newest });
         }
-        if rules.ordered_writes
-            && !lww
-            && let Some(latest) = shown_last(index, places, end)
-        {
-            return Some(Self::Before(latest));
+        if !lww && let Some(latest) = shown_last(index, places, end) {
+            let is_initial = index.is_initial(places[0]) && index.entry_at(places[0]).end == latest;
+            return Some(if is_initial { Self::Initial } else { Self::Before(latest) });
         }
         if places.iter().any(|&place| index.entry_at(place).may_delete()) {
             return None;
@@ -81,6 +80,7 @@ impl<'h> Survivors<'h> {
             }),
             Self::Number(last) => entry.number.is_some_and(|number| number > *last),
             Self::Before(latest) => entry.call > *latest,
+            Self::Initial => !index.is_initial(place),
             // A set that has been emptied may be no item at all.
             Self::Absent { emptied } => match index.operation(place).f() {
                 "write" | "cas" => true,

@@ -1,7 +1,9 @@
 //! Elements that were removed from a set, and that every final read has again.
 //!
-//! That is a violation if every `add` of the element was acknowledged before an acknowledged `remove` began, and a later
-//! read lacked it. Otherwise the element is counted, with an explanation. Carts merge by union and are not checked.
+//! That is a violation if every `add` of the element was acknowledged before an acknowledged `remove` began, and the remove
+//! ranks above them: by its version, because the element is an initial one, or under [`Rules::ordered_writes`]. A read
+//! that lacked it in between proves nothing, since it may have reached a replica that had not seen the add. Otherwise the
+//! element is counted, with an explanation. Carts merge by union and are not checked.
 
 use std::collections::BTreeMap;
 
@@ -9,14 +11,15 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 
 use crate::anomaly::RESURRECTED;
-use crate::convergence::final_state::contents::shows;
+use crate::convergence::final_state::contents::{has_versioned_write, shows};
+use crate::convergence::final_state::replaced::replaced;
 use crate::convergence::final_state::responses::End;
 use crate::convergence::proof::{final_reads, finding, op};
 use crate::finding::Finding;
 use crate::finding::facts::eventual::EventualFacts;
 use crate::finding::wording::{named, shown};
 use crate::history::Operation;
-use crate::history::version_index::{Moment, OpId, Rules, VersionIndex};
+use crate::history::version_index::{Moment, OpId, Order, Rules, VersionIndex};
 use crate::verdict::collector::Findings;
 use crate::verdict::summands::Counted;
 
@@ -43,10 +46,6 @@ fn resurrected(
     finding(index, RESURRECTED, &proof, facts).caused_by(index.operation(remove).index)
 }
 
-fn has_version(index: &VersionIndex<'_>, write: OpId) -> bool {
-    index.dots(write).is_some() || index.entry_at(write).stamp.is_some()
-}
-
 /// The operations on one set.
 struct Set<'s> {
     places: &'s [OpId],
@@ -61,13 +60,19 @@ pub(super) struct Sets<'b, 'h> {
     rules: Rules,
     is_skewed: bool,
     removes: u64,
+    /// The elements that are back only if the store orders writes in real time.
+    unproved: u64,
     /// For each explanation, how many elements it covers, and the first.
     explained: BTreeMap<&'static str, (u64, String)>,
 }
 
 impl<'b, 'h> Sets<'b, 'h> {
     pub(super) fn new(index: &'b VersionIndex<'h>, rules: Rules, is_skewed: bool) -> Self {
-        Self { index, rules, is_skewed, removes: 0, explained: BTreeMap::new() }
+        Self { index, rules, is_skewed, removes: 0, unproved: 0, explained: BTreeMap::new() }
+    }
+
+    pub(super) fn unproved(&self) -> u64 {
+        self.unproved
     }
 
     pub(super) fn check(&mut self, places: &[OpId], end: &End, findings: &mut Findings) {
@@ -81,7 +86,7 @@ impl<'b, 'h> Sets<'b, 'h> {
         }
 
         // A set with versions is one item, and a write of any element writes all others back.
-        let is_one_item = self.rules.lww || all.iter().any(|&write| has_version(index, write));
+        let is_one_item = self.rules.lww || has_versioned_write(index, places);
         let set = Set { places, end, rewrites: if is_one_item { &all } else { &[] } };
 
         let finals: Vec<FxHashSet<_>> =
@@ -103,7 +108,7 @@ impl<'b, 'h> Sets<'b, 'h> {
 
     /// Checks an element that every final read has. If it outlived a remove without a violation, returns why it may.
     fn check_element(
-        &self,
+        &mut self,
         set: &Set<'_>,
         element: &Value,
         writes: &[OpId],
@@ -122,6 +127,7 @@ impl<'b, 'h> Sets<'b, 'h> {
         });
 
         let mut explanation = None;
+        let mut is_unproved = false;
         for remove in removes {
             let removed = index.entry_at(remove);
             let after = if removed.is_ok() { removed.end } else { removed.call.max(added) };
@@ -133,14 +139,31 @@ impl<'b, 'h> Sets<'b, 'h> {
                 }
             } else if let Some(why) = self.excuse(remove, &adds, set.rewrites) {
                 explanation = Some(why);
-            } else if gone.is_none() && !self.rules.ordered_writes {
-                explanation = Some("no read saw it gone, so the remove may have missed the add");
+            } else if !self.rules.ordered_writes && !self.ranks_above_all(remove, &adds, set.rewrites) {
+                is_unproved = true;
             } else {
                 findings.add_with(RESURRECTED, || resurrected(index, set.end, [add, remove], gone));
                 return None;
             }
         }
-        explanation
+        self.unproved += u64::from(is_unproved);
+        explanation.filter(|_| !is_unproved)
+    }
+
+    /// Whether a remove supersedes the adds of its element, and the `others` that may write it back, in any store.
+    fn ranks_above_all(&self, remove: OpId, adds: &[OpId], others: &[OpId]) -> bool {
+        let index = self.index;
+        let removed = index.entry_at(remove);
+        let is_below = |&write: &OpId| {
+            let written = index.entry_at(write);
+            match index.order(write) {
+                _ if index.is_initial(write) => true,
+                Order::Clock => index.own_dot(write).is_some_and(|dot| replaced(index, remove, dot)),
+                Order::Integer => written.number.is_some() && written.number < removed.number,
+                _ => written.stamp.is_some() && written.stamp < removed.stamp,
+            }
+        };
+        adds.iter().chain(others).filter(|&&write| write != remove).all(is_below)
     }
 
     /// The first read that began after this moment and lacks the element.

@@ -3,10 +3,13 @@
 use std::collections::HashMap;
 use std::sync::OnceLock;
 
+use serde_json::Value;
+
 use super::FaultKind;
 use super::acknowledged::AcknowledgedVersions;
 use crate::collections::ids::numbered;
-use crate::history::version_index::{OpId, Rules};
+use crate::convergence::write_order::{is_unordered, is_written_once};
+use crate::history::version_index::{OpId, Rules, VersionIndex};
 use crate::history::{Event, History, Key, Operation, Outcome, Overlaps, Process, REPLICA_READ, Version};
 
 /// The maximum number of distinct states by which a mutation sets a replica back.
@@ -31,6 +34,8 @@ impl Change {
 enum Answer {
     /// The response of the completion at this position.
     Older(usize),
+    /// No item.
+    Absent,
     /// The same response without the version that has this dot.
     Without(String),
 }
@@ -51,6 +56,8 @@ struct KeyRead {
 struct Seen {
     /// The positions of its events, and of those of the nemesis.
     events: Vec<usize>,
+    /// Its operations, in order of invocation.
+    places: Vec<OpId>,
     /// In order of their completions.
     looks: Vec<KeyRead>,
     /// The completions of acknowledged deletes, with their invocations.
@@ -69,13 +76,14 @@ struct Seen {
 pub(super) struct Subject<'b, 'h> {
     history: &'b History<'h>,
     events: &'h [Event],
+    rules: Rules,
     /// Built lazily, because most kinds of mutation do not need it.
     promised: OnceLock<AcknowledgedVersions<'b, 'h>>,
     keys: Vec<Seen>,
 }
 
 impl<'b, 'h> Subject<'b, 'h> {
-    pub(super) fn new(history: &'b History<'h>) -> Self {
+    pub(super) fn new(history: &'b History<'h>, rules: Rules) -> Self {
         let events = history.events();
         let mut numbers: HashMap<Option<&Key>, usize> = HashMap::new();
         let mut keys: Vec<Seen> = Vec::new();
@@ -94,11 +102,21 @@ impl<'b, 'h> Subject<'b, 'h> {
             seen.events.extend(&nemesis);
             seen.events.sort_unstable();
         }
-        Self { history, events, promised: OnceLock::new(), keys }
+        Self { history, events, rules, promised: OnceLock::new(), keys }
     }
 
     fn promised(&self) -> &AcknowledgedVersions<'b, 'h> {
-        self.promised.get_or_init(|| AcknowledgedVersions::new(self.history.version_index(Rules::default())))
+        self.promised.get_or_init(|| AcknowledgedVersions::new(self.index()))
+    }
+
+    fn index(&self) -> &'b VersionIndex<'h> {
+        self.history.version_index(self.rules)
+    }
+
+    /// Whether the key is a register that may end with any of its writes.
+    fn is_unordered(&self, seen: &Seen) -> bool {
+        let (index, first) = (self.index(), seen.places[0]);
+        is_unordered(index, self.rules, first) && !index.is_set(index.entry_at(first).key)
     }
 
     pub(super) fn keys(&self) -> usize {
@@ -150,6 +168,7 @@ impl<'b, 'h> Subject<'b, 'h> {
     fn apply(&self, change: &Change, event: &mut Event) {
         match &change.to {
             Answer::Older(from) => replace(event, &self.events[*from]),
+            Answer::Absent => event.value = Value::Null.into(),
             Answer::Without(dot) => drop_dot(event, dot),
         }
     }
@@ -159,6 +178,9 @@ impl<'b, 'h> Subject<'b, 'h> {
         let seen = &self.keys[key];
         let changes = match kind {
             FaultKind::ReplicaBehind => self.replica_behind(seen),
+            FaultKind::WriteLost if self.is_unordered(seen) => self.only_write_lost(seen),
+            FaultKind::DeleteUndone if self.is_unordered(seen) => Vec::new(),
+            FaultKind::StaleRead if self.is_unordered(seen) => self.only_write_missed(seen, amid),
             FaultKind::WriteLost => self.write_lost(seen),
             FaultKind::DeleteUndone => self.delete_undone(seen),
             FaultKind::StaleRead => self.stale_read(seen, amid),
@@ -194,6 +216,23 @@ impl<'b, 'h> Subject<'b, 'h> {
         older.map(|older| (at(), Answer::Older(older.ret))).collect()
     }
 
+    /// Every final read of a key that was written once finds nothing.
+    fn only_write_lost(&self, seen: &Seen) -> Vec<(Vec<usize>, Answer)> {
+        if !is_written_once(self.index(), &seen.places) {
+            return Vec::new();
+        }
+        vec![(seen.end().iter().map(|look| look.ret).collect(), Answer::Absent)]
+    }
+
+    /// One read of a key that was written once finds nothing.
+    fn only_write_missed(&self, seen: &Seen, amid: bool) -> Vec<(Vec<usize>, Answer)> {
+        if !is_written_once(self.index(), &seen.places) {
+            return Vec::new();
+        }
+        let sites = seen.reads(amid).filter(|look| look.again && !self.events[look.ret].value.is_null());
+        sites.map(|look| (vec![look.ret], Answer::Absent)).collect()
+    }
+
     fn delete_undone(&self, seen: &Seen) -> Vec<(Vec<usize>, Answer)> {
         let end = seen.end();
         if end.is_empty() {
@@ -217,7 +256,7 @@ impl<'b, 'h> Subject<'b, 'h> {
     }
 
     fn sibling_dropped(&self, seen: &Seen, amid: bool) -> Vec<(Vec<usize>, Answer)> {
-        let (promised, index) = (self.promised(), self.history.version_index(Rules::default()));
+        let (promised, index) = (self.promised(), self.index());
         let mut changes = Vec::new();
         for look in seen.reads(amid).filter(|look| look.call < seen.written) {
             let shown = index.dots(look.place).unwrap_or_default();
@@ -249,6 +288,7 @@ impl<'b, 'h> Subject<'b, 'h> {
 
 impl Seen {
     fn take(&mut self, place: OpId, operation: &Operation<'_>) {
+        self.places.push(place);
         self.events.extend([Some(operation.call), operation.ret].into_iter().flatten());
         let ok = operation.outcome() == Outcome::Ok;
         self.look(place, operation, ok);

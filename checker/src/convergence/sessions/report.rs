@@ -1,5 +1,6 @@
 //! The findings about sessions: counts, and one finding for each operation that was missed.
 
+use rustc_hash::FxHashSet;
 use serde_json::Value;
 
 use super::Guarantee;
@@ -7,6 +8,7 @@ use super::dependencies::Sighting;
 use crate::convergence::proof::{Tally, finding, state};
 use crate::convergence::session_view::logs::Missing;
 use crate::convergence::stats::Rate;
+use crate::convergence::write_order::SessionOrder;
 use crate::finding::Finding;
 use crate::finding::facts::eventual::EventualFacts;
 use crate::history::version_index::{OpId, VersionIndex};
@@ -27,11 +29,19 @@ pub(super) struct Violations<'b, 'h> {
     rates: Vec<[Rate; 4]>,
     /// By the operation that was missed.
     tally: Tally<(Guarantee, OpId), Violation>,
+    order: SessionOrder<'b, 'h>,
+    /// The reads that lack something only by real time.
+    unproved: FxHashSet<OpId>,
 }
 
 impl<'b, 'h> Violations<'b, 'h> {
-    pub(super) fn new(index: &'b VersionIndex<'h>) -> Self {
-        Self { index, rates: vec![[Rate::default(); 4]], tally: Tally::default() }
+    pub(super) fn new(index: &'b VersionIndex<'h>, order: SessionOrder<'b, 'h>) -> Self {
+        let rates = vec![[Rate::default(); 4]];
+        Self { index, rates, tally: Tally::default(), order, unproved: FxHashSet::default() }
+    }
+
+    pub(super) fn unproved(&self) -> u64 {
+        self.unproved.len() as u64
     }
 
     pub(super) fn kind(&mut self, place: OpId) -> usize {
@@ -51,8 +61,13 @@ impl<'b, 'h> Violations<'b, 'h> {
         place: OpId,
         missing: Option<(Missing, Option<Sighting>)>,
     ) {
-        self.rates[kind][guarantee as usize].count(missing.is_some());
-        let Some((missing, sighting)) = missing else { return };
+        let proved = missing.filter(|(missing, _)| self.order.confirms(place, missing.place));
+        if missing.is_some() && proved.is_none() {
+            self.unproved.insert(place);
+        }
+
+        self.rates[kind][guarantee as usize].count(proved.is_some());
+        let Some((missing, sighting)) = proved else { return };
         self.tally
             .add((guarantee, missing.place), Violation { guarantee, response: place, missing, sighting });
     }

@@ -16,6 +16,7 @@ use crate::finding::class::FindingClass;
 use crate::history::{History, Key};
 use crate::transactions::{self, composition};
 use crate::verdict::collector::{LISTED, REASONS};
+use crate::verdict::summands::Evidence;
 use crate::verdict::{Report, Validity};
 
 /// Beyond so many findings, only keys with a new kind of finding are listed. All findings are counted.
@@ -160,9 +161,9 @@ fn order_findings(check: &str, report: &mut Report) {
 
 fn add_summands(sum: &mut Finished, other: &mut Finished) {
     add_counted_sentences(sum, other);
-    if sum.summands.has_evidence || other.summands.has_evidence {
-        accept_evidence(sum);
-        accept_evidence(other);
+    if let Some(evidence) = sum.summands.evidence.max(other.summands.evidence) {
+        accept_evidence(sum, evidence);
+        accept_evidence(other, evidence);
     }
     sum.summands.no_evidence = sum.summands.no_evidence.take().or(other.summands.no_evidence.take());
     stats::add(sum, other);
@@ -185,10 +186,10 @@ fn add_reports(report: &mut Report, other: Report) {
     }
 }
 
-/// Withdraws the reason that no key has evidence.
-fn accept_evidence(Finished { report, summands, .. }: &mut Finished) {
-    summands.has_evidence = true;
-    let Some(reason) = summands.no_evidence.take() else { return };
+/// Withdraws the reason that no key has this evidence.
+fn accept_evidence(Finished { report, summands, .. }: &mut Finished, evidence: Evidence) {
+    summands.evidence = Some(evidence);
+    let Some((_, reason)) = summands.no_evidence.take_if(|(needed, _)| *needed <= evidence) else { return };
     report.unknown.retain(|other| *other != reason);
     if report.valid == Validity::Unknown && report.unknown.is_empty() {
         report.valid = Validity::Valid;

@@ -65,6 +65,7 @@ fn add_value(name: &str, sum: &mut Value, more: Value) {
         ("max_ns" | "below_us" | "most_siblings" | "sessions" | "judged_sides" | "regions", sum, more) => {
             *sum = sum.as_u64().max(more.as_u64()).into();
         }
+        ("quiet_at_ns" | "agreed_at_ns", sum, more) => *sum = sum.as_u64().max(more.as_u64()).into(),
         (_, sum, more) => {
             if let Some((count, more)) = sum.as_u64().zip(more.as_u64()) {
                 *sum = count.saturating_add(more).into();

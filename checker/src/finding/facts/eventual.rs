@@ -11,10 +11,10 @@ use crate::finding::op::{Op, facts};
 
 facts! {
     enum EventualFacts {
-        /// Two final reads show different values or versions.
-        Diverged { first: State, second: State, final_reads: Vec<Op> },
+        /// Two final reads show different values or versions. `missed` is a write that only one of them reflects.
+        Diverged { first: State, second: State, missed: Option<Op>, final_reads: Vec<Op> },
         /// Two final reads of a set show different elements.
-        SetsDiverged { first: SetState, second: SetState, final_reads: Vec<Op> },
+        SetsDiverged { first: SetState, second: SetState, missed: Option<Op>, final_reads: Vec<Op> },
         /// No final read shows a write, and nothing can have replaced it.
         LostWrite { write: State, observed: State, final_reads: Vec<Op> },
         /// A read shows a write that a delete had replaced. `write` is unknown if no response names its version.
@@ -127,6 +127,15 @@ impl EventualFacts {
             | Self::ElementResurrected { element, .. }
             | Self::UnexpectedElement { element, .. }
             | Self::DuplicateElement { element, .. } => Some(element),
+            _ => None,
+        }
+    }
+
+    /// The write that one of two diverged replicas missed.
+    #[must_use]
+    pub fn missed_write(&self) -> Option<Op> {
+        match *self {
+            Self::Diverged { missed, .. } | Self::SetsDiverged { missed, .. } => missed,
             _ => None,
         }
     }

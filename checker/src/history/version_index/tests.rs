@@ -143,9 +143,6 @@ fn real_time_knows_what_was_over_before_a_write_began() {
     assert!(lacks(&line, 5, 0) && lacks(&line, 5, 2), "nobody deleted it");
     assert!(!lacks(&line, 6, 2), "nobody wrote 9");
     assert!(lacks(&line, 3, 7) && !lacks(&line, 4, 7) && !lacks(&line, 7, 3) && !lacks(&line, 2, 7));
-    let unordered =
-        VersionIndex::new(&pair(&events).unwrap().into(), Rules { lww: false, ordered_writes: false });
-    assert_eq!((unordered.order(at(0)), lacks(&unordered, 3, 2)), (Order::Nothing, false));
 }
 
 #[test]

@@ -11,9 +11,10 @@ impl Phrases<'_, '_, '_> {
     pub(super) fn about_item(&self, rule: &Rule) -> String {
         match rule {
             Rule::Diverged { first, second, .. } => format!(
-                "two final reads disagree: {}, but {}. {MUST_CONVERGE}",
+                "two final reads disagree: {}, but {}. {}{MUST_CONVERGE}",
                 self.state(first),
-                self.state(second)
+                self.state(second),
+                self.missed(rule)
             ),
             Rule::SetsDiverged { first, second, .. } => {
                 let text = self.about(first.missing.iter().chain(&second.missing).cloned().collect());
@@ -27,7 +28,8 @@ impl Phrases<'_, '_, '_> {
                         more => format!("{read}, which lacks {listed} and {more} more"),
                     }
                 };
-                format!("two final reads disagree: {}, but {}. {MUST_CONVERGE}", read(first), read(second))
+                let (first, second, missed) = (read(first), read(second), self.missed(rule));
+                format!("two final reads disagree: {first}, but {second}. {missed}{MUST_CONVERGE}")
             }
             Rule::LostWrite { write, observed, .. } => format!(
                 "{}, but the last final reads do not reflect that: {}. No other write can have replaced it, so it is lost.",
@@ -73,6 +75,12 @@ impl Phrases<'_, '_, '_> {
             }
             _ => unreachable!("`explain` passes no other rule"),
         }
+    }
+
+    /// The sentence about the write at which two replicas diverged, and a space. Empty if that is unknown.
+    fn missed(&self, rule: &Rule) -> String {
+        let sentence = |write| format!("Only one of them reflects that {}. ", self.clause(write));
+        rule.missed_write().map(sentence).unwrap_or_default()
     }
 
     pub(super) fn about_siblings(&self, rule: &Rule) -> String {

@@ -1,0 +1,65 @@
+//! How long the replicas took to converge. [`crate::convergence::replicas`] defines the stats.
+
+use std::cmp::Reverse;
+
+use super::contents::Contents;
+use super::responses::End;
+use crate::collections::index_sort::IndexSort;
+use crate::convergence::final_reads::Reader;
+use crate::history::version_index::{OpId, VersionIndex};
+use crate::verdict::collector::Findings;
+
+const NANOSECONDS_PER_MS: u64 = 1_000_000;
+
+/// The times of the keys that converged.
+#[derive(Default)]
+pub(in crate::convergence) struct Times {
+    converged_ms: Vec<u64>,
+    quiet_at_ns: u64,
+    agreed_at_ns: u64,
+}
+
+impl Times {
+    /// Adds a key whose final responses all agree with `agreed`.
+    pub(in crate::convergence) fn add(
+        &mut self,
+        index: &VersionIndex<'_>,
+        places: &[OpId],
+        end: &End,
+        agreed: OpId,
+    ) {
+        let agreeing = last_agreeing(index, places, agreed);
+        let time = |read: OpId| index.operation(read).end_ns().unwrap_or(0);
+        let first = agreeing.first().copied().unwrap_or(agreed);
+        self.converged_ms.push(time(first).saturating_sub(end.quiet_ns) / NANOSECONDS_PER_MS);
+
+        self.quiet_at_ns = self.quiet_at_ns.max(end.quiet_ns);
+        for &answer in &end.answers {
+            let reader = Reader::of(index.operation(answer));
+            let first = agreeing.iter().copied().find(|&read| Reader::of(index.operation(read)) == reader);
+            self.agreed_at_ns = self.agreed_at_ns.max(time(first.unwrap_or(answer)));
+        }
+    }
+
+    pub(in crate::convergence) fn record(&self, findings: &mut Findings) {
+        findings.distribution("converged_ms", &self.converged_ms);
+        if !self.converged_ms.is_empty() {
+            findings.stat("quiet_at_ns", self.quiet_at_ns);
+            findings.stat("agreed_at_ns", self.agreed_at_ns);
+        }
+    }
+}
+
+/// The responses of the same function as `agreed` that came after the last one that differs from it, earliest first.
+fn last_agreeing(index: &VersionIndex<'_>, places: &[OpId], agreed: OpId) -> Vec<OpId> {
+    let f = index.operation(agreed).f();
+    let is_answer = |&place: &OpId| index.entry_at(place).is_ok() && index.operation(place).f() == f;
+    let mut answers: Vec<OpId> = places.iter().copied().filter(is_answer).collect();
+    answers.index_sort_by_key(|&place| Reverse(index.entry_at(place).end));
+
+    let contents = Contents::of(index, agreed);
+    let same = answers.iter().take_while(|&&place| Contents::of(index, place).agrees_with(&contents)).count();
+    answers.truncate(same);
+    answers.reverse();
+    answers
+}

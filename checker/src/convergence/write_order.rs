@@ -1,0 +1,176 @@
+//! What can be proved of the order of writes whose responses carry no versions.
+//!
+//! The [`VersionIndex`] orders such writes by real time. No weak consistency model promises that order: a store may prefer
+//! an earlier write because of a fast wall clock, a high Lamport clock or a tie between version vectors. So unless
+//! [`Rules::ordered_writes`] is set, real time only suggests a violation, and one of these facts must confirm it:
+//!
+//! - The initial state is older than every write. That is a stated initial value, or the absence of an item that nobody
+//!   has deleted.
+//! - Under the session guarantees, a write follows whatever its client wrote or read before ([`SessionOrder`]).
+//!
+//! What stays unconfirmed is counted ([`report_unproved`]). It prevents a pass only if the history has no key that
+//! [would prove a loss](would_prove_loss), because the store could then drop every later write unnoticed.
+
+use std::cell::OnceCell;
+
+use rustc_hash::{FxHashMap, FxHashSet};
+use serde_json::Value;
+
+use super::final_reads::{QuietPeriods, SETTLE};
+use super::final_state::contents::removed;
+use super::final_state::replaced;
+use super::session_view::observed_writes::ObservedWrites;
+use crate::collections::ids::IdVec;
+use crate::history::History;
+use crate::history::version_index::{Action, Moment, OpId, Order, Rules, VersionIndex};
+use crate::verdict::collector::Findings;
+use crate::verdict::summands::{Counted, Evidence};
+
+/// The most operations that one search of a write's past visits. The order is left unproved beyond that.
+const PAST_MAX: usize = 1_000;
+
+/// Whether nothing but real time orders the writes of this operation's key, and the store does not promise that order.
+pub(super) fn is_unordered(index: &VersionIndex<'_>, rules: Rules, place: OpId) -> bool {
+    !rules.ordered_writes && index.order(place) == Order::RealTime
+}
+
+/// Whether a key with these operations has one write, which was acknowledged, and no delete.
+pub(super) fn is_written_once(index: &VersionIndex<'_>, places: &[OpId]) -> bool {
+    let entries = places.iter().map(|&place| index.entry_at(place));
+    let mut writes = entries.filter(|entry| entry.may_write());
+    let is_stored = writes.next().is_some_and(|write| write.act == Action::Write && write.is_ok());
+    is_stored && writes.next().is_none()
+}
+
+/// Whether the final reads of a key would prove that a write of it is lost, in whichever order the store puts its writes.
+fn would_prove_loss(index: &VersionIndex<'_>, places: &[OpId], quiet: &QuietPeriods<'_>) -> bool {
+    let is_acknowledged =
+        |&place: &OpId| index.entry_at(place).is_ok() && index.entry_at(place).act == Action::Write;
+    let Some(write) = places.iter().copied().filter(is_acknowledged).find(|&write| !index.is_initial(write))
+    else {
+        return false;
+    };
+
+    let has_versions = index.order(write) != Order::RealTime;
+    let is_telling = has_versions || keeps_an_element(index, places) || is_written_once(index, places);
+    is_telling && quiet.ending(index, places).seen().is_some()
+}
+
+/// Whether a set has an acknowledged element that nobody tried to remove.
+fn keeps_an_element(index: &VersionIndex<'_>, places: &[OpId]) -> bool {
+    let removed = removed(index, places);
+    places.iter().any(|&place| {
+        let operation = index.operation(place);
+        operation.f() == "add" && index.entry_at(place).is_ok() && !removed.contains(operation.argument())
+    })
+}
+
+/// Whether a read shows the state from before the first write of its key.
+pub(super) fn shows_initial_state(index: &VersionIndex<'_>, shown: &ObservedWrites<'_>, read: OpId) -> bool {
+    let key = index.entry_at(read).key;
+    if index.operation(read).result().is_some_and(Value::is_null) {
+        // A set that has been emptied may be no item at all.
+        return !index.is_set(key) && !index.may_be_deleted(read, Moment::START);
+    }
+    shown.write_of(index, read).is_some_and(|write| index.is_initial(write))
+}
+
+/// Counts the `subject` that would be violations under [`Rules::ordered_writes`].
+pub(super) fn report_unproved(
+    history: &History<'_>,
+    rules: Rules,
+    subject: &str,
+    count: u64,
+    findings: &mut Findings,
+) {
+    if rules.ordered_writes {
+        return;
+    }
+
+    if count > 0 {
+        findings.stat("needs_ordered_writes", count);
+        let before = format!("{subject}, if the store orders writes in real time: ");
+        let after = "; if it promises that order, --ordered-writes makes them violations";
+        findings.counted_warning(subject, Counted::new(&before, count, after));
+    }
+
+    // The evidence is recorded without a count too, because another batch of keys may need it.
+    let index = history.version_index(rules);
+    let quiet = QuietPeriods::new(history.events(), SETTLE);
+    if replaced::by_key(index).iter().any(|places| would_prove_loss(index, places, &quiet)) {
+        findings.has_evidence(Evidence::ProvableLoss);
+    } else if count > 0 {
+        findings.undecided_without(
+            Evidence::ProvableLoss,
+            "an earlier write prevailed over a later one, and no key could tell a loss from the store's own order of \
+             writes; add keys that are written once and have final reads, or pass --ordered-writes",
+        );
+    }
+}
+
+/// The order of writes that the session guarantees demand of every store. It follows each client on each key.
+///
+/// Example: a client reads 1 and then writes 2, so 2 follows 1. Whoever has seen 2 must not read 1 again.
+pub(super) struct SessionOrder<'b, 'h> {
+    index: &'b VersionIndex<'h>,
+    shown: &'b ObservedWrites<'h>,
+    rules: Rules,
+    /// For each operation, the last successful one of its session on its key. Built on first use.
+    previous: OnceCell<IdVec<OpId, Option<OpId>>>,
+}
+
+impl<'b, 'h> SessionOrder<'b, 'h> {
+    pub(super) fn new(index: &'b VersionIndex<'h>, shown: &'b ObservedWrites<'h>, rules: Rules) -> Self {
+        Self { index, shown, rules, previous: OnceCell::new() }
+    }
+
+    /// Confirms that `response` lacks what `earlier` wrote or read, as the index says.
+    pub(super) fn confirms(&self, response: OpId, earlier: OpId) -> bool {
+        if !is_unordered(self.index, self.rules, response) {
+            return true;
+        }
+        if shows_initial_state(self.index, self.shown, response) {
+            return true;
+        }
+        let writes = self.write_shown_by(response).zip(self.write_shown_by(earlier));
+        writes.is_some_and(|(old, new)| self.precedes(old, new))
+    }
+
+    fn write_shown_by(&self, place: OpId) -> Option<OpId> {
+        let is_write = self.index.entry_at(place).act.writes();
+        if is_write { Some(place) } else { self.shown.write_of(self.index, place) }
+    }
+
+    /// Whether a chain of sessions and reads leads from one write to another.
+    fn precedes(&self, old: OpId, new: OpId) -> bool {
+        let previous = self.previous.get_or_init(|| previous_operations(self.index));
+        let old_call = self.index.entry_at(old).call;
+
+        let mut visited = FxHashSet::default();
+        let mut pending = Vec::from_iter(previous[new]);
+        while let Some(place) = pending.pop().filter(|_| visited.len() < PAST_MAX) {
+            let write = self.write_shown_by(place);
+            if write == Some(old) {
+                return true;
+            }
+            // What ended before `old` began cannot have it in its past.
+            if self.index.entry_at(place).end > old_call && visited.insert(place) {
+                pending.extend(previous[place]);
+                pending.extend(write.filter(|&write| write != place));
+            }
+        }
+        false
+    }
+}
+
+fn previous_operations(index: &VersionIndex<'_>) -> IdVec<OpId, Option<OpId>> {
+    let mut latest = FxHashMap::default();
+    let mut previous = IdVec::default();
+    for (place, entry) in index.entries.pairs() {
+        previous.push(latest.get(&(entry.session, entry.key)).copied());
+        if entry.is_ok() && entry.act != Action::Other {
+            latest.insert((entry.session, entry.key), place);
+        }
+    }
+    previous
+}
