@@ -28,6 +28,7 @@ mod target;
 pub(crate) mod toml_file;
 mod values;
 mod waits;
+pub(crate) mod write_order;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

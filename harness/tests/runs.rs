@@ -14,6 +14,7 @@ mod cluster_files;
 mod clusters;
 mod compare;
 mod completions;
+mod convergence;
 mod crash_points;
 mod credentials;
 mod custom_models;

@@ -11,3 +11,4 @@ mod limit;
 pub(crate) mod meaning;
 pub mod objective;
 pub mod performance;
+pub(crate) mod time_to_converge;

@@ -199,6 +199,28 @@ fn any_batch_size_gives_the_same_results() {
 }
 
 #[test]
+fn writes_that_only_real_time_calls_lost_are_added_up_and_any_batch_may_have_the_key_that_proves_a_loss() {
+    let read_last = |history: HistoryBuilder, value| {
+        history.invoke(9, "read", ()).edit(|event| event.via = Some("final".into())).ok(9, value)
+    };
+    let overwritten = |history: HistoryBuilder, key| read_last(history.on(key).write(0, 1).write(1, 2), 1);
+    let unproved = ["a", "b", "c"].into_iter().fold(HistoryBuilder::new(), overwritten);
+    let proved = read_last(unproved.clone().on("once").write(0, 3), 3);
+
+    let mut options = against("eventual");
+    options.terms.rules.ordered_writes = false;
+    for (history, validity) in [(unproved, Validity::Unknown), (proved, Validity::Valid)] {
+        let events = history.events();
+        let batched = evaluate_long(&read(&lines(&events), None, 1, AMPLE).unwrap(), &options);
+        assert_eq!(batched.validity(), validity);
+        assert_eq!(batched.notes().filter(|note| note.text.contains("in real time: 3;")).count(), 1);
+
+        let whole = evaluate(&History::new(&events).unwrap(), &options).unwrap();
+        assert_eq!(difference(&comparable(whole, &events), &comparable(batched, &events)), None);
+    }
+}
+
+#[test]
 fn a_value_of_a_key_in_another_batch_is_traced_to_it() {
     let events = HistoryBuilder::new().on("a").write(0, 1).on("b").write(0, 2).read(1, 1).events();
     let batched = evaluate_long(&read(&lines(&events), None, 1, AMPLE).unwrap(), &Options::default());

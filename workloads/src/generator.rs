@@ -19,6 +19,7 @@ mod replica_reads;
 pub(crate) mod stale_finals;
 mod sweeps;
 mod transactions;
+pub(crate) mod written_once;
 
 pub use crate::workload::NOT_A_REPLICA;
 pub(crate) use catch_up::PAUSE;

@@ -272,7 +272,7 @@ impl CheckCommand {
             Some(if is_untimed { completions::without_real_time(promise) } else { promise }.to_owned());
         options.initial.clone_from(&self.initial);
         self.bounds.check_route(test).usage()?;
-        options.terms = recorded_terms(test, self.bounds);
+        options.terms = recorded_terms(test, promise, self.promise.is_some(), self.bounds);
         options.strict_indexes =
             test.map_or(self.bounds, |test| self.bounds.or_recorded(test)).strict_indexes;
         let custom = self.custom_checks(&model, test).usage()?;

@@ -5,29 +5,47 @@
 //! goes before.
 
 use growler_checker::convergence::availability::Floor;
-use growler_checker::promise::Terms;
+use growler_checker::history::Rules;
+use growler_checker::promise::{EVENTUAL, Terms};
 use growler_results::test_file::TestFile;
 
-use crate::spec::{Bounds, Endpoints, Target};
+use crate::spec::{Bounds, Endpoints, Target, TestSpec, write_order};
 
-/// The terms of a run of this target.
-pub(crate) fn terms(target: &Target, bounds: Bounds) -> Terms {
+/// The terms of a run.
+pub(crate) fn terms(spec: &TestSpec) -> Terms {
+    let bounds = Bounds { ordered_writes: spec.has_ordered_writes(), ..spec.options.bounds };
+    terms_of(&spec.target, &spec.promise, bounds)
+}
+
+fn terms_of(target: &Target, promise: &str, bounds: Bounds) -> Terms {
+    let known = target.promises(&[]).rules();
+    let is_promised = known.ordered_writes && !EVENTUAL.contains(&promise);
+    let rules = Rules { ordered_writes: bounds.ordered_writes || is_promised, ..known };
+
     let limits = target.limits();
     let share = bounds.min_availability.unwrap_or_default();
     let floor = Floor { share, after: limits.detection, nodes: limits.writable, writes_only: true };
-    Terms { rules: target.promises(&[]).rules(), max_staleness: bounds.max_staleness, floor: Some(floor) }
+    Terms { rules, max_staleness: bounds.max_staleness, floor: Some(floor) }
 }
 
-/// The terms of a recorded run; nothing is known of a history that comes without one.
-pub(crate) fn recorded_terms(test: Option<&TestFile>, bounds: Bounds) -> Terms {
+/// The terms for checking a history against `promise`, which `is_named` on the command line or else is the run's own.
+/// Nothing is known of a history that comes without a run.
+pub(crate) fn recorded_terms(
+    test: Option<&TestFile>,
+    promise: &str,
+    is_named: bool,
+    bounds: Bounds,
+) -> Terms {
     if let Some(test) = test {
-        return terms(&Target::recorded(test), bounds.or_recorded(test));
+        let mut bounds = bounds.or_recorded(test);
+        bounds.ordered_writes |= !is_named && write_order::was_assumed(test);
+        return terms_of(&Target::recorded(test), promise, bounds);
     }
+
     // Of a cluster of which nothing is known, every side is held to the floor.
-    let after = Target::Endpoints(Endpoints::default()).limits().detection;
-    let floor = |share| Floor { share, after, nodes: 1, writes_only: true };
-    let floor = bounds.min_availability.map(floor);
-    Terms { max_staleness: bounds.max_staleness, floor, ..Terms::default() }
+    let terms = terms_of(&Target::Endpoints(Endpoints::default()), promise, bounds);
+    let floor = terms.floor.filter(|_| bounds.min_availability.is_some());
+    Terms { floor: floor.map(|floor| Floor { nodes: 1, ..floor }), ..terms }
 }
 
 #[cfg(test)]
@@ -37,6 +55,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::spec::Arguments;
 
     #[test]
     fn a_recorded_run_keeps_its_bounds_and_an_option_goes_before_them() {
@@ -47,12 +66,54 @@ mod tests {
             nodes: ["n1", "n2", "n3", "n4", "n5"].map(str::to_owned).to_vec(),
             ..TestFile::default()
         };
-        let terms = recorded_terms(Some(&test), Bounds::default());
+        let terms = recorded_terms(Some(&test), "eventual", false, Bounds::default());
         assert_eq!(terms.max_staleness, Some(Duration::from_millis(500)));
         let floor = terms.floor.expect("a floor");
         assert_eq!((floor.share, floor.nodes, floor.after), (0.9, 1, Duration::from_secs(2)));
         assert!(!terms.rules.ordered_writes);
         let mine = Bounds { max_staleness: Some(Duration::from_secs(3)), ..Bounds::default() };
-        assert_eq!(recorded_terms(Some(&test), mine).max_staleness, Some(Duration::from_secs(3)));
+        let terms = recorded_terms(Some(&test), "eventual", false, mine);
+        assert_eq!(terms.max_staleness, Some(Duration::from_secs(3)));
+    }
+
+    #[test]
+    fn a_weak_model_assumes_ordered_writes_only_by_the_option_or_as_a_default_of_dynamodb() {
+        for (given, is_ordered) in [
+            ("--endpoint http://127.0.0.1:1 --workload session", true),
+            ("--endpoint http://127.0.0.1:1 --workload session --promise eventual", false),
+            ("--endpoint http://127.0.0.1:1 --promise sessions", false),
+            ("--endpoint http://127.0.0.1:1 --promise causal --ordered-writes", true),
+            ("--endpoint http://127.0.0.1:1 --workload index --promise dynamodb-region", true),
+            ("--endpoint kv://127.0.0.1:1 --client true --workload set", false),
+            ("--workload session", true),
+            ("--promise eventual", false),
+            ("--store quorum", false),
+        ] {
+            let spec = TestSpec::of(&Arguments::of(given).unwrap().options().unwrap()).unwrap();
+            assert_eq!(terms(&spec).rules.ordered_writes, is_ordered, "{given}");
+        }
+    }
+
+    #[test]
+    fn a_recorded_run_keeps_its_order_of_writes_when_it_is_checked_or_replayed() {
+        // The run's options and model; whether writes are ordered under that model, and under a named one.
+        for (options, promise, own, named) in [
+            (json!({"ordered-writes": true}), "eventual", true, true),
+            (json!({"ordered-writes": false}), "eventual", false, false),
+            (json!({"ordered-writes": false}), "dynamodb-region", true, false),
+            (json!({}), "eventual", true, false),
+            (json!({"store": "quorum"}), "eventual", false, false),
+        ] {
+            let test = json!({"command": ["test"], "options": options, "promise": promise});
+            let test: TestFile = serde_json::from_value(test).unwrap();
+            let is_ordered = |promise, is_named| {
+                recorded_terms(Some(&test), promise, is_named, Bounds::default()).rules.ordered_writes
+            };
+            assert_eq!((is_ordered(promise, false), is_ordered("sessions", true)), (own, named), "{options}");
+
+            let is_replayed = Arguments::recorded(&test).unwrap().has("ordered-writes");
+            assert_eq!(is_replayed, own && promise == "eventual", "{options}");
+        }
+        assert!(!recorded_terms(None, "eventual", false, Bounds::default()).rules.ordered_writes);
     }
 }

@@ -23,7 +23,7 @@ pub(crate) fn shape(spec: &TestSpec, tables: Tables) -> Shape {
         seed: spec.seeds.stream("generator"),
         tables,
         mode: Mode::of(&spec.promise),
-        terms: terms(&spec.target, spec.options.bounds),
+        terms: terms(spec),
         convergence: spec.recovery,
         distrusts_images: spec.options.allow.iter().any(|name| admits(name, STALE_IMAGE)),
         clocks_jump: Property::MovesClocks.holds_for_any(&spec.faults.kinds),

@@ -22,6 +22,7 @@ use serde_json::{Map, Value, json};
 use super::hint::{self, Topic};
 use super::options::{DISPLACES, PLAN_RANDOM, PLAN_SCENARIOS, TestOptions};
 use super::values::with_number_advice;
+use super::write_order::{self, ORDERED_WRITES};
 
 /// The options whose values are `KEY=VALUE`, and which JSON and suite files hold as a table.
 pub(crate) const TABLES: [&str; 2] = ["set", "var"];
@@ -183,6 +184,9 @@ impl Arguments {
         // The default model depends on the kinds of fault.
         if !test.promise.is_empty() {
             arguments.set("promise", &test.promise);
+        }
+        if write_order::was_assumed(test) {
+            arguments.enable(ORDERED_WRITES);
         }
         Ok(arguments)
     }

@@ -7,6 +7,7 @@ use growler_checker::promise::{EVENTUAL, can_be_stale};
 use growler_results::test_file::TestFile;
 
 use super::values::{a_share, duration};
+use super::write_order;
 
 /// Bounds that a run must keep.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Args, serde::Serialize)]
@@ -17,6 +18,13 @@ pub(crate) struct Bounds {
     /// index lag in the `index` workload. Without it, staleness is only measured.
     #[arg(long, visible_alias = "max-index-lag", value_parser = duration, value_name = "TIME", hide_short_help = true)]
     pub(crate) max_staleness: Option<Duration>,
+
+    /// Require that a write supersedes those that completed before it began
+    ///
+    /// Applies to the consistency models eventual, sessions and causal, which let a store order writes by any rule: see
+    /// docs/guides/convergence.md. It is implied if one of them is the default model of a DynamoDB endpoint.
+    #[arg(long, hide_short_help = true)]
+    pub(crate) ordered_writes: bool,
 
     /// Fraction of writes (0 to 1) that each side of a partition must serve
     ///
@@ -48,6 +56,7 @@ impl Bounds {
         let share = |name: &str| test.options.get(name)?.as_f64();
         Self {
             max_staleness: self.max_staleness.or_else(|| time("max-staleness")),
+            ordered_writes: self.ordered_writes || write_order::recorded(test) == Some(true),
             min_availability: self.min_availability.or_else(|| share("min-availability")),
             strict_indexes: self.strict_indexes
                 || test.options.get("strict-indexes").is_some_and(|on| on == true),

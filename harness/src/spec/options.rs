@@ -47,7 +47,7 @@ pub(super) const DISPLACES: [(&str, &[&str]); 6] = [
     ("case", &[]),
     ("endpoint", &["bug", "min-failovers", "streams-endpoint"]),
     ("cluster", &["wait", "table", "cacert", "bug", "streams-endpoint"]),
-    ("store", &["var", "wait", "table", "cacert", "profile", "region", "streams-endpoint"]),
+    ("store", &["var", "wait", "table", "cacert", "profile", "region", "streams-endpoint", "ordered-writes"]),
     ("workload", &["promise"]),
     ("plan", &[]),
 ];

@@ -73,7 +73,12 @@ const CASES: &[Case] = &[
     case("cart-lost-element.jsonl", "--model cart", Violation(&["lost-element"])),
     case("cart-unknown-function.jsonl", "--model cart", Refused("function.jsonl:3: ")),
     case("mutex-release-ignored.jsonl", "", Violation(&["nonlinearizable"])),
-    case("set-resurrected.jsonl", "--model set --promise eventual", Violation(&["resurrected"])),
+    case(
+        "set-resurrected.jsonl",
+        "--model set --promise eventual --ordered-writes",
+        Violation(&["resurrected"]),
+    ),
+    case("set-resurrected.jsonl", "--model set --promise eventual", Pass),
     case("set-resurrected.jsonl", "--model cart --promise eventual", Pass),
     case("set-resurrected-and-removed-again.jsonl", EVENTUAL_SET, Violation(&["resurrected"])),
     case("set-resurrected.jsonl", "--model cart", Says("resurrection: not checked")),

@@ -1,5 +1,5 @@
-//! The commands of the README and the tutorial, taken from the pages and run in a shell. `applications.rs` runs those of the
-//! other tutorial.
+//! The commands of the README, the tutorial and the guide to convergence, taken from the pages and run in a shell.
+//! `applications.rs` runs those of the other tutorial.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -73,4 +73,14 @@ fn the_commands_of_the_tutorial_do_what_it_says() {
     let copy = format!("cp '{example}/server.py' '{example}/cluster.toml' .\n");
     let (_, printed) = run(&format!("{copy}{script}"), "--recovery 60s");
     assert!(printed.contains("would pass without a fix"), "{printed}");
+}
+
+#[test]
+#[ignore = "long"]
+fn the_commands_of_the_guide_to_convergence_do_what_it_says() {
+    // The reader's own cluster is not part of the guide.
+    let script = script("docs/guides/convergence.md");
+    let bundled: Vec<&str> = script.lines().filter(|line| !line.contains("--cluster")).collect();
+    let (_, printed) = run(&bundled.join("\n"), "--seed 1 --recovery 20s");
+    assert!(printed.contains("converged within") && printed.contains("missed by a replica"), "{printed}");
 }

@@ -14,6 +14,7 @@ use growler_checker::internal::details::Details;
 use growler_checker::internal::{CollectTree, IndexSort};
 use growler_checker::verdict::Anomaly;
 
+pub(crate) use self::moment::missed_write;
 use crate::files::contents::Contents;
 use crate::files::leaders::Tenure;
 use crate::files::phase_kind::PhaseKind;
@@ -59,6 +60,8 @@ pub(crate) struct Situation<'a> {
     /// The kills and power losses that may have caused it.
     crashes: Vec<&'a FaultEntry>,
     knows_all_faults: bool,
+    /// Whether the span begins at a write that a replica missed. Nodes may still avoid a replica that has just returned.
+    begins_at_missed_write: bool,
 }
 
 impl<'a> Situation<'a> {
@@ -110,6 +113,7 @@ impl<'a> Situation<'a> {
             new_tenure,
             crashes,
             knows_all_faults,
+            begins_at_missed_write: missed_write(contents, contents.facts(check, anomaly)).is_some(),
         })
     }
 
@@ -156,6 +160,10 @@ impl<'a> Situation<'a> {
             (false, true, _) => format!("during {}", titles_in_sequence(&during)),
             (false, false, _) => {
                 format!("during {}, with {} in between", titles_in_sequence(&during), titles(&between))
+            }
+            (true, false, Some((fault, ns))) if self.begins_at_missed_write && *ns <= RECENT_NS => {
+                let (gap, ended) = (duration(*ns), qualified_title(fault));
+                format!("{gap} after {ended} ended, with {} in between", titles(&between))
             }
             (true, false, _) => format!("between the operations: {}", titles(&between)),
             (true, true, Some((fault, ns))) if *ns <= RECENT_NS => {

@@ -7,6 +7,8 @@ use growler_checker::verdict::CheckResult;
 use super::data::Fact;
 use crate::analysis::meaning::is_of_the_promise;
 use crate::analysis::performance::headlines;
+use crate::analysis::time_to_converge::time_to_converge_ns;
+use crate::text::words::duration;
 use crate::verdict::figures::{CHECK, Evaluation, Status};
 use crate::verdict::{PLACES_MIN, Results, by_kind, failure_lines, on_keys, within};
 
@@ -54,7 +56,16 @@ fn outcome(results: &Results, check: &CheckResult) -> String {
         Some(_) => ", without failing the gate",
         None => ", as allowed",
     };
-    format!("{word}{}{}", on_keys(check), if is_known { excuse } else { "" })
+    format!("{word}{}{}{}", on_keys(check), if is_known { excuse } else { "" }, time_to_converge(check))
+}
+
+/// What follows the outcome of the check `convergence` if it passed. Empty otherwise.
+fn time_to_converge(check: &CheckResult) -> String {
+    let time_ns = time_to_converge_ns(|name| check.stats.get(name));
+    let time_ns = time_ns.filter(|_| CheckStatus::of(check) == CheckStatus::Passed);
+    time_ns
+        .map(|ns| format!(", converged within {} of the last write or heal", duration(ns)))
+        .unwrap_or_default()
 }
 
 /// Users of other checkers expect to see how far the search came. A run has its report for that.

@@ -8,6 +8,7 @@ use growler_checker::internal::{CustomCall, IndexSort, who};
 use growler_checker::verdict::Anomaly;
 use serde_json::Value;
 
+use crate::analysis::finding_context::missed_write;
 use crate::files::contents::Contents;
 use crate::narrative::{brief, found, label, returned};
 use crate::text::words::{LABEL_CHARS_MAX, clip, clipped, counted, seconds, unquoted};
@@ -29,6 +30,8 @@ struct Roles {
     wrong: Vec<u64>,
     /// The operation that they are at odds with.
     contradicted: Option<u64>,
+    /// The write that one of two diverged replicas missed.
+    missed: Option<u64>,
 }
 
 impl Roles {
@@ -39,7 +42,8 @@ impl Roles {
         if let Facts::Register(RegisterFacts::RolledBack { again, .. }) = contents.facts(check, anomaly) {
             wrong.extend(again.index());
         }
-        Self { wrong, contradicted: details.contradicts }
+        let missed = missed_write(contents, contents.facts(check, anomaly)).map(|write| write.index);
+        Self { wrong, contradicted: details.contradicts, missed }
     }
 }
 
@@ -70,7 +74,7 @@ pub(super) fn excerpt(contents: &Contents<'_>, check: &str, anomaly: &Anomaly) -
 
 /// The operations to show, in the order of their invocations. Of a long proof, the latest matter most.
 fn selected<'h>(contents: &Contents<'h>, anomaly: &Anomaly, roles: &Roles) -> Vec<&'h Operation<'h>> {
-    let decisive = roles.wrong.iter().copied().chain(roles.contradicted);
+    let decisive = roles.wrong.iter().copied().chain(roles.contradicted).chain(roles.missed);
     let decisive = decisive.filter_map(|index| contents.operation(index));
 
     let mut shown: Vec<&Operation<'_>> = Vec::new();
@@ -187,6 +191,9 @@ fn is_read(op: &Operation<'_>) -> bool {
 
 /// Points at a response that shows the contradiction, and says why if another row explains it.
 fn remark(op: &Operation<'_>, shown: &[&Operation<'_>], roles: &Roles) -> Option<String> {
+    if roles.missed == Some(op.index) {
+        return Some("← missed by a replica".to_owned());
+    }
     if !roles.wrong.contains(&op.index) {
         return None;
     }

@@ -115,7 +115,9 @@ pub(crate) static SESSION: Descriptor = Descriptor {
     },
     tables: TableKind::Plain { carries_keys: false },
     actions: &[],
-    cost: |load| Cost::new(spending(1.0, 0.5, 0.0, 0.28), load.pool(f64::MAX), load.final_read(1.0, 0.5)),
+    cost: |load| {
+        Cost::new(spending(1.0, 0.5, 0.0, 0.28), load.eventual_registers(f64::MAX), load.final_read(1.0, 0.5))
+    },
     contribution: Contribution { ok: 1.0, contended: 0.1 },
     footprint: Footprint { disk_bytes: 400, memory_bytes: 1_500, has_checks_across_keys: false },
     audit: None,
@@ -137,7 +139,9 @@ pub(crate) static LWW: Descriptor = Descriptor {
     dynamodb: |shape, _| Box::new(Registers::new(LWW.name(), Pattern::Eventual(eventual::LWW), shape)),
     tables: TableKind::Plain { carries_keys: false },
     actions: &[],
-    cost: |load| Cost::new(spending(1.0, 0.5, 0.0, 0.25), load.pool(40.0), load.final_read(1.0, 0.5)),
+    cost: |load| {
+        Cost::new(spending(1.0, 0.5, 0.0, 0.25), load.eventual_registers(40.0), load.final_read(1.0, 0.5))
+    },
     contribution: Contribution { ok: 1.0, contended: 0.1 },
     footprint: Footprint { disk_bytes: 390, memory_bytes: 1_700, has_checks_across_keys: false },
     audit: None,
@@ -166,7 +170,11 @@ fn racing(&Load { clients, keys, operations, .. }: &Load) -> f64 {
 
 fn register_cost(load: &Load) -> Cost {
     if load.mode == Mode::Eventual {
-        return Cost::new(spending(1.0, 0.5, 0.0, 0.25), load.pool(120.0), load.final_read(1.0, 0.5));
+        return Cost::new(
+            spending(1.0, 0.5, 0.0, 0.25),
+            load.eventual_registers(120.0),
+            load.final_read(1.0, 0.5),
+        );
     }
     let each = spending(1.0, 0.5 + 0.5 * racing(load), 0.0, 0.5 * (1.0 - racing(load)));
     Cost::new(each, load.pool(f64::MAX), load.final_read(1.0, 1.0))

@@ -3,6 +3,7 @@
 //! The figures in the descriptors are averages of each workload's mix of operations, on a healthy server.
 //! `tools/aws/spending.py` compares them with metered runs: repeat it when a mix changes.
 
+use crate::generator::written_once::keys_written_once;
 use crate::generator::{Life, final_reads};
 use crate::workload::Mode;
 
@@ -83,6 +84,8 @@ pub struct Footprint {
 pub struct Load {
     /// How it reads.
     pub mode: Mode,
+    /// Whether the checks assume that real time orders writes.
+    pub has_ordered_writes: bool,
     /// Operations in all.
     pub operations: f64,
     /// Its duration.
@@ -105,6 +108,13 @@ impl Load {
     /// The keys of a pool in which they retire after `life` operations, or after `--ops-per-key`.
     pub(crate) fn pool(&self, life: f64) -> f64 {
         self.keys + self.operations / life.min(self.ops_per_key)
+    }
+
+    /// The keys of an eventual load of registers: such a pool, and those that are written once.
+    pub(crate) fn eventual_registers(&self, life: f64) -> f64 {
+        let once =
+            if self.has_ordered_writes { 0.0 } else { keys_written_once(self.operations, self.seconds) };
+        self.pool(life) + once
     }
 
     /// The epochs that it begins, if no write is indeterminate.

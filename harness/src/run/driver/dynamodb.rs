@@ -22,7 +22,7 @@ use growler_workloads::dynamodb::{
     CapReached, Caps, Client, ClientFactory, CredentialCache, Failure, exchange,
 };
 use growler_workloads::generator::final_reads;
-use growler_workloads::internal::{DynamoDbWorkload, PrepareError};
+use growler_workloads::internal::{DynamoDbWorkload, PrepareError, keys_written_once};
 use growler_workloads::probe::Canary;
 use growler_workloads::tables::{Tables, Tracker};
 use growler_workloads::workload::{Executor, Generator, Mode, Sender, Service, SetUpError, Workload};
@@ -36,6 +36,7 @@ use self::leader_search::LeaderSearch;
 use super::{Criteria, Driver, PROBE_KEY, Prepared, SetUpFailure};
 use crate::clean::{keep_marking, table_prefix};
 use crate::interrupt::Interrupt;
+use crate::judge::terms;
 use crate::run::driver::adaptation;
 use crate::run::driver::fault_target::WithClients;
 use crate::run::driver::probing::Probing;
@@ -91,7 +92,7 @@ impl DynamoDb {
         let (spec, endpoints) = (run.spec.clone(), system.endpoints());
         let [requests, write_units, read_units] = spec.load.caps;
         let reads = final_reads(Mode::of(&spec.promise), endpoints.len() as u64);
-        let caps = Caps::new(requests, write_units, read_units).keeping(reads * spec.load.keys as u64);
+        let caps = Caps::new(requests, write_units, read_units).keeping(reads * expected_keys(&spec));
         let clients = connector.factory(endpoints, spec.load.timeout, caps)?;
         let prefix = tables.prefix.clone();
         let canary = Arc::new(Canary::new(&tables));
@@ -284,4 +285,13 @@ impl Driver for DynamoDb {
     fn begin_final_reads(&self) {
         self.clients.caps().begin_end();
     }
+}
+
+/// The keys for whose final reads the caps leave room.
+fn expected_keys(spec: &TestSpec) -> u64 {
+    let seconds = spec.load.time.as_secs_f64();
+    let has_keys_written_once =
+        Mode::of(&spec.promise) == Mode::Eventual && !terms(spec).rules.ordered_writes;
+    let once = if has_keys_written_once { keys_written_once(f64::INFINITY, seconds) } else { 0.0 };
+    spec.load.keys as u64 + once as u64
 }

@@ -7,6 +7,7 @@ use growler_workloads::internal::{Cost, Load, Spending, descriptor, spending, sw
 use growler_workloads::workload::Mode;
 
 use crate::clock::nanoseconds;
+use crate::judge::terms;
 use crate::run::faults;
 use crate::run::load::{noise, surge};
 use crate::run::shape::is_remote;
@@ -120,6 +121,7 @@ fn capped(total: Spending, mut limit: Limit, caps: [Option<u64>; 3], suffix: &st
 fn cost(spec: &TestSpec, operations: f64, time: Duration) -> Cost {
     let load = Load {
         mode: Mode::of(&spec.promise),
+        has_ordered_writes: terms(spec).rules.ordered_writes,
         operations,
         seconds: time.as_secs_f64(),
         keys: spec.load.keys as f64,

@@ -25,7 +25,7 @@ impl Size {
     fn of(spec: &TestSpec) -> Self {
         let workload = descriptor(spec.workload.name);
         let requests = operations(spec).min(spec.load.caps[0].map_or(f64::INFINITY, |cap| cap as f64));
-        let terms = terms(&spec.target, spec.options.bounds);
+        let terms = terms(spec);
         Self {
             // A request about several items is an operation for each.
             operations: requests * workload.map_or(1.0, |workload| workload.contribution.ok.max(1.0)),

@@ -6,6 +6,7 @@ use std::time::Duration;
 use growler_results::test_file::{Program, TestFile, Timings, without_output};
 use serde_json::{Map, Value, json};
 
+use crate::spec::write_order::ORDERED_WRITES;
 use crate::spec::{PLAN_SCENARIOS, TestSpec, UserClient, stored, stored_text};
 
 /// Options that concern one invocation, not the test. `plan.json` holds the faults of `--plan`.
@@ -94,6 +95,7 @@ fn resolved(spec: &TestSpec) -> Vec<(&'static str, Value)> {
         ("timeout", json!(time(spec.load.timeout))),
         ("fault-window", json!(time(spec.faults.window))),
         ("promise", json!(spec.promise)),
+        (ORDERED_WRITES, json!(spec.has_ordered_writes())),
         ("seed", json!(spec.seeds.root())),
         ("warm-up", json!(time(spec.load.warm_up))),
         ("table-wait", json!(time(spec.deadlines.tables))),

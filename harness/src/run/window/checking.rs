@@ -128,7 +128,7 @@ pub(crate) fn check_window(mut spec: TestSpec, folder: &Path) -> Result<Verdict,
     spec.seeds = Seeds::new(record.test.seed);
 
     let model = spec.workload.model;
-    let terms = terms(&spec.target, spec.options.bounds);
+    let terms = terms(&spec);
     let checks: end::CheckFactory = Box::new(move |promise| {
         checks_on_terms(model, promise, &terms).expect("the spec has a promise of its workload")
     });

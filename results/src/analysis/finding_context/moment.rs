@@ -21,6 +21,9 @@ pub(super) fn of(
     facts: &Facts,
     details: &Details,
 ) -> Option<(u64, u64)> {
+    if let Some((write, read)) = missed_write(contents, facts).zip(first_wrong(contents, facts, details)) {
+        return Some(span(write, read));
+    }
     if let Some(reads) = element_reads(contents, details) {
         return Some(span(reads.last_right.unwrap_or(reads.cause), reads.first_wrong));
     }
@@ -46,6 +49,12 @@ pub(super) fn of(
         _ => contradicted.or(last_right),
     };
     Some(span(start.unwrap_or(wrong), wrong))
+}
+
+/// The write that one of two diverged replicas missed. The final reads that prove a divergence come long after it.
+pub(crate) fn missed_write<'h>(contents: &Contents<'h>, facts: &Facts) -> Option<&'h Operation<'h>> {
+    let Facts::Eventual(facts) = facts else { return None };
+    contents.operation(facts.missed_write()?.index()?)
 }
 
 /// It takes two responses to show that a value came back for good, and either may be the earlier one.

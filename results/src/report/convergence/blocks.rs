@@ -3,7 +3,8 @@
 use serde_json::Value;
 
 use super::{Block, Figure, Stats, Table, TableRow, milliseconds};
-use crate::text::words::{count, join_and, share};
+use crate::analysis::time_to_converge::time_to_converge_ns;
+use crate::text::words::{count, duration, join_and, share};
 
 /// The points of a distribution in whole milliseconds.
 const POINTS: [&str; 5] = ["count", "p50", "p95", "p99", "p100"];
@@ -33,7 +34,8 @@ pub(super) fn convergence(stats: &Stats<'_>) -> Block {
         let value = format!("{} of {}", count(agreed), count(judged));
         figures.push(Figure { name: "keys converged", value, note, bad: diverged > 0 });
     }
-    figures.extend(stats.object("converged_ms").and_then(|times| time_to_converge(&times)));
+    let of_earlier_release = || stats.object("converged_ms").and_then(|times| time_of_keys(&times));
+    figures.extend(time_to_converge(stats).or_else(of_earlier_release));
     figures.extend(stats.get("replica_coverage").and_then(Value::as_str).map(coverage));
     if lost > 0 {
         let note = "acknowledged, missing and not superseded".to_owned();
@@ -42,7 +44,17 @@ pub(super) fn convergence(stats: &Stats<'_>) -> Block {
     Block { title: "Replicas", figures, ..Block::default() }
 }
 
-fn time_to_converge(times: &Stats<'_>) -> Option<Figure> {
+fn time_to_converge(stats: &Stats<'_>) -> Option<Figure> {
+    Some(Figure {
+        name: "to converge, at most",
+        value: duration(time_to_converge_ns(|name| stats.get(name))?),
+        note: "the keys that converged, measured from the last write and the last heal".to_owned(),
+        bad: false,
+    })
+}
+
+/// The same, with each key measured from its own last write.
+fn time_of_keys(times: &Stats<'_>) -> Option<Figure> {
     let longest = times.number("p100")?;
     let half = times.number("p50").map(|ms| format!(", half of them within {}", milliseconds(ms)));
     Some(Figure {

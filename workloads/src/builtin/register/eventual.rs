@@ -3,6 +3,8 @@
 //! Clients switch nodes, since one that stays usually reads its own writes from any store. Many operations reuse the
 //! client's last key, so that it sees through another node what it wrote or read. Some writes carry a causal *context*, the
 //! clock of the client's last response for the key, and replace only those versions; the others are blind.
+//!
+//! If the store may order writes by any rule, some operations go to keys that are [written once](WrittenOnce).
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,6 +12,7 @@ use std::time::Duration;
 use growler_checker::history::CausalContext;
 
 use crate::generator::prelude::*;
+use crate::generator::written_once::WrittenOnce;
 use crate::generator::{Ending, FinalReads, Hops, KeyPool, OpenWrites, ReplicaReads, Through, eventual_read};
 
 /// A mix of operations, in percent unless stated otherwise.
@@ -41,10 +44,15 @@ pub(super) const SESSION: Mix =
 pub(super) const LWW: Mix =
     Mix { reads: 50, strong: 0, deletes: 6, contexts: 0, again: 0, stays: (1, 1), life: 40 };
 
+/// The reads that go to one of the latest keys that are written once, in percent.
+const READS_OF_WRITTEN_ONCE: u32 = 10;
+
 pub(super) struct EventualGenerator {
     mix: Mix,
     rng: ChaCha8Rng,
     keys: KeyPool,
+    /// None if real time orders the writes, so that every key can show a loss.
+    once: Option<WrittenOnce>,
     hops: Hops,
     sessions: Sessions,
     open: OpenWrites,
@@ -61,6 +69,7 @@ impl EventualGenerator {
             mix,
             rng: ChaCha8Rng::seed_from_u64(shape.seed),
             keys: KeyPool::new(&Shape { ops_per_key: life, ..shape.clone() }),
+            once: (!shape.terms.rules.ordered_writes).then(WrittenOnce::default),
             hops: Hops::new(mix.stays.0, mix.stays.1),
             sessions: Sessions::default(),
             open: OpenWrites::default(),
@@ -78,6 +87,9 @@ impl EventualGenerator {
 
     /// The client's last key, or any other. For a read, preferably one without open writes.
     fn key(&mut self, client: u64, looks: bool) -> Key {
+        if looks && let Some(key) = self.key_written_once(client) {
+            return key;
+        }
         if self.happens(self.mix.again)
             && let Some(key) = self.sessions.latest.get(&client)
             && let Some(state) = self.keys.pick_again(key)
@@ -88,6 +100,32 @@ impl EventualGenerator {
         let key = pick(&mut self.keys, &mut self.rng).key.clone();
         self.sessions.latest.insert(client, key.clone());
         key
+    }
+
+    /// Sometimes a key that is written once, for a read. A client's first read after it wrote one is of that key.
+    fn key_written_once(&mut self, client: u64) -> Option<Key> {
+        let once = self.once.as_ref()?;
+        if let Some(own) = self.sessions.unread.remove(&client) {
+            return Some(own);
+        }
+        if !self.rng.random_ratio(READS_OF_WRITTEN_ONCE, 100) {
+            return None;
+        }
+        once.recent.starting_at(self.rng.random()).next().cloned()
+    }
+
+    /// The only write of a new key, if one is due.
+    fn write_once(&mut self, context: &Context) -> Option<Invocation> {
+        let once = self.once.as_mut()?;
+        if !once.take_turn(context.time) {
+            return None;
+        }
+
+        let key = self.keys.set_aside();
+        once.recent.note(&key);
+        self.sessions.unread.insert(context.client, key.clone());
+        self.written += 1;
+        Some(invocation("write", json!(self.written)).on(key))
     }
 
     fn write(&mut self, client: u64, key: &Key) -> Invocation {
@@ -109,6 +147,10 @@ impl Generator for EventualGenerator {
             return ending.next(context);
         }
         let node = self.hops.node(context, &mut self.rng);
+        if let Some(write) = self.write_once(context) {
+            return Next::Op(Invocation { node: Some(node), ..write });
+        }
+
         let reads = self.happens(self.mix.reads);
         let key = self.key(context.client, reads);
         let op = if reads {
@@ -152,6 +194,8 @@ impl Generator for EventualGenerator {
 #[derive(Debug, Default)]
 struct Sessions {
     latest: BTreeMap<u64, Key>,
+    /// The key that it last gave its only write, until it reads that key.
+    unread: BTreeMap<u64, Key>,
     seen: BTreeMap<Key, BTreeMap<u64, CausalContext>>,
 }
 

@@ -165,3 +165,29 @@ fn the_end_asks_the_replicas_first_and_then_reads_every_key() {
     let first_read = asked.iter().position(|op| op.f == "read").unwrap();
     assert!(asked[first_read..].iter().all(|op| op.f == "read" && op.consistency.is_some()));
 }
+
+#[test]
+fn only_a_store_that_may_order_writes_by_any_rule_gets_keys_that_are_written_once() {
+    for (mix, ordered_writes) in [(REGISTER, false), (SESSION, false), (LWW, false), (REGISTER, true)] {
+        let mut shape = shape();
+        shape.terms.rules.ordered_writes = ordered_writes;
+        let all = operations(mix, &shape, 4_000);
+
+        let mut writes: BTreeMap<&Key, Vec<usize>> = BTreeMap::new();
+        for (step, (_, op)) in all.iter().enumerate().filter(|(_, (_, op))| op.f == "write") {
+            writes.entry(op.key.as_ref().unwrap()).or_default().push(step);
+        }
+        // A key of the pool may have had only one write when the load ends.
+        let only_writes = writes.values().filter(|steps| steps.len() == 1 && steps[0] < 3_600);
+        let once: Vec<usize> = only_writes.map(|steps| steps[0]).collect();
+        assert_eq!(once.len(), if ordered_writes { 0 } else { 90 });
+
+        for step in once {
+            let (writer, write) = &all[step];
+            let (_, read) =
+                all[step..].iter().find(|(client, op)| client == writer && op.f == "read").unwrap();
+            assert!(!write.value.is_null());
+            assert!(read.key == write.key || all[step + 40].0 == *writer, "step {step}");
+        }
+    }
+}

@@ -1,0 +1,76 @@
+//! Keys that are written once and never deleted, for a store that may order writes by any rule.
+//!
+//! Such a store may keep any one write of a key, so without versions a missing write may always have been superseded. The
+//! only write of a key cannot have been. These keys are spread over the whole run, so that every fault meets some.
+//!
+//! Each needs final reads through every node. The interval between them therefore grows with the age of the load, and their
+//! number grows only with its logarithm: at most about 650 in 30 s, 1,900 in an hour and 2,700 in a day.
+
+use std::time::Duration;
+
+use growler_checker::history::Key;
+
+use super::Recent;
+
+/// At most one operation in so many writes such a key, which keeps their final reads within what a cap reserves.
+const SPACING: u32 = 40;
+
+/// The interval between two keys is this part of the load's age, and at least [`INTERVAL_MIN`].
+const AGE_DIVISOR: u32 = 250;
+const INTERVAL_MIN: Duration = Duration::from_millis(25);
+
+/// About how many such keys a load of this size has, at most.
+#[must_use]
+pub fn keys_written_once(operations: f64, seconds: f64) -> f64 {
+    let divisor = f64::from(AGE_DIVISOR);
+    let steady = seconds / INTERVAL_MIN.as_secs_f64();
+    let by_time = if steady <= divisor { steady } else { divisor * (1.0 + (steady / divisor).ln()) };
+    by_time.min(operations / f64::from(SPACING))
+}
+
+/// When the next key is due, and the latest ones.
+#[derive(Debug, Default)]
+pub(crate) struct WrittenOnce {
+    began: Option<Duration>,
+    due: Duration,
+    operations_since: u32,
+    pub(crate) recent: Recent<Key>,
+}
+
+impl WrittenOnce {
+    /// Counts an operation at this time of the run, and returns whether it should write a new key.
+    pub(crate) fn take_turn(&mut self, now: Duration) -> bool {
+        let began = *self.began.get_or_insert(now);
+        self.operations_since = self.operations_since.saturating_add(1);
+        if self.operations_since < SPACING || now < self.due {
+            return false;
+        }
+
+        let age = now.saturating_sub(began);
+        self.due = now + (age / AGE_DIVISOR).max(INTERVAL_MIN);
+        self.operations_since = 0;
+        true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn keys_are_written_until_the_end_and_stay_below_the_estimate() {
+        for (seconds, rate) in [(5, 100), (30, 10_000), (3_600, 200), (86_400, 10)] {
+            let mut keys = WrittenOnce::default();
+            let times = (0..seconds * rate).map(|step| Duration::from_secs(step) / rate as u32);
+            let written: Vec<_> = times.filter(|&now| keys.take_turn(now)).collect();
+
+            let estimate = keys_written_once((seconds * rate) as f64, seconds as f64);
+            let share = written.len() as f64 / estimate;
+            assert!(
+                (0.6..=1.01).contains(&share) && estimate < 2_700.0,
+                "{seconds} s: {share} of {estimate}"
+            );
+            assert!(written[written.len() - 1] > Duration::from_secs(seconds) * 9 / 10, "{seconds} s");
+        }
+    }
+}
