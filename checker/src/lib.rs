@@ -64,6 +64,7 @@ pub mod internal {
     }
     /// Checks of histories that are not in memory.
     pub mod batches {
+        pub use crate::evaluation::batches::growing::{Growing, Subject};
         pub use crate::evaluation::batches::{
             Batch, Divisibility, Extent, Observer, Sample, Standing, Storage, evaluate_stored,
         };

@@ -13,6 +13,7 @@ mod eventual;
 mod evidence;
 mod faults;
 mod grants;
+mod growing;
 mod isolation;
 mod items;
 mod log;

@@ -126,17 +126,15 @@ struct Notes {
     scenarios: ScenarioReport,
 }
 
-/// Checks what a spec alone does not tell: that its violations can be seen early if they are to, and its faults planned. Gives
-/// [`faults::plan`], as if the main phase began at once.
+/// Checks that the faults of a spec can be planned. Gives [`faults::plan`], as if the main phase began at once.
 pub(crate) fn check(spec: &TestSpec) -> Result<Plan, CommandError> {
-    fail_fast::check(spec).usage()?;
     // A plan that cannot be made for this length is the user's mistake: say so before anything starts.
     faults::plan(spec, 0).usage()
 }
 
-/// Whether the online monitor can follow this test.
-pub(crate) fn can_monitor(spec: &TestSpec) -> bool {
-    fail_fast::check(spec).is_ok()
+/// Whether the monitor can be certain of every kind of violation in this test.
+pub(crate) fn can_monitor_all(spec: &TestSpec) -> bool {
+    fail_fast::limit(spec).is_none()
 }
 
 /// Sets up what all runs of a process share. It may be called again.

@@ -65,7 +65,7 @@ NATS_2_12_1 = Release("nats-server", "2.12.1", go_module)
 LOST_RECORDS = ("lost-record", "skipped-record", "conflicting-offsets")
 LIKE_BUG_6 = "bug 6 can cause the same anomalies; to tell them apart, repeat the run with `--var sync_interval=always`"
 
-# --fail-fast rejects the models that are checked only at the end, such as the default of `set`, and `sequential`.
+# --fail-fast cannot stop for a loss that only the end of a run proves, as under the default model of `set`.
 BUGS = {
     1: Bug(
         "etcd #14370",

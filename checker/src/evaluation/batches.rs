@@ -19,6 +19,7 @@
 
 mod across_keys;
 mod divisibility;
+pub(crate) mod growing;
 mod merge;
 mod prefix;
 mod sample;

@@ -4,7 +4,7 @@ use crate::oracle::history::{ABSENT, Answer, Call, Op, events};
 use crate::oracle::simulation::Simulation;
 use crate::oracle::{profiles, random};
 use crate::oracle_scale::{required, sample};
-use growler_checker::history::{Event, EventType};
+use growler_checker::history::{Event, EventType, HistoryBuilder, Process};
 use growler_checker::linearizability::Linearizable;
 use growler_checker::linearizability::online::Monitor;
 use growler_checker::verdict::{Budget, Check, Validity};
@@ -93,6 +93,47 @@ fn agrees_with_the_check_of_every_prefix() {
         alarms > required(300) && quiet > required(150) && missed * 50 < alarms,
         "{alarms} {quiet} {missed}"
     );
+}
+
+/// Rejected requests make the monitor compact its window, again and again.
+fn rejected(history: HistoryBuilder, requests: usize) -> HistoryBuilder {
+    (0..requests).fold(history, |history, _| history.invoke(9, "read", ()).fail(9))
+}
+
+#[test]
+fn a_slow_write_that_is_applied_last_outlasts_an_outage() {
+    let overtaken = HistoryBuilder::new().write(0, 1).invoke(1, "write", 2).read(0, 1).write(0, 3).read(0, 3);
+    let outage = || rejected(overtaken.clone().ok(1, 2), 100);
+    assert_eq!(alarm(&outage().read(0, 2).events()), None);
+    assert_eq!(alarm(&outage().read(0, 3).events()), None);
+    assert!(alarm(&outage().read(0, 1).events()).is_some());
+}
+
+#[test]
+fn outages_change_no_alarm() {
+    let outage = rejected(HistoryBuilder::new(), 70).events();
+    for seed in 0..sample(600) {
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
+        let profile = profiles::draw(&mut rng);
+        let size = rng.random_range(2..20);
+        let ops = random::history(&mut rng, profile, size);
+        if profile.values != 0 || is_let_pass(&ops) {
+            continue;
+        }
+
+        let events = without_opaque(events(&ops));
+        let mut monitor = Monitor::new();
+        let found = events.iter().position(|event| {
+            let is_raised = monitor.observe(event).is_some();
+            for request in outage.iter().filter(|_| seed % 2 == 0 || event.index % 3 == 0) {
+                let request =
+                    Event { process: Process::Client(u64::MAX), key: event.key.clone(), ..request.clone() };
+                assert_eq!(monitor.observe(&request), None, "seed {seed}");
+            }
+            is_raised
+        });
+        assert_eq!(found, first_certain(&events), "seed {seed}");
+    }
 }
 
 /// A long run of many clients on one key.

@@ -84,6 +84,11 @@ impl Control {
         self.early_end.signal.alarm()
     }
 
+    /// Ends the monitoring, before the final reads: a part of them proves nothing.
+    pub(crate) fn stop_monitoring(&self) {
+        self.watcher.iter().for_each(Watcher::stop);
+    }
+
     /// The online monitor's result. No event may be recorded after this.
     pub(crate) async fn finish(self) -> Watched {
         match self.watcher {

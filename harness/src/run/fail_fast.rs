@@ -1,132 +1,100 @@
-//! `--fail-fast`: monitors the history as it is recorded, and ends the run at a certain violation.
+//! `--fail-fast`: checks the history as it is recorded, and ends the run at a certain violation.
 //!
-//! The load passes each event on under the lock that orders the history, so the [`Monitor`] sees the clients' events in
-//! that order. It has its own thread, and no worker waits for it. If [`BACKLOG`] events ever queue up, the rest of the run
-//! is not monitored, and a warning says so.
+//! The load passes each event on under the lock that orders the history. A thread of its own, the *monitor*, runs the
+//! workload's checks on them ([`periodic_check`]), and no worker waits for it. If [`BACKLOG`] events ever queue up, the rest
+//! of the run is not monitored, and a warning says so. [`Growing`] decides which findings are certain and will not be
+//! allowed. Only such a finding raises the alarm.
 //!
 //! An alarm ends the load as `--time` would: open operations complete or time out, active faults are healed, and later ones
 //! are skipped. Recovery is neither awaited nor checked. Final reads follow if the system serves them soon: they
 //! distinguish a stale read from a lost write. Then the whole history is checked as usual, and only that check decides the
 //! verdict. If it finds nothing where the alarm was, that is a defect of growler ([`contradiction`]).
-//!
-//! The monitor reads register histories. Other workloads are checked periodically ([`periodic_check`]).
-//!
-//! It never produces a finding: silence proves nothing, and an alarm is only a reason to check now.
-//!
-//! The monitor has these limits:
-//!
-//! - The option is rejected under `eventual`, `sessions`, `causal` and `sequential`, which can be checked only at the
-//!   end. That includes `set` with its default model.
-//! - Some names are decided only at the end, so the monitor could stop for an anomaly that you allow. Growler therefore
-//!   rejects `--fail-fast` if `--allow` has such a name, for example `skipped-item` or `lost-increment`. On a register,
-//!   that includes `stale-read` and every other case of `nonlinearizable`.
-//! - In other workloads you may allow a stale read or a lost write. The two look the same at first, so if you allow
-//!   either, the monitor stops for neither.
-//! - If you allow `lost-write` or `double-apply`, the monitor of transactions never stops the run.
-//! - Response fields and global indexes are checked only at the end.
 
-mod live_keys;
 mod periodic_check;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
 use std::time::Duration;
 
-use anyhow::bail;
-use growler_checker::anomaly::admits;
-use growler_checker::dynamodb::diagnosis::may_rename_to;
+use growler_checker::checks_for;
 use growler_checker::history::{Event, Key};
-use growler_checker::linearizability::online::Monitor as RegisterMonitor;
-use growler_checker::promise::EVENTUAL;
-use growler_checker::transactions::Isolation;
-use growler_checker::transactions::online::{GENERATION, Monitor};
+use growler_checker::internal::batches::{Growing, Subject};
 use growler_checker::verdict::{Check, CheckResult, Validity};
+use growler_nemesis::internal::Property;
 use parking_lot::Mutex;
 use tokio::sync::{oneshot, watch};
 
-use self::live_keys::LiveKeys;
+use self::periodic_check::Found;
 use crate::judge::LINEARIZABLE;
 use crate::spec::TestSpec;
-pub(crate) use periodic_check::{Again, Judge, Recent};
 
-/// The models whose histories the monitor can read.
-const MODELS: [&str; 2] = ["register", "cas-register"];
-/// The name of all violations that an alarm may stand for.
-const WATCHED_FOR: &str = "nonlinearizable";
-/// The check that needs the whole run.
-const AVAILABILITY: &str = "availability";
+/// The models whose alarms have the name [`OF_REGISTERS`], since their final reads decide most causes.
+const REGISTERS: [&str; 2] = ["register", "cas-register"];
+const OF_REGISTERS: &str = "nonlinearizable";
 /// Events that may wait for the monitor: some tens of megabytes.
 const BACKLOG: usize = 1 << 16;
-/// The keys that the monitor of registers follows at a time.
-const KEYS_MAX: usize = 10_000;
+/// The footprint of the events that the monitor keeps.
+const BYTES_MAX: u64 = 128 << 20;
 
-/// How long the monitor may take to catch up once the load has ended.
-const CATCH_UP: Duration = Duration::from_secs(2);
+/// How long the monitor may take to end its last check.
+const LAST_CHECK: Duration = Duration::from_secs(2);
 
-/// How a run is watched.
-pub(crate) enum Watching {
-    /// At every completion.
-    Online,
-    /// By periodic checks.
-    Again(Again),
+/// How a run is monitored.
+pub(crate) struct Watching {
+    history: Growing,
+    is_of_registers: bool,
 }
 
 impl Watching {
-    /// How this test is monitored. None without `--fail-fast`.
+    /// None without `--fail-fast`.
     pub(crate) fn of(spec: &TestSpec, checks: impl FnOnce() -> Vec<Box<dyn Check>>) -> Option<Self> {
-        if !spec.fail_fast {
-            return None;
+        spec.fail_fast.then(|| Self::new(subject(spec), checks()))
+    }
+
+    fn new(subject: Subject<'_>, checks: Vec<Box<dyn Check>>) -> Self {
+        Self {
+            history: Growing::new(subject, checks, BYTES_MAX),
+            is_of_registers: REGISTERS.contains(&subject.model),
         }
-        // The monitor of registers does not see indexes.
-        if MODELS.contains(&spec.workload.model) && !spec.workload.lags {
-            return Some(Self::Online);
-        }
-        let judge = match Isolation::of(spec.workload.model, &spec.promise) {
-            Some(isolation) => Judge::Isolation(Monitor::new(isolation, GENERATION)),
-            None => {
-                let mut checks = checks();
-                // Availability is known only at the end.
-                checks.retain(|check| check.name() != AVAILABILITY);
-                Judge::Whole(Recent::new(checks, spec.workload.model))
-            }
-        };
-        Some(Self::Again(Again { judge, allow: spec.options.allow.clone() }))
+    }
+
+    /// Checks the events until a violation is certain, or there are no more.
+    fn alarm(self, events: &Receiver<Event>, shared: &Shared) -> Option<Alarm> {
+        let Found { finding, index, time } = periodic_check::until_violation(self.history, events, shared)?;
+        let is_unnamed = self.is_of_registers && finding.check == LINEARIZABLE;
+        let kind = Some(finding.anomaly.kind).filter(|_| !is_unnamed);
+        Some(Alarm { kind, key: finding.anomaly.key, index, time })
     }
 }
 
-/// Whether this test can be watched, if it is to be.
-pub(crate) fn check(spec: &TestSpec) -> anyhow::Result<()> {
-    if !spec.fail_fast {
-        return Ok(());
+fn subject(spec: &TestSpec) -> Subject<'_> {
+    Subject {
+        model: spec.workload.model,
+        promise: &spec.promise,
+        allow: &spec.options.allow,
+        moves_clocks: Property::MovesClocks.holds_for_any(&spec.faults.kinds),
     }
-    if EVENTUAL.contains(&spec.promise.as_str()) || spec.promise == "sequential" {
-        bail!(
-            "--fail-fast: `{}` can be checked only at the end of the run; omit the option, or choose a \
-             stronger --promise",
-            spec.promise
-        );
-    }
-    let is_online = MODELS.contains(&spec.workload.model);
-    let about = |name: &&String| may_rename_to(name) || (is_online && admits(WATCHED_FOR, name));
-    if let Some(allowed) = spec.options.allow.iter().find(about) {
-        bail!(
-            "--fail-fast stops at the first violation before classifying it, so it cannot honour --allow \
-             {allowed}; omit one of the two"
-        );
-    }
-    Ok(())
+}
+
+/// What the monitor of this test cannot be certain of, as a sentence.
+pub(crate) fn limit(spec: &TestSpec) -> Option<String> {
+    let checks = match checks_for(spec.workload.model, &spec.promise) {
+        Ok(checks) => checks.iter().map(|check| check.name()).collect(),
+        // The model is the user's own.
+        Err(_) => vec![LINEARIZABLE],
+    };
+    subject(spec).limit(&checks)
 }
 
 /// A violation that has become certain.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Alarm {
-    /// The anomaly, where it has a name already.
+    /// The anomaly's name so far. None in the history of a register.
     kind: Option<String>,
-    /// The key whose history is not linearizable.
     key: Option<Key>,
-    /// The event that made it certain.
+    /// The last event that was checked.
     index: u64,
     /// When that was, ns since the run began.
     time: u64,
@@ -135,17 +103,15 @@ pub(crate) struct Alarm {
 impl Alarm {
     /// The anomaly's name, as far as it is known.
     pub(crate) fn kind(&self) -> &str {
-        self.kind.as_deref().unwrap_or(WATCHED_FOR)
+        self.kind.as_deref().unwrap_or(OF_REGISTERS)
     }
 
     /// What is certain, as the beginning of a sentence.
     pub(crate) fn describe(&self) -> String {
         let Self { kind, index, time, .. } = self;
         let (key, seconds) = (self.key(), *time as f64 / 1e9);
-        match kind {
-            None => format!("event {index} at {seconds:.3} s made a violation on {key} certain"),
-            Some(kind) => format!("by event {index} at {seconds:.3} s a {kind} on {key} was certain"),
-        }
+        let name = kind.as_ref().map(|kind| format!(" (so far `{kind}`)")).unwrap_or_default();
+        format!("by event {index} at {seconds:.3} s a violation on {key}{name} was certain")
     }
 
     fn key(&self) -> String {
@@ -158,7 +124,6 @@ impl Alarm {
 pub(crate) struct EventFeed {
     /// None once monitoring has ended.
     sender: Mutex<Option<SyncSender<Event>>>,
-    sent: AtomicU64,
     overflowed: AtomicBool,
 }
 
@@ -166,22 +131,17 @@ impl EventFeed {
     fn new(backlog: usize) -> (Self, Receiver<Event>) {
         let (sender, receiver) = sync_channel(backlog);
         let sender = Mutex::new(Some(sender));
-        (Self { sender, sent: AtomicU64::new(0), overflowed: AtomicBool::new(false) }, receiver)
+        (Self { sender, overflowed: AtomicBool::new(false) }, receiver)
     }
 
     /// Hands an event over; it was recorded right now, and no other since. Never waits.
     pub(crate) fn send(&self, event: Event) {
         let mut sender = self.sender.lock();
         let Some(open) = sender.as_ref() else { return };
-        match open.try_send(event) {
-            Ok(()) => {
-                self.sent.fetch_add(1, Ordering::Relaxed);
-            }
-            Err(e) => {
-                // A monitor that missed an event might be wrong about all that come later.
-                self.overflowed.store(matches!(e, TrySendError::Full(_)), Ordering::Relaxed);
-                *sender = None;
-            }
+        if let Err(e) = open.try_send(event) {
+            // A monitor that missed an event might be wrong about all that come later.
+            self.overflowed.store(matches!(e, TrySendError::Full(_)), Ordering::Relaxed);
+            *sender = None;
         }
     }
 
@@ -193,7 +153,6 @@ impl EventFeed {
 /// What the monitor's thread and the driver share.
 #[derive(Debug, Default)]
 struct Shared {
-    seen: AtomicU64,
     stop: AtomicBool,
     /// Whether the monitor left out events to save memory.
     is_full: AtomicBool,
@@ -228,10 +187,7 @@ impl Watcher {
         let shared = Arc::new(Shared::default());
         let counted = Arc::clone(&shared);
         let watch = move || {
-            match watching {
-                Watching::Online => look(&events, &counted, &raise),
-                Watching::Again(again) => again.look(&events, &counted, &raise),
-            }
+            raise.send_replace(watching.alarm(&events, &counted));
             let _ = end.send(());
         };
         std::thread::Builder::new().name("fail-fast".to_owned()).spawn(watch)?;
@@ -246,19 +202,22 @@ impl Watcher {
         AlarmSignal(Some(self.alarm.clone()))
     }
 
-    /// Ends when everything has been looked at, or it takes too long. Nothing may be recorded any more.
-    pub(crate) async fn finish(self) -> Watched {
+    /// Ends the monitoring. The check of the whole history takes over.
+    pub(crate) fn stop(&self) {
         self.feed.close();
-        let ended = tokio::time::timeout(CATCH_UP, self.ended).await;
         self.shared.stop.store(true, Ordering::Relaxed);
+    }
+
+    /// Stops, and waits briefly for a check that is under way.
+    pub(crate) async fn finish(self) -> Watched {
+        self.stop();
+        let ended = tokio::time::timeout(LAST_CHECK, self.ended).await;
         let alarm = self.alarm.borrow().clone();
         let defect = matches!(ended, Ok(Err(_))).then(|| {
             "--fail-fast: the monitor panicked. The check of the whole history does not depend on it, but \
              this is a bug in growler, not in the system under test: please report it with the history"
                 .to_owned()
         });
-        let behind =
-            self.feed.sent.load(Ordering::Relaxed).saturating_sub(self.shared.seen.load(Ordering::Relaxed));
         let warning = if alarm.is_some() || defect.is_some() {
             None
         } else if self.shared.is_full.load(Ordering::Relaxed) {
@@ -272,44 +231,9 @@ impl Watcher {
                  not monitored; the check of the whole history misses nothing"
             ))
         } else {
-            (behind > 0).then(|| {
-                format!(
-                    "--fail-fast: the monitor was {behind} events behind when the load had ended; the check \
-                     of the whole history misses nothing"
-                )
-            })
+            None
         };
         Watched { alarm, warning, defect }
-    }
-}
-
-/// Looks at the events until one raises the alarm, or there are no more.
-fn look(events: &Receiver<Event>, shared: &Shared, raise: &watch::Sender<Option<Alarm>>) {
-    let mut keys = LiveKeys::default();
-    let mut monitors: HashMap<Option<Key>, RegisterMonitor> = HashMap::new();
-    for event in events {
-        if shared.stop.load(Ordering::Relaxed) {
-            return;
-        }
-        if monitors.len() > KEYS_MAX {
-            keys.forget_half();
-            monitors.retain(|key, _| keys.follows(key));
-        }
-        let alarm = keys
-            .admit(&event)
-            .then(|| monitors.entry(event.key.clone()).or_default().observe(&event))
-            .flatten();
-        shared.seen.fetch_add(1, Ordering::Relaxed);
-        shared.is_full.store(keys.has_missed, Ordering::Relaxed);
-        if let Some(alarm) = alarm {
-            raise.send_replace(Some(Alarm {
-                kind: None,
-                key: alarm.key,
-                index: event.index,
-                time: event.time,
-            }));
-            return;
-        }
     }
 }
 
@@ -380,11 +304,10 @@ mod tests {
         HistoryBuilder::new().on("a").write(0, 1).write(0, 2).read(1, 1).on("b").write(0, 7).events()
     }
 
-    async fn watch(events: Vec<Event>) -> Watched {
-        let watcher = Watcher::start(Watching::Online).unwrap();
-        let feed = watcher.feed();
-        events.into_iter().for_each(|event| feed.send(event));
-        watcher.finish().await
+    fn watcher() -> Watcher {
+        let subject =
+            Subject { model: "cas-register", promise: "linearizable", allow: &[], moves_clocks: false };
+        Watcher::start(Watching::new(subject, vec![Box::new(Linearizable::cas_register())])).unwrap()
     }
 
     fn checked(events: &[Event]) -> BTreeMap<String, CheckResult> {
@@ -393,45 +316,21 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_alarm_names_the_key_and_the_event_that_made_it_certain() {
-        let alarm = watch(stale()).await.alarm.unwrap();
-        assert_eq!((alarm.key, alarm.index), (Some("a".into()), 5));
-    }
-
-    #[test]
-    fn the_checks_of_the_whole_history_see_what_is_wrong_in_a_part_of_it() {
-        let alarm = |allow: &[&str]| {
-            let checks: Vec<Box<dyn Check>> = vec![Box::new(Linearizable::cas_register())];
-            let allow = allow.iter().map(|&name| name.to_owned()).collect();
-            let mut again = Again { judge: Judge::Whole(Recent::new(checks, "cas-register")), allow };
-            stale().into_iter().find_map(|event| again.see(event, true))
-        };
-        let (events, alarm, allowed) = (stale(), alarm(&[]).unwrap(), alarm(&["stale-read"]));
-        assert_eq!(alarm.describe(), "by event 5 at 0.005 s a stale-read on key a was certain");
-        assert_eq!(allowed, None);
-        assert_eq!(contradiction(&alarm, &checked(&events), events.len()), None);
-        let honest = HistoryBuilder::new().on("a").write(0, 1).write(0, 2).read(1, 2).events();
-        assert!(contradiction(&alarm, &checked(&honest), honest.len()).is_some());
-    }
-
-    #[tokio::test]
-    async fn an_honest_history_rings_no_bell() {
-        let honest = HistoryBuilder::new().on("a").write(0, 1).read(1, 1).write(0, 2).events();
-        assert_eq!(watch(honest).await, Watched::default());
-    }
-
-    #[tokio::test]
-    async fn the_bell_rings_while_the_load_goes_on() {
-        let watcher = Watcher::start(Watching::Online).unwrap();
+    async fn the_alarm_is_raised_while_the_load_goes_on_and_names_the_key() {
+        let watcher = watcher();
         let (feed, signal) = (watcher.feed(), watcher.signal());
-        stale().into_iter().for_each(|event| feed.send(event));
+        stale().into_iter().take(6).for_each(|event| feed.send(event));
         tokio::time::timeout(Duration::from_secs(60), signal.raised()).await.unwrap();
-        assert!(signal.alarm().is_some() && AlarmSignal::never().alarm().is_none());
+
+        let alarm = watcher.finish().await.alarm.unwrap();
+        assert_eq!(alarm.describe(), "by event 5 at 0.005 s a violation on key a was certain");
+        assert_eq!(alarm.kind(), "nonlinearizable");
+        assert!(AlarmSignal::never().alarm().is_none());
     }
 
     #[tokio::test]
     async fn a_monitor_that_falls_behind_is_given_up_and_makes_nobody_wait() {
-        let mut watcher = Watcher::start(Watching::Online).unwrap();
+        let mut watcher = watcher();
         let (feed, nobody_looks) = EventFeed::new(3);
         watcher.feed = Arc::new(feed);
         stale().into_iter().for_each(|event| watcher.feed.send(event));

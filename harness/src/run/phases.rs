@@ -22,7 +22,7 @@ use tokio::task::{JoinHandle, JoinSet};
 
 use super::control::Control;
 use super::driver::{CapReached, Driver};
-use super::fail_fast::Watching;
+use super::fail_fast::{self, Watching};
 use super::faults::host::Host;
 use super::load::burst::{self, Bursts};
 use super::load::process_ids::Processes;
@@ -61,6 +61,7 @@ impl Run {
     pub(crate) async fn under_load(&mut self, scene: &Scene<'_>) -> anyhow::Result<()> {
         let readers = open_readers(&self.spec, scene).await?;
         let watching = Watching::of(&self.spec, || scene.driver.checks(&self.spec.promise));
+        self.say_limit_of_fail_fast();
         let control = Control::new(self.interrupt.clone(), watching).context("cannot start a thread")?;
         let load = Arc::new(self.new_load(scene, &control));
         let following = super::load::members::follow(&load, &scene.probes.roster, &scene.probes.nodes);
@@ -119,6 +120,7 @@ impl Run {
         going = self.recover(scene, going, nemesis, monitor, &mut halting).await;
 
         going &= !self.interrupt.requested();
+        control.stop_monitoring();
         let alarmed = self.heed(&control);
         if going
             && (alarmed
@@ -161,6 +163,16 @@ impl Run {
         }
         self.end_phase(PhaseKind::Recovery, began);
         going
+    }
+
+    /// A watch says it once, and not in each window.
+    fn say_limit_of_fail_fast(&self) {
+        if self.spec.fail_fast
+            && self.window.is_none()
+            && let Some(limit) = fail_fast::limit(&self.spec)
+        {
+            self.progress.say(&format!("--fail-fast: {limit}"));
+        }
     }
 
     /// Stops the online monitor, and notes what it found.

@@ -82,16 +82,28 @@ fn an_honest_run_is_not_touched() {
 }
 
 #[test]
-fn what_cannot_be_seen_early_is_refused() {
+fn an_eventual_store_runs_to_its_end_and_is_told_what_waits_for_it() {
     let out = tempfile::tempdir().unwrap();
-    let eventual = ["--promise", "eventual", "--endpoint", "http://127.0.0.1:9"];
-    let refused: [(&[&str], &str); 2] =
-        [(&eventual, "stronger --promise"), (&["--allow", "stale-read"], "--allow stale-read")];
-    for (arguments, said) in refused {
-        let output = fail_fast(out.path(), arguments).output();
-        assert_eq!(code(output.status), 254, "{}", stderr(&output));
-        let told = stderr(&output);
-        assert!(told.contains("--fail-fast") && told.contains(said), "{told}");
-    }
-    assert_eq!(std::fs::read_dir(out.path()).unwrap().count(), 0, "nothing was started");
+    let output = fail_fast(out.path(), &["--store", "quorum", "--promise", "eventual"])
+        .options("--faults none --time 2s")
+        .output();
+    let told = stderr(&output);
+    assert_eq!(code(output.status), 0, "{}{told}", stdout(&output));
+    assert_eq!(
+        told.matches("--fail-fast: only the end of the run decides `convergence`").count(),
+        1,
+        "{told}"
+    );
+    assert_eq!(json(&latest(out.path()).join("test.json"))["timings"].get("stopped_early"), None);
+}
+
+#[test]
+fn allowing_stale_reads_stops_for_a_bug_that_they_cannot_explain() {
+    let out = tempfile::tempdir().unwrap();
+    let bug = ["--bug", "condition-ignored", "--workload", "cas-register", "--faults", "none"];
+    let output = fail_fast(out.path(), &bug).options("--allow stale-read --time 60s").output();
+    let told = stderr(&output);
+    assert_eq!(code(output.status), 1, "{}{told}", stdout(&output));
+    assert!(told.contains("--fail-fast: a missed write does not stop the run"), "{told}");
+    assert!(told.contains("was certain: the run is stopped early"), "{told}");
 }

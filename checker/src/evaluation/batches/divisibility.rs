@@ -50,7 +50,7 @@ pub(super) fn check_across_groups(model: &str, promise: &str) -> Option<&'static
 }
 
 /// Whether the keys that the operations connect are the model's objects, and no operation concerns them all.
-fn has_separate_keys(model: &str, events: &[Event]) -> bool {
+pub(super) fn has_separate_keys(model: &str, events: &[Event]) -> bool {
     let mut invocations = events.iter().filter(|event| is_invocation(event));
     if invocations.clone().any(has_unknown_keys) {
         return false;

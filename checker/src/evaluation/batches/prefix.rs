@@ -13,7 +13,7 @@ use crate::finding::Severity;
 use crate::history::{Event, EventType, History, Operation, Outcome, Process, pair};
 use crate::promise::constrains_final_state;
 use crate::transactions::composition::ALLOWED;
-use crate::verdict::{Check, Validity};
+use crate::verdict::{Check, Report, Validity};
 
 /// With more indeterminate writes than this, a search decides nothing.
 const LATER_WRITES_MAX: usize = 10_000;
@@ -48,9 +48,7 @@ pub(super) fn check(
 
 /// Reduces a report on a prefix to what holds for the whole history. False if nothing does.
 pub(super) fn qualify(plan: &Plan, check: &str, Finished { report, summands, .. }: &mut Finished) -> bool {
-    let has_phantom = report.findings.iter().any(|finding| finding.names().any(|name| name == PHANTOM_VALUE));
-    let may_read_ahead =
-        on_prefix(check) == OnPrefix::WithoutPhantoms && !constrains_final_state(&plan.model, &plan.promise);
+    let stands = !may_read_ahead(plan, check, report);
 
     // The rest may show that a lost write was only late, or that a phantom was written too late.
     for finding in &mut report.findings {
@@ -62,7 +60,15 @@ pub(super) fn qualify(plan: &Plan, check: &str, Finished { report, summands, .. 
     report.facets = None;
     // The isolation levels that a prefix satisfies say nothing about the rest.
     report.stats.remove(ALLOWED);
-    !(has_phantom && may_read_ahead)
+    stands
+}
+
+/// Whether a report on a prefix may rest on the read of a later write, which the consistency model allows.
+pub(super) fn may_read_ahead(plan: &Plan, check: &str, report: &Report) -> bool {
+    let has_phantom = report.findings.iter().any(|finding| finding.names().any(|name| name == PHANTOM_VALUE));
+    has_phantom
+        && on_prefix(check) == OnPrefix::WithoutPhantoms
+        && !constrains_final_state(&plan.model, &plan.promise)
 }
 
 /// The longest prefix in which no open operation has its argument only in its completion.
@@ -100,9 +106,7 @@ fn later_writes(events: &[Event], storage: &dyn Storage) -> Result<Option<Vec<Ev
         }
     }
 
-    let used: FxHashSet<_> =
-        events.iter().flat_map(|event| [Some(event.process), event.session().map(Process::Client)]).collect();
-    let mut unused = (0..).map(Process::Client).filter(|&process| !used.contains(&Some(process)));
+    let mut unused = unused_processes(events);
     let mut writes = Vec::new();
     storage.scan(&mut |chunk| {
         for write in
@@ -125,4 +129,40 @@ fn later_writes(events: &[Event], storage: &dyn Storage) -> Result<Option<Vec<Ev
     })?;
     writes.index_sort_by_key(|event| event.index);
     Ok((writes.len() <= LATER_WRITES_MAX).then_some(writes))
+}
+
+/// The writes that may still come and explain a response, if each value is written once: a delete of each key, and one for
+/// each absence that was observed. None if other writes may explain one too, or they are too many.
+pub(super) fn possible_deletes(events: &[Event]) -> Option<Vec<Event>> {
+    let last = events.last()?;
+    let mut keys = Vec::new();
+    let mut known = FxHashSet::default();
+    for operation in pair(events).ok()? {
+        if operation.condition_failed() && operation.observed().is_none() {
+            return None;
+        }
+        let required = operation.argument().get(0).filter(|_| operation.f() == "cas");
+        let returned = operation.result().filter(|_| operation.written().is_none() && operation.is_served());
+        let saw_absence =
+            [required, returned, operation.observed()].into_iter().flatten().any(Value::is_null);
+        if known.insert(operation.key()) || saw_absence {
+            keys.push(operation.key());
+        }
+    }
+
+    let calls = keys.iter().zip(unused_processes(events)).zip(last.index + 1..);
+    let deletes = calls.map(|((key, process), index)| Event {
+        index,
+        time: last.time,
+        key: key.cloned(),
+        ..Event::new(process, EventType::Invoke, "write", Value::Null)
+    });
+    (keys.len() <= LATER_WRITES_MAX).then(|| deletes.collect())
+}
+
+/// The processes that are neither a process nor a session of these events.
+fn unused_processes(events: &[Event]) -> impl Iterator<Item = Process> {
+    let used: FxHashSet<_> =
+        events.iter().flat_map(|event| [Some(event.process), event.session().map(Process::Client)]).collect();
+    (0..).map(Process::Client).filter(move |&process| !used.contains(&Some(process)))
 }

@@ -14,7 +14,7 @@ use super::budget::BudgetOptions;
 use super::metrics::MetricsOptions;
 use super::retention::RetentionOptions;
 use crate::error::{Blame, CommandError};
-use crate::run::can_monitor;
+use crate::run::can_monitor_all;
 use crate::spec::{Seeds, TestOptions, TestSpec, duration};
 
 /// Operations per second against an endpoint.
@@ -91,7 +91,6 @@ impl Settings {
         let mut spec = TestSpec::of(&test)?;
         check(&options, &spec).usage()?;
         spec.fail_fast = true;
-        spec.fail_fast = can_monitor(&spec);
         Ok(Self { options, spec, total, fail_fast: test.fail_fast, json: test.json })
     }
 
@@ -101,7 +100,8 @@ impl Settings {
         let rate = spec.load.rate.map_or_else(|| "full rate".to_owned(), |rate| format!("{rate} ops/s"));
         let faults =
             if spec.faults.kinds.is_empty() { "none".to_owned() } else { spec.faults.kinds.join(",") };
-        let late = if spec.fail_fast { "" } else { "; violations show only when a window is checked" };
+        let late =
+            if can_monitor_all(spec) { "" } else { "; some violations show only when a window is checked" };
         let (name, window, seed) = (spec.name(), spec.load.time, spec.seeds.root());
         format!("watching {name} at {rate} in windows of {window:?}, faults {faults}, seed {seed}{late}")
     }

@@ -1,0 +1,162 @@
+//! Finds the violations that are certain in a history which is still being recorded.
+//!
+//! The ordinary checks, verifiers and diagnoses run on the events so far, in which open operations are indeterminate. A
+//! finding counts only if no later event can explain it away ([`prefix`]), or give it a name that is allowed ([`renaming`]).
+//! If the checks treat keys independently, they get only the keys that have new events ([`recent`]).
+
+mod recent;
+mod renaming;
+
+use recent::Recent;
+use renaming::{Allowed, Grade, ORIGINS, names_causes};
+
+use super::{Divisibility, prefix};
+use crate::accounting::checks::{OnPrefix, RuleSource, on_prefix};
+use crate::anomaly::NIL_BALANCE;
+use crate::anomaly::dynamodb::PHANTOM_ITEM;
+use crate::dynamodb::add_checks;
+use crate::evaluation::Plan;
+use crate::finding::{Finding, Verification};
+use crate::history::{Event, History};
+use crate::promise::constrains_final_state;
+use crate::verdict::{Budget, Check};
+
+/// What is not decided soon is left to the check of the whole history.
+const BUDGET: Budget = Budget { steps: 10_000_000, bytes: 256 << 20 };
+
+/// The findings that rest on what is not among the recent events: the writes of other keys, or the faults.
+const NEED_WHOLE_HISTORY: [&str; 2] = [PHANTOM_ITEM, NIL_BALANCE];
+
+/// What a history is checked against while it grows.
+#[derive(Debug, Clone, Copy)]
+pub struct Subject<'a> {
+    /// The data model.
+    pub model: &'a str,
+    /// The consistency model.
+    pub promise: &'a str,
+    /// The anomalies that are no failure.
+    pub allow: &'a [String],
+    /// Whether faults may move the clocks of the servers.
+    pub moves_clocks: bool,
+}
+
+impl Subject<'_> {
+    /// What these checks cannot be certain of before the end, as a sentence. None if they report every kind of anomaly.
+    #[must_use]
+    pub fn limit(&self, checks: &[&str]) -> Option<String> {
+        let of_promise = checks.iter().copied().filter(|check| judges_promise(check));
+        let (early, late): (Vec<_>, Vec<_>) = of_promise.partition(|check| self.can_refute_early(check));
+        let may_rename = early.iter().any(|check| names_causes(check));
+        let doubtful = Allowed::new(self.allow).highest_grade().filter(|_| may_rename);
+        let promise = self.promise;
+        if early.is_empty() {
+            return Some(format!("no violation of `{promise}` is certain before the end of this run"));
+        }
+        let surest = if early.contains(&ORIGINS) { Grade::Origin } else { Grade::Order };
+        if doubtful >= Some(surest) {
+            return Some(format!(
+                "any violation of `{promise}` may turn out to be allowed, so none stops the run"
+            ));
+        }
+
+        let late: Vec<String> = late.into_iter().map(|check| format!("`{check}`")).collect();
+        let of_checks =
+            (!late.is_empty()).then(|| format!("only the end of the run decides {}", late.join(", ")));
+        let of_names = doubtful.map(|grade| match grade {
+            Grade::Lag => "a missed write does not stop the run, because it may be an allowed stale read",
+            _ => "only a value without a write stops the run, because other findings may turn out to be allowed",
+        });
+        let parts: Vec<&str> = of_checks.as_deref().into_iter().chain(of_names).collect();
+        (!parts.is_empty()).then(|| parts.join("; "))
+    }
+
+    /// Whether a violation that a check finds during the load is one in the whole history.
+    fn can_refute_early(&self, check: &str) -> bool {
+        match (on_prefix(check), check) {
+            (OnPrefix::Sound | OnPrefix::WithoutPhantoms, _) => true,
+            (OnPrefix::InRealTime, _) => constrains_final_state(self.model, self.promise),
+            // The only later writes that can be foreseen are a register's deletes.
+            (OnPrefix::WithLaterWrites, _) => matches!(self.model, "register" | "cas-register"),
+            // A clock fault excuses a short lease, and is recorded only after its injection.
+            (OnPrefix::Unsound, "leases") => !self.moves_clocks,
+            // These judge the end by responses that are marked as final, and the load has none.
+            (OnPrefix::Unsound, _) => {
+                matches!(check, "global-table" | "indexes" | "log" | "restore" | "stream")
+            }
+        }
+    }
+}
+
+fn judges_promise(check: &str) -> bool {
+    !matches!(RuleSource::of(check), RuleSource::Requirement(_))
+}
+
+/// A history during its load, before the final reads.
+pub struct Growing {
+    plan: Plan,
+    allowed: Allowed,
+    recent: Recent,
+}
+
+impl Growing {
+    /// An empty history. It keeps events up to a footprint of `bytes_max`.
+    #[must_use]
+    pub fn new(subject: Subject<'_>, mut checks: Vec<Box<dyn Check>>, bytes_max: u64) -> Self {
+        let Subject { model, promise, allow, .. } = subject;
+        checks.retain(|check| subject.can_refute_early(check.name()));
+        let is_divisible = Divisibility::of(&checks, model, None) == Divisibility::Full;
+
+        let mut plan = Plan::of_checks(model, promise, checks, &History::default(), false);
+        plan.is_of_prefix = true;
+        plan.budget = BUDGET;
+        Self { plan, allowed: Allowed::new(allow), recent: Recent::new(model, is_divisible, bytes_max) }
+    }
+
+    /// Takes the next event of a client.
+    pub fn push(&mut self, event: Event) {
+        self.recent.push(event);
+    }
+
+    /// Whether operations were left out to save memory.
+    #[must_use]
+    pub fn has_missed(&self) -> bool {
+        self.recent.has_missed
+    }
+
+    /// Checks the keys that have new events, and returns a violation that is certain and will not be allowed.
+    pub fn certain_violation(&mut self) -> Option<Finding> {
+        let mut events = self.recent.take_changed();
+        if events.is_empty() {
+            return None;
+        }
+
+        let needs_later = |check: &dyn Check| on_prefix(check.name()) == OnPrefix::WithLaterWrites;
+        let is_needed = self.plan.checks.iter().any(|check| needs_later(&**check));
+        let later = if is_needed { prefix::possible_deletes(&events) } else { None };
+        let has_later = later.is_some();
+        events.extend(later.into_iter().flatten());
+
+        let history = History::new(&events).ok()?;
+        self.add_checks_of_calls(&history);
+        self.plan.turn_to(&history).ok()?;
+        let mut evaluation = self.plan.begin();
+        self.plan.run_selected(&history, &|check| has_later || !needs_later(check), &mut evaluation);
+
+        let reports = evaluation.reports.into_iter();
+        let standing = reports.filter(|(check, report)| !prefix::may_read_ahead(&self.plan, check, report));
+        standing.flat_map(|(_, report)| report.findings).find(|finding| self.is_certain(finding))
+    }
+
+    fn add_checks_of_calls(&mut self, history: &History<'_>) {
+        let mut checks = Vec::new();
+        add_checks(&mut checks, history, false);
+        checks.retain(|new| self.plan.checks.iter().all(|known| known.name() != new.name()));
+        self.plan.checks.append(&mut checks);
+    }
+
+    fn is_certain(&self, finding: &Finding) -> bool {
+        finding.verification != Verification::Refuted
+            && !NEED_WHOLE_HISTORY.contains(&finding.name())
+            && !self.allowed.may_accept(finding)
+    }
+}

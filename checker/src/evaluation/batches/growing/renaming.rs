@@ -1,0 +1,148 @@
+//! Whether a finding in the beginning of a history may have an allowed name in the end.
+//!
+//! A finding is named after its cause, and later operations may show another one: a lost write reappears, or an open write
+//! fails. But they cannot undo what the responses so far rule out. So each cause has a [`Grade`], and a finding may get any
+//! name of the lowest grade that can explain it, or of a higher one.
+
+use crate::accounting::checks::RuleSource;
+use crate::anomaly::dynamodb::{
+    API_MISMATCH, GLOBAL_TABLE_VIOLATED, INDEX_VIOLATED, INVALID_RESPONSE, LOCK_HELD_TWICE, RESTORE_VIOLATED,
+    STREAM_VIOLATED, WRONG_KEY, WRONG_RETURN_VALUES, WRONG_TTL,
+};
+use crate::anomaly::{
+    self, ABORTED_READ, CONDITION_ACCEPTED, CONDITION_REFUSED, DOUBLE_APPLY, DOUBLE_DEQUEUE, DUPLICATE_ID,
+    DUPLICATE_RECORD, FUTURE_READ, LOST_UPDATE, NEGATIVE_VALUE, NONLINEARIZABLE, PHANTOM_VALUE,
+    REORDERED_RECORD, REWOUND_POLL, STALE_FENCING_TOKEN, STALE_READ, TOO_STALE, UNEXPECTED_KEY, WRONG_TOTAL,
+    WRONG_VERSION, admits,
+};
+use crate::finding::{Finding, Severity};
+
+/// How much a cause can explain. Each explains at least the responses of those before it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Grade {
+    /// Reads that missed a write.
+    Lag,
+    /// Any responses with values that were written.
+    Order,
+    /// Values without a write, too.
+    Origin,
+}
+
+/// The check that finds values without a write.
+pub(super) const ORIGINS: &str = "provenance";
+
+/// The anomalies, with their cases, that can explain a value without a write.
+const OF_ORIGIN: [&str; 8] = [
+    PHANTOM_VALUE,
+    FUTURE_READ,
+    ABORTED_READ,
+    DOUBLE_APPLY,
+    CONDITION_ACCEPTED,
+    WRONG_TOTAL,
+    WRONG_KEY,
+    WRONG_RETURN_VALUES,
+];
+
+/// The anomalies, with their cases, that break a rule of their own. No other finding turns into one.
+const OF_OWN_RULE: [&str; 14] = [
+    INVALID_RESPONSE,
+    INDEX_VIOLATED,
+    STREAM_VIOLATED,
+    RESTORE_VIOLATED,
+    API_MISMATCH,
+    WRONG_TTL,
+    TOO_STALE,
+    WRONG_VERSION,
+    NEGATIVE_VALUE,
+    UNEXPECTED_KEY,
+    DUPLICATE_ID,
+    DUPLICATE_RECORD,
+    REORDERED_RECORD,
+    REWOUND_POLL,
+];
+
+/// The cases of `nonlinearizable` in which the writes contradict each other, whatever the reads returned.
+const OF_WRITES: [&str; 7] = [
+    LOST_UPDATE,
+    CONDITION_ACCEPTED,
+    CONDITION_REFUSED,
+    LOCK_HELD_TWICE,
+    STALE_FENCING_TOKEN,
+    DOUBLE_DEQUEUE,
+    DUPLICATE_ID,
+];
+
+/// The anomalies that are no failure.
+pub(super) struct Allowed {
+    names: Vec<String>,
+    highest_grade: Option<Grade>,
+}
+
+impl Allowed {
+    pub(super) fn new(names: &[String]) -> Self {
+        let all = anomaly::catalogue().iter().map(|kind| kind.name);
+        let permitted = all.filter(|name| names.iter().any(|allowed| admits(allowed, name)));
+        Self { names: names.to_vec(), highest_grade: permitted.filter_map(grade_of_cause).max() }
+    }
+
+    /// Findings up to this grade may turn out to be allowed.
+    pub(super) fn highest_grade(&self) -> Option<Grade> {
+        self.highest_grade
+    }
+
+    /// Whether a finding is allowed, or may be once the history is complete.
+    pub(super) fn may_accept(&self, finding: &Finding) -> bool {
+        let is_named = |allowed: &String| {
+            finding.names().any(|name| admits(allowed, name))
+                || finding.also_fits.iter().any(|name| admits(allowed, name))
+                || admits(finding.name(), allowed)
+        };
+        let may_be_renamed =
+            names_causes(&finding.check) && self.highest_grade >= Some(lowest_grade(finding));
+        self.names.iter().any(is_named) || may_be_renamed
+    }
+}
+
+/// Whether a check names its findings after their causes. The others name the rule that a response breaks.
+pub(super) fn names_causes(check: &str) -> bool {
+    matches!(RuleSource::of(check), RuleSource::Promise | RuleSource::EveryPromise)
+}
+
+/// None if no finding of another name can get this one.
+fn grade_of_cause(name: &str) -> Option<Grade> {
+    if is_among(&OF_ORIGIN, name) {
+        Some(Grade::Origin)
+    } else if is_among(&OF_OWN_RULE, name) || Severity::of(name) == Severity::Service {
+        None
+    } else if Severity::of(name) == Severity::Stale {
+        Some(Grade::Lag)
+    } else {
+        Some(Grade::Order)
+    }
+}
+
+/// The lowest grade of the causes that may turn out to explain a finding.
+fn lowest_grade(finding: &Finding) -> Grade {
+    let name = finding.name();
+    let may_miss_write =
+        is_among(&[NONLINEARIZABLE, GLOBAL_TABLE_VIOLATED], name) && !is_among(&OF_WRITES, name);
+    if finding.check == ORIGINS {
+        Grade::Origin
+    } else if is_among(&[PHANTOM_VALUE, FUTURE_READ], name) {
+        // Among transactions, it becomes a cycle once the value is written.
+        Grade::Order
+    } else if may_miss_write
+        || finding.undiagnosed
+        || finding.also_fits.iter().any(|other| other == STALE_READ)
+    {
+        Grade::Lag
+    } else {
+        Grade::Order
+    }
+}
+
+/// Whether a name is one of these, or a case of one. What it was called in earlier releases does not count.
+fn is_among(families: &[&str], name: &str) -> bool {
+    let mut lineage = std::iter::successors(Some(name), |name| anomaly::find(name)?.parent);
+    lineage.any(|name| families.contains(&name))
+}
