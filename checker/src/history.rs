@@ -18,6 +18,7 @@ mod overlaps;
 mod paired;
 mod pairing;
 pub(crate) mod payload;
+pub(crate) mod unsent;
 pub(crate) mod version_index;
 
 pub use builder::HistoryBuilder;

@@ -15,3 +15,4 @@ mod short_stories;
 mod stories;
 mod support;
 mod transactions;
+mod unsent;

@@ -28,7 +28,7 @@ const HISTORIES: u64 = 6_000;
 
 /// A history of a few transactions, and what they would have been told in some order; now and then something else.
 /// With `asks`, transactions that write say beforehand what they have to meet.
-fn random_history(random: &mut ChaCha8Rng, write: &str, asks: bool, count: usize) -> Vec<Event> {
+pub(crate) fn random_history(random: &mut ChaCha8Rng, write: &str, asks: bool, count: usize) -> Vec<Event> {
     let keys = random.random_range(1..=3);
     let mut fresh = 0;
     let mut calls: Vec<Vec<Value>> = Vec::new();

@@ -1,5 +1,6 @@
 //! Transfers that were acknowledged and are missing: by hand, and against an oracle.
 
+mod funds;
 mod lag;
 mod levels;
 mod oracle;

@@ -11,10 +11,10 @@ class Recorder:
         self.file, self.lock = open(path, "w"), threading.Lock()
         self.indexes, self.processes, self.began = itertools.count(), itertools.count(), time.monotonic_ns()
 
-    def write(self, process, kind, f, key, value):
+    def write(self, process, kind, f, key, value, **fields):
         with self.lock:  # the order of the lines is the order of time
             event = {"index": next(self.indexes), "time": time.monotonic_ns() - self.began, "process": process,
-                     "type": kind, "f": f, "key": key, "value": value}
+                     "type": kind, "f": f, "key": key, "value": value, **fields}
             print(json.dumps(event), file=self.file, flush=True)
 
     def call(self, process, f, key, value, do):
@@ -23,7 +23,7 @@ class Recorder:
         try:
             self.write(process, "ok", f, key, do())
         except ConnectionRefusedError:  # it was certainly never sent
-            self.write(process, "fail", f, key, value)
+            self.write(process, "fail", f, key, value, error="connection-refused")
         except OSError:  # it may have happened, now or later: this process never does anything again
             self.write(process, "info", f, key, value)
             return next(self.processes)

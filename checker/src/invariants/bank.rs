@@ -125,6 +125,11 @@ impl<'h> Transfer<'h> {
         Self::attempted(operation).filter(|_| operation.outcome() != Outcome::Fail)
     }
 
+    /// Parses a transfer that may have reached the system, even if it failed.
+    pub(crate) fn sent(operation: &Operation<'h>) -> Option<Self> {
+        Self::attempted(operation).filter(|_| !operation.was_never_sent())
+    }
+
     /// Parses a transfer, whatever its outcome.
     pub(crate) fn attempted(operation: &Operation<'h>) -> Option<Self> {
         let argument = Some(operation).filter(|operation| operation.f() == "transfer")?.argument();

@@ -6,7 +6,8 @@
 //! `bounds` checks each balance by itself. `search` decides exactly: the snapshots and the transfers need one order that
 //! follows real time wherever two of them share an account, and each account by itself must be linearizable. If there is no
 //! order, `sweep` finds an assumption that explains each wrong read, and checks the rest under it. `recheck` looks for a
-//! simpler explanation. Both only collect evidence, from which `finding::cause` names the findings.
+//! simpler explanation. Both only collect evidence, from which `finding::cause` names the findings. `funds` checks
+//! that the order need not overdraw an account.
 //!
 //! Eventual reads and reads of a global index guarantee none of this.
 //!
@@ -30,9 +31,11 @@
 //! checked against `snapshot-isolation`, `serializable` and their variants. Without real time, a long history that has no
 //! order is usually `unknown`.
 
+mod affordable;
 mod blind_spots;
 mod bounds;
 mod causes;
+mod funds;
 mod lag;
 mod problem;
 mod recheck;
@@ -63,6 +66,7 @@ use super::bank::{Balances, Bank, Blame, Transfer, WrongTotals, is_snapshot, rea
 use crate::anomaly::{ABORTED_READ, DOUBLE_APPLY};
 use crate::collections::collect_tree::CollectTree;
 use crate::finding::Finding;
+use crate::finding::facts::order::Respects;
 use crate::history::{History, Operation};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
@@ -97,7 +101,14 @@ impl Check for Transfers {
     }
 
     fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
-        let mut report = self.examine_operations(history.operations(), budget, interim).0.report();
+        let operations = history.operations();
+        let Examined { mut findings, remainder, is_whole } =
+            self.examine_operations(operations, budget, interim);
+        if let Some(problem) = remainder.filter(|_| is_whole) {
+            funds::check(&problem, operations, Respects::RealTime, budget, &mut findings);
+        }
+
+        let mut report = findings.report();
         for finding in report.findings.iter_mut().chain(&mut report.unlisted) {
             finding.details.initial_balances = self.given().cloned();
         }
@@ -120,13 +131,12 @@ impl Transfers {
         Some(&self.initial).filter(|initial| !initial.is_empty())
     }
 
-    /// Also returns the transfers and snapshots given the causes, if there are findings and they explain every snapshot.
     fn examine_operations<'h>(
         &self,
         operations: &[Operation<'h>],
         budget: &Budget,
         interim: &Interim<'_>,
-    ) -> (Findings, Option<Problem<'h>>) {
+    ) -> Examined<'h> {
         let possible: Vec<_> = operations.iter().filter_map(Transfer::of).collect();
         let mut transfers = Cow::Borrowed(&possible[..]);
         let mut strong: Vec<_> = reads(operations).filter(|read| is_strong(read)).collect();
@@ -138,7 +148,7 @@ impl Transfers {
         findings.stat("balances_compared", compared);
         let accounts = self.accounts(&possible, &strong);
         let mut whole = self.whole(&accounts, &transfers, &strong);
-        let attempts: Vec<_> = operations.iter().filter_map(Transfer::attempted).collect();
+        let attempts: Vec<_> = operations.iter().filter_map(Transfer::sent).collect();
         let totals = if wrong.is_empty() && whole.conserves_money() {
             WrongTotals::default()
         } else {
@@ -199,12 +209,14 @@ impl Transfers {
             note_unread(&transfers, last, &mut findings);
         }
 
-        let remainder = (findings.count() > 0 && matches!(end, End::Explained { .. })).then(|| {
+        let (mut remainder, mut is_whole) = (None, totals.lasting.is_none());
+        if matches!(end, End::Explained { .. }) {
             let (transfers, mut reads) = causes.remainder();
             reads.retain(|read| !torn.contains(&read.index));
-            self.whole(&accounts, &transfers, &reads)
-        });
-        (findings, remainder)
+            is_whole &= transfers.iter().all(|transfer| !transfer.is_assumed);
+            remainder = Some(self.whole(&accounts, &transfers, &reads));
+        }
+        Examined { findings, remainder, is_whole }
     }
 
     /// The accounts that are searched together, sorted: those that transfers name, and those that all snapshots show.
@@ -238,6 +250,15 @@ impl Transfers {
     }
 }
 
+/// What the search for an order in real time found.
+struct Examined<'h> {
+    findings: Findings,
+    /// The transfers and snapshots given the causes, if those explain every snapshot.
+    remainder: Option<Problem<'h>>,
+    /// Whether each transfer had the effect that its response reported, so that it needed funds for that.
+    is_whole: bool,
+}
+
 /// The causes that the bank's checks find, so that another check can report their effects under the same name.
 pub(crate) struct KnownCauses<'h> {
     totals: WrongTotals,
@@ -257,7 +278,7 @@ impl<'h> KnownCauses<'h> {
         };
         let transfers = check
             .examine_operations(operations, &Budget::default(), &Interim::default())
-            .0
+            .findings
             .report()
             .findings
             .iter()
@@ -299,7 +320,7 @@ fn note_unread(transfers: &[Transfer<'_>], last: Option<usize>, findings: &mut F
 
 /// What the searches of one history share.
 struct Searches<'a, 'h> {
-    /// All transfers, failed ones too.
+    /// All transfers that were sent, failed ones too.
     attempts: &'a [Transfer<'h>],
     /// Whether the bounds have refuted the history.
     is_invalid: bool,

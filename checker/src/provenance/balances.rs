@@ -106,7 +106,7 @@ fn unreachable(
 /// Each account's credits and debits: those that did not definitely fail, and those that did.
 fn transfers(operations: &[Operation<'_>]) -> HashMap<String, (Sums, Sums)> {
     let mut moved: HashMap<String, (Sums, Sums)> = HashMap::new();
-    for Transfer { operation, from, to, amount, .. } in operations.iter().filter_map(Transfer::attempted) {
+    for Transfer { operation, from, to, amount, .. } in operations.iter().filter_map(Transfer::sent) {
         for (account, amount) in [(from, -amount), (to, amount)] {
             let (sums, failed) = moved.entry(account).or_default();
             let sums = if operation.outcome() == Outcome::Fail { failed } else { sums };

@@ -21,9 +21,13 @@ const LEVELS: [[&str; 2]; 3] = [
 ];
 
 fn evaluated(events: &[Event], level: &str, is_known: bool) -> Evaluation {
+    evaluated_from(events, level, is_known.then_some(INITIAL))
+}
+
+pub(super) fn evaluated_from(events: &[Event], level: &str, initial: Option<i64>) -> Evaluation {
     let mut options = Options::default();
     (options.model, options.promise) = (Some("bank".into()), Some(level.into()));
-    options.initial = is_known.then(|| json!(INITIAL));
+    options.initial = initial.map(Value::from);
     let evaluation = evaluate(&History::new(events).unwrap(), &options).unwrap();
     assert_eq!(evaluation.defects, [""; 0]);
     evaluation
@@ -183,6 +187,93 @@ fn the_levels_agree_with_a_search_of_all_orders() {
     }
     let counts = [sample(2_000), valid[0], valid[1], valid[2], 0];
     assert!(counts.windows(2).all(|pair| pair[0] > pair[1] + sample(30)), "{counts:?}");
+}
+
+/// Whether an order from these balances overdraws no account. Real time orders `per_account`, or else as the level says.
+fn has_funded_order(
+    ops: &[Operation<'_>],
+    rule: (usize, bool),
+    state: (u32, Vec<i64>),
+    tried: &mut BTreeSet<(u32, Vec<i64>)>,
+) -> bool {
+    let ((level, per_account), (done, held)) = (rule, state);
+    let left = || (0..ops.len()).filter(|at| done >> at & 1 == 0);
+    let due = || left().map(|at| &ops[at]).filter(|op| op.outcome() == Outcome::Ok);
+    let touches = |op: &Operation<'_>, account: usize| {
+        op.f() == "read" || op.argument()["from"] == account || op.argument()["to"] == account
+    };
+    let precedes = |other: &Operation<'_>, op: &Operation<'_>| {
+        let shares_account = (0..held.len()).any(|account| touches(other, account) && touches(op, account));
+        other.ret < Some(op.call)
+            && [false, other.session() == op.session(), shares_account || !per_account][level]
+    };
+    due().next().is_none()
+        || (tried.insert((done, held.clone()))
+            && left().filter(|&at| !due().any(|other| precedes(other, &ops[at]))).any(|at| {
+                let mut next = held.clone();
+                let fits = if ops[at].f() == "read" {
+                    ops[at].result().unwrap().as_object().unwrap().values().eq(held.iter())
+                } else {
+                    apply(ops[at].argument(), &mut next);
+                    next.iter().all(|&balance| balance >= 0)
+                };
+                fits && has_funded_order(ops, rule, (done | 1 << at, next), tried)
+            }))
+}
+
+/// The initial balances from which some of the transfers lead to the first snapshot.
+fn origins(ops: &[Operation<'_>], first: &Value) -> BTreeSet<Vec<i64>> {
+    let shown: Vec<i64> = first.as_object().unwrap().values().filter_map(Value::as_i64).collect();
+    let mut origins = BTreeSet::from([shown]);
+    for transfer in ops.iter().filter(|op| op.f() == "transfer").map(Operation::argument) {
+        let reversed = json!({"from": transfer["to"], "to": transfer["from"], "amount": transfer["amount"]});
+        for mut origin in origins.clone() {
+            apply(&reversed, &mut origin);
+            origins.insert(origin);
+        }
+    }
+    origins.retain(|origin| origin.iter().all(|&balance| balance >= 0));
+    origins
+}
+
+#[test]
+fn poor_banks_agree_with_a_search_of_all_orders_that_overdraw_nothing() {
+    const POOR: i64 = 4;
+    let (mut valid, mut overdrawn) = (0, 0);
+    for seed in 0..sample(3_000) {
+        let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+        let shape = [3..10, 2..5, 2..5, 0..2].map(|range| rng.random_range(range));
+        let mut events = simulated(rng, shape, 0.2, 0.0);
+        for event in events.iter_mut().filter(|event| event.f == "read" && !event.value.is_null()) {
+            let balances = event.value.as_object().unwrap().iter();
+            let poor = balances.map(|(account, balance)| {
+                (account.clone(), json!(balance.as_i64().unwrap() - INITIAL + POOR))
+            });
+            event.value = poor.collect::<Value>().into();
+        }
+
+        let ops = pair(&events).unwrap();
+        let Some(first) = ops.iter().find(|op| op.f() == "read").and_then(Operation::result) else {
+            continue;
+        };
+        let initial = rng.random_bool(0.6).then_some(POOR);
+        let origins = initial.map_or_else(|| origins(&ops, first), |each| [vec![each; shape[2]]].into());
+        let levels = LEVELS.iter().enumerate().map(|(level, names)| (names[0], (level, false)));
+        for (name, rule) in levels.chain([("dynamodb-region", (2, true))]) {
+            let is_valid = origins
+                .iter()
+                .any(|origin| has_funded_order(&ops, rule, (0, origin.clone()), &mut BTreeSet::new()));
+            let found = evaluated_from(&events, name, initial);
+            let expected = if is_valid { Validity::Valid } else { Validity::Invalid };
+            assert_eq!(found.validity(), expected, "seed {seed}, {name}: {found:?}");
+            valid += u64::from(is_valid);
+            overdrawn += u64::from(
+                found.findings().all(|it| it.check == "transfers" && it.name() == "negative-value")
+                    && !is_valid,
+            );
+        }
+    }
+    assert!(valid > sample(3_000) && overdrawn > sample(600), "{valid} valid, {overdrawn} overdrawn unseen");
 }
 
 #[test]

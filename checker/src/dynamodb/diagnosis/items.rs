@@ -81,7 +81,7 @@ fn failed_write(case: &Case<'_, '_>) -> Diagnosis {
     if !case.is(ABORTED_READ) {
         return None;
     }
-    let has_failed = |op: &&Operation<'_>| op.outcome() == Outcome::Fail;
+    let has_failed = |op: &&Operation<'_>| op.outcome() == Outcome::Fail && !op.was_never_sent();
     // Amounts are not unique, so sums do not prove which failed transfer or increment was applied.
     let culprit = case.culprit.filter(has_failed).filter(|op| !matches!(op.f(), "transfer" | "add"));
     // Register values are unique, so the value identifies its write.

@@ -147,7 +147,10 @@ impl<'a, 'h> Reversal<'a, 'h> {
 
     /// A failed delete that would explain a read of absence.
     fn failed_delete(&self) -> Option<&'a Access<'h>> {
-        let mut rewrites = self.failed.iter().filter(|write| write.value == self.read.value);
+        let mut rewrites = self
+            .failed
+            .iter()
+            .filter(|write| write.value == self.read.value && !write.operation.was_never_sent());
         rewrites.find(|write| write.call < self.read.ret && write.operation.ret > Some(self.missed().call))
     }
 

@@ -49,6 +49,7 @@ fn of_facts(facts: &Facts, case: Case<'_, '_>) -> Option<Culprit> {
         Facts::Log(facts) => of_log(facts),
         Facts::Object(facts) => of_object(facts, case),
         Facts::Order(OrderFacts::NoSerialOrder { snapshots, own, .. }) => Some((*snapshots.last()?, *own)),
+        Facts::Order(OrderFacts::Overdraft { transfer, .. }) => Some((*transfer, None)),
         Facts::Provenance(facts) => Some(of_provenance(facts)),
         Facts::Register(facts) => of_register(facts, case),
         Facts::Api(_)

@@ -155,12 +155,14 @@ impl<'a, 'h> TransactionIndex<'a, 'h> {
         found.ok_or(CertificateFault::Stranger { index })
     }
 
+    /// The transactions that tried to write a value. Absence has no failed writer, since no read can identify one.
     pub(super) fn writers<'s>(&'s self, key: &'s Value, value: &'s Value) -> &'s [usize] {
         let writers = self.writers.get_or_init(|| {
             let mut writers: HashMap<_, Vec<usize>> = HashMap::new();
             for (at, operation) in self.operations.iter().enumerate() {
                 for (f, key, value) in steps(operation) {
-                    if !is_read(f) {
+                    let is_failed_delete = value.is_null() && operation.outcome() == Outcome::Fail;
+                    if !is_read(f) && !is_failed_delete {
                         writers.entry((key, value)).or_default().push(at);
                     }
                 }

@@ -13,6 +13,8 @@ facts! {
         NoSequentialOrder { operations: Vec<Op> },
         /// The snapshots are in order of invocation. `own` is the last transfer that a session puts before the last of them.
         NoSerialOrder { snapshots: Vec<Op>, respects: Respects, own: Option<Op> },
+        /// Every order overdraws an account, and one that gets furthest does so at `transfer`.
+        Overdraft { transfer: Op, respects: Respects },
     }
 
     /// The order that a serial order must respect.
@@ -37,11 +39,7 @@ impl OrderFacts {
                 format!("{claim}: {}.", listed(&clauses))
             }
             Self::NoSerialOrder { snapshots, respects, own } => {
-                let order = match respects {
-                    Respects::Nothing => "",
-                    Respects::Sessions => " that respects each client's order",
-                    Respects::RealTime => " that respects real time",
-                };
+                let order = respects.clause();
                 let (earlier, last) = snapshots.split_at(snapshots.len().saturating_sub(SNAPSHOTS_SHOWN));
                 let mut sentence = format!(
                     "No order of the transfers{order} leads to these balances: {}",
@@ -55,6 +53,23 @@ impl OrderFacts {
                     None => format!("{sentence}."),
                 }
             }
+            Self::Overdraft { transfer, respects } => format!(
+                "Every transfer requires sufficient funds, but each order of the transfers{} makes a balance \
+                 negative or contradicts a snapshot. One runs out of funds when {}.",
+                respects.clause(),
+                text.clause(*transfer)
+            ),
+        }
+    }
+}
+
+impl Respects {
+    /// What qualifies "order" in a sentence.
+    fn clause(self) -> &'static str {
+        match self {
+            Self::Nothing => "",
+            Self::Sessions => " that respects each client's order",
+            Self::RealTime => " that respects real time",
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use super::funds::ONLY_BOUNDED;
 use crate::finding::{Note, NoteKind};
 use crate::history::History;
 use crate::verdict::{CheckResult, Report};
@@ -23,6 +24,12 @@ pub(crate) fn blind_spots(report: &Report) -> Vec<String> {
             "in {bounded} of the accounts, reads that are not snapshots were checked only against bounds, because the search \
              ran out of its budget"
         ));
+    }
+    if report.stats.contains_key(ONLY_BOUNDED) {
+        spots.push(
+            "overdrafts between snapshots were checked only against bounds, because the search ran out of its budget"
+                .to_owned(),
+        );
     }
     if unread > 0 {
         spots.push(format!("acknowledged transfers that no read follows could be lost: {unread}"));

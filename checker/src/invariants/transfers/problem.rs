@@ -45,6 +45,11 @@ impl Move {
         self.sides.map(|(account, gain)| (account, -gain))
     }
 
+    /// Whether it overdraws none of these balances.
+    pub(super) fn has_funds(&self, held: &[i128]) -> bool {
+        self.sides.iter().all(|&(account, gain)| gain >= 0 || held[account] + gain >= 0)
+    }
+
     /// Whether this acknowledged transfer must precede the other.
     pub(super) fn precedes(&self, other: &Self, real_time: RealTime) -> bool {
         let shares_account = || self.sides.iter().any(|own| other.sides.iter().any(|side| side.0 == own.0));
@@ -70,6 +75,8 @@ pub(super) struct Problem<'h> {
     pub(super) reads: Vec<Read<'h>>,
     pub(super) initial: Option<BalanceVector>,
     pub(super) real_time: RealTime,
+    /// Whether the order must have all acknowledged transfers, and overdraw no account.
+    pub(super) needs_funds: bool,
 }
 
 impl<'h> Problem<'h> {

@@ -15,7 +15,8 @@ use std::rc::Rc;
 
 use rustc_hash::FxHashMap;
 
-use super::problem::{BalanceVector, Problem, RealTime, gained};
+use super::affordable;
+use super::problem::{BalanceVector, Move, Problem, RealTime, gained};
 use super::state::{Position, State};
 use super::subsets::{Step, Subsets};
 use crate::verdict::Budget;
@@ -81,7 +82,7 @@ pub(super) fn search(
 /// Whether it finds an order in which all transfers and reads follow real time. `false` proves nothing.
 ///
 /// Each step applies a transfer together with all that completed before its invocation. So sorting each step's transfers by
-/// invocation gives a strictly serial order.
+/// invocation gives a strictly serial order. If the problem needs funds, [`affordable`] orders them.
 pub(super) fn finds_strict_order(problem: &Problem<'_>, budget: &mut Budget) -> bool {
     let mut strict = problem.clone();
     strict.real_time = RealTime::Global;
@@ -94,6 +95,15 @@ pub(super) fn finds_strict_order(problem: &Problem<'_>, budget: &mut Budget) -> 
     matches!(order, Order::Found { .. })
 }
 
+/// Whether the acknowledged transfers after the last read are found to have funds.
+fn can_afford_rest(problem: &Problem<'_>, state: &State, work: &mut u64) -> bool {
+    let Some(held) = &state.position.balances else { return true };
+    let open = state.position.open.iter().map(|&at| &problem.moves[at]);
+    let later = problem.moves[state.next_move..].iter().filter(|transfer| transfer.doubt.is_none());
+    let unused = problem.doubtful.iter().map(|&at| &problem.moves[at]).filter(|it| !state.has_applied(it));
+    affordable::finds_order(held, open.chain(later).collect(), unused.collect(), work)
+}
+
 impl Search<'_, '_> {
     fn run(&mut self, limits: Limits, budget: &Budget) -> Order {
         let problem = self.problem;
@@ -102,6 +112,9 @@ impl Search<'_, '_> {
         while let Some((.., at, effort)) = self.queue.pop() {
             let state = &self.states[at];
             let Some(due) = state.due(problem).filter(|&due| ret(due) <= limits.until) else {
+                if problem.needs_funds && !can_afford_rest(problem, state, &mut self.spent.steps) {
+                    return Order::GaveUp(furthest.unwrap_or_default());
+                }
                 let used: usize = state.used.iter().map(|bits| bits.count_ones() as usize).sum();
                 let (late, origin) = (state.applied_late, state.origin.clone());
                 return Order::Found { late, unseen: problem.doubtful.len() - used, origin };
@@ -192,6 +205,7 @@ impl Search<'_, '_> {
         let first_late = open.len() + recent.len();
         let moves = candidates.iter().map(|&at| &problem.moves[at]).collect();
         let mut subsets = Subsets::new(moves, open.len(), first_late, problem.real_time);
+        subsets.lists_all = problem.needs_funds && effort > 0;
         let from = balances.as_deref();
         let to = |read: usize| &problem.reads[read].balances[..];
         // The nearest read first: its step prunes those of the others.
@@ -207,13 +221,23 @@ impl Search<'_, '_> {
             subsets.reach((read, problem.reads[read].operation.call), (from, to(read)), optional, nodes);
         }
         self.spent.steps += subsets.work;
-        let is_free = subsets.steps.iter().any(|step| step.applied.is_empty());
+        let is_free = !problem.needs_funds && subsets.steps.iter().any(|step| step.applied.is_empty());
         let omits_some = candidates.len() - open.len() < state.available;
         let is_cut = if from.is_some() { !is_free && (subsets.is_cut || omits_some) } else { subsets.is_cut };
         for step in subsets.steps {
-            self.follow(&state, &step, &candidates, first_late);
+            if !problem.needs_funds || self.can_afford(&step, &candidates) {
+                self.follow(&state, &step, &candidates, first_late);
+            }
         }
-        is_cut
+        is_cut || (problem.needs_funds && effort == 0)
+    }
+
+    fn can_afford(&mut self, step: &Step, candidates: &[usize]) -> bool {
+        let Problem { reads, moves, .. } = self.problem;
+        let applied: Vec<&Move> = step.applied.iter().map(|&at| &moves[candidates[at]]).collect();
+        let before =
+            gained(&reads[step.read].balances, applied.iter().flat_map(|transfer| transfer.reversed()));
+        affordable::finds_order(&before, applied, Vec::new(), &mut self.spent.steps)
     }
 
     fn follow(&mut self, state: &State, step: &Step, candidates: &[usize], first_late: usize) {

@@ -8,7 +8,7 @@
 //! the first, and another only the second. Each has the right total, and no order leads through both.
 //!
 //! Without an order, the finding is `nonserializable`, under a session level `nonsequential`, and under a real-time level
-//! `nonlinearizable` or its cause. The order does not consider whether an account could afford a transfer.
+//! `nonlinearizable` or its cause. If every order overdraws an account, it is `negative-value` ([`funds`]).
 //!
 //! `--allow` hides nothing else. After `nonsequential`, the history is also checked against `serializable`. Under the
 //! real-time levels, the other snapshots must have an order given the causes that were found. Snapshots after a lasting
@@ -16,11 +16,11 @@
 
 use std::collections::BTreeSet;
 
-use super::Transfers;
 use super::lag::lagging_reads;
-use super::problem::Problem;
+use super::problem::{Problem, RealTime};
 use super::search::finds_strict_order;
 use super::serial_search::{Answer, search};
+use super::{Examined, Transfers, funds};
 use crate::anomaly::{NONLINEARIZABLE, NONSEQUENTIAL, NONSERIALIZABLE};
 use crate::collections::runs::{Runs, remove_runs};
 use crate::finding::cause::{Evidence, causes};
@@ -101,17 +101,21 @@ impl Check for SerialOrder {
 
     fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
         let operations = history.operations();
-        let (findings, remainder) = match self.respects {
+        let Examined { findings, remainder, is_whole } = match self.respects {
             // That check finds the causes.
             Respects::RealTime => self.transfers.examine_operations(operations, budget, interim),
-            Respects::Nothing | Respects::Sessions => (Findings::new(), None),
+            Respects::Nothing | Respects::Sessions => {
+                Examined { findings: Findings::new(), remainder: None, is_whole: true }
+            }
         };
         let mut orders = Orders { operations, interim, findings, left: *budget };
         if orders.findings.count() > 0 {
-            if let Some(remainder) = remainder
-                && orders.check(&with_stated_origin(remainder), self.respects) == Answer::Unknown
-            {
-                orders.gave_up();
+            if let Some(remainder) = remainder.map(with_stated_origin) {
+                match orders.check(&remainder, self.respects) {
+                    Answer::Ordered if is_whole => orders.check_funds(remainder, self.respects),
+                    Answer::Ordered | Answer::Impossible => {}
+                    Answer::Unknown => orders.gave_up(),
+                }
             }
             return orders.findings.report();
         }
@@ -125,11 +129,17 @@ impl Check for SerialOrder {
             respects = Respects::Nothing;
             answer = orders.check(&problem, respects);
         }
-        if answer == Answer::Unknown
-            && (respects != Respects::Nothing
-                || self.transfers.examine(history, budget).valid != Validity::Valid)
-        {
-            orders.gave_up();
+        let usage = Usage { examined: problem.reads.len() as u64, context: problem.moves.len() as u64 };
+        match answer {
+            Answer::Ordered if totals.lasting.is_none() => orders.check_funds(problem, respects),
+            Answer::Ordered | Answer::Impossible => {}
+            Answer::Unknown => {
+                if respects != Respects::Nothing
+                    || self.transfers.examine(history, budget).valid != Validity::Valid
+                {
+                    orders.gave_up();
+                }
+            }
         }
         orders.check_after_wrong_total(&totals, respects);
 
@@ -138,7 +148,6 @@ impl Check for SerialOrder {
             findings.blind_spot("this level ignores real time, so it accepts a stale snapshot, and may accept a lost transfer");
         }
         findings.stat("steps", budget.steps - left.steps);
-        let usage = Usage { examined: problem.reads.len() as u64, context: problem.moves.len() as u64 };
         Report { usage: Some(usage), ..findings.report() }
     }
 
@@ -219,6 +228,11 @@ impl Orders<'_, '_> {
         self.interim.found(&finding);
         self.findings.add(finding);
         answer
+    }
+
+    fn check_funds(&mut self, mut problem: Problem<'_>, respects: Respects) {
+        problem.real_time = RealTime::Global;
+        funds::check(&problem, self.operations, respects, &self.left, &mut self.findings);
     }
 
     /// The snapshots after the total went wrong need an order among themselves, or allowing that total would hide others.

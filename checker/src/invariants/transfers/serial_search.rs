@@ -4,11 +4,12 @@
 //! if their snapshots lag, so such orders are tried first, with only the most promising states of each length. Only a search
 //! that left nothing out proves that there is no order. Without real time, that is feasible only for short histories.
 
+use std::cell::Cell;
 use std::cmp::Reverse;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::problem::{BalanceVector, Move, Problem, gained};
+use super::problem::{BalanceVector, Move, Problem, RealTime, Sides, gained};
 use crate::collections::index_sort::IndexSort;
 use crate::finding::facts::order::Respects;
 use crate::history::Operation;
@@ -36,21 +37,46 @@ pub(super) fn search(
     respects: Respects,
     budget: &mut Budget,
 ) -> Answer {
-    budget.steps = budget.steps.saturating_sub(SET_UP * (problem.moves.len() + problem.reads.len()) as u64);
-    if budget.steps == 0 {
+    if !pay_set_up(problem, budget) {
         return Answer::Unknown;
     }
-    let search = Search::new(problem, operations, respects);
-    for width in WIDTHS {
-        match search.attempt(true, width, None, budget) {
-            Answer::Unknown => {}
-            Answer::Impossible if respects != Respects::RealTime => {
-                return search.attempt(false, usize::MAX, None, budget);
-            }
-            answer => return answer,
-        }
+    Search::new(problem, operations, respects).decide(respects != Respects::RealTime, budget)
+}
+
+fn pay_set_up(problem: &Problem<'_>, budget: &mut Budget) -> bool {
+    budget.steps = budget.steps.saturating_sub(SET_UP * (problem.moves.len() + problem.reads.len()) as u64);
+    budget.steps > 0
+}
+
+/// Whether an order lets each account afford its transfers.
+pub(super) enum Funds {
+    Sufficient,
+    /// None does. This transfer lacked funds in one that got furthest.
+    Lacking(Move),
+    Unknown,
+}
+
+/// Searches for an order of a problem that needs funds.
+pub(super) fn search_with_funds(
+    problem: &Problem<'_>,
+    operations: &[Operation<'_>],
+    respects: Respects,
+    budget: &mut Budget,
+) -> Funds {
+    if problem.initial.is_none() && problem.reads.is_empty() {
+        return Funds::Sufficient;
     }
-    Answer::Unknown
+    if !pay_set_up(problem, budget) {
+        return Funds::Unknown;
+    }
+
+    let search = Search::new(problem, operations, respects);
+    let may_overtake = respects != Respects::RealTime || problem.real_time == RealTime::PerAccount;
+    match (search.decide(may_overtake, budget), search.unfunded.get()) {
+        (Answer::Ordered, _) => Funds::Sufficient,
+        (Answer::Impossible, Some((_, transfer))) => Funds::Lacking(transfer),
+        (Answer::Impossible | Answer::Unknown, _) => Funds::Unknown,
+    }
 }
 
 /// An order of transfers that leads from `origin` through the balances of every snapshot.
@@ -125,6 +151,10 @@ impl Done {
         self.skipped += self.words.drain(..full).count();
     }
 
+    fn len(&self) -> usize {
+        64 * self.skipped + self.words.iter().map(|word| word.count_ones() as usize).sum::<usize>()
+    }
+
     fn first_missing(&self) -> usize {
         64 * self.skipped + self.words.first().map_or(0, |word| word.trailing_ones() as usize)
     }
@@ -137,6 +167,14 @@ struct State {
     /// None until a snapshot shows them, if the initial balances are unknown.
     balances: Option<BalanceVector>,
     snapshots: usize,
+    /// Until the balances are known: the least that each account holds, if none was overdrawn so far.
+    least: Option<BalanceVector>,
+}
+
+impl State {
+    fn len(&self) -> usize {
+        self.done[0].len() + self.done[1].len()
+    }
 }
 
 struct Search<'p> {
@@ -151,6 +189,8 @@ struct Search<'p> {
     origin: Option<BalanceVector>,
     /// The invocation of a snapshot that follows real time in any case.
     current: Option<usize>,
+    /// The transfer that lacked funds after the most jobs, and their number.
+    unfunded: Cell<Option<(usize, Move)>>,
 }
 
 impl<'p> Search<'p> {
@@ -188,7 +228,20 @@ impl<'p> Search<'p> {
             respects,
             origin: problem.initial.clone(),
             current: None,
+            unfunded: Cell::new(None),
         }
+    }
+
+    /// Tries the orders that follow real time first, and then the others if a transfer `may_overtake` an earlier one.
+    fn decide(&self, may_overtake: bool, budget: &mut Budget) -> Answer {
+        for width in WIDTHS {
+            match self.attempt(true, width, None, budget) {
+                Answer::Unknown => {}
+                Answer::Impossible if may_overtake => return self.attempt(false, usize::MAX, None, budget),
+                answer => return answer,
+            }
+        }
+        Answer::Unknown
     }
 
     fn witness(&self, trail: Trail) -> Option<Witness> {
@@ -223,7 +276,7 @@ impl<'p> Search<'p> {
         while !states.is_empty() {
             let (mut next, mut seen, mut bytes) = (Vec::new(), FxHashSet::default(), 0);
             for (position, (state, delay, _)) in states.iter().enumerate() {
-                if state.snapshots == self.problem.reads.len() {
+                if self.is_finished(state) {
                     if let Some(trail) = trail {
                         trail.end = Some((state.clone(), position));
                     }
@@ -267,6 +320,14 @@ impl<'p> Search<'p> {
         if is_complete { Answer::Impossible } else { Answer::Unknown }
     }
 
+    fn is_finished(&self, state: &State) -> bool {
+        if self.problem.needs_funds {
+            state.done[0].first_missing() == self.certain
+        } else {
+            state.snapshots == self.problem.reads.len()
+        }
+    }
+
     /// The first completion of a certain job that is not in the order yet.
     fn deadline(&self, state: &State) -> usize {
         self.jobs[..self.certain].get(state.done[0].first_missing()).map_or(usize::MAX, |job| job.ret)
@@ -290,16 +351,81 @@ impl<'p> Search<'p> {
         if (job.transfer.is_none() && state.balances.is_some()) || !self.may_follow(state, at, deadline) {
             return None;
         }
+        if self.problem.needs_funds && (self.overtakes_in_account(state, job) || !self.has_funds(state, job))
+        {
+            return None;
+        }
+
         let mut next = state.clone();
         if let Some(Move { sides, .. }) = job.transfer {
             let (set, number) = self.slot(at);
             next.done[set].add(number);
             next.balances = state.balances.as_ref().map(|held| gained(held, sides));
+            if self.problem.needs_funds && state.balances.is_none() {
+                next.least = Some(self.least_after(state, sides));
+            }
         } else {
+            next.least = None;
             next.balances.clone_from(&job.balances);
         }
         let looked = self.place_snapshots(&mut next);
         Some((next, looked))
+    }
+
+    /// Whether a job that real time puts before this one in one of its accounts is not in the order yet.
+    fn overtakes_in_account(&self, state: &State, job: &Job) -> bool {
+        let pending = (state.done[0].first_missing()..self.certain).filter(|&at| !state.done[0].has(at));
+        let mut earlier = pending.map(|at| &self.jobs[at]).take_while(|other| other.ret < job.call);
+        let precedes = |other: &Job| match other.transfer.zip(job.transfer) {
+            Some((other, own)) => other.precedes(&own, RealTime::PerAccount),
+            None => true,
+        };
+        self.respects == Respects::RealTime && earlier.any(precedes)
+    }
+
+    /// Whether a transfer can be afforded, or the first snapshot shows that those before it could.
+    fn has_funds(&self, state: &State, job: &Job) -> bool {
+        let unfunded = match (job.transfer, &state.balances, state.least.as_ref().zip(job.balances.as_ref()))
+        {
+            (Some(transfer), Some(held), _) => (!transfer.has_funds(held)).then_some(transfer),
+            (None, _, Some((least, shown))) => {
+                let Some(account) = least.iter().zip(shown.iter()).position(|(least, shown)| shown < least)
+                else {
+                    return true;
+                };
+                // The account was negative before its deposits.
+                let Some(transfer) = self.last_transfer_of(account, state) else { return false };
+                Some(transfer)
+            }
+            _ => None,
+        };
+
+        let Some(transfer) = unfunded else { return true };
+        if self.unfunded.get().is_none_or(|(jobs, _)| jobs < state.len()) {
+            self.unfunded.set(Some((state.len(), transfer)));
+        }
+        false
+    }
+
+    /// A transfer of an account that is in the order: a withdrawal, if there is one.
+    fn last_transfer_of(&self, account: usize, state: &State) -> Option<Move> {
+        let is_done = |&at: &usize| {
+            let (set, number) = self.slot(at);
+            state.done[set].has(number)
+        };
+        let transfers = (0..self.jobs.len()).filter(is_done).filter_map(|at| self.jobs[at].transfer);
+        let gains =
+            transfers.filter_map(|it| Some((it, it.sides.into_iter().find(|side| side.0 == account)?.1)));
+        gains.max_by_key(|&(_, gain)| gain < 0).map(|(transfer, _)| transfer)
+    }
+
+    fn least_after(&self, state: &State, sides: Sides) -> BalanceVector {
+        let accounts = self.problem.reads[0].balances.len();
+        let mut least = state.least.as_ref().map_or_else(|| vec![0; accounts], |least| least.to_vec());
+        for (account, gain) in sides {
+            least[account] = (least[account] + gain).max(0);
+        }
+        least.into()
     }
 
     /// Places the snapshots that show the state's balances and may come next. Returns how many it looked at.

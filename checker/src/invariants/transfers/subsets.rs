@@ -40,6 +40,8 @@ pub(super) struct Subsets<'p> {
     supply: Vec<(usize, i128)>,
     read: usize,
     nodes_left: u64,
+    /// Whether sets that are not minimal count too. Transfers that cancel out may have funds only now, or provide them.
+    pub(super) lists_all: bool,
     pub(super) steps: Vec<Step>,
     /// Whether a limit kept any set from being tried.
     pub(super) is_cut: bool,
@@ -151,23 +153,30 @@ impl<'p> Subsets<'p> {
     /// Extends the chosen set until the residual is zero, with up to `late` more late transfers.
     fn solve(&mut self, late: usize, depth: usize) {
         let is_within = |step: &Step| step.applied.iter().all(|&at| self.marks[at] == Mark::Chosen);
-        if self.steps.iter().any(is_within) || !self.enter(depth) {
+        if (!self.lists_all && self.steps.iter().any(is_within)) || !self.enter(depth) {
             return;
         }
-        if self.residual.iter().all(|&gain| gain == 0) {
+        let is_reached = self.residual.iter().all(|&gain| gain == 0);
+        if is_reached {
             let new = self.step();
-            self.steps.retain(|old| !new.applied.iter().all(|at| old.applied.binary_search(at).is_ok()));
+            let contains_new =
+                |old: &Step| new.applied.iter().all(|at| old.applied.binary_search(at).is_ok());
+            self.steps.retain(|old| self.lists_all || !contains_new(old));
             self.steps.push(new);
-            return;
+            if !self.lists_all {
+                return;
+            }
         }
         let end = if late == 0 { self.first_late } else { self.candidates.len() };
         self.is_cut |= self.marks[end..].contains(&Mark::Free);
-        let Some(account) = self.tightest(end) else { return };
-        let sign = self.residual[account].signum();
+        let needed = self.tightest(end).map(|account| (account, self.residual[account].signum()));
+        if needed.is_none() && !is_reached {
+            return;
+        }
         let mut excluded = Vec::new();
         for at in 0..end {
             let sides = self.candidates[at].sides;
-            let helps = sides.iter().any(|&(to, gain)| to == account && gain.signum() == sign);
+            let helps = is_reached || sides.iter().any(|&(to, gain)| Some((to, gain.signum())) == needed);
             if !helps || self.marks[at] != Mark::Free {
                 continue;
             }

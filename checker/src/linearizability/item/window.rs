@@ -144,6 +144,9 @@ impl Window {
             if task.subject == Subject::Nothing {
                 task.close = END;
                 task.choice = None;
+            } else {
+                // A task that was kept opens at `from` or later, also once the zone that trimmed it is discarded.
+                task.open = task.open.max(self.from);
             }
         }
         tasks.forget_choices_of_nothing();

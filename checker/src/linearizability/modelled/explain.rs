@@ -142,7 +142,7 @@ fn has_failed_removal(
 ) -> bool {
     let end = proof.iter().filter_map(|member| member.ret).max();
     let mut failed = operations.iter().filter(|op| op.f() != "enqueue" && op.outcome() == Outcome::Fail);
-    failed.any(|op| op.ret > Some(enqueue.call) && Some(op.call) < end)
+    failed.any(|op| op.ret > Some(enqueue.call) && Some(op.call) < end && !op.was_never_sent())
 }
 
 fn are_two_holders(proof: &[&Operation<'_>]) -> bool {

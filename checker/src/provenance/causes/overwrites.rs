@@ -247,7 +247,7 @@ pub(super) fn of_string<'h>(operations: &[Operation<'h>]) -> Vec<Cause<'h>> {
         let writes = operations.iter().enumerate().filter(|(_, write)| matches!(write.f(), "put" | "append"));
         writes.filter_map(|(place, write)| Some((place, write, write.argument().as_str()?)))
     };
-    for (_, write, piece) in writes() {
+    for (_, write, piece) in writes().filter(|(_, write, _)| !write.was_never_sent()) {
         let has_failed = write.outcome() == Outcome::Fail;
         texts.add(write.f() == "put", piece, call(write), has_failed);
         *times.entry(piece).or_default() += usize::from(!has_failed);

@@ -83,9 +83,8 @@ impl<'o, 'h> Scan<'o, 'h> {
                 symbol(elements.len() - 1)
             })
         };
-        for (place, write) in
-            operations.iter().enumerate().filter(|(_, op)| matches!(op.f(), "add" | "remove"))
-        {
+        let is_sent_write = |op: &Operation<'_>| matches!(op.f(), "add" | "remove") && !op.was_never_sent();
+        for (place, write) in operations.iter().enumerate().filter(|(_, op)| is_sent_write(op)) {
             let element = number(&mut elements, write.argument());
             let writes = &mut elements[element as usize].writes[usize::from(write.f() == "add")];
             if write.outcome() == Outcome::Fail { &mut writes.failed } else { &mut writes.all }.push(place);

@@ -38,7 +38,8 @@ impl Registers {
             unclear: vec![false; keys],
             forked: false,
         };
-        for write in parsed.writes.iter().filter(|write| write.value.is_null()) {
+        let deletes = parsed.writes.iter().filter(|write| write.value.is_null());
+        for write in deletes.filter(|write| !parsed.operation(write.by).was_never_sent()) {
             registers.emptied[write.key as usize] = true;
         }
         for &(one, _) in &parsed.repeated {

@@ -10,8 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use growler_checker::history::{Event, Operation};
-use growler_checker::internal::ClientFailure;
+use growler_checker::history::Operation;
+use growler_checker::internal::was_never_sent;
 use growler_nemesis::Plan;
 use growler_nemesis::internal::Property;
 use growler_nemesis::run::Outage;
@@ -38,18 +38,6 @@ const DRAWS: usize = 4;
 
 /// A shorter fault may fall between two reads.
 const SHORTEST_NS: u64 = 500_000_000;
-
-/// The errors of operations that never left growler or found no listener.
-const UNSENT: [&str; 8] = [
-    "unsendable",
-    "cap-reached",
-    ClientFailure::Busy.name(),
-    ClientFailure::NotRunning.name(),
-    ClientFailure::Incompatible.name(),
-    "connection-refused",
-    "connect-timeout",
-    "not-connected",
-];
 
 /// The readers that a run needs.
 pub(crate) fn clients(spec: &TestSpec) -> usize {
@@ -140,9 +128,7 @@ fn sent_reads<'h>(operations: &[Operation<'h>]) -> Option<BTreeMap<&'h str, Vec<
     let mut reads = operations.iter().filter(|op| is_read(op.f(), op.argument())).peekable();
     reads.peek()?;
     let mut sent: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for read in
-        reads.filter(|op| op.completion.and_then(Event::error_name).is_none_or(|e| !UNSENT.contains(&e)))
-    {
+    for read in reads.filter(|read| !was_never_sent(read)) {
         if let Some(node) = read.node() {
             sent.entry(node).or_default().push((read.start_ns(), read.end_ns().unwrap_or(u64::MAX)));
         }

@@ -22,6 +22,7 @@ impl Case<'_, '_> {
                 && !operation.condition_failed()
                 && Some(failed.call) < first.ret
                 && operation.ret.map(Moment::of) > Some(self.entry(newest).call)
+                && !operation.was_never_sent()
         };
         self.object.failed.iter().rfind(fits).map(|failed| failed.op)
     }

@@ -96,6 +96,10 @@ pub(super) fn fitting_faults(
     faults.collect()
 }
 
+fn is_sent_increment(operation: &Operation<'_>) -> bool {
+    operation.f() == "add" && !operation.was_never_sent()
+}
+
 /// An increment's place and size.
 type Increment = (usize, i128);
 
@@ -114,7 +118,7 @@ pub(super) struct Increments<'o, 'h> {
 impl<'o, 'h> Increments<'o, 'h> {
     pub(super) fn new(operations: &'o [Operation<'h>]) -> Self {
         let mut all = Self { operations, ..Self::default() };
-        for (place, add) in operations.iter().enumerate().filter(|(_, add)| add.f() == "add") {
+        for (place, add) in operations.iter().enumerate().filter(|(_, add)| is_sent_increment(add)) {
             let Some(delta) = sum(add.argument()) else { continue };
             let (list, sums) = match add.outcome() {
                 Outcome::Ok => (0, &mut all.applied),
@@ -180,7 +184,7 @@ impl<'o, 'h> Increments<'o, 'h> {
     /// False if no selection of all increments, failed ones included, has this sum.
     fn may_sum_to(&self, total: i128) -> bool {
         let selections = self.selections.get_or_init(|| {
-            let adds = self.operations.iter().filter(|add| add.f() == "add");
+            let adds = self.operations.iter().filter(|add| is_sent_increment(add));
             let mut deltas = adds.filter_map(|add| sum(add.argument())).filter(|&delta| delta != 0);
             deltas.try_fold(BTreeSet::from([0]), |sums, delta| {
                 (sums.len() <= SUMS).then(|| sums.iter().flat_map(|&sum| [sum, sum + delta]).collect())

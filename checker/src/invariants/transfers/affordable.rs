@@ -1,0 +1,76 @@
+//! Orders the transfers between two snapshots so that none overdraws its account.
+
+use super::problem::Move;
+
+/// Bounds the recursion.
+const TRANSFERS_MAX: usize = 2_000;
+/// The nodes of a search, and those for each of its transfers.
+const NODES: (usize, usize) = (256, 8);
+
+/// Whether it finds such an order in real time, from the balances `held`. It has all `required` transfers, and may have
+/// `optional` ones. `false` proves nothing. Adds its steps to `work`.
+pub(super) fn finds_order(held: &[i128], required: Vec<&Move>, optional: Vec<&Move>, work: &mut u64) -> bool {
+    if required.len() > TRANSFERS_MAX || held.iter().any(|&balance| balance < 0) {
+        return false;
+    }
+
+    let nodes = NODES.0 + NODES.1 * required.len();
+    let mut search = Search { held: held.to_vec(), pending: [required, optional], nodes_left: nodes };
+    search.pending[0].sort_by_key(|transfer| transfer.call);
+    let is_found = search.extend();
+    *work += (nodes - search.nodes_left) as u64;
+    is_found
+}
+
+struct Search<'p> {
+    held: Vec<i128>,
+    /// The required transfers by invocation, and the optional ones.
+    pending: [Vec<&'p Move>; 2],
+    nodes_left: usize,
+}
+
+impl Search<'_> {
+    fn extend(&mut self) -> bool {
+        if self.pending[0].is_empty() {
+            return true;
+        }
+
+        for (list, at) in self.candidates() {
+            if self.nodes_left == 0 {
+                break;
+            }
+            self.nodes_left -= 1;
+
+            let transfer = self.pending[list].remove(at);
+            transfer.sides.iter().for_each(|&(account, gain)| self.held[account] += gain);
+            if self.extend() {
+                return true;
+            }
+            transfer.sides.iter().for_each(|&(account, gain)| self.held[account] -= gain);
+            self.pending[list].insert(at, transfer);
+        }
+        false
+    }
+
+    /// The places of the transfers that have funds and may come next: the required ones first, by completion.
+    fn candidates(&self) -> Vec<(usize, usize)> {
+        let mut deadline = usize::MAX;
+        let mut places = Vec::new();
+        for (list, pending) in self.pending.iter().enumerate() {
+            for (at, transfer) in pending.iter().enumerate() {
+                if transfer.call > deadline {
+                    break;
+                }
+                if transfer.doubt.is_none() {
+                    deadline = deadline.min(transfer.ret);
+                }
+                if transfer.has_funds(&self.held) {
+                    places.push((list, at));
+                }
+            }
+        }
+
+        places.sort_by_key(|&(list, at)| (list, self.pending[list][at].ret));
+        places
+    }
+}
