@@ -189,13 +189,16 @@ fn a_history_that_fails_already_is_left_out_and_each_key_is_judged_by_itself() {
     events.extend(second);
     (0..).zip(&mut events).for_each(|(index, event)| event.index = index);
     let history = History::new(&events).unwrap();
-    let subject = Subject::new(&history);
+    let subject = Subject::new(&history, Rules::default());
     assert_eq!([subject.of(0).len(), subject.of(1).len()], [12, 12]);
     let check = Convergence::new(Rules::default());
     assert_eq!(tally(&check, "replica-behind", &events), (4, 4, 4));
     let place = subject.changes(0, FaultKind::ReplicaBehind, false).next().expect("a place");
     let broken = subject.with(&place);
-    assert_eq!(Subject::new(&History::new(&broken).unwrap()).of(0), subject.of_key_with(&place));
+    assert_eq!(
+        Subject::new(&History::new(&broken).unwrap(), Rules::default()).of(0),
+        subject.of_key_with(&place)
+    );
     assert_eq!(check.check(&broken, &Budget::default()).valid, Validity::Invalid);
     assert_eq!(tally(&check, "replica-behind", &broken), (2, 2, 2), "the broken key is left out");
 }
@@ -246,7 +249,7 @@ fn what_one_key_does_not_show_the_whole_history_may() {
     let check = Causal::new(Rules::default());
     assert_eq!(tally(&check, "stale-read", &events), (1, 1, 1));
     let history = History::new(&events).unwrap();
-    let subject = Subject::new(&history);
+    let subject = Subject::new(&history, Rules::default());
     let stale = subject.changes(0, FaultKind::StaleRead, false).next().expect("a place");
     let answer = |events: Vec<Event>| check.check(&events, &Budget::default()).valid;
     assert_eq!(answer(subject.of_key_with(&stale)), Validity::Valid);
