@@ -313,9 +313,10 @@ fn provenance(model: &Descriptor) -> Option<Box<dyn Check>> {
 fn weak_checks(model: &Descriptor, promise: &str, terms: &Terms) -> Vec<Box<dyn Check>> {
     let rules = terms.rules;
     let is_set = model.replicated == Some(Replicated::Set);
+    let has_sessions = promise != "eventual";
     let mut checks: Vec<Box<dyn Check>> = vec![
-        Box::new(Convergence::new(rules).with_peers(is_set)),
-        Box::new(Resurrection::new(rules).of_sets(is_set)),
+        Box::new(Convergence::new(rules).with_peers(is_set).with_sessions(has_sessions)),
+        Box::new(Resurrection::new(rules).of_sets(is_set).with_sessions(has_sessions)),
     ];
     checks.extend(provenance(model));
     if is_set {
@@ -326,7 +327,7 @@ fn weak_checks(model: &Descriptor, promise: &str, terms: &Terms) -> Vec<Box<dyn 
     } else {
         checks.push(Box::new(Siblings::default().of_carts(model.replicated == Some(Replicated::Cart))));
     }
-    if promise != "eventual" {
+    if has_sessions {
         checks.push(Box::new(SessionGuarantees::new(rules)));
     }
     if promise == "causal" {

@@ -15,4 +15,4 @@ mod set_full;
 mod simulated;
 mod state;
 mod undressed;
-mod write_order;
+pub(crate) mod write_order;

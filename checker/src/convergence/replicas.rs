@@ -33,7 +33,8 @@
 //! - Without versions: the item still has its stated initial value.
 //! - Without versions, under [`Rules::ordered_writes`]: it began after the writes of all final values had completed. For an
 //!   absent item these are all deletes, and for a value that only failed writes wrote, all of those. A value without a
-//!   writer counts from when it was first observed. Under other rules such a write is only counted (`write_order`).
+//!   writer counts from when it was first observed. Under other rules such a write is only counted (`write_order`), unless
+//!   the session guarantees put it after those writes.
 //!
 //! Example: a:1 and b:1 are acknowledged, each written with an empty context. If n1 finally holds a:1 and n2 holds b:1,
 //! they have diverged. If both hold only a:1, then b:1 is lost, unless last-writer-wins discarded it.
@@ -59,6 +60,8 @@ use super::final_state::survivors::Survivors;
 use super::final_state::times::Times;
 use super::proof::{final_reads, finding, op, state};
 use super::sensitivity::{FaultKind, Scope, measure};
+use super::session_view::observed_writes::ObservedWrites;
+use super::write_order::chains::SessionOrder;
 use super::write_order::{is_written_once, report_unproved};
 use crate::anomaly::{DIVERGED, LOST_AGAINST_LWW, LOST_ELEMENT, LOST_WRITE, SIBLING_LOST};
 use crate::finding::facts::eventual::{EventualFacts, SetState};
@@ -79,6 +82,7 @@ pub struct Convergence {
     rules: Rules,
     settle: Duration,
     peers: Peers,
+    has_sessions: bool,
 }
 
 /// The checks that run beside this one and find some of the same losses. A loss has the same name in all of them.
@@ -95,12 +99,17 @@ impl Convergence {
     /// The check for a store with these rules.
     #[must_use]
     pub fn new(rules: Rules) -> Self {
-        Self { rules, settle: SETTLE, peers: Peers::None }
+        Self { rules, settle: SETTLE, peers: Peers::None, has_sessions: false }
     }
 
     /// The same check, run beside the other checks of eventual consistency, which for sets include `set-full`.
     pub(crate) fn with_peers(self, is_set: bool) -> Self {
         Self { peers: if is_set { Peers::Sets } else { Peers::Versions }, ..self }
+    }
+
+    /// The same check, for a store that may also promise the session guarantees, which order some writes.
+    pub(crate) fn with_sessions(self, has_sessions: bool) -> Self {
+        Self { has_sessions, ..self }
     }
 
     /// The same check, but ordinary reads count only this long after the last write and the last heal (default:
@@ -121,8 +130,11 @@ impl Check for Convergence {
     fn examine_with(&self, history: &History<'_>, _budget: &Budget, interim: &Interim<'_>) -> Report {
         let index = history.version_index(self.rules);
         let quiet = QuietPeriods::new(history.events(), self.settle);
+        let shown = self.has_sessions.then(|| ObservedWrites::new(index));
+        let order = shown.as_ref().map(|shown| SessionOrder::new(index, shown, self.rules));
         let mut audit = Audit {
             index,
+            order: order.as_ref(),
             rules: self.rules,
             peers: self.peers,
             findings: Findings::new(),
@@ -165,6 +177,8 @@ struct Counts {
 
 struct Audit<'b, 'h> {
     index: &'b VersionIndex<'h>,
+    /// None if the store promises no session guarantees.
+    order: Option<&'b SessionOrder<'b, 'h>>,
     rules: Rules,
     peers: Peers,
     findings: Findings,
@@ -246,8 +260,12 @@ impl Audit<'_, '_> {
             return Some(lost);
         }
 
-        self.counts.unproved += lost.len() as u64;
-        is_written_once(self.index, places).then(Vec::new)
+        let follows_survivors = |&write: &OpId| {
+            self.order.is_some_and(|order| end.answers.iter().all(|&read| order.supersedes(write, read)))
+        };
+        let (proved, unproved): (Vec<OpId>, Vec<OpId>) = lost.into_iter().partition(follows_survivors);
+        self.counts.unproved += unproved.len() as u64;
+        (!proved.is_empty() || is_written_once(self.index, places)).then_some(proved)
     }
 
     fn report_losses(&mut self, places: &[OpId], end: &End, lost: Vec<OpId>) {

@@ -8,8 +8,9 @@
 //!    forgotten before all replicas had seen it, as when a tombstone is collected too early.
 //! 3. Without dots: every final response shows a value that at most one write can have written, and an acknowledged delete
 //!    replaced it. The delete returned it (`observed`), or the write completed before the delete was invoked. In addition,
-//!    the delete must rank above it: by its timestamp under last-writer-wins, by its version number, or because the value is
-//!    the initial one. Under [`Rules::ordered_writes`] real time suffices. Under other rules such a value is only counted,
+//!    the delete must rank above it: by its timestamp under last-writer-wins, by its version number, by the session
+//!    guarantees, or because the value is the initial one.
+//!    Under [`Rules::ordered_writes`] real time suffices. Under other rules such a value is only counted,
 //!    because a delete can see a value and still lose to it. A value with no writer, or only failed ones, counts as written
 //!    when it was first observed.
 //!
@@ -42,6 +43,8 @@ use super::final_state::responses::{End, QuietPeriods};
 use super::proof::{Tally, final_reads, finding, op, state};
 use super::replicas::SETTLE;
 use super::sensitivity::{FaultKind, Scope, measure};
+use super::session_view::observed_writes::ObservedWrites;
+use super::write_order::chains::SessionOrder;
 use super::write_order::{is_unordered, report_unproved};
 use crate::anomaly;
 use crate::collections::counter_search;
@@ -61,18 +64,24 @@ pub struct Resurrection {
     rules: Rules,
     settle: std::time::Duration,
     is_set: bool,
+    has_sessions: bool,
 }
 
 impl Resurrection {
     /// The check for a store with these rules.
     #[must_use]
     pub fn new(rules: Rules) -> Self {
-        Self { rules, settle: SETTLE, is_set: false }
+        Self { rules, settle: SETTLE, is_set: false, has_sessions: false }
     }
 
     /// The same check, which also looks for removed elements if the objects are sets.
     pub(crate) fn of_sets(self, is_set: bool) -> Self {
         Self { is_set, ..self }
+    }
+
+    /// The same check, for a store that may also promise the session guarantees, which order some writes.
+    pub(crate) fn with_sessions(self, has_sessions: bool) -> Self {
+        Self { has_sessions, ..self }
     }
 
     /// The same check, but ordinary reads count as final only this long after the last write and the last heal.
@@ -92,15 +101,18 @@ impl Check for Resurrection {
     fn examine_with(&self, history: &History<'_>, _budget: &Budget, interim: &Interim<'_>) -> Report {
         let index = history.version_index(self.rules);
         let quiet = QuietPeriods::new(history.events(), self.settle);
+        let shown = self.has_sessions.then(|| ObservedWrites::new(index));
+        let order = shown.as_ref().map(|shown| SessionOrder::new(index, shown, self.rules));
         let mut audit = Audit {
             index,
+            order: order.as_ref(),
             rules: self.rules,
             findings: Findings::new(),
             counts: Counts::default(),
             unproved: 0,
         };
         let is_skewed = faults(history.events()).iter().any(Fault::moves_clocks);
-        let mut sets = Sets::new(index, self.rules, is_skewed);
+        let mut sets = Sets::new(index, order.as_ref(), self.rules, is_skewed);
         for places in replaced::by_key(index).iter() {
             audit.count_ordered_keys(places);
             if self.is_set
@@ -162,6 +174,8 @@ struct DeletedRead {
 
 struct Audit<'b, 'h> {
     index: &'b VersionIndex<'h>,
+    /// None if the store promises no session guarantees.
+    order: Option<&'b SessionOrder<'b, 'h>>,
     rules: Rules,
     findings: Findings,
     counts: Counts,
@@ -322,7 +336,8 @@ impl Audit<'_, '_> {
                 Order::Integer => {
                     index.entry_at(answer).number.is_some_and(|held| Some(held) < deleted.number)
                 }
-                _ => false,
+                Order::RealTime => self.order.is_some_and(|order| order.supersedes(delete, answer)),
+                Order::Clock | Order::Nothing => false,
             }
         };
         let is_above_by_version =
@@ -336,7 +351,7 @@ impl Audit<'_, '_> {
         let in_real_time = deletes.iter().copied().find(is_above_in_real_time);
         match in_real_time.filter(|_| self.rules.ordered_writes).or(by_version) {
             Some(delete) => {
-                self.findings.add(self.finding(writer, delete, answer, Basis::FinalReads, Some(end)))
+                self.findings.add(self.finding(writer, delete, answer, Basis::FinalReads, Some(end)));
             }
             None => self.unproved += u64::from(in_real_time.is_some()),
         }

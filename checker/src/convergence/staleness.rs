@@ -12,7 +12,8 @@
 //!
 //! Both are 0 for a read that lacks nothing. Both are lower bounds, because a read may lack a write that no response
 //! reveals. Under last-writer-wins, a write that lost does not count as missing. Without versions, both are measured
-//! by real time, so a later write that lost does count. Such a read is `too-stale` only if `write_order` confirms it.
+//! by real time, so a later write that lost does count. Such a read is `too-stale` only if it shows the initial state, or
+//! if every write of its key was due and it differs from the final reads (`write_order`).
 //!
 //! For each kind of read (`eventual`, `strong`, `eventual query`, …), the stats give the fraction of stale reads,
 //! percentiles of k and Δ, and the curve of *probabilistically bounded staleness* (Bailis et al. 2012): how many reads
@@ -33,6 +34,10 @@ mod write_index;
 use std::cell::LazyCell;
 use std::time::Duration;
 
+use rustc_hash::FxHashMap;
+
+use super::final_reads::{QuietPeriods, SETTLE};
+use super::final_state::replaced;
 use super::proof::{Tally, finding, state};
 use super::sensitivity::{FaultKind, Scope, measure};
 use super::session_view::incarnations::Incarnations;
@@ -82,8 +87,9 @@ impl Check for Staleness {
         let mut audit = Audit::new(index, max_ns);
         audit.sweep(history.events().len());
         let mut findings = Findings::new();
-        if max_ns.is_some() {
-            let unproved = audit.take_unproved(self.rules);
+        if let Some(max_ns) = max_ns {
+            let unproved =
+                audit.take_unproved(self.rules, max_ns, &QuietPeriods::new(history.events(), SETTLE));
             report_unproved(history, self.rules, "reads that are too stale", unproved, &mut findings);
         }
         stats::summarize(index, self.rules, &mut findings);
@@ -102,6 +108,30 @@ struct ReadLag {
     time_ns: u64,
     /// The first acknowledged write that it lacks.
     write: OpId,
+}
+
+/// How a register ended, if all its writes were acknowledged and its final reads agree.
+#[derive(Debug, Clone, Copy)]
+struct FinalState {
+    /// One of the final reads.
+    read: OpId,
+    /// The write that was acknowledged last.
+    last_write: OpId,
+}
+
+impl FinalState {
+    fn of(index: &VersionIndex<'_>, places: &[OpId], quiet: &QuietPeriods<'_>) -> Option<Self> {
+        let writes = places.iter().copied().filter(|&place| index.entry_at(place).may_write());
+        // An indeterminate write never ends.
+        let last_write = writes.max_by_key(|&write| index.entry_at(write).end)?;
+        let end = quiet.ending(index, places).seen()?;
+        let result = |read: OpId| index.operation(read).result();
+
+        let entry = index.entry_at(last_write);
+        let is_agreed = end.answers.iter().all(|&read| result(read) == result(end.last()));
+        let is_final = entry.is_ok() && entry.end < end.since && is_agreed && !index.is_set(entry.key);
+        is_final.then(|| Self { read: end.last(), last_write })
+    }
 }
 
 /// The columns of one incarnation of a key, each with its newest acknowledged write so far.
@@ -236,12 +266,43 @@ impl<'b, 'h> Audit<'b, 'h> {
     }
 
     /// Removes the reads that are too stale only by real time, and returns their number.
-    fn take_unproved(&mut self, rules: Rules) -> u64 {
+    fn take_unproved(&mut self, rules: Rules, max_ns: u64, quiet: &QuietPeriods<'_>) -> u64 {
         let index = self.index;
         let shown = LazyCell::new(|| ObservedWrites::new(index));
-        let is_unproved =
-            |read: OpId| is_unordered(index, rules, read) && !shows_initial_state(index, &shown, read);
-        self.too_stale.extract_if(.., |&mut (_, read)| is_unproved(read)).count() as u64
+        let keys = LazyCell::new(|| replaced::by_key(index));
+        let mut final_states = FxHashMap::default();
+
+        let suspects = std::mem::take(&mut self.too_stale);
+        let suspected = suspects.len();
+        for (lag, read) in suspects {
+            if !is_unordered(index, rules, read) || shows_initial_state(index, &shown, read) {
+                self.too_stale.push((lag, read));
+                continue;
+            }
+            let key = index.entry_at(read).key;
+            let state = final_states.entry(key).or_insert_with(|| FinalState::of(index, keys.of(key), quiet));
+            let lag = state.and_then(|state| self.lag_behind(state, read, max_ns, &shown));
+            self.too_stale.extend(lag.map(|lag| (lag, read)));
+        }
+        (suspected - self.too_stale.len()) as u64
+    }
+
+    /// In any order of the writes, a read that must include all of them must show the final state.
+    fn lag_behind(
+        &self,
+        state: FinalState,
+        read: OpId,
+        max_ns: u64,
+        shown: &ObservedWrites<'_>,
+    ) -> Option<ReadLag> {
+        let differs = self.index.operation(read).result() != self.index.operation(state.read).result();
+        let is_all_due = self.time_between_ns(state.last_write, read) > max_ns;
+        let write = shown.write_of(self.index, state.read).unwrap_or(state.last_write);
+        (differs && is_all_due).then(|| ReadLag {
+            versions: 1,
+            time_ns: self.time_between_ns(write, read),
+            write,
+        })
     }
 
     fn report(mut self, mut findings: Findings, interim: &Interim<'_>) -> Report {

@@ -6,28 +6,26 @@
 //!
 //! - The initial state is older than every write. That is a stated initial value, or the absence of an item that nobody
 //!   has deleted.
-//! - Under the session guarantees, a write follows whatever its client wrote or read before ([`SessionOrder`]).
+//! - Under the session guarantees, a write follows whatever its client wrote or read before ([`chains`]).
+//!
+//! No single order of all writes is assumed. A store with version vectors may show A, then the concurrent B, and A again once
+//! a third write has replaced B.
 //!
 //! What stays unconfirmed is counted ([`report_unproved`]). It prevents a pass only if the history has no key that
 //! [would prove a loss](would_prove_loss), because the store could then drop every later write unnoticed.
 
-use std::cell::OnceCell;
+pub(super) mod chains;
 
-use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
 
 use super::final_reads::{QuietPeriods, SETTLE};
 use super::final_state::contents::removed;
 use super::final_state::replaced;
 use super::session_view::observed_writes::ObservedWrites;
-use crate::collections::ids::IdVec;
 use crate::history::History;
 use crate::history::version_index::{Action, Moment, OpId, Order, Rules, VersionIndex};
 use crate::verdict::collector::Findings;
 use crate::verdict::summands::{Counted, Evidence};
-
-/// The most operations that one search of a write's past visits. The order is left unproved beyond that.
-const PAST_MAX: usize = 1_000;
 
 /// Whether nothing but real time orders the writes of this operation's key, and the store does not promise that order.
 pub(super) fn is_unordered(index: &VersionIndex<'_>, rules: Rules, place: OpId) -> bool {
@@ -36,7 +34,8 @@ pub(super) fn is_unordered(index: &VersionIndex<'_>, rules: Rules, place: OpId) 
 
 /// Whether a key with these operations has one write, which was acknowledged, and no delete.
 pub(super) fn is_written_once(index: &VersionIndex<'_>, places: &[OpId]) -> bool {
-    let entries = places.iter().map(|&place| index.entry_at(place));
+    let entries =
+        places.iter().filter(|&&place| !index.is_initial(place)).map(|&place| index.entry_at(place));
     let mut writes = entries.filter(|entry| entry.may_write());
     let is_stored = writes.next().is_some_and(|write| write.act == Action::Write && write.is_ok());
     is_stored && writes.next().is_none()
@@ -90,7 +89,7 @@ pub(super) fn report_unproved(
     if count > 0 {
         findings.stat("needs_ordered_writes", count);
         let before = format!("{subject}, if the store orders writes in real time: ");
-        let after = "; if it promises that order, --ordered-writes makes them violations";
+        let after = "; to fail on these, pass --ordered-writes";
         findings.counted_warning(subject, Counted::new(&before, count, after));
     }
 
@@ -106,71 +105,4 @@ pub(super) fn report_unproved(
              writes; add keys that are written once and have final reads, or pass --ordered-writes",
         );
     }
-}
-
-/// The order of writes that the session guarantees demand of every store. It follows each client on each key.
-///
-/// Example: a client reads 1 and then writes 2, so 2 follows 1. Whoever has seen 2 must not read 1 again.
-pub(super) struct SessionOrder<'b, 'h> {
-    index: &'b VersionIndex<'h>,
-    shown: &'b ObservedWrites<'h>,
-    rules: Rules,
-    /// For each operation, the last successful one of its session on its key. Built on first use.
-    previous: OnceCell<IdVec<OpId, Option<OpId>>>,
-}
-
-impl<'b, 'h> SessionOrder<'b, 'h> {
-    pub(super) fn new(index: &'b VersionIndex<'h>, shown: &'b ObservedWrites<'h>, rules: Rules) -> Self {
-        Self { index, shown, rules, previous: OnceCell::new() }
-    }
-
-    /// Confirms that `response` lacks what `earlier` wrote or read, as the index says.
-    pub(super) fn confirms(&self, response: OpId, earlier: OpId) -> bool {
-        if !is_unordered(self.index, self.rules, response) {
-            return true;
-        }
-        if shows_initial_state(self.index, self.shown, response) {
-            return true;
-        }
-        let writes = self.write_shown_by(response).zip(self.write_shown_by(earlier));
-        writes.is_some_and(|(old, new)| self.precedes(old, new))
-    }
-
-    fn write_shown_by(&self, place: OpId) -> Option<OpId> {
-        let is_write = self.index.entry_at(place).act.writes();
-        if is_write { Some(place) } else { self.shown.write_of(self.index, place) }
-    }
-
-    /// Whether a chain of sessions and reads leads from one write to another.
-    fn precedes(&self, old: OpId, new: OpId) -> bool {
-        let previous = self.previous.get_or_init(|| previous_operations(self.index));
-        let old_call = self.index.entry_at(old).call;
-
-        let mut visited = FxHashSet::default();
-        let mut pending = Vec::from_iter(previous[new]);
-        while let Some(place) = pending.pop().filter(|_| visited.len() < PAST_MAX) {
-            let write = self.write_shown_by(place);
-            if write == Some(old) {
-                return true;
-            }
-            // What ended before `old` began cannot have it in its past.
-            if self.index.entry_at(place).end > old_call && visited.insert(place) {
-                pending.extend(previous[place]);
-                pending.extend(write.filter(|&write| write != place));
-            }
-        }
-        false
-    }
-}
-
-fn previous_operations(index: &VersionIndex<'_>) -> IdVec<OpId, Option<OpId>> {
-    let mut latest = FxHashMap::default();
-    let mut previous = IdVec::default();
-    for (place, entry) in index.entries.pairs() {
-        previous.push(latest.get(&(entry.session, entry.key)).copied());
-        if entry.is_ok() && entry.act != Action::Other {
-            latest.insert((entry.session, entry.key), place);
-        }
-    }
-    previous
 }

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use growler_checker::finding::{Facts, Op};
 use growler_checker::history::HistoryBuilder;
 use growler_checker::verdict::Validity;
 use rand::rngs::ChaCha8Rng;
@@ -115,8 +114,8 @@ fn a_divergence_names_the_write_that_a_replica_missed() {
         let events = with_final_reads(history, &results).events();
         let evaluation = evaluated(&events, &options(model, "eventual", false));
         let finding = &evaluation.reports["convergence"].findings[0];
-        let Facts::Eventual(facts) = &finding.facts else { panic!("{finding:?}") };
-        assert_eq!(facts.missed_write(), Some(Op::Index(2 * missed)), "{results:?}");
+        let facts = serde_json::to_value(&finding.facts).unwrap();
+        assert_eq!(facts["missed"], 2 * missed, "{results:?}");
         assert!(finding.anomaly.context.contains(&(2 * missed)), "{results:?}");
     }
 }

@@ -175,15 +175,71 @@ fn version_numbers_prove_that_a_delete_was_undone() {
 }
 
 #[test]
-fn a_read_is_too_stale_in_any_order_only_if_it_shows_the_initial_state() {
-    for (result, is_proved) in [(Value::Null, true), (json!(1), false)] {
-        let history = HistoryBuilder::new().on("k").write(0, 1).write(1, 2).read(2, result);
+fn a_read_is_too_stale_only_if_it_shows_the_initial_state_or_must_show_the_final_one() {
+    let written = || HistoryBuilder::new().on("k").write(0, 1).write(1, 2);
+    for (history, is_proved) in [
+        (written().read(2, ()).write(3, 3), true),
+        (written().read(2, 1), true),
+        // With version vectors, 1 may hide 2 until 3 replaces it.
+        (written().read(2, 1).write(3, 3), false),
+    ] {
         let mut options = options("register", "eventual", false);
         options.terms.max_staleness = Some(std::time::Duration::from_micros(1));
         let evaluation = evaluated(&with_key_written_once(final_read(history, "n1", 2)).events(), &options);
         assert_eq!(names(&evaluation).contains("too-stale"), is_proved);
-        assert_eq!(unproved(&evaluation, "staleness"), u64::from(!is_proved));
+        assert_eq!(stat(&evaluation, "staleness", "too_stale"), u64::from(is_proved));
+        assert!(is_proved || unproved(&evaluation, "staleness") > 0);
     }
+}
+
+#[test]
+fn the_session_guarantees_order_the_writes_of_one_client_in_the_final_state() {
+    let new = || HistoryBuilder::new().on("k");
+    let call = |history: HistoryBuilder, f, element: u64| history.invoke(0, f, element).ok(0, element);
+    let removed = call(call(call(new(), "add", 1), "add", 2), "remove", 1);
+    for (model, history, last, name) in [
+        ("register", new().write(0, 1).write(0, 2), json!(1), "lost-write"),
+        ("register", new().write(0, 1).read(1, 1).write(1, 2), json!(1), "lost-write"),
+        ("register", new().write(0, 1).write(0, ()), json!(1), "resurrected"),
+        ("register", new().write(0, ()).write(0, 2), json!(null), "lost-write"),
+        ("set", removed, json!([1, 2]), "resurrected"),
+    ] {
+        let history = final_read(history, "n1", last);
+        let events = if model == "set" { history } else { with_key_written_once(history) }.events();
+        assert!(evaluated(&events, &options(model, "eventual", false)).passes(&[]), "{events:?}");
+        for promise in ["sessions", "causal"] {
+            assert_eq!(
+                names(&evaluated(&events, &options(model, promise, false))),
+                [name].into(),
+                "{events:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_chain_of_sessions_proves_a_stale_read() {
+    let new = || HistoryBuilder::new().on("k");
+    let through_other_key = new().write(0, 1).on("l").write(0, 7).read(1, 7).on("k").write(1, 2);
+    for (history, name) in [
+        (
+            new().write(0, 1).write(0, 2).write(1, 3).read(2, 2).read(2, 3).read(2, 1),
+            "monotonic-reads-violated",
+        ),
+        (new().write(0, 1).write(0, ()).write(0, 2).read(0, ()), "read-your-writes-violated"),
+        (through_other_key.read(2, 2).read(2, 1), "monotonic-reads-violated"),
+    ] {
+        let evaluation = evaluated(&history.events(), &options("register", "sessions", false));
+        assert!(names(&evaluation).contains(name), "{name}: {evaluation:#?}");
+    }
+}
+
+#[test]
+fn a_key_with_an_initial_value_may_be_written_once() {
+    let history = final_read(HistoryBuilder::new().on("k").write(0, 1).write(1, 2), "n1", 1);
+    let mut options = options("register", "eventual", false);
+    options.initial = Some(json!(0));
+    assert!(evaluated(&with_key_written_once(history).events(), &options).passes(&[]));
 }
 
 /// Whether the values from 1 to `count` have an order in which no client's sequence goes back. 0 is the absent item.

@@ -80,7 +80,11 @@ const CASES: &[Case] = &[
     ),
     case("set-resurrected.jsonl", "--model set --promise eventual", Pass),
     case("set-resurrected.jsonl", "--model cart --promise eventual", Pass),
-    case("set-resurrected-and-removed-again.jsonl", EVENTUAL_SET, Violation(&["resurrected"])),
+    case(
+        "set-resurrected-and-removed-again.jsonl",
+        "--model set --promise eventual --ordered-writes",
+        Violation(&["resurrected"]),
+    ),
     case("set-resurrected.jsonl", "--model cart", Says("resurrection: not checked")),
     case("set-back-after-indeterminate-add.jsonl", EVENTUAL_SET, Says("an add was indeterminate")),
     case("set-back-after-indeterminate-remove.jsonl", EVENTUAL_SET, Says("the remove was indeterminate")),

@@ -9,8 +9,8 @@
 use std::time::Duration;
 
 use growler_checker::history::Key;
-
-use super::Recent;
+use rand::RngExt;
+use rand::rngs::ChaCha8Rng;
 
 /// At most one operation in so many writes such a key, which keeps their final reads within what a cap reserves.
 const SPACING: u32 = 40;
@@ -28,13 +28,14 @@ pub fn keys_written_once(operations: f64, seconds: f64) -> f64 {
     by_time.min(operations / f64::from(SPACING))
 }
 
-/// When the next key is due, and the latest ones.
+/// The keys so far, and when the next is due.
 #[derive(Debug, Default)]
 pub(crate) struct WrittenOnce {
     began: Option<Duration>,
     due: Duration,
     operations_since: u32,
-    pub(crate) recent: Recent<Key>,
+    /// The oldest first.
+    keys: Vec<Key>,
 }
 
 impl WrittenOnce {
@@ -51,11 +52,37 @@ impl WrittenOnce {
         self.operations_since = 0;
         true
     }
+
+    pub(crate) fn add(&mut self, key: Key) {
+        self.keys.push(key);
+    }
+
+    /// A key to read. Each doubling of the age is equally likely, so that reads test a bound on staleness of any length.
+    pub(crate) fn pick(&self, rng: &mut ChaCha8Rng) -> Option<&Key> {
+        let doublings = self.keys.len().checked_ilog2()?;
+        let least_age = 1 << rng.random_range(0..=doublings);
+        let age = rng.random_range(least_age..(2 * least_age).min(self.keys.len() + 1));
+        self.keys.get(self.keys.len() - age)
+    }
 }
 
 #[cfg(test)]
 mod tests {
+    use rand::SeedableRng;
+
     use super::*;
+
+    #[test]
+    fn reads_reach_the_newest_and_the_oldest_keys() {
+        let mut keys = WrittenOnce::default();
+        let mut rng = ChaCha8Rng::seed_from_u64(1);
+        assert_eq!(keys.pick(&mut rng), None);
+
+        (0..100).for_each(|number| keys.add(format!("k{number}").into()));
+        let picked: Vec<String> = (0..7_000).map(|_| keys.pick(&mut rng).unwrap().to_string()).collect();
+        let count = |name: &str| picked.iter().filter(|key| *key == name).count();
+        assert!((900..1_100).contains(&count("k99")) && count("k0") > 10);
+    }
 
     #[test]
     fn keys_are_written_until_the_end_and_stay_below_the_estimate() {

@@ -10,7 +10,7 @@ use rustc_hash::FxHashMap;
 
 use super::Causes;
 use crate::collections::ids::IdVec;
-use crate::convergence::write_order::SessionOrder;
+use crate::convergence::write_order::chains::SessionOrder;
 use crate::finding::facts::eventual::CausalLink;
 use crate::history::version_index::{Entry, OpId, SessionId, VersionIndex};
 

@@ -1,7 +1,8 @@
 //! Elements that were removed from a set, and that every final read has again.
 //!
 //! That is a violation if every `add` of the element was acknowledged before an acknowledged `remove` began, and the remove
-//! ranks above them: by its version, because the element is an initial one, or under [`Rules::ordered_writes`]. A read
+//! ranks above them: by its version, by the session guarantees, because the element is an initial one, or under
+//! [`Rules::ordered_writes`]. A read
 //! that lacked it in between proves nothing, since it may have reached a replica that had not seen the add. Otherwise the
 //! element is counted, with an explanation. Carts merge by union and are not checked.
 
@@ -15,6 +16,7 @@ use crate::convergence::final_state::contents::{has_versioned_write, shows};
 use crate::convergence::final_state::replaced::replaced;
 use crate::convergence::final_state::responses::End;
 use crate::convergence::proof::{final_reads, finding, op};
+use crate::convergence::write_order::chains::SessionOrder;
 use crate::finding::Finding;
 use crate::finding::facts::eventual::EventualFacts;
 use crate::finding::wording::{named, shown};
@@ -57,6 +59,8 @@ struct Set<'s> {
 /// The check of all sets of a history.
 pub(super) struct Sets<'b, 'h> {
     index: &'b VersionIndex<'h>,
+    /// None if the store promises no session guarantees.
+    order: Option<&'b SessionOrder<'b, 'h>>,
     rules: Rules,
     is_skewed: bool,
     removes: u64,
@@ -67,8 +71,13 @@ pub(super) struct Sets<'b, 'h> {
 }
 
 impl<'b, 'h> Sets<'b, 'h> {
-    pub(super) fn new(index: &'b VersionIndex<'h>, rules: Rules, is_skewed: bool) -> Self {
-        Self { index, rules, is_skewed, removes: 0, unproved: 0, explained: BTreeMap::new() }
+    pub(super) fn new(
+        index: &'b VersionIndex<'h>,
+        order: Option<&'b SessionOrder<'b, 'h>>,
+        rules: Rules,
+        is_skewed: bool,
+    ) -> Self {
+        Self { index, order, rules, is_skewed, removes: 0, unproved: 0, explained: BTreeMap::new() }
     }
 
     pub(super) fn unproved(&self) -> u64 {
@@ -160,7 +169,8 @@ impl<'b, 'h> Sets<'b, 'h> {
                 _ if index.is_initial(write) => true,
                 Order::Clock => index.own_dot(write).is_some_and(|dot| replaced(index, remove, dot)),
                 Order::Integer => written.number.is_some() && written.number < removed.number,
-                _ => written.stamp.is_some() && written.stamp < removed.stamp,
+                Order::RealTime => self.order.is_some_and(|order| order.follows(remove, write)),
+                Order::Timestamp | Order::Nothing => written.stamp.is_some() && written.stamp < removed.stamp,
             }
         };
         adds.iter().chain(others).filter(|&&write| write != remove).all(is_below)

@@ -167,10 +167,10 @@ fn an_element_that_all_replicas_have_lost_is_found() {
         .op(2, "read", "n1", json!([1, 2]), "", nothing)
         .0;
     let undressed: Vec<Event> = events.into_iter().map(|event| Event { extra: None, ..event }).collect();
-    // Reads that follow an add at once may lag.
+    // Reads may lag until they are settled.
     assert_eq!(tally(&SetFull::eventual(), "write-lost", &undressed), (1, 1, 0));
 
-    let in_seconds = |event: Event| Event { time: event.index * 1_000_000_000, ..event };
+    let in_seconds = |event: Event| Event { time: event.index * 5_000_000_000, ..event };
     let slow: Vec<Event> = undressed.into_iter().map(in_seconds).collect();
     assert_eq!(tally(&SetFull::eventual(), "write-lost", &slow), (1, 1, 1));
 }

@@ -8,7 +8,7 @@ use super::dependencies::Sighting;
 use crate::convergence::proof::{Tally, finding, state};
 use crate::convergence::session_view::logs::Missing;
 use crate::convergence::stats::Rate;
-use crate::convergence::write_order::SessionOrder;
+use crate::convergence::write_order::chains::SessionOrder;
 use crate::finding::Finding;
 use crate::finding::facts::eventual::EventualFacts;
 use crate::history::version_index::{OpId, VersionIndex};
@@ -61,7 +61,10 @@ impl<'b, 'h> Violations<'b, 'h> {
         place: OpId,
         missing: Option<(Missing, Option<Sighting>)>,
     ) {
-        let proved = missing.filter(|(missing, _)| self.order.confirms(place, missing.place));
+        let proved = missing.and_then(|(missing, sighting)| {
+            let lacked = self.order.lacked(place, missing.place)?;
+            Some((Missing { place: lacked, ..missing }, sighting))
+        });
         if missing.is_some() && proved.is_none() {
             self.unproved.insert(place);
         }

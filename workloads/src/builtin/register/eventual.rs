@@ -44,7 +44,7 @@ pub(super) const SESSION: Mix =
 pub(super) const LWW: Mix =
     Mix { reads: 50, strong: 0, deletes: 6, contexts: 0, again: 0, stays: (1, 1), life: 40 };
 
-/// The reads that go to one of the latest keys that are written once, in percent.
+/// The reads that go to a key that is written once, in percent.
 const READS_OF_WRITTEN_ONCE: u32 = 10;
 
 pub(super) struct EventualGenerator {
@@ -111,7 +111,7 @@ impl EventualGenerator {
         if !self.rng.random_ratio(READS_OF_WRITTEN_ONCE, 100) {
             return None;
         }
-        once.recent.starting_at(self.rng.random()).next().cloned()
+        once.pick(&mut self.rng).cloned()
     }
 
     /// The only write of a new key, if one is due.
@@ -122,7 +122,7 @@ impl EventualGenerator {
         }
 
         let key = self.keys.set_aside();
-        once.recent.note(&key);
+        once.add(key.clone());
         self.sessions.unread.insert(context.client, key.clone());
         self.written += 1;
         Some(invocation("write", json!(self.written)).on(key))

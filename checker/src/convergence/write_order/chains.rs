@@ -1,0 +1,174 @@
+//! The order of writes that the session guarantees demand of every store: a write follows whatever its client wrote or
+//! read before.
+//!
+//! Example: a client reads 1 and then writes 2, so 2 follows 1. Whoever has seen 2 must not read 1 again, and 1 must not be
+//! the final value.
+//!
+//! The searches are bounded. What they do not find stays unproved.
+
+use std::cell::OnceCell;
+use std::iter::successors;
+
+use rustc_hash::{FxHashMap, FxHashSet};
+use serde_json::Value;
+
+use super::{is_unordered, shows_initial_state};
+use crate::collections::groups::Groups;
+use crate::collections::ids::IdVec;
+use crate::convergence::session_view::observed_writes::ObservedWrites;
+use crate::history::version_index::{Action, KeyId, OpId, Rules, VersionIndex};
+
+/// The most operations that one search visits.
+const VISITS_MAX: usize = 300;
+
+/// The most operations of a session that are tried as the proof of a violation.
+const CANDIDATES_MAX: usize = 16;
+
+/// Which operations a chain may pass through.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Scope {
+    OneKey,
+    AllKeys,
+}
+
+/// A search for chains, with the visits that it has left.
+struct Search {
+    scope: Scope,
+    visits_left: usize,
+}
+
+impl Search {
+    fn new(scope: Scope) -> Self {
+        Self { scope, visits_left: VISITS_MAX }
+    }
+}
+
+/// The order of writes in one history. Its indexes are built on first use.
+pub(in crate::convergence) struct SessionOrder<'b, 'h> {
+    index: &'b VersionIndex<'h>,
+    shown: &'b ObservedWrites<'h>,
+    rules: Rules,
+    /// For each [`Scope`] and operation, the last successful one of its session.
+    previous: [OnceCell<IdVec<OpId, Option<OpId>>>; 2],
+    /// Each key's deletes that did not fail, in order of invocation.
+    deletes: OnceCell<Groups<KeyId, OpId>>,
+}
+
+impl<'b, 'h> SessionOrder<'b, 'h> {
+    pub(in crate::convergence) fn new(
+        index: &'b VersionIndex<'h>,
+        shown: &'b ObservedWrites<'h>,
+        rules: Rules,
+    ) -> Self {
+        Self { index, shown, rules, previous: Default::default(), deletes: OnceCell::new() }
+    }
+
+    /// Confirms that `response` lacks what `earlier` wrote or read, as real time suggests.
+    pub(in crate::convergence) fn confirms(&self, response: OpId, earlier: OpId) -> bool {
+        self.first_lacked(response, &[earlier]).is_some()
+    }
+
+    /// The operation that `response` certainly lacks: `earlier`, or else a read or write like it that its session made before.
+    pub(in crate::convergence) fn lacked(&self, response: OpId, earlier: OpId) -> Option<OpId> {
+        if !is_unordered(self.index, self.rules, response) {
+            return Some(earlier);
+        }
+        let is_read = |place: OpId| self.index.entry_at(place).act == Action::Read;
+        let session =
+            successors(Some(earlier), |&place| self.previous(Scope::OneKey)[place]).take(CANDIDATES_MAX);
+        let candidates: Vec<OpId> = session.filter(|&place| is_read(place) == is_read(earlier)).collect();
+        self.first_lacked(response, &candidates)
+    }
+
+    /// Whether a write follows whichever one a read shows. It looks only at their key, so batches of keys agree on it.
+    pub(in crate::convergence) fn supersedes(&self, write: OpId, read: OpId) -> bool {
+        self.follows_shown(write, read, &mut Search::new(Scope::OneKey))
+    }
+
+    /// The same for two writes.
+    pub(in crate::convergence) fn follows(&self, new: OpId, old: OpId) -> bool {
+        self.has_chain(old, new, &mut Search::new(Scope::OneKey))
+    }
+
+    fn first_lacked(&self, response: OpId, candidates: &[OpId]) -> Option<OpId> {
+        if !is_unordered(self.index, self.rules, response)
+            || shows_initial_state(self.index, self.shown, response)
+        {
+            return candidates.first().copied();
+        }
+        // Chains on one key are short, so they must not compete with the others for visits.
+        [Scope::OneKey, Scope::AllKeys].into_iter().find_map(|scope| {
+            let mut search = Search::new(scope);
+            candidates.iter().copied().find(|&earlier| {
+                let write = self.write_shown_by(earlier);
+                write.is_some_and(|write| self.follows_shown(write, response, &mut search))
+            })
+        })
+    }
+
+    fn follows_shown(&self, write: OpId, response: OpId, search: &mut Search) -> bool {
+        if let Some(shown) = self.write_shown_by(response) {
+            return self.has_chain(shown, write, search);
+        }
+
+        // An absent register may show any delete that had begun.
+        let entry = self.index.entry_at(response);
+        let is_absent = self.index.operation(response).result().is_some_and(Value::is_null);
+        let deletes = self.deletes().of(entry.key);
+        let begun =
+            &deletes[..deletes.partition_point(|&delete| self.index.entry_at(delete).call < entry.end)];
+        is_absent
+            && !self.index.is_set(entry.key)
+            && begun.iter().rev().all(|&delete| self.has_chain(delete, write, search))
+    }
+
+    fn write_shown_by(&self, place: OpId) -> Option<OpId> {
+        let is_write = self.index.entry_at(place).act.writes();
+        if is_write { Some(place) } else { self.shown.write_of(self.index, place) }
+    }
+
+    /// Whether a chain of sessions and reads leads from one write to another.
+    fn has_chain(&self, old: OpId, new: OpId, search: &mut Search) -> bool {
+        let previous = self.previous(search.scope);
+        let old_call = self.index.entry_at(old).call;
+
+        let mut visited = FxHashSet::default();
+        let mut pending = Vec::from_iter(previous[new]);
+        while let Some(place) = pending.pop().filter(|_| search.visits_left > 0) {
+            search.visits_left -= 1;
+            let write = self.write_shown_by(place);
+            if write == Some(old) {
+                return true;
+            }
+            // What ended before `old` began cannot have it in its past.
+            if self.index.entry_at(place).end > old_call && visited.insert(place) {
+                pending.extend(previous[place]);
+                pending.extend(write.filter(|&write| write != place));
+            }
+        }
+        false
+    }
+
+    fn previous(&self, scope: Scope) -> &IdVec<OpId, Option<OpId>> {
+        self.previous[scope as usize].get_or_init(|| {
+            let mut latest = FxHashMap::default();
+            let mut previous = IdVec::default();
+            for (place, entry) in self.index.entries.pairs() {
+                let line = (entry.session, (scope == Scope::OneKey).then_some(entry.key));
+                previous.push(latest.get(&line).copied());
+                if entry.is_ok() && entry.act != Action::Other {
+                    latest.insert(line, place);
+                }
+            }
+            previous
+        })
+    }
+
+    fn deletes(&self) -> &Groups<KeyId, OpId> {
+        self.deletes.get_or_init(|| {
+            let deletes = self.index.entries.pairs().filter(|(_, entry)| entry.may_delete());
+            let by_key: Vec<_> = deletes.map(|(place, entry)| (entry.key, place)).collect();
+            Groups::new(self.index.keys.len(), &by_key)
+        })
+    }
+}
