@@ -66,6 +66,7 @@ use super::bank::{Balances, Bank, Blame, Transfer, WrongTotals, is_snapshot, rea
 use crate::anomaly::{ABORTED_READ, DOUBLE_APPLY};
 use crate::collections::collect_tree::CollectTree;
 use crate::finding::Finding;
+use crate::finding::absence::Absence;
 use crate::finding::facts::order::Respects;
 use crate::history::{History, Operation};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
@@ -102,10 +103,10 @@ impl Check for Transfers {
 
     fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
         let operations = history.operations();
-        let Examined { mut findings, remainder, is_whole } =
+        let Examined { mut findings, remainder, is_as_reported } =
             self.examine_operations(operations, budget, interim);
-        if let Some(problem) = remainder.filter(|_| is_whole) {
-            funds::check(&problem, operations, Respects::RealTime, budget, &mut findings);
+        if let Some(problem) = remainder {
+            funds::check(&problem, operations, Respects::RealTime, is_as_reported, budget, &mut findings);
         }
 
         let mut report = findings.report();
@@ -209,14 +210,14 @@ impl Transfers {
             note_unread(&transfers, last, &mut findings);
         }
 
-        let (mut remainder, mut is_whole) = (None, totals.lasting.is_none());
+        let (mut remainder, mut is_as_reported) = (None, totals.lasting.is_none());
         if matches!(end, End::Explained { .. }) {
             let (transfers, mut reads) = causes.remainder();
             reads.retain(|read| !torn.contains(&read.index));
-            is_whole &= transfers.iter().all(|transfer| !transfer.is_assumed);
+            is_as_reported &= transfers.iter().all(|transfer| !transfer.is_assumed);
             remainder = Some(self.whole(&accounts, &transfers, &reads));
         }
-        Examined { findings, remainder, is_whole }
+        Examined { findings, remainder, is_as_reported }
     }
 
     /// The accounts that are searched together, sorted: those that transfers name, and those that all snapshots show.
@@ -256,7 +257,7 @@ struct Examined<'h> {
     /// The transfers and snapshots given the causes, if those explain every snapshot.
     remainder: Option<Problem<'h>>,
     /// Whether each transfer had the effect that its response reported, so that it needed funds for that.
-    is_whole: bool,
+    is_as_reported: bool,
 }
 
 /// The causes that the bank's checks find, so that another check can report their effects under the same name.
@@ -351,7 +352,11 @@ impl<'h> Searches<'_, 'h> {
         // This search has steps of its own, because without it a store that only lags is accused of a loss.
         if !simplest.only_lags() {
             let mut own = Budget { steps: RECHECK_STEPS.0, ..*budget };
-            simplest.absence = lag::lasting_absence(problem, self.attempts, &mut own);
+            let absence = lag::lasting_absence(problem, self.attempts, &mut own);
+            // If a single fault explains every read, none is known to lag.
+            let has_lag = simplest.faults.len() > 1;
+            simplest.absence =
+                absence.map(|absence| Absence { lag_ns: absence.lag_ns.filter(|_| has_lag), ..absence });
         }
         simplest
     }

@@ -114,3 +114,27 @@ fn a_correct_bank_with_many_clients_has_an_order_with_funds() {
         );
     }
 }
+
+#[test]
+fn allowing_a_lost_transfer_does_not_hide_an_overdraft() {
+    let balances = json!({"0": 9, "1": 11, "2": 10});
+    let overdrawn = moved(moved(moved(opened(), 0, [0, 1, 7]), 0, [0, 1, 7]), 0, [1, 0, 13]);
+    let lost = moved(overdrawn.read(1, balances.clone()), 0, [2, 1, 4]);
+    let events = lost.read(1, balances.clone()).read(1, balances).events();
+    for level in &LEVELS[2..] {
+        assert!(!evaluated_from(&events, level, Some(10)).passes(&["lost-write", "stale-read"]), "{level}");
+    }
+}
+
+#[test]
+fn a_joint_overdraft_does_not_pass_among_other_transfers() {
+    let balances = |moved: u8| json!({"0": 10, "1": 10, "2": 10 - moved, "3": 10 + moved});
+    let mut history = HistoryBuilder::new().read(9, balances(0));
+    history = moved(moved(moved(history, 0, [0, 1, 12]), 0, [0, 1, 12]), 0, [1, 0, 24]);
+    for round in 0..20 {
+        let (transfer, difference) =
+            if round % 2 == 0 { ([2, 3, round / 2], round / 2) } else { ([3, 2, round / 2], 0) };
+        history = moved(history, 1, transfer).read(2, balances(difference));
+    }
+    assert!(!evaluated_from(&history.events(), "serializable", Some(10)).passes(&[]));
+}

@@ -4,8 +4,10 @@
 //! the next one, every snapshot is right. But in real time, the second withdrawal left a `negative-value`.
 //!
 //! Each account is first compared with the most that it can hold, which takes O(n log n). Then a fast search looks for an
-//! order in real time, as a correct store has. If it finds none, all orders are searched. If that search gives up, a note
-//! reports a blind spot.
+//! order in real time, as a correct store has. If it finds none, all orders are searched. If that search gives up, the
+//! result is unknown once real time is refuted, and otherwise a note reports a blind spot.
+//!
+//! After a lost or repeated transfer, the balances between snapshots are not known. An overdraft is then only unknown.
 
 use super::problem::{Move, Problem};
 use super::search::finds_strict_order;
@@ -24,11 +26,13 @@ pub(super) const ONLY_BOUNDED: &str = "funds_only_bounded";
 /// The steps of both searches for a history of any size, and for each of its transfers.
 const STEPS: (u64, u64) = (500_000, 2_000);
 
-/// Reports an overdraft in a problem that has an order if funds do not matter.
+/// Reports an overdraft in a problem that has an order if funds do not matter. `is_as_reported`: each transfer had the
+/// effect that its response reported.
 pub(super) fn check(
     problem: &Problem<'_>,
     operations: &[Operation<'_>],
     respects: Respects,
+    is_as_reported: bool,
     budget: &Budget,
     findings: &mut Findings,
 ) {
@@ -48,7 +52,14 @@ pub(super) fn check(
     };
     match funds {
         Funds::Sufficient => {}
-        Funds::Lacking(transfer) => findings.add(finding(&problem, &transfer, respects)),
+        Funds::Lacking(transfer) if is_as_reported => findings.add(finding(&problem, &transfer, respects)),
+        Funds::Lacking(transfer) => findings.undecided(format!(
+            "the transfer at event {} overdraws its account, unless another finding explains its funds",
+            transfer.index
+        )),
+        Funds::Doubtful => findings.undecided(
+            "in real time a transfer overdraws its account, and the search found no other order within its budget".to_owned(),
+        ),
         Funds::Unknown => findings.stat(ONLY_BOUNDED, 1_u64),
     }
 }

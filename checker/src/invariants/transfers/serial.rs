@@ -101,19 +101,19 @@ impl Check for SerialOrder {
 
     fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
         let operations = history.operations();
-        let Examined { findings, remainder, is_whole } = match self.respects {
+        let Examined { findings, remainder, is_as_reported } = match self.respects {
             // That check finds the causes.
             Respects::RealTime => self.transfers.examine_operations(operations, budget, interim),
             Respects::Nothing | Respects::Sessions => {
-                Examined { findings: Findings::new(), remainder: None, is_whole: true }
+                Examined { findings: Findings::new(), remainder: None, is_as_reported: true }
             }
         };
         let mut orders = Orders { operations, interim, findings, left: *budget };
         if orders.findings.count() > 0 {
             if let Some(remainder) = remainder.map(with_stated_origin) {
                 match orders.check(&remainder, self.respects) {
-                    Answer::Ordered if is_whole => orders.check_funds(remainder, self.respects),
-                    Answer::Ordered | Answer::Impossible => {}
+                    Answer::Ordered => orders.check_funds(remainder, self.respects, is_as_reported),
+                    Answer::Impossible => {}
                     Answer::Unknown => orders.gave_up(),
                 }
             }
@@ -131,8 +131,8 @@ impl Check for SerialOrder {
         }
         let usage = Usage { examined: problem.reads.len() as u64, context: problem.moves.len() as u64 };
         match answer {
-            Answer::Ordered if totals.lasting.is_none() => orders.check_funds(problem, respects),
-            Answer::Ordered | Answer::Impossible => {}
+            Answer::Ordered => orders.check_funds(problem, respects, totals.lasting.is_none()),
+            Answer::Impossible => {}
             Answer::Unknown => {
                 if respects != Respects::Nothing
                     || self.transfers.examine(history, budget).valid != Validity::Valid
@@ -230,9 +230,9 @@ impl Orders<'_, '_> {
         answer
     }
 
-    fn check_funds(&mut self, mut problem: Problem<'_>, respects: Respects) {
+    fn check_funds(&mut self, mut problem: Problem<'_>, respects: Respects, is_as_reported: bool) {
         problem.real_time = RealTime::Global;
-        funds::check(&problem, self.operations, respects, &self.left, &mut self.findings);
+        funds::check(&problem, self.operations, respects, is_as_reported, &self.left, &mut self.findings);
     }
 
     /// The snapshots after the total went wrong need an order among themselves, or allowing that total would hide others.

@@ -40,7 +40,9 @@ pub(super) fn search(
     if !pay_set_up(problem, budget) {
         return Answer::Unknown;
     }
-    Search::new(problem, operations, respects).decide(respects != Respects::RealTime, budget)
+    let search = Search::new(problem, operations, respects);
+    let in_real_time = search.decide_in_real_time(budget);
+    if respects == Respects::RealTime { in_real_time } else { search.or_overtaking(in_real_time, budget) }
 }
 
 fn pay_set_up(problem: &Problem<'_>, budget: &mut Budget) -> bool {
@@ -53,6 +55,8 @@ pub(super) enum Funds {
     Sufficient,
     /// None does. This transfer lacked funds in one that got furthest.
     Lacking(Move),
+    /// No order in real time does, and the search of the others gave up.
+    Doubtful,
     Unknown,
 }
 
@@ -72,9 +76,12 @@ pub(super) fn search_with_funds(
 
     let search = Search::new(problem, operations, respects);
     let may_overtake = respects != Respects::RealTime || problem.real_time == RealTime::PerAccount;
-    match (search.decide(may_overtake, budget), search.unfunded.get()) {
+    let in_real_time = search.decide_in_real_time(budget);
+    let answer = if may_overtake { search.or_overtaking(in_real_time, budget) } else { in_real_time };
+    match (answer, search.unfunded.get()) {
         (Answer::Ordered, _) => Funds::Sufficient,
         (Answer::Impossible, Some((_, transfer))) => Funds::Lacking(transfer),
+        (Answer::Unknown, Some(_)) if in_real_time == Answer::Impossible => Funds::Doubtful,
         (Answer::Impossible | Answer::Unknown, _) => Funds::Unknown,
     }
 }
@@ -232,16 +239,18 @@ impl<'p> Search<'p> {
         }
     }
 
-    /// Tries the orders that follow real time first, and then the others if a transfer `may_overtake` an earlier one.
-    fn decide(&self, may_overtake: bool, budget: &mut Budget) -> Answer {
-        for width in WIDTHS {
-            match self.attempt(true, width, None, budget) {
-                Answer::Unknown => {}
-                Answer::Impossible if may_overtake => return self.attempt(false, usize::MAX, None, budget),
-                answer => return answer,
-            }
+    /// Searches the orders in which the transfers follow real time.
+    fn decide_in_real_time(&self, budget: &mut Budget) -> Answer {
+        let mut answers = WIDTHS.into_iter().map(|width| self.attempt(true, width, None, budget));
+        answers.find(|&answer| answer != Answer::Unknown).unwrap_or(Answer::Unknown)
+    }
+
+    /// If there is no order `in_real_time`, searches those in which a transfer overtakes an earlier one.
+    fn or_overtaking(&self, in_real_time: Answer, budget: &mut Budget) -> Answer {
+        match in_real_time {
+            Answer::Impossible => self.attempt(false, usize::MAX, None, budget),
+            Answer::Ordered | Answer::Unknown => in_real_time,
         }
-        Answer::Unknown
     }
 
     fn witness(&self, trail: Trail) -> Option<Witness> {
