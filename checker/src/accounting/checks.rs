@@ -36,6 +36,10 @@ pub(crate) enum OnPrefix {
     WithoutPhantoms,
     /// If the later writes of the values that were read are added.
     WithLaterWrites,
+    /// If the prefix ends before the final reads. Only responses that are marked as final need the end.
+    BeforeFinalReads,
+    /// The same, if no fault moves a clock. Such a fault is recorded only after its injection.
+    WithSteadyClocks,
     /// It needs the end of the history.
     Unsound,
 }
@@ -141,7 +145,12 @@ static CHECKS: &[Descriptor] = &[
         ..ORDINARY
     },
     Descriptor { name: "final-sum", ..PER_KEY },
-    Descriptor { name: "global-table", role: roles::with_failed_writes, ..PER_KEY },
+    Descriptor {
+        name: "global-table",
+        role: roles::with_failed_writes,
+        on_prefix: OnPrefix::BeforeFinalReads,
+        ..PER_KEY
+    },
     Descriptor {
         name: "goodput",
         source: RuleSource::Requirement(
@@ -155,6 +164,7 @@ static CHECKS: &[Descriptor] = &[
             "DynamoDB's Developer Guide forbids it: a strong read of a local index is current, and a global index converges.",
         ),
         role: roles::indexes,
+        on_prefix: OnPrefix::BeforeFinalReads,
         ..ORDINARY
     },
     Descriptor {
@@ -164,7 +174,7 @@ static CHECKS: &[Descriptor] = &[
         on_prefix: OnPrefix::WithoutPhantoms,
         ..PER_KEY
     },
-    Descriptor { name: "leases", ..ORDINARY },
+    Descriptor { name: "leases", on_prefix: OnPrefix::WithSteadyClocks, ..ORDINARY },
     Descriptor {
         name: "linearizable",
         role: roles::linearizable,
@@ -174,7 +184,7 @@ static CHECKS: &[Descriptor] = &[
         on_prefix: OnPrefix::Sound,
         ..PER_KEY
     },
-    Descriptor { name: "log", role: roles::log, ..PER_KEY },
+    Descriptor { name: "log", role: roles::log, on_prefix: OnPrefix::BeforeFinalReads, ..PER_KEY },
     Descriptor { name: "lww", why_unchecked: summary::no_timestamps, ..PER_KEY },
     Descriptor {
         name: "objectives",
@@ -231,6 +241,7 @@ static CHECKS: &[Descriptor] = &[
          indexes match them, and transactions are whole if the store declares so.",
         ),
         role: roles::restore,
+        on_prefix: OnPrefix::BeforeFinalReads,
         ..ORDINARY
     },
     Descriptor {
@@ -270,6 +281,7 @@ static CHECKS: &[Descriptor] = &[
             "DynamoDB's Developer Guide forbids it: each change appears in the stream exactly once, in order per item.",
         ),
         role: roles::stream,
+        on_prefix: OnPrefix::BeforeFinalReads,
         ..ORDINARY
     },
     Descriptor {

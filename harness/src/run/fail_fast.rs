@@ -30,7 +30,7 @@ use self::periodic_check::Found;
 use crate::judge::LINEARIZABLE;
 use crate::spec::TestSpec;
 
-/// The models whose alarms have the name [`OF_REGISTERS`], since their final reads decide most causes.
+/// The models whose alarms have the general name [`OF_REGISTERS`], because the final reads may still change the specific one.
 const REGISTERS: [&str; 2] = ["register", "cas-register"];
 const OF_REGISTERS: &str = "nonlinearizable";
 /// Events that may wait for the monitor: some tens of megabytes.

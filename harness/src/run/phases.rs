@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use futures_util::future::join_all;
+use growler_checker::convergence::replicas::SETTLE;
 use growler_checker::history::Event;
 use growler_nemesis::internal::Property;
 use growler_results::internal::PhaseKind;
@@ -199,9 +200,6 @@ impl Run {
             .map(|what| format!("waiting for {what} to catch up, until {wait:?} after the last write"));
         let began = self.begin_phase(PhaseKind::FinalReads, &detail.unwrap_or_default());
 
-        if alarmed {
-            load.accept_stale_finals();
-        }
         scene.driver.begin_final_reads();
         load.begin_final_reads();
         control.tell_workers(Mode::Go);
@@ -221,9 +219,9 @@ impl Run {
 
     /// How long the final reads may stall, if replicas get this time to catch up.
     fn final_reads_limit(&self, catch_up: Duration, alarmed: bool) -> Duration {
-        // The violation is already found, so nothing slow is waited for.
+        // The violation is already found, so only stale reads are waited for.
         if alarmed {
-            return self.spec.recovery;
+            return self.spec.recovery.saturating_add(SETTLE);
         }
 
         let restores = if self.spec.workload.needs_archive() { FINAL_RESTORES } else { 0 };

@@ -85,7 +85,7 @@ fn an_honest_run_is_not_touched() {
 fn an_eventual_store_runs_to_its_end_and_is_told_what_waits_for_it() {
     let out = tempfile::tempdir().unwrap();
     let output = fail_fast(out.path(), &["--store", "quorum", "--promise", "eventual"])
-        .options("--faults none --time 2s")
+        .options("--nodes 3 --faults none --time 2s")
         .output();
     let told = stderr(&output);
     assert_eq!(code(output.status), 0, "{}{told}", stdout(&output));

@@ -72,17 +72,13 @@ impl Subject<'_> {
 
     /// Whether a violation that a check finds during the load is one in the whole history.
     fn can_refute_early(&self, check: &str) -> bool {
-        match (on_prefix(check), check) {
-            (OnPrefix::Sound | OnPrefix::WithoutPhantoms, _) => true,
-            (OnPrefix::InRealTime, _) => constrains_final_state(self.model, self.promise),
+        match on_prefix(check) {
+            OnPrefix::Sound | OnPrefix::WithoutPhantoms | OnPrefix::BeforeFinalReads => true,
+            OnPrefix::InRealTime => constrains_final_state(self.model, self.promise),
             // The only later writes that can be foreseen are a register's deletes.
-            (OnPrefix::WithLaterWrites, _) => matches!(self.model, "register" | "cas-register"),
-            // A clock fault excuses a short lease, and is recorded only after its injection.
-            (OnPrefix::Unsound, "leases") => !self.moves_clocks,
-            // These judge the end by responses that are marked as final, and the load has none.
-            (OnPrefix::Unsound, _) => {
-                matches!(check, "global-table" | "indexes" | "log" | "restore" | "stream")
-            }
+            OnPrefix::WithLaterWrites => matches!(self.model, "register" | "cas-register"),
+            OnPrefix::WithSteadyClocks => !self.moves_clocks,
+            OnPrefix::Unsound => false,
         }
     }
 }
@@ -117,7 +113,7 @@ impl Growing {
         self.recent.push(event);
     }
 
-    /// Whether operations were left out to save memory.
+    /// Whether operations were left out, because the history grew too large.
     #[must_use]
     pub fn has_missed(&self) -> bool {
         self.recent.has_missed
@@ -132,8 +128,12 @@ impl Growing {
 
         let needs_later = |check: &dyn Check| on_prefix(check.name()) == OnPrefix::WithLaterWrites;
         let is_needed = self.plan.checks.iter().any(|check| needs_later(&**check));
+        if is_needed {
+            prefix::remove_opaque_refusals(&mut events);
+        }
         let later = if is_needed { prefix::possible_deletes(&events) } else { None };
         let has_later = later.is_some();
+        self.recent.has_missed |= is_needed && !has_later;
         events.extend(later.into_iter().flatten());
 
         let history = History::new(&events).ok()?;

@@ -39,7 +39,7 @@ pub(super) fn check(
         OnPrefix::Sound | OnPrefix::WithoutPhantoms => true,
         OnPrefix::InRealTime => is_real_time,
         OnPrefix::WithLaterWrites => has_later,
-        OnPrefix::Unsound => false,
+        OnPrefix::BeforeFinalReads | OnPrefix::WithSteadyClocks | OnPrefix::Unsound => false,
     };
     let history = run.prepare(&events)?;
     run.examine(&history, operations, &|check| selected(check) && is_sound(check));
@@ -131,16 +131,25 @@ fn later_writes(events: &[Event], storage: &dyn Storage) -> Result<Option<Vec<Ev
     Ok((writes.len() <= LATER_WRITES_MAX).then_some(writes))
 }
 
+/// Removes the failed conditions that do not show the item, because any write that is still to come may explain them.
+pub(super) fn remove_opaque_refusals(events: &mut Vec<Event>) {
+    let operations = pair(events).into_iter().flatten();
+    let refusals =
+        operations.filter(|operation| operation.condition_failed() && operation.observed().is_none());
+    let positions: FxHashSet<usize> =
+        refusals.flat_map(|refusal| refusal.ret.into_iter().chain([refusal.call])).collect();
+
+    let mut all_positions = 0..;
+    events.retain(|_| all_positions.next().is_some_and(|position| !positions.contains(&position)));
+}
+
 /// The writes that may still come and explain a response, if each value is written once: a delete of each key, and one for
-/// each absence that was observed. None if other writes may explain one too, or they are too many.
+/// each absence that was observed. None if they are too many.
 pub(super) fn possible_deletes(events: &[Event]) -> Option<Vec<Event>> {
-    let last = events.last()?;
+    let Some(last) = events.last() else { return Some(Vec::new()) };
     let mut keys = Vec::new();
     let mut known = FxHashSet::default();
     for operation in pair(events).ok()? {
-        if operation.condition_failed() && operation.observed().is_none() {
-            return None;
-        }
         let required = operation.argument().get(0).filter(|_| operation.f() == "cas");
         let returned = operation.result().filter(|_| operation.written().is_none() && operation.is_served());
         let saw_absence =

@@ -145,7 +145,7 @@ impl Window {
                 task.close = END;
                 task.choice = None;
             } else {
-                // A task that was kept opens at `from` or later, also once the zone that trimmed it is discarded.
+                // The operations before `from` are forgotten, so a task that was kept must not take effect among them.
                 task.open = task.open.max(self.from);
             }
         }

@@ -35,11 +35,6 @@ impl Load {
         self.source.lock().stale_finals = Some(stale_finals);
     }
 
-    /// Lets the final reads end without waiting for the system to settle.
-    pub(crate) fn accept_stale_finals(&self) {
-        self.source.lock().stale_finals = None;
-    }
-
     /// The operations that succeed from now on. Only the first caller gets any.
     pub(crate) fn report_successes(&self) -> UnboundedReceiver<Served> {
         let (sender, receiver) = unbounded_channel();

@@ -31,7 +31,7 @@ pub(super) struct Recent {
     forgotten: FxHashSet<Hash>,
     bytes: u64,
     bytes_max: u64,
-    /// Whether a forgotten group was still in use.
+    /// Whether a group that was still in use could not be checked.
     pub(super) has_missed: bool,
 }
 
