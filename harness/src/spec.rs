@@ -28,7 +28,6 @@ mod target;
 pub(crate) mod toml_file;
 mod values;
 mod waits;
-pub(crate) mod write_order;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -47,7 +46,7 @@ use crate::linked::model::CustomModel;
 pub(crate) use arguments::{Arguments, TABLES, stored, stored_text, unknown_option};
 pub(crate) use aws::AwsOptions;
 pub(crate) use baseline::{API, BaselineOptions, sweep_of};
-pub(crate) use bounds::Bounds;
+pub(crate) use bounds::{Bounds, ORDERED_WRITES};
 pub(crate) use client::{ClientCommand, UserClient};
 pub(crate) use cluster::{
     Addresses, ClusterFile, Commands, Condition, HealCheck, HttpProbe, LeaderOnly, Lifecycle, Maintenance,
@@ -65,6 +64,7 @@ pub(crate) use resolve::check_anomalies;
 pub(crate) use restores::Restores;
 pub(crate) use secrets::Secrets;
 pub(crate) use seeds::{Seeds, any_seed};
+pub(crate) use target::write_order;
 pub(crate) use target::{Endpoints, NodeState, Store, StoreNode, Target, Topology};
 pub(crate) use values::{
     KeyPopularity, Trimmed, duration, key_value, listed_name, number, objective, rate, with_number_advice,
@@ -182,6 +182,15 @@ pub(crate) struct Load {
 }
 
 impl TestSpec {
+    /// Whether the run has `--ordered-writes`, given or by default.
+    pub(crate) fn has_ordered_writes(&self) -> bool {
+        // DynamoDB's guarantees say nothing of what is behind an external client.
+        let is_known = self.client.is_none() || self.target.store().is_some();
+        let is_default = self.options.promise.is_none() && is_known;
+        self.options.bounds.ordered_writes
+            || (is_default && write_order::is_implied(&self.target, &self.promise))
+    }
+
     /// What the planners need to know, if the main phase begins at this time and these nodes are not members yet.
     pub(crate) fn plan_request(&self, spares: &[String], main_start: Duration) -> PlanRequest {
         PlanRequest {

@@ -19,10 +19,11 @@ use growler_results::visible::without_secrets;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
+use super::bounds::ORDERED_WRITES;
 use super::hint::{self, Topic};
 use super::options::{DISPLACES, PLAN_RANDOM, PLAN_SCENARIOS, TestOptions};
+use super::target::write_order;
 use super::values::with_number_advice;
-use super::write_order::{self, ORDERED_WRITES};
 
 /// The options whose values are `KEY=VALUE`, and which JSON and suite files hold as a table.
 pub(crate) const TABLES: [&str; 2] = ["set", "var"];

@@ -7,7 +7,9 @@ use growler_checker::promise::{EVENTUAL, can_be_stale};
 use growler_results::test_file::TestFile;
 
 use super::values::{a_share, duration};
-use super::write_order;
+
+/// The name of `--ordered-writes`, under which `test.json` also records a default that implies it.
+pub(crate) const ORDERED_WRITES: &str = "ordered-writes";
 
 /// Bounds that a run must keep.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Args, serde::Serialize)]
@@ -40,6 +42,11 @@ pub(crate) struct Bounds {
 pub(super) const NEEDS_SERVING_NODES: &str =
     "--min-availability needs nodes that each serve clients; use --slo with `availability` instead";
 
+/// Whether a recorded run had `--ordered-writes`. None for the releases before that option.
+pub(super) fn recorded_ordered_writes(test: &TestFile) -> Option<bool> {
+    test.options.get(ORDERED_WRITES)?.as_bool()
+}
+
 impl Bounds {
     /// A recorded run's deliberate attempts at followers would count against a floor, and a shared endpoint is on no side.
     pub(crate) fn check_route(self, test: Option<&TestFile>) -> anyhow::Result<()> {
@@ -56,7 +63,7 @@ impl Bounds {
         let share = |name: &str| test.options.get(name)?.as_f64();
         Self {
             max_staleness: self.max_staleness.or_else(|| time("max-staleness")),
-            ordered_writes: self.ordered_writes || write_order::recorded(test) == Some(true),
+            ordered_writes: self.ordered_writes || recorded_ordered_writes(test) == Some(true),
             min_availability: self.min_availability.or_else(|| share("min-availability")),
             strict_indexes: self.strict_indexes
                 || test.options.get("strict-indexes").is_some_and(|on| on == true),

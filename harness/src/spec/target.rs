@@ -3,6 +3,7 @@
 
 mod endpoints;
 mod topology;
+pub(crate) mod write_order;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

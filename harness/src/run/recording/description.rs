@@ -6,7 +6,7 @@ use std::time::Duration;
 use growler_results::test_file::{Program, TestFile, Timings, without_output};
 use serde_json::{Map, Value, json};
 
-use crate::spec::write_order::ORDERED_WRITES;
+use crate::spec::ORDERED_WRITES;
 use crate::spec::{PLAN_SCENARIOS, TestSpec, UserClient, stored, stored_text};
 
 /// Options that concern one invocation, not the test. `plan.json` holds the faults of `--plan`.
