@@ -26,13 +26,13 @@ pub(super) fn name_by_fate<'h>(history: &History<'h>, setting: Setting<'_, 'h>, 
     let known_lag_ns = recovered.filter_map(|absence| absence.lag_ns).max();
 
     for (finding, absence) in findings.iter_mut().zip(absences) {
-        let Some(absence) = absence.filter(|_| !is_lag(finding)) else { continue };
+        let Some(absence) = absence.filter(|absence| absence.course != Course::Recovered) else { continue };
         let Some(delay) = delay_of(&absence, &quiet, setting) else { continue };
         let lag_ns = known_lag_ns.max(absence.lag_ns);
 
         match fate(absence.course, delay, lag_ns) {
             Fate::Stale | Fate::Lost => {}
-            Fate::Either { is_within_lag: false } if is_lasting(finding.name()) => {
+            Fate::Either { is_within_lag: false } if is_lasting(finding.name()) && !is_lag(finding) => {
                 finding.also_fits.push(STALE_READ.to_owned());
             }
             Fate::Either { .. } => name_after_lag(finding, &absence, delay, lag_ns.unwrap_or(0)),
@@ -50,7 +50,8 @@ fn delay_of(absence: &Absence, quiet: &QuietPeriods<'_>, setting: Setting<'_, '_
 fn name_after_lag(finding: &mut Finding, absence: &Absence, delay: Delay, lag_ns: u64) {
     let name = std::mem::replace(&mut finding.anomaly.kind, STALE_READ.to_owned());
     // A sum that lags may fit no single lost increment, and so have a general name.
-    let loss = if is_lasting(&name) { name } else { LOST_WRITE.to_owned() };
+    let lasting = [&name].into_iter().chain(&finding.also_fits).find(|name| is_lasting(name));
+    let loss = lasting.map_or(LOST_WRITE, String::as_str).to_owned();
     finding.also_fits.retain(|fitting| fitting != STALE_READ && *fitting != loss);
     finding.also_fits.insert(0, loss.clone());
     finding.general_names.retain(|general| !is_lasting(general));

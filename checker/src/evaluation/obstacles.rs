@@ -28,24 +28,14 @@ pub enum Obstacle<'e> {
     Vacuous(Vacuity),
 }
 
-/// A finding that is not accepted is a violation, unless it may be a case of an anomaly that is.
-fn of_finding<'e>(check: &'e str, finding: &'e Finding, accepts: &dyn Fn(&str) -> bool) -> Obstacle<'e> {
-    if may_be_permitted(finding, accepts) {
-        Obstacle::UndiagnosedFinding(finding)
-    } else if unproven_loss(finding).is_some() && accepts(anomaly::STALE_READ) {
-        lag_or_loss(check)
-    } else {
-        Obstacle::Finding(finding)
-    }
-}
-
-fn lag_or_loss(check: &str) -> Obstacle<'_> {
-    Obstacle::Undecided { check, is_partial: true, why: Some(LAG_OR_LOSS) }
-}
-
 /// Whether a finding that is not accepted makes its check fail, and not only undecided.
-pub fn is_violation(check: &str, finding: &Finding, accepts: &dyn Fn(&str) -> bool) -> bool {
-    matches!(of_finding(check, finding, accepts), Obstacle::Finding(_))
+pub fn is_violation(finding: &Finding, accepts: &dyn Fn(&str) -> bool) -> bool {
+    !may_be_permitted(finding, accepts) && !may_be_accepted_lag(finding, accepts)
+}
+
+/// Whether the reads of a loss may only lag, and the user accepts that.
+fn may_be_accepted_lag(finding: &Finding, accepts: &dyn Fn(&str) -> bool) -> bool {
+    unproven_loss(finding).is_some() && accepts(anomaly::STALE_READ)
 }
 
 /// Whether a finding lacks its cause, and the user accepts a name that it might get.
@@ -92,14 +82,23 @@ pub fn obstacles_with_baseline<'e>(
     obstacles.extend(evaluation.defects.iter().map(|defect| Obstacle::Defect(defect)));
 
     for (check, report) in &evaluation.reports {
+        let mut may_hide_loss = false;
         for finding in report.findings.iter().filter(|finding| finding.verification != Verification::Refuted)
         {
-            if !finding.names().any(permits) && !finding.passes_baseline() {
-                obstacles.push(of_finding(check, finding, &accepts));
-            } else if unproven_loss(finding).is_some_and(|loss| loss != finding.name() && !accepts(loss)) {
-                // The stale read is accepted, but not the loss that it may be.
-                obstacles.push(lag_or_loss(check));
+            if finding.names().any(permits) || finding.passes_baseline() {
+                // A stale read may be accepted, but not the loss that it may be.
+                may_hide_loss |=
+                    unproven_loss(finding).is_some_and(|loss| loss != finding.name() && !accepts(loss));
+            } else if may_be_permitted(finding, &accepts) {
+                obstacles.push(Obstacle::UndiagnosedFinding(finding));
+            } else if may_be_accepted_lag(finding, &accepts) {
+                may_hide_loss = true;
+            } else {
+                obstacles.push(Obstacle::Finding(finding));
             }
+        }
+        if may_hide_loss {
+            obstacles.push(Obstacle::Undecided { check, is_partial: true, why: Some(LAG_OR_LOSS) });
         }
 
         let status = CheckStatus::of_report(report);

@@ -24,6 +24,9 @@ macro_rules! read_field {
     ($rule:ident, $field:ident) => {
         $crate::finding::rule_fields::field::<_, D::Error>(&$rule, stringify!($field))
     };
+    ($rule:ident, $field:ident #[serde(skip_serializing_if = $condition:literal)]) => {
+        $crate::finding::rule_fields::read_field!($rule, $field)
+    };
     ($rule:ident, $field:ident #[serde(flatten)]) => {
         $crate::finding::rule_fields::decode::<_, D::Error>(&$rule)
     };

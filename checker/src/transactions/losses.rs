@@ -73,11 +73,13 @@ impl Losses {
         }
 
         missing.sort_unstable_by_key(|one| one.write);
+        let longest_lag = absences::longest_lag(parsed, versions, &sightings, &reads, &writes);
+        let lag_ns = longest_lag.and_then(|longest| longest.lag_ns);
         for lost in missing.iter_mut().filter(|one| one.is_lost()) {
             let key = parsed.writes[lost.write as usize].key;
-            lost.absence = absences::lasting(parsed, versions, lost, reads.of(key));
+            let absence = absences::lasting(parsed, versions, lost, reads.of(key));
+            lost.absence = absence.map(|absence| Absence { lag_ns, ..absence });
         }
-        let longest_lag = absences::longest_lag(parsed, versions, &sightings, &reads, &writes);
         Self { sightings, missing, longest_lag }
     }
 

@@ -208,8 +208,7 @@ fn status(
     let found = results.findings_of(name);
     let forbidden = found.iter().filter(|finding| !expectations.permit_finding(finding, &admits));
     let permits = |anomaly: &str| expectations.permit(anomaly, &admits);
-    let (proven, unproven): (Vec<_>, Vec<_>) =
-        forbidden.partition(|finding| is_violation(name, finding, &permits));
+    let (proven, unproven): (Vec<_>, Vec<_>) = forbidden.partition(|finding| is_violation(finding, &permits));
     let worst = proven
         .into_iter()
         .min_by_key(|finding| Reverse(Severity::of(finding.name())))

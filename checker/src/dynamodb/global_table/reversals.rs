@@ -206,7 +206,9 @@ impl<'a, 'h> Reversal<'a, 'h> {
             .with_context(deletes.chain(later).chain(self.failed_delete()).map(Access::index))
             .caused_by(self.source(missed).unwrap_or(missed).index());
         finding.count = self.wrong_reads().count() as u64;
-        finding.absence = self.absence();
+        // A stale read whose write was overwritten later is no candidate for a loss.
+        finding.absence =
+            self.absence().filter(|absence| absence.course == Course::Recovered || causes.main != Cause::Lag);
 
         for other in causes.also_fits {
             // The loss says only that the region went back for good, which is true whatever brought the value back.

@@ -12,9 +12,21 @@ use crate::finding::op::{Op, facts};
 facts! {
     enum EventualFacts {
         /// Two final reads show different values or versions. `missed` is a write that only one of them reflects.
-        Diverged { first: State, second: State, missed: Option<Op>, final_reads: Vec<Op> },
+        Diverged {
+            first: State,
+            second: State,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            missed: Option<Op>,
+            final_reads: Vec<Op>,
+        },
         /// Two final reads of a set show different elements.
-        SetsDiverged { first: SetState, second: SetState, missed: Option<Op>, final_reads: Vec<Op> },
+        SetsDiverged {
+            first: SetState,
+            second: SetState,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            missed: Option<Op>,
+            final_reads: Vec<Op>,
+        },
         /// No final read shows a write, and nothing can have replaced it.
         LostWrite { write: State, observed: State, final_reads: Vec<Op> },
         /// A read shows a write that a delete had replaced. `write` is unknown if no response names its version.
@@ -132,8 +144,7 @@ impl EventualFacts {
     }
 
     /// The write that one of two diverged replicas missed.
-    #[must_use]
-    pub fn missed_write(&self) -> Option<Op> {
+    pub(crate) fn missed_write(&self) -> Option<Op> {
         match *self {
             Self::Diverged { missed, .. } | Self::SetsDiverged { missed, .. } => missed,
             _ => None,

@@ -69,7 +69,14 @@ facts! {
         WrongFinalRead { read: Op, other: Option<Op> },
         /// A diagnosis: the last read came only `delay_ns` after the `missed` operation, and others lagged by `lag_ns`.
         /// The finding may also be the anomaly `loss`.
-        MissedWithinLag { missed: Op, read: Op, delay_ns: u64, lag_ns: u64, loss: Option<String> },
+        MissedWithinLag {
+            missed: Op,
+            read: Op,
+            delay_ns: u64,
+            lag_ns: u64,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            loss: Option<String>,
+        },
     }
 
     /// A read that does not show a write. `value` is the element or the value written. An `earlier_read` showed it, if no

@@ -68,13 +68,26 @@ pub(super) fn lasting_absence(
         misses,
     )?;
 
-    // A read that also lacks an earlier transfer lagged, if a later one shows that transfer.
-    let newest = missed_by.iter().rposition(|own| own.is_some_and(|own| own.index == missed.index))?;
-    let lag_ns = |at: usize| {
-        let earlier = missed_by[at].filter(|own| own.ret < missed.ret)?;
-        Absence::temporary(operation_of(earlier, transfers)?, &problem.reads[at].operation).lag_ns
-    };
-    Some(Absence { lag_ns: (later..newest).filter_map(lag_ns).max(), ..absence })
+    Some(Absence { lag_ns: longest_lag_ns(problem, transfers, &missed_by), ..absence })
+}
+
+/// The longest time for which a read missed a transfer that a later read shows. `missed_by` has the first that each misses.
+fn longest_lag_ns(
+    problem: &Problem<'_>,
+    transfers: &[Transfer<'_>],
+    missed_by: &[Option<Move>],
+) -> Option<u64> {
+    let mut longest_ns = None;
+    // The later reads show the transfers that ended before this position.
+    let mut shown_until = 0;
+    for (read, missed) in problem.reads.iter().zip(missed_by).rev() {
+        let recovered = missed.filter(|missed| missed.ret < shown_until);
+        if let Some(transfer) = recovered.and_then(|missed| operation_of(missed, transfers)) {
+            longest_ns = longest_ns.max(Absence::temporary(transfer, &read.operation).lag_ns);
+        }
+        shown_until = shown_until.max(missed.map_or(usize::MAX, |missed| missed.ret));
+    }
+    longest_ns
 }
 
 /// The operation of a move, among transfers in order of invocation.

@@ -30,6 +30,7 @@ use crate::history::Moment;
 use crate::linearizability::budget::{ObjectBudget, StepCost};
 use crate::linearizability::counterexample::minimise::{Core, Minimiser};
 use crate::linearizability::precheck::Unexplained;
+use crate::provenance::causes::counter::lag::absence_of_last_increment;
 use crate::provenance::causes::{self, Cause, Exclusion};
 use crate::provenance::{self, ObjectKind};
 use crate::specification::register::Symbol;
@@ -256,6 +257,9 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         {
             self.has_more_than_lag = matches!(trial.with_any_lag(&mut self.budget), Answer::Not { .. });
         }
+        if !only_lags && V::OBJECT_KIND == Some(ObjectKind::Counter) {
+            self.doubt_unnamed_sums(object);
+        }
         if let Some(cause) = unproved.iter().find(|cause| !self.listing.tally.has(cause.name)) {
             self.listing.tally.unchecked.push(format!(
                 "{}: the response to event {} looks like a {}, but has no proof apart from the other findings",
@@ -265,6 +269,19 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
             ));
         }
         answer
+    }
+
+    /// A sum that lags until the end may fit no lost increment, so the scan misses it. Its finding needs a record too.
+    fn doubt_unnamed_sums(&mut self, object: &Object<'_, V::Op>) {
+        let mut unnamed =
+            self.listing.findings.iter_mut().filter(|finding| finding.name() == NONLINEARIZABLE).peekable();
+        if unnamed.peek().is_some()
+            && let Some(trial) = LagTrial::new(self.check, object)
+            && trial.with_any_lag(&mut self.budget) == Answer::Linearizable
+        {
+            let absence = absence_of_last_increment(&object.ops);
+            unnamed.for_each(|finding| finding.absence = absence);
+        }
     }
 
     /// Lists or counts a cause, and excludes what it explains. Returns false if it lacks the proof that this needs.

@@ -175,6 +175,7 @@ impl<'h> Cell<'h> {
     /// The writes that reads miss. None if there are too many misses to keep.
     fn missed(&self, operations: &[Operation<'h>]) -> Vec<Missed<'h>> {
         let gone = self.gone(operations);
+        let last_gone = gone.iter().copied().max();
         let last_kept = self.last_kept(operations);
         let mut misses: BTreeMap<usize, Vec<Read>> = BTreeMap::new();
         let mut stands_for_earlier = FxHashSet::default();
@@ -184,16 +185,23 @@ impl<'h> Cell<'h> {
             let first_missed = self.missed_by(operations, read).next_back();
             let lags_since = first_missed.filter(is_recovered).map(|at| self.writes[at].place);
 
-            let mut missed = self.missed_by(operations, read).peekable();
+            let is_missed_for_good = |at: usize| {
+                gone.contains(&at)
+                    && last_kept[at].is_none_or(|kept| end(&operations[kept]) < call(&operations[read.place]))
+            };
+            // A read of the state before a lost write is counted under that write, although it misses later ones too.
+            let last_lost = last_gone.filter(|&at| is_missed_for_good(at));
+            let last_lost = last_lost.filter(|&lost| self.missed_by(operations, read).any(|at| at == lost));
+
+            let missed = self.missed_by(operations, read);
+            let mut missed = missed.skip_while(|&at| last_lost.is_some_and(|lost| at > lost)).peekable();
             let mut misses_gone_put = false;
             while let Some(at) = missed.next() {
                 total += 1;
                 if total > missed_writes::MOST_MISSES {
                     return Vec::new();
                 }
-                let is_for_good = gone.contains(&at)
-                    && last_kept[at]
-                        .is_none_or(|kept| end(&operations[kept]) < call(&operations[read.place]));
+                let is_for_good = is_missed_for_good(at);
                 if misses_gone_put && is_for_good {
                     continue;
                 }

@@ -39,7 +39,7 @@ impl Registers {
             forked: false,
         };
         let deletes = parsed.writes.iter().filter(|write| write.value.is_null());
-        for write in deletes.filter(|write| !parsed.operation(write.by).was_never_sent()) {
+        for write in deletes.filter(|write| parsed.operation(write.by).outcome() != Outcome::Fail) {
             registers.emptied[write.key as usize] = true;
         }
         for &(one, _) in &parsed.repeated {

@@ -1,14 +1,17 @@
 //! Lag or a loss: every model gives each short story the verdict that the manual does, and accuses no store that only lags.
 
 use growler_checker::Evaluation;
-use growler_checker::history::EventType;
+use growler_checker::history::{Event, EventType, Process};
 use growler_checker::internal::{Obstacle, obstacles};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
+use serde_json::{Value, json};
 
 use super::cause;
 use super::dialect::PLANTED;
 use super::endings::{REAL_TIME, Story};
+use crate::eventual::write_order::{evaluated, options};
+use crate::oracle_scale::sample;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Step {
@@ -217,4 +220,55 @@ fn a_store_that_only_lags_is_not_accused() {
     }
     assert!(undecided > 250, "too few stories end with lagging reads: {undecided}");
     assert!(accused.is_empty(), "{}", accused.join("\n"));
+}
+
+/// A counter that lags by up to four seconds. Its operations overlap, and some of its increments time out.
+fn lagging_counter(random: &mut ChaCha8Rng) -> Vec<Event> {
+    let longest_lag_ms = random.random_range(1..4_000);
+    let longest_call_ms = [1, 20, 300][random.random_range(0..3)];
+    let mut sums = vec![(0, 0)];
+    let mut now_ms: u64 = 1_000;
+    let mut events = Vec::new();
+
+    for process in 0..40 {
+        now_ms += random.random_range(1..100);
+        let (f, argument, outcome, result) = if process == 0 || (process < 37 && random.random()) {
+            let amount = random.random_range(1..=5);
+            let (visible_from_ms, sum) = sums[sums.len() - 1];
+            sums.push((visible_from_ms.max(now_ms + random.random_range(0..longest_lag_ms)), sum + amount));
+            let outcome = if random.random_bool(0.08) { EventType::Info } else { EventType::Ok };
+            ("add", json!(amount), outcome, json!(amount))
+        } else {
+            let (_, sum) = sums.iter().rfind(|&&(from_ms, _)| from_ms <= now_ms).unwrap();
+            ("read", Value::Null, EventType::Ok, json!(sum))
+        };
+
+        let [before, after] = [(); 2].map(|()| random.random_range(1..=longest_call_ms));
+        for (time_ms, kind, value) in
+            [(now_ms - before, EventType::Invoke, argument), (now_ms + after, outcome, result)]
+        {
+            events.push(Event {
+                time: time_ms * 1_000_000,
+                ..Event::new(Process::Client(process), kind, f, value)
+            });
+        }
+    }
+
+    events.sort_by_key(|event| event.time);
+    (0..).zip(&mut events).for_each(|(index, event)| event.index = index);
+    events
+}
+
+#[test]
+fn a_counter_that_only_lags_is_not_accused_despite_overlaps_and_timeouts() {
+    let mut accused = Vec::new();
+    for seed in 0..sample(600) {
+        let events = lagging_counter(&mut ChaCha8Rng::seed_from_u64(seed));
+        for promise in ["linearizable", "bounded"] {
+            if verdict(&evaluated(&events, &options("counter", promise, false))) == Verdict::Violation {
+                accused.push((seed, promise));
+            }
+        }
+    }
+    assert!(accused.is_empty(), "{accused:?}");
 }

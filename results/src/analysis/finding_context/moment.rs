@@ -6,6 +6,7 @@ use growler_checker::finding::Facts;
 use growler_checker::history::Operation;
 use growler_checker::internal::details::{Details, Expected};
 use growler_checker::internal::facts::bank::BankFacts;
+use growler_checker::internal::facts::eventual::EventualFacts;
 use growler_checker::internal::facts::isolation::IsolationFacts;
 use growler_checker::internal::facts::object::ObjectFacts;
 use growler_checker::internal::facts::register::RegisterFacts;
@@ -53,8 +54,12 @@ pub(super) fn of(
 
 /// The write that one of two diverged replicas missed. The final reads that prove a divergence come long after it.
 pub(crate) fn missed_write<'h>(contents: &Contents<'h>, facts: &Facts) -> Option<&'h Operation<'h>> {
-    let Facts::Eventual(facts) = facts else { return None };
-    contents.operation(facts.missed_write()?.index()?)
+    let Facts::Eventual(EventualFacts::Diverged { missed, .. } | EventualFacts::SetsDiverged { missed, .. }) =
+        facts
+    else {
+        return None;
+    };
+    contents.operation((*missed)?.index()?)
 }
 
 /// It takes two responses to show that a value came back for good, and either may be the earlier one.

@@ -1,8 +1,14 @@
 //! Records what a register's responses show about a missed write, so that lag can be told from a loss.
 
+use rustc_hash::FxHashMap;
+
 use super::{Case, Reappearance, Shape};
 use crate::finding::absence::{Absence, Course};
-use crate::linearizability::register::object::{Action, Entry};
+use crate::linearizability::register::object::{Action, Entry, Object};
+use crate::specification::register::{ABSENT, Symbol};
+
+/// This many writes after the one that a read shows are searched for one that it misses.
+const SUCCESSORS: usize = 16;
 
 impl Case<'_, '_> {
     pub(super) fn absence(&self, shape: &Shape) -> Option<Absence> {
@@ -33,7 +39,9 @@ impl Case<'_, '_> {
             matches!(entry.action, Action::Read(_)) && Some(entry.call) > last_seen && missed.precedes(entry)
         };
         let misses = self.recorded.entries.iter().filter(is_miss).map(|entry| &self.recorded.ops[entry.op]);
-        Absence::lasting(Course::lasting(is_old_state, was_seen), &self.object.ops[missed.op], misses)
+        let absence =
+            Absence::lasting(Course::lasting(is_old_state, was_seen), &self.object.ops[missed.op], misses)?;
+        Some(Absence { lag_ns: longest_lag_ns(self.recorded), ..absence })
     }
 
     /// The first operation to complete that shows the old value to be gone.
@@ -42,4 +50,35 @@ impl Case<'_, '_> {
         let overwrites = self.overwrites(back).map(|at| self.entry(at));
         overwrites.filter(|write| write.ret < newer.ret).min_by_key(|write| write.ret).unwrap_or(newer)
     }
+}
+
+/// The longest time for which a read missed a write, although a later read shows that write or a later one. Only values
+/// with a single writer count.
+fn longest_lag_ns(object: &Object<'_>) -> Option<u64> {
+    let writes: Vec<&Entry> = object.entries.iter().filter(|entry| entry.action.wrote().is_some()).collect();
+    let mut writers: FxHashMap<Symbol, Vec<&Entry>> = FxHashMap::default();
+    for (&write, value) in writes.iter().filter_map(|write| Some((write, write.action.wrote()?))) {
+        writers.entry(value).or_default().push(write);
+    }
+
+    let mut longest_ns = None;
+    // The last invocation among the writes that the later reads show.
+    let mut newest_shown = None;
+    for read in object.entries.iter().rev() {
+        let Action::Read(value) = read.action else { continue };
+        let writer = match writers.get(&value).map(Vec::as_slice) {
+            None if value == ABSENT => None,
+            Some(&[writer]) if value != ABSENT => Some(writer),
+            _ => continue,
+        };
+
+        let later = &writes[writes.partition_point(|write| writer.is_some_and(|own| !own.precedes(write)))..];
+        let mut due = later.iter().take(SUCCESSORS).filter(|write| write.precedes(read));
+        if let Some(missed) = due.next().filter(|missed| Some(missed.call) <= newest_shown) {
+            longest_ns =
+                longest_ns.max(Absence::temporary(&object.ops[missed.op], &object.ops[read.op]).lag_ns);
+        }
+        newest_shown = newest_shown.max(writer.map(|writer| writer.call));
+    }
+    longest_ns
 }

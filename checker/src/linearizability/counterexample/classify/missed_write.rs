@@ -139,7 +139,12 @@ impl<'c> Case<'c, '_> {
 
     fn stale(&self, back: Reappearance, aftermath: Aftermath<'_>, causes: &Causes) -> Stale {
         let Aftermath { newer, temporary: mut reads, lasting, confirmation, overwritten } = aftermath;
-        if confirmation.is_none() {
+        // Reads that miss the write again until the history ends are left for a finding of their own.
+        let is_lasting = |read: &&Entry| lasting.iter().any(|&at| self.entry(at).op == read.op);
+        let returns_for_good = reads.contains(&back.seer)
+            && closing_reads(self.recorded.entries.iter())
+                .is_some_and(|closing| closing.iter().all(is_lasting));
+        if confirmation.is_none() && !returns_for_good {
             reads.extend(lasting);
         }
         reads.retain(|&at| self.is_read(back.seer) && self.is_read(at));

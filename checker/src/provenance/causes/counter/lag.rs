@@ -1,10 +1,12 @@
 //! Measures how far a counter's reads lag, so that lag can be told from lost increments.
 //!
 //! If reads are always a few increments behind, the difference never shrinks, and the scan calls it a loss. With equal
-//! amounts at a steady rate, one lost increment gives the same responses. So if every read has an earlier sum, all causes get
-//! the [`Absence`] of the oldest of the latest increments that make up what the last reads lack.
+//! amounts at a steady rate, one lost increment gives the same responses. So if every read has a sum that the counter once
+//! had, the missed increments are assumed to be the latest ones, and the [`Absence`] is that of the oldest among them.
+//!
+//! Example: +1, +2 and +3 are acknowledged, and the last reads return 1. They lack 5, so the record is that of the +2.
 
-use super::super::Cause;
+use super::super::{Cause, strong_result};
 use super::{EarlierSum, earlier_sums, sum};
 use crate::anomaly::STALE_READ;
 use crate::finding::absence::{Absence, Course};
@@ -14,7 +16,7 @@ use crate::history::{Operation, Outcome};
 /// This many of the first and of the last wrong reads are searched for lag.
 const PROBED_READS: usize = 64;
 
-/// Gives the causes in the operations of one counter their records.
+/// Adds an [`Absence`] to each cause in one counter, if lag may explain all its reads.
 pub(crate) fn with_absences<'h>(operations: &[Operation<'_>], mut causes: Vec<Cause<'h>>) -> Vec<Cause<'h>> {
     let Some(reads) = (!causes.is_empty()).then(|| earlier_sums(operations)).flatten() else { return causes };
 
@@ -23,10 +25,32 @@ pub(crate) fn with_absences<'h>(operations: &[Operation<'_>], mut causes: Vec<Ca
     let recovered = longest_lag(stale.take(PROBED_READS), operations);
     let lasting = lasting_absence(&reads, operations);
 
+    let are_all_stale = causes.iter().all(|cause| cause.name == STALE_READ);
+    let last_read = reads.last().filter(|_| reads.len() >= Persistence::RESPONSES).map(|read| read.place);
     for cause in &mut causes {
-        cause.absence = if cause.name == STALE_READ { recovered } else { lasting };
+        cause.absence = if cause.name != STALE_READ {
+            lasting.or_else(|| absence_of_last_increment(operations))
+        } else if are_all_stale && last_read.is_some_and(|read| cause.responses.contains(&read)) {
+            // The sums rise, but the last reads have not caught up.
+            Absence::merged(recovered, lasting).or(lasting)
+        } else {
+            recovered
+        };
     }
     causes
+}
+
+/// The least that the last reads miss if they lag. Indeterminate or overlapping increments can hide how much more they do.
+pub(crate) fn absence_of_last_increment(operations: &[Operation<'_>]) -> Option<Absence> {
+    let reads = || operations.iter().filter(|operation| strong_result(operation, "read").is_some());
+    let last_read = reads().next_back()?;
+    let missed = operations.iter().rfind(|operation| is_due_before(operation, last_read))?;
+    Absence::lasting(Course::Unseen, missed, reads().filter(|read| Some(read.call) > missed.ret))
+}
+
+/// Whether an operation is an increment that was acknowledged before a read began.
+fn is_due_before(operation: &Operation<'_>, read: &Operation<'_>) -> bool {
+    operation.f() == "add" && operation.outcome() == Outcome::Ok && operation.ret < Some(read.call)
 }
 
 /// What the closing reads lack, if all of them lack something.
@@ -42,14 +66,28 @@ fn lasting_absence(reads: &[EarlierSum], operations: &[Operation<'_>]) -> Option
     let last_seen = later.iter().rposition(shows_more);
     let misses = later[last_seen.map_or(0, |seen| seen + 1)..].iter().map(|read| &operations[read.place]);
 
-    let absence = Absence::lasting(Course::lasting(true, last_seen.is_some()), &missed, misses)?;
-    // The closing reads have everything that the earlier ones lacked, so those count as recovered.
-    let steady_ns = steady_lag_ns(earlier, operations);
+    let precedes_miss = |read: &EarlierSum| operations[read.place].ret < Some(operations[newest.place].call);
+    let was_seen = later.iter().any(|read| shows_more(read) && precedes_miss(read));
+    let absence = Absence::lasting(Course::lasting(true, was_seen), &missed, misses)?;
 
-    let has_recovered =
-        |read: &&EarlierSum| read.place < newest.place && read.difference.abs() > newest.difference.abs();
-    let recovered = longest_lag(later.iter().rev().filter(has_recovered).take(PROBED_READS), operations);
-    Some(Absence { lag_ns: steady_ns.max(recovered.and_then(|longest| longest.lag_ns)), ..absence })
+    // After a lost increment, each sum is exceeded by the next. That shows lag only if the sum went back, or the gap shrank.
+    let candidates = if last_seen.is_some() { reads } else { later };
+    let has_lagged =
+        |read: &&EarlierSum| last_seen.is_some() || read.difference.abs() > newest.difference.abs();
+    let recovered = longest_lag(exceeded_reads(candidates).filter(has_lagged).take(PROBED_READS), operations);
+    let lag_ns = steady_lag_ns(earlier, operations).max(recovered.and_then(|longest| longest.lag_ns));
+    Some(Absence { lag_ns, ..absence })
+}
+
+/// The wrong reads after which another has some of what they lack. The last comes first.
+fn exceeded_reads(reads: &[EarlierSum]) -> impl Iterator<Item = &EarlierSum> {
+    let (mut least, mut greatest) = (i128::MAX, i128::MIN);
+    reads.iter().rev().filter(move |read| {
+        let is_exceeded =
+            (read.difference > 0 && greatest > read.sum) || (read.difference < 0 && least < read.sum);
+        (least, greatest) = (least.min(read.sum), greatest.max(read.sum));
+        is_exceeded
+    })
 }
 
 /// The increment from which the latest ones before a read make up what it lacks.
@@ -59,11 +97,8 @@ fn oldest_missed_increment<'h>(earlier: &EarlierSum, operations: &[Operation<'h>
         return None;
     }
 
-    let is_due = |add: &&Operation<'_>| {
-        add.f() == "add" && add.outcome() == Outcome::Ok && add.ret < Some(operations[place].call)
-    };
     let mut total = 0;
-    for add in operations[..place].iter().rev().filter(is_due) {
+    for add in operations[..place].iter().rev().filter(|add| is_due_before(add, &operations[place])) {
         total += sum(add.argument())?;
         if total * difference.signum() >= difference.abs() {
             return Some(*add);
