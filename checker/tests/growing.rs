@@ -115,8 +115,9 @@ fn what_stops_a_run_depends_on_the_model_and_on_what_is_allowed() {
     let stale = || written().read(1, 1).read(1, 1);
     let own_stale = || written().read(0, 1);
     let forked = || HistoryBuilder::new().write(0, 1).cas(0, 1, 2).cas(1, 1, 3);
+    let refused = || written().invoke(1, "cas", [8, 9]).condition_failed(1);
     let invented = || written().read(1, 7);
-    let table: [(_, &[_], _, _); 13] = [
+    let table: [(_, &[_], _, _); 14] = [
         ("linearizable", &[], stale(), Some("stale-read")),
         ("linearizable", &["stale-read"], stale(), None),
         ("linearizable", &["lost-write"], stale(), None),
@@ -129,6 +130,7 @@ fn what_stops_a_run_depends_on_the_model_and_on_what_is_allowed() {
         ("eventual", &[], invented(), Some("phantom-value")),
         ("sequential", &[], stale(), None),
         ("sequential", &[], own_stale(), Some("read-your-writes-violated")),
+        ("sequential", &[], refused().read(0, 1), Some("read-your-writes-violated")),
         // A delete that comes later may be ordered before the read.
         ("sequential", &[], written().read(0, ()), None),
     ];

@@ -282,3 +282,17 @@ fn a_cluster_file_and_a_suite_name_a_client() {
     let (code, said) = outcome(&["audit", "--cluster", cluster.to_str().unwrap(), "--dry-run"]);
     assert!(code == 254 && said.contains("external client"), "{said}");
 }
+
+#[test]
+#[ignore = "long"]
+fn stale_final_reads_are_repeated_so_that_lag_is_no_loss() {
+    let program = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/lagging_client.py");
+    for options in ["", "--fail-fast"] {
+        let place = Place::new();
+        let client = format!("python3 -S {program} {}", place.data.path().display());
+        let (code, said) =
+            place.test(&client, &format!("--time 1s --rate 40 --concurrency 1 --min-ok 1 {options}"));
+        assert_eq!(code, 1, "{said}");
+        assert!(said.contains("stale-read") && !said.contains("lost-write"), "{said}");
+    }
+}
