@@ -192,7 +192,9 @@ impl Audit<'_, '_> {
     fn count_ordered_keys(&mut self, places: &[OpId]) {
         let index = self.index;
         let takes_away = |&place: &OpId| self.is_delete(place) || index.operation(place).f() == "remove";
-        let is_ordered = !is_unordered(index, self.rules, places[0]) || index.is_initial(places[0]);
+        let is_ordered = self.order.is_some()
+            || !is_unordered(index, self.rules, places[0])
+            || index.is_initial(places[0]);
         self.counts.keys_ordered += u64::from(is_ordered && places.iter().any(takes_away));
     }
 

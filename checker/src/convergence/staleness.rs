@@ -34,7 +34,8 @@ mod write_index;
 use std::cell::LazyCell;
 use std::time::Duration;
 
-use rustc_hash::FxHashMap;
+use rustc_hash::FxHashSet;
+use serde_json::Value;
 
 use super::final_reads::{QuietPeriods, SETTLE};
 use super::final_state::replaced;
@@ -89,7 +90,7 @@ impl Check for Staleness {
         let mut findings = Findings::new();
         if let Some(max_ns) = max_ns {
             let unproved =
-                audit.take_unproved(self.rules, max_ns, &QuietPeriods::new(history.events(), SETTLE));
+                audit.keep_proved(self.rules, max_ns, &QuietPeriods::new(history.events(), SETTLE));
             report_unproved(history, self.rules, "reads that are too stale", unproved, &mut findings);
         }
         stats::summarize(index, self.rules, &mut findings);
@@ -265,26 +266,27 @@ impl<'b, 'h> Audit<'b, 'h> {
         self.index.operation(read).invocation.time.saturating_sub(answered)
     }
 
-    /// Removes the reads that are too stale only by real time, and returns their number.
-    fn take_unproved(&mut self, rules: Rules, max_ns: u64, quiet: &QuietPeriods<'_>) -> u64 {
+    /// Replaces what only real time suggests by what holds in any order of the writes. Returns how many reads that clears.
+    fn keep_proved(&mut self, rules: Rules, max_ns: u64, quiet: &QuietPeriods<'_>) -> u64 {
         let index = self.index;
         let shown = LazyCell::new(|| ObservedWrites::new(index));
-        let keys = LazyCell::new(|| replaced::by_key(index));
-        let mut final_states = FxHashMap::default();
+        let is_suspect =
+            |read: OpId| is_unordered(index, rules, read) && !shows_initial_state(index, &shown, read);
+        let suspects = self.too_stale.extract_if(.., |&mut (_, read)| is_suspect(read));
+        let mut unproved: FxHashSet<OpId> = suspects.map(|(_, read)| read).collect();
 
-        let suspects = std::mem::take(&mut self.too_stale);
-        let suspected = suspects.len();
-        for (lag, read) in suspects {
-            if !is_unordered(index, rules, read) || shows_initial_state(index, &shown, read) {
-                self.too_stale.push((lag, read));
-                continue;
+        for places in replaced::by_key(index).iter().filter(|places| is_unordered(index, rules, places[0])) {
+            let Some(state) = FinalState::of(index, places, quiet) else { continue };
+            let is_read =
+                |place: OpId| index.entry_at(place).act == Action::Read && index.entry_at(place).is_ok();
+            for &read in places.iter().filter(|&&read| is_read(read) && is_suspect(read)) {
+                if let Some(lag) = self.lag_behind(state, read, max_ns, &shown) {
+                    unproved.remove(&read);
+                    self.too_stale.push((lag, read));
+                }
             }
-            let key = index.entry_at(read).key;
-            let state = final_states.entry(key).or_insert_with(|| FinalState::of(index, keys.of(key), quiet));
-            let lag = state.and_then(|state| self.lag_behind(state, read, max_ns, &shown));
-            self.too_stale.extend(lag.map(|lag| (lag, read)));
         }
-        (suspected - self.too_stale.len()) as u64
+        unproved.len() as u64
     }
 
     /// In any order of the writes, a read that must include all of them must show the final state.
@@ -295,7 +297,10 @@ impl<'b, 'h> Audit<'b, 'h> {
         max_ns: u64,
         shown: &ObservedWrites<'_>,
     ) -> Option<ReadLag> {
-        let differs = self.index.operation(read).result() != self.index.operation(state.read).result();
+        let result = self.index.operation(read).result();
+        // A value without a write is left to `provenance`.
+        let has_origin = result.is_none_or(Value::is_null) || shown.is_written(self.index, read);
+        let differs = has_origin && result != self.index.operation(state.read).result();
         let is_all_due = self.time_between_ns(state.last_write, read) > max_ns;
         let write = shown.write_of(self.index, state.read).unwrap_or(state.last_write);
         (differs && is_all_due).then(|| ReadLag {
@@ -314,7 +319,7 @@ impl<'b, 'h> Audit<'b, 'h> {
             let stat = distribution.json(&name, findings.summands());
             (name, stat)
         });
-        let by_kind = serde_json::Value::Object(kinds.collect());
+        let by_kind = Value::Object(kinds.collect());
         findings.stat("by", by_kind);
         let Some(bound_ns) = self.max_ns else { return findings.report_to(interim) };
         findings.stat("max_ns", bound_ns);

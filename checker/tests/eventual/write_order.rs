@@ -50,6 +50,12 @@ pub(crate) fn final_read(history: HistoryBuilder, node: &str, value: impl Into<V
     history.invoke(9, "read", ()).edit(mark).ok(9, value)
 }
 
+/// The write of 2 follows that of 1, because its client has read a later write of another key.
+fn through_other_key() -> HistoryBuilder {
+    let other = HistoryBuilder::new().on("k").write(0, 1).on("l").write(0, 7).read(1, 7);
+    final_read(other, "n1", 7).on("k").write(1, 2)
+}
+
 fn with_key_written_once(history: HistoryBuilder) -> HistoryBuilder {
     final_read(history.on("once").write(8, 100), "n1", 100)
 }
@@ -193,16 +199,28 @@ fn a_read_is_too_stale_only_if_it_shows_the_initial_state_or_must_show_the_final
 }
 
 #[test]
+fn a_read_of_a_later_write_that_lost_is_too_stale() {
+    let history = final_read(HistoryBuilder::new().on("k").write(0, 1).write(1, 2).read(2, 2), "n1", 1);
+    let mut options = options("register", "eventual", false);
+    options.terms.max_staleness = Some(std::time::Duration::from_micros(1));
+    assert_eq!(names(&evaluated(&with_key_written_once(history).events(), &options)), ["too-stale"].into());
+}
+
+#[test]
 fn the_session_guarantees_order_the_writes_of_one_client_in_the_final_state() {
     let new = || HistoryBuilder::new().on("k");
     let call = |history: HistoryBuilder, f, element: u64| history.invoke(0, f, element).ok(0, element);
-    let removed = call(call(call(new(), "add", 1), "add", 2), "remove", 1);
+    let added = || call(call(new(), "add", 1), "add", 2);
+    let removed = call(added(), "remove", 1);
+    let seen_and_removed = added().read(1, [1, 2]).invoke(1, "remove", 1).ok(1, 1);
     for (model, history, last, name) in [
         ("register", new().write(0, 1).write(0, 2), json!(1), "lost-write"),
         ("register", new().write(0, 1).read(1, 1).write(1, 2), json!(1), "lost-write"),
         ("register", new().write(0, 1).write(0, ()), json!(1), "resurrected"),
         ("register", new().write(0, ()).write(0, 2), json!(null), "lost-write"),
+        ("register", through_other_key(), json!(1), "lost-write"),
         ("set", removed, json!([1, 2]), "resurrected"),
+        ("set", seen_and_removed, json!([1, 2]), "resurrected"),
     ] {
         let history = final_read(history, "n1", last);
         let events = if model == "set" { history } else { with_key_written_once(history) }.events();
@@ -220,14 +238,13 @@ fn the_session_guarantees_order_the_writes_of_one_client_in_the_final_state() {
 #[test]
 fn a_chain_of_sessions_proves_a_stale_read() {
     let new = || HistoryBuilder::new().on("k");
-    let through_other_key = new().write(0, 1).on("l").write(0, 7).read(1, 7).on("k").write(1, 2);
     for (history, name) in [
         (
             new().write(0, 1).write(0, 2).write(1, 3).read(2, 2).read(2, 3).read(2, 1),
             "monotonic-reads-violated",
         ),
         (new().write(0, 1).write(0, ()).write(0, 2).read(0, ()), "read-your-writes-violated"),
-        (through_other_key.read(2, 2).read(2, 1), "monotonic-reads-violated"),
+        (through_other_key().read(2, 2).read(2, 1), "monotonic-reads-violated"),
     ] {
         let evaluation = evaluated(&history.events(), &options("register", "sessions", false));
         assert!(names(&evaluation).contains(name), "{name}: {evaluation:#?}");

@@ -169,7 +169,9 @@ impl<'b, 'h> Sets<'b, 'h> {
                 _ if index.is_initial(write) => true,
                 Order::Clock => index.own_dot(write).is_some_and(|dot| replaced(index, remove, dot)),
                 Order::Integer => written.number.is_some() && written.number < removed.number,
-                Order::RealTime => self.order.is_some_and(|order| order.follows(remove, write)),
+                Order::RealTime => self.order.is_some_and(|order| {
+                    order.follows(remove, write) || (adds == [write] && order.has_read_element(remove))
+                }),
                 Order::Timestamp | Order::Nothing => written.stamp.is_some() && written.stamp < removed.stamp,
             }
         };

@@ -4,7 +4,7 @@
 //! Example: a client reads 1 and then writes 2, so 2 follows 1. Whoever has seen 2 must not read 1 again, and 1 must not be
 //! the final value.
 //!
-//! The searches are bounded. What they do not find stays unproved.
+//! The searches are bounded. What they do not find stays unproved, as do chains that leave a batch of keys.
 
 use std::cell::OnceCell;
 use std::iter::successors;
@@ -16,6 +16,7 @@ use super::{is_unordered, shows_initial_state};
 use crate::collections::groups::Groups;
 use crate::collections::ids::IdVec;
 use crate::convergence::session_view::observed_writes::ObservedWrites;
+use crate::history::elements;
 use crate::history::version_index::{Action, KeyId, OpId, Rules, VersionIndex};
 
 /// The most operations that one search visits.
@@ -38,8 +39,9 @@ struct Search {
 }
 
 impl Search {
-    fn new(scope: Scope) -> Self {
-        Self { scope, visits_left: VISITS_MAX }
+    /// One for each scope. Chains on one key are short, so they must not compete with the others for visits.
+    fn in_turn() -> impl Iterator<Item = Self> {
+        [Scope::OneKey, Scope::AllKeys].into_iter().map(|scope| Self { scope, visits_left: VISITS_MAX })
     }
 }
 
@@ -80,14 +82,25 @@ impl<'b, 'h> SessionOrder<'b, 'h> {
         self.first_lacked(response, &candidates)
     }
 
-    /// Whether a write follows whichever one a read shows. It looks only at their key, so batches of keys agree on it.
+    /// Whether a write follows whichever one a read shows.
     pub(in crate::convergence) fn supersedes(&self, write: OpId, read: OpId) -> bool {
-        self.follows_shown(write, read, &mut Search::new(Scope::OneKey))
+        Search::in_turn().any(|mut search| self.follows_shown(write, read, &mut search))
     }
 
-    /// The same for two writes.
+    /// Whether one write follows another.
     pub(in crate::convergence) fn follows(&self, new: OpId, old: OpId) -> bool {
-        self.has_chain(old, new, &mut Search::new(Scope::OneKey))
+        Search::in_turn().any(|mut search| self.has_chain(old, new, &mut search))
+    }
+
+    /// Whether the client of a remove had read its element.
+    pub(in crate::convergence) fn has_read_element(&self, remove: OpId) -> bool {
+        let previous = self.previous(Scope::OneKey);
+        let element = self.index.operation(remove).argument();
+        let earlier = successors(previous[remove], |&place| previous[place]).take(VISITS_MAX);
+        let mut reads = earlier.filter(|&place| self.index.entry_at(place).act == Action::Read);
+        reads.any(|read| {
+            elements(self.index.operation(read).result().unwrap_or(&Value::Null)).contains(element)
+        })
     }
 
     fn first_lacked(&self, response: OpId, candidates: &[OpId]) -> Option<OpId> {
@@ -96,9 +109,7 @@ impl<'b, 'h> SessionOrder<'b, 'h> {
         {
             return candidates.first().copied();
         }
-        // Chains on one key are short, so they must not compete with the others for visits.
-        [Scope::OneKey, Scope::AllKeys].into_iter().find_map(|scope| {
-            let mut search = Search::new(scope);
+        Search::in_turn().find_map(|mut search| {
             candidates.iter().copied().find(|&earlier| {
                 let write = self.write_shown_by(earlier);
                 write.is_some_and(|write| self.follows_shown(write, response, &mut search))

@@ -24,12 +24,13 @@ pub(crate) fn with_absences<'h>(operations: &[Operation<'_>], mut causes: Vec<Ca
     let stale = reads[..last_right].iter().rev().filter(|read| read.difference != 0);
     let recovered = longest_lag(stale.take(PROBED_READS), operations);
     let lasting = lasting_absence(&reads, operations);
+    let of_losses = lasting.or_else(|| absence_of_last_increment(operations));
 
     let are_all_stale = causes.iter().all(|cause| cause.name == STALE_READ);
     let last_read = reads.last().filter(|_| reads.len() >= Persistence::RESPONSES).map(|read| read.place);
     for cause in &mut causes {
         cause.absence = if cause.name != STALE_READ {
-            lasting.or_else(|| absence_of_last_increment(operations))
+            of_losses
         } else if are_all_stale && last_read.is_some_and(|read| cause.responses.contains(&read)) {
             // The sums rise, but the last reads have not caught up.
             Absence::merged(recovered, lasting).or(lasting)
