@@ -62,7 +62,7 @@ use super::proof::{final_reads, finding, op, state};
 use super::sensitivity::{FaultKind, Scope, measure};
 use super::session_view::observed_writes::ObservedWrites;
 use super::write_order::chains::SessionOrder;
-use super::write_order::{is_written_once, report_unproved};
+use super::write_order::{is_unordered, is_written_once, report_unproved};
 use crate::anomaly::{DIVERGED, LOST_AGAINST_LWW, LOST_ELEMENT, LOST_WRITE, SIBLING_LOST};
 use crate::finding::facts::eventual::{EventualFacts, SetState};
 use crate::history::version_index::{Action, OpId, Rules, VersionIndex, covers};
@@ -300,9 +300,16 @@ impl Audit<'_, '_> {
         }
     }
 
+    /// The write that the final reads show, if a loss on this key rests on the session guarantees.
+    fn predecessor(&self, end: &End) -> Option<OpId> {
+        let order = self.order.filter(|_| is_unordered(self.index, self.rules, end.last()))?;
+        order.write_shown_by(end.last()).filter(|&write| !self.index.is_initial(write))
+    }
+
     /// `is_element`: it added an element that no final read has, and that nobody removed.
     fn lost(&mut self, end: &End, write: OpId, is_element: bool) {
         let (index, name) = (self.index, self.name_of_loss(end, write, is_element));
+        let predecessor = self.predecessor(end);
         self.counts.lost += 1;
         self.findings.add_with(name, || {
             let (read, final_reads) = (end.last(), final_reads(index, end));
@@ -311,9 +318,11 @@ impl Audit<'_, '_> {
                 EventualFacts::ElementNotInFinalReads { element, add, read: op(index, read), final_reads }
             } else {
                 let observed = state(index, read);
-                EventualFacts::LostWrite { write: state(index, write), observed, final_reads }
+                let predecessor = predecessor.map(|predecessor| op(index, predecessor));
+                EventualFacts::LostWrite { write: state(index, write), observed, predecessor, final_reads }
             };
-            let mut finding = finding(index, LOST_WRITE, &[write, read], facts);
+            let proof: Vec<OpId> = predecessor.into_iter().chain([write, read]).collect();
+            let mut finding = finding(index, LOST_WRITE, &proof, facts);
             finding.specialise(name);
             finding.with_context(end.indexes(index)).caused_by(index.operation(write).index)
         });

@@ -189,11 +189,9 @@ impl Transfers {
 
         let end = swept.end;
         match end {
-            End::Stopped(read) if wrong.is_empty() && swept.faults.is_empty() && swept.refuted.is_none() => findings.undecided(format!(
-                "every balance is within its bounds, but the search found no order of the transfers that explains the read \
-                 at event {} within its budget; `growler check --promise conservation` checks only the totals",
-                whole.reads[read].operation.index
-            )),
+            End::Stopped(read) if wrong.is_empty() && swept.faults.is_empty() && swept.refuted.is_none() => {
+                findings.undecided(gave_up_at(&whole.reads[read].operation));
+            }
             _ => causes.add(&whole, None, swept),
         }
         if let End::Explained { late, unseen } = end {
@@ -302,6 +300,15 @@ impl<'h> KnownCauses<'h> {
 /// Whether a read shows every write of an item that was acknowledged before.
 pub(crate) fn is_strong(read: &Operation<'_>) -> bool {
     !read.is_eventual() && read.via() != Some("gsi")
+}
+
+/// Why a bank is undecided whose search stopped at this read.
+fn gave_up_at(read: &Operation<'_>) -> String {
+    format!(
+        "every balance is within its bounds, but the search found no order of the transfers that explains the read at event \
+         {} within its budget; `growler check --promise conservation` checks only the totals",
+        read.index
+    )
 }
 
 fn note_indeterminate(late: usize, unseen: usize, findings: &mut Findings) {

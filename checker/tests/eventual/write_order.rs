@@ -236,6 +236,15 @@ fn the_session_guarantees_order_the_writes_of_one_client_in_the_final_state() {
 }
 
 #[test]
+fn a_loss_that_rests_on_a_session_cites_the_earlier_write() {
+    let events = final_read(HistoryBuilder::new().on("k").write(0, 1).write(0, 2), "n1", 1).events();
+    let evaluation = evaluated(&events, &options("register", "sessions", false));
+    let anomaly = &evaluation.reports["convergence"].findings[0].anomaly;
+    assert_eq!(anomaly.ops, [0, 2, 4]);
+    assert!(anomaly.explanation.contains("session guarantees"), "{}", anomaly.explanation);
+}
+
+#[test]
 fn a_chain_of_sessions_proves_a_stale_read() {
     let new = || HistoryBuilder::new().on("k");
     for (history, name) in [

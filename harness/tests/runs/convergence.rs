@@ -65,6 +65,23 @@ fn a_divergence_names_the_fault_in_which_a_replica_missed_a_write() {
 }
 
 #[test]
+fn a_diverged_element_names_the_fault_of_its_add() {
+    let call = |second, f, node, value| {
+        (second, json!({"process": 0, "f": f, "key": "k", "value": value, "node": node}))
+    };
+    let steps = [
+        nemesis(2, "partition", "n2"),
+        call(3, "add", "n1", json!(7)),
+        nemesis(4, "heal-partition", "n2"),
+        call(40, "read", "n1", json!([7])),
+        call(41, "read", "n2", json!([])),
+    ];
+    let (exit, printed) = check(&steps, &["--model", "set"]);
+    assert_eq!(exit, 1, "{printed}");
+    assert!(printed.contains("during partition") && !printed.contains("no fault was active"), "{printed}");
+}
+
+#[test]
 fn a_pass_gives_the_time_to_converge_and_counts_what_the_option_would_prove() {
     let mut steps = vec![write(1, "k", 1), write(2, "k", 2), read(9, "k", "n1", 1)];
     assert_eq!(check(&steps, &[]).0, 2);

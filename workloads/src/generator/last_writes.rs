@@ -85,7 +85,7 @@ impl LastWrites {
             match (act, event.kind) {
                 ("r", EventType::Ok) => self.note_read(&object(), value),
                 ("w" | "append", EventType::Invoke) => {
-                    self.begin_write(object(), event, act == "append", value)
+                    self.begin_write(object(), event, act == "append", value);
                 }
                 ("w" | "append", _) => self.end_write(&object(), event),
                 _ => {}

@@ -133,7 +133,8 @@ impl<'b, 'h> SessionOrder<'b, 'h> {
             && begun.iter().rev().all(|&delete| self.has_chain(delete, write, search))
     }
 
-    fn write_shown_by(&self, place: OpId) -> Option<OpId> {
+    /// The operation if it is a write, or the write whose value it read.
+    pub(in crate::convergence) fn write_shown_by(&self, place: OpId) -> Option<OpId> {
         let is_write = self.index.entry_at(place).act.writes();
         if is_write { Some(place) } else { self.shown.write_of(self.index, place) }
     }

@@ -27,8 +27,15 @@ facts! {
             missed: Option<Op>,
             final_reads: Vec<Op>,
         },
-        /// No final read shows a write, and nothing can have replaced it.
-        LostWrite { write: State, observed: State, final_reads: Vec<Op> },
+        /// No final read shows a write, and nothing can have replaced it. They show `predecessor`, if only the session
+        /// guarantees put that before it.
+        LostWrite {
+            write: State,
+            observed: State,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            predecessor: Option<Op>,
+            final_reads: Vec<Op>,
+        },
         /// A read shows a write that a delete had replaced. `write` is unknown if no response names its version.
         Resurrected { write: Option<Op>, delete: Op, observed: State, basis: Basis, final_reads: Vec<Op> },
         /// A read shows a lower timestamp than that of a write that it must include.

@@ -116,7 +116,7 @@ fn earlier_sums(operations: &[Operation<'_>]) -> Option<Vec<EarlierSum>> {
         match operations[seen.job].f() {
             "add" if difference == 0 => {}
             "read" if past.had(seen) => {
-                reads.push(EarlierSum { place: seen.job, sum: seen.value, difference })
+                reads.push(EarlierSum { place: seen.job, sum: seen.value, difference });
             }
             _ => return None,
         }

@@ -54,12 +54,14 @@ pub(super) fn of(
 
 /// The write that one of two diverged replicas missed. The final reads that prove a divergence come long after it.
 pub(crate) fn missed_write<'h>(contents: &Contents<'h>, facts: &Facts) -> Option<&'h Operation<'h>> {
-    let Facts::Eventual(EventualFacts::Diverged { missed, .. } | EventualFacts::SetsDiverged { missed, .. }) =
-        facts
-    else {
-        return None;
+    let write = match facts {
+        Facts::Eventual(
+            EventualFacts::Diverged { missed, .. } | EventualFacts::SetsDiverged { missed, .. },
+        ) => (*missed)?,
+        Facts::Eventual(EventualFacts::ElementDiverged { add, .. }) => *add,
+        _ => return None,
     };
-    contents.operation((*missed)?.index()?)
+    contents.operation(write.index()?)
 }
 
 /// It takes two responses to show that a value came back for good, and either may be the earlier one.

@@ -31,6 +31,13 @@ impl Phrases<'_, '_, '_> {
                 let (first, second, missed) = (read(first), read(second), self.missed(rule));
                 format!("two final reads disagree: {first}, but {second}. {missed}{MUST_CONVERGE}")
             }
+            Rule::LostWrite { write, observed, predecessor: Some(predecessor), .. } => format!(
+                "{}, but the last final reads do not reflect that: {}. Earlier, {}. The session guarantees put the later \
+                 write after that one, so it is lost.",
+                self.state(write),
+                self.state(observed),
+                self.clause(*predecessor)
+            ),
             Rule::LostWrite { write, observed, .. } => format!(
                 "{}, but the last final reads do not reflect that: {}. No other write can have replaced it, so it is lost.",
                 self.state(write),
