@@ -163,7 +163,7 @@ fn a_junit_suite_passes_with_its_known_and_failing_tests() {
 
         let results = passes(project.path(), "app", &words(&commands["junit"]));
 
-        assert!(results["notes"].to_string().contains("1 known"), "{results:#}");
+        assert!(results["notes"].to_string().contains("2 known"), "{results:#}");
         assert_eq!(results["set_aside_tests"][0]["allowed"], true, "{results:#}");
     }
 }
