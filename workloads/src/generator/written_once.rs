@@ -23,9 +23,9 @@ const INTERVAL_MIN: Duration = Duration::from_millis(25);
 #[must_use]
 pub fn keys_written_once(operations: f64, seconds: f64) -> f64 {
     let divisor = f64::from(AGE_DIVISOR);
-    let steady = seconds / INTERVAL_MIN.as_secs_f64();
-    let by_time = if steady <= divisor { steady } else { divisor * (1.0 + (steady / divisor).ln()) };
-    by_time.min(operations / f64::from(SPACING))
+    // The number if the interval never grew.
+    let steady = (seconds / INTERVAL_MIN.as_secs_f64()).min(operations / f64::from(SPACING));
+    if steady <= divisor { steady } else { divisor * (1.0 + (steady / divisor).ln()) }
 }
 
 /// The keys so far, and when the next is due.
