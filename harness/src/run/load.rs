@@ -42,6 +42,7 @@ use growler_workloads::workload::{BACK_OFF, Completion, Context, Executor, Gener
 use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc, watch};
 
+pub(crate) use self::cases::FinalLimit;
 pub(crate) use self::events::{completions, invoked};
 pub(crate) use self::extra_clients::{Crowd, Member, Purpose};
 use self::minimums::Minimums;

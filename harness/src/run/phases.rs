@@ -28,7 +28,7 @@ use super::faults::host::Host;
 use super::load::burst::{self, Bursts};
 use super::load::process_ids::Processes;
 use super::load::surge::{self, Surges};
-use super::load::{Crowd, Load, Member, Mode, Purpose};
+use super::load::{Crowd, FinalLimit, Load, Member, Mode, Purpose};
 use super::load::{followers, noise, readers, recording, scheduler_lag};
 use super::recording::marks::Marks;
 use super::recovery::Probes;
@@ -204,10 +204,10 @@ impl Run {
         load.begin_final_reads();
         control.tell_workers(Mode::Go);
 
-        let within = self.final_reads_limit(wait, alarmed);
+        let limit = self.final_reads_limit(wait, alarmed);
         let sparing = self.spare_endpoints(control);
         tokio::select! {
-            () = self.final_reads(load, workers, within) => (),
+            () = self.final_reads(load, workers, limit) => (),
             () = sparing => (),
         }
 
@@ -217,16 +217,18 @@ impl Run {
         self.end_phase(PhaseKind::FinalReads, began);
     }
 
-    /// How long the final reads may stall, if replicas get this time to catch up.
-    fn final_reads_limit(&self, catch_up: Duration, alarmed: bool) -> Duration {
+    /// How long the final reads may take, if replicas get this time to catch up.
+    fn final_reads_limit(&self, catch_up: Duration, alarmed: bool) -> FinalLimit {
         // The violation is already found, so only stale reads are waited for.
         if alarmed {
-            return self.spec.recovery.saturating_add(SETTLE);
+            return FinalLimit { usual: self.spec.recovery.saturating_add(SETTLE), overtime: Duration::ZERO };
         }
 
         let restores = if self.spec.workload.needs_archive() { FINAL_RESTORES } else { 0 };
         let restoring = self.spec.deadlines.tables.saturating_mul(restores);
-        self.spec.recovery.saturating_add(READING).saturating_add(catch_up).saturating_add(restoring)
+        let usual =
+            self.spec.recovery.saturating_add(READING).saturating_add(catch_up).saturating_add(restoring);
+        FinalLimit { usual, overtime: self.clock.elapsed() }
     }
 
     /// Lets the load run until then. False if the run must end early.
@@ -414,12 +416,12 @@ impl Run {
         self.notes.warnings.extend(lost.iter().map(note));
     }
 
-    async fn final_reads(&mut self, load: &Load, workers: &mut JoinSet<()>, within: Duration) {
+    async fn final_reads(&mut self, load: &Load, workers: &mut JoinSet<()>, limit: FinalLimit) {
         tokio::select! {
             () = drain(workers) => (),
             () = self.interrupt.wait() => (),
-            () = load.stalls_for(within) => {
-                self.notes.warnings.push(format!("final reads did not finish within {within:?}"));
+            taken = load.exceeds(limit) => {
+                self.notes.warnings.push(format!("final reads did not finish within {}s", taken.as_secs()));
             }
         }
     }

@@ -1,5 +1,6 @@
 //! What a generator says about its progress. A load of cases may end before its time, or go on after it.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use growler_checker::finding::{Note, NoteKind};
@@ -8,6 +9,8 @@ use tokio::time::{Instant, sleep};
 use super::Load;
 
 const LOOK_EVERY: Duration = Duration::from_millis(100);
+/// Final reads without a success for so long have stalled. It exceeds the wait before a stale read is repeated.
+const STALL: Duration = Duration::from_secs(10);
 
 impl Load {
     /// Whether the workload has nothing more to send before its final phase.
@@ -30,18 +33,74 @@ impl Load {
         spots.into_iter().map(|spot| Note::new(NoteKind::BlindSpot, spot)).collect()
     }
 
-    /// Waits until the final phase has gone on for `limit` without finishing a case that it owes.
-    pub(crate) async fn stalls_for(&self, limit: Duration) {
-        let mut owed = self.owed_cases();
-        let mut since = Instant::now();
+    /// Waits until the final phase has taken too long, and returns the time since it last finished a case that it owes.
+    pub(crate) async fn exceeds(&self, limit: FinalLimit) -> Duration {
+        let successes = || self.counters.ok.load(Ordering::Relaxed);
+        let mut owed = Change::new(self.owed_cases());
+        let mut succeeded = Change::new(successes());
 
-        while since.elapsed() < limit {
-            sleep(LOOK_EVERY.min(limit)).await;
-            let still_owed = self.owed_cases();
-            if still_owed != owed {
-                owed = still_owed;
-                since = Instant::now();
-            }
+        while !limit.is_exceeded(owed.at.elapsed(), succeeded.at.elapsed()) {
+            sleep(LOOK_EVERY).await;
+            owed.update(self.owed_cases());
+            succeeded.update(successes());
+        }
+        owed.at.elapsed()
+    }
+}
+
+/// How long the final phase may take.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct FinalLimit {
+    pub(crate) usual: Duration,
+    /// The extra time while reads still succeed. A long load leaves many keys, which a slow store needs this time to read.
+    pub(crate) overtime: Duration,
+}
+
+impl FinalLimit {
+    fn is_exceeded(self, elapsed: Duration, since_success: Duration) -> bool {
+        let overtime = if since_success < STALL { self.overtime } else { Duration::ZERO };
+        elapsed >= self.usual.saturating_add(overtime)
+    }
+}
+
+/// The latest change of a value.
+struct Change<T> {
+    value: T,
+    at: Instant,
+}
+
+impl<T: PartialEq> Change<T> {
+    fn new(value: T) -> Self {
+        Self { value, at: Instant::now() }
+    }
+
+    fn update(&mut self, value: T) {
+        if value != self.value {
+            *self = Self::new(value);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn final_reads_get_overtime_only_while_they_succeed() {
+        let seconds = Duration::from_secs;
+        let limit = FinalLimit { usual: seconds(70), overtime: seconds(300) };
+        let rows = [
+            (69, 69, false),
+            (70, 70, true),
+            (70, 0, false),
+            (200, 6, false),
+            (200, 10, true),
+            (370, 0, true),
+        ];
+
+        for (elapsed, since_success, expected) in rows {
+            let is_exceeded = limit.is_exceeded(seconds(elapsed), seconds(since_success));
+            assert_eq!(is_exceeded, expected, "{elapsed} s, {since_success} s after a success");
         }
     }
 }
