@@ -232,6 +232,8 @@ impl BuiltInScenario {
         let crashes: Vec<_> = [KILL, POWER_LOSS].into_iter().filter(|kind| settings.has_kind(kind)).collect();
         // Neighbours in the catalogue differ, so that one round has both kinds.
         let place = self.place();
+        // The last ones begin with their restart, so that the first round restarts a node while it is isolated.
+        let round = round + usize::from(place >= MAIN_SCENARIOS);
 
         let variant = Variant {
             failover: settings.failover,
