@@ -161,7 +161,12 @@ fn values_that_nobody_wrote_and_versions_of_other_writes_are_found() {
 #[ignore = "long"]
 fn a_server_that_shows_the_first_value_for_ever_is_found() {
     must_find(Habit::ShowsTheFirst, &[], &["stale-read", "lost-write", "resurrected"]);
-    must_end(Habit::ShowsTheFirst, false, EVENTUAL, &[1], "lost-write");
+    must_end(Habit::ShowsTheFirst, false, &[EVENTUAL, &["--ordered-writes"]].concat(), &[1], "lost-write");
+
+    // That the first write wins is one of the orders that eventual consistency allows.
+    let (code, results) = outcome(Habit::ShowsTheFirst, false, EVENTUAL);
+    assert_eq!(code, 0, "{results:#}");
+    assert!(results["notes"].to_string().contains("to fail on these, pass --ordered-writes"), "{results:#}");
 }
 
 #[test]
