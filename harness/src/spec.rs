@@ -61,6 +61,7 @@ pub(crate) use plan_file::WRONG_UNIT_NS;
 pub(crate) use regions::is_region;
 pub(crate) use resolve::cases::{is_pattern, matching_cases};
 pub(crate) use resolve::check_anomalies;
+pub(crate) use resolve::planner::missing_crash_points;
 pub(crate) use restores::Restores;
 pub(crate) use secrets::Secrets;
 pub(crate) use seeds::{Seeds, any_seed};

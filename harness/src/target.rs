@@ -131,6 +131,15 @@ impl System {
         }
     }
 
+    /// When the latest process of a node exited by itself, if that is a child of growler.
+    pub(crate) fn own_exit_time(&self, node: &str) -> Option<Instant> {
+        match self {
+            Self::Bundled(bundled) => bundled.cluster.processes.own_exit_time(node),
+            Self::Cluster(cluster) => cluster.own_exit_time(node),
+            Self::Endpoints(_) => None,
+        }
+    }
+
     /// A probe for each node that can report what it leads.
     pub(crate) fn leader_probes(&self) -> Vec<LeaderProbe> {
         match self {

@@ -36,6 +36,7 @@ fn generate(name: &str) -> String {
         ["faults"] => catalogues::faults(),
         ["plans"] => catalogues::plans(),
         ["scenarios"] => catalogues::scenarios(),
+        ["disk-error-scenarios"] => catalogues::disk_error_scenarios(),
         ["disk-scenarios"] => catalogues::disk_scenarios(),
         ["data-models"] => catalogues::data_models(),
         ["consistency-models"] => catalogues::consistency_models(),

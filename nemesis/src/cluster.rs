@@ -10,6 +10,7 @@ pub(crate) mod lease;
 mod shape;
 pub(crate) mod site;
 pub(crate) mod trap;
+pub(crate) mod undone;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;

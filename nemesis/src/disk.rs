@@ -1,7 +1,7 @@
 //! Data directories on a FUSE file system that can lose unsynced writes and fail.
 //!
 //! ```text
-//! node ──► kernel ──► server ──► device ──► volume ──► tree, undo, backing
+//! node ──► kernel ──► server ──► device ──► volume ──► tree, journal, undo, failed_pages, backing
 //! ```
 //!
 //! [`volume`] is the durability model. Threads of this process serve the mounts, so only other processes should use them: a thread that
@@ -14,6 +14,9 @@
 mod backing;
 mod corruption;
 mod device;
+mod extents;
+mod failed_pages;
+mod journal;
 mod mount;
 mod server;
 mod shared;
@@ -42,6 +45,7 @@ use self::sites::SiteTable;
 use crate::cluster::file_patterns::FilePatterns;
 use crate::cluster::site::Site;
 use crate::cluster::trap::{CrashPoints, Trap};
+use crate::cluster::undone::Undone;
 use crate::cluster::{ClusterError, Corruption, DiskErrors, Disks, NodeName, Unavailable};
 
 /// How long a command of the probe may take.
@@ -160,6 +164,22 @@ impl CrashPoints for FuseDisks {
 
     fn set_dying(&self, node: &str, is_dying: bool) {
         self.redirect(node, |device| device.is_dying = is_dying);
+    }
+
+    fn discard_failed_writes(&self, node: &str) {
+        self.redirect(node, |device| {
+            if let Err(error) = device.discard_failed_pages() {
+                tracing::warn!("cannot discard the failed writes of {node}: {error}");
+            }
+        });
+    }
+
+    fn set_turn(&self, node: &str, turn: usize) {
+        self.redirect(node, |device| device.turn = turn);
+    }
+
+    fn take_undone(&self, node: &str) -> Option<Undone> {
+        self.mounts.get(node)?.shared.device.lock().as_mut()?.undone.take()
     }
 }
 

@@ -11,7 +11,7 @@ pub(crate) mod properties;
 pub(crate) mod disk {
     pub(super) mod corrupt;
     mod counters;
-    pub(super) mod errors;
+    pub(crate) mod errors;
     pub(crate) mod power_loss;
 }
 mod domain;
@@ -30,7 +30,7 @@ pub(crate) mod network {
 }
 pub(crate) mod process {
     pub(crate) mod crash_point;
-    pub(super) mod kill;
+    pub(crate) mod kill;
     pub(super) mod pause;
     pub(super) mod restart;
     pub(super) mod shutdown;

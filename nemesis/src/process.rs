@@ -9,6 +9,7 @@
 
 #[cfg(target_os = "linux")]
 mod container;
+pub(crate) mod exit_time;
 pub(crate) mod listeners;
 mod process_tree;
 mod slot;

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{Read, Write};
+use std::os::fd::AsRawFd;
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
@@ -14,8 +15,9 @@ use growler_nemesis::cluster::{Corruption, DiskErrors, Disks};
 use growler_nemesis::disk::{FuseDisks, probe};
 use growler_nemesis::internal::{CrashPoints, FilePatterns};
 use nix::errno::Errno;
-use nix::fcntl::{FallocateFlags, fallocate};
+use nix::fcntl::{AT_FDCWD, AtFlags, FallocateFlags, fallocate};
 use nix::sys::statvfs::statvfs;
+use nix::unistd::linkat;
 use tempfile::TempDir;
 
 use crate::skip::skip;
@@ -302,6 +304,44 @@ async fn a_failed_sync_makes_nothing_durable() {
     assert_eq!(errno(fs::read(disk.path("file"))), Errno::EIO);
     disk.set_errors(|_| {}).await;
     assert_eq!(disk.read("file"), b"old");
+}
+
+#[tokio::test]
+async fn a_repeated_sync_succeeds_and_a_new_process_reads_what_the_disk_holds() {
+    let Some(disk) = Disk::mount() else { return };
+    let file = disk.synced("file", b"old");
+    file.write_all_at(b"new", 0).unwrap();
+    disk.set_errors(|errors| errors.eio_every = 1).await;
+    assert_eq!(errno(file.sync_all()), Errno::EIO);
+    disk.set_errors(|_| {}).await;
+    file.sync_all().unwrap();
+    assert_eq!(disk.read("file"), b"new");
+
+    disk.disks.discard_failed_writes("n1");
+    assert_eq!(disk.read("file"), b"old");
+}
+
+#[tokio::test]
+async fn holes_zeroed_ranges_and_unnamed_files_are_durable_after_a_sync() {
+    let Some(disk) = Disk::mount() else { return };
+    let punch = FallocateFlags::FALLOC_FL_PUNCH_HOLE | FallocateFlags::FALLOC_FL_KEEP_SIZE;
+    let file = disk.synced("file", b"abcdef");
+    fallocate(&file, punch, 1, 2).unwrap();
+    fallocate(&file, FallocateFlags::FALLOC_FL_ZERO_RANGE, 5, 2).unwrap();
+    file.sync_data().unwrap();
+
+    let mut unnamed =
+        File::options().write(true).custom_flags(nix::libc::O_TMPFILE).open(disk.path("")).unwrap();
+    unnamed.write_all(b"whole").unwrap();
+    let descriptor = format!("/proc/self/fd/{}", unnamed.as_raw_fd());
+    linkat(AT_FDCWD, descriptor.as_str(), AT_FDCWD, &disk.path("named"), AtFlags::AT_SYMLINK_FOLLOW).unwrap();
+    unnamed.sync_all().unwrap();
+
+    fallocate(&file, punch, 0, 100).unwrap();
+    assert_eq!(disk.read("file"), [0; 7]);
+    disk.lose_power().await;
+    assert_eq!(disk.read("file"), b"a\0\0de\0\0");
+    assert_eq!(disk.read("named"), b"whole");
 }
 
 #[tokio::test]

@@ -72,6 +72,7 @@ pub use compat::operations;
 /// For growler's other crates. Not part of the public interface.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::analysis::finding_context::undone_before_outage;
     pub use crate::analysis::objective::sequential::{Decision, SequentialTest};
     pub use crate::app::{
         AppFailure, AppFile, AppFinding, AppFolder, Baseline, CallFilter, CommandResult, Coverage,
@@ -81,7 +82,7 @@ pub mod internal {
     pub use crate::baseline::{Change, Changes, Digest, Gate, Record, case_outcomes, expand_case_pattern};
     pub use crate::files::baseline_file::{BaselineFile, KnownFinding};
     pub use crate::files::directory::ResultDirectory;
-    pub use crate::files::node_log::capture_time;
+    pub use crate::files::node_log::{capture_time, last_log_lines};
     pub use crate::files::phase_kind::PhaseKind;
     pub use crate::files::recording::{Reading, Recording, RecordingError};
     pub use crate::files::write_permit::WritePermit;

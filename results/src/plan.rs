@@ -197,6 +197,12 @@ impl FaultEntry {
         self.evidence["processes"][node]["alive_before"] == true
     }
 
+    /// Whether the disk of this node, or without one of any node, lost changes through it.
+    pub(crate) fn has_undone(&self, node: Option<&str>) -> bool {
+        let undone = &self.evidence["undone"];
+        node.map_or(undone, |node| &undone[node]).is_object()
+    }
+
     /// When it was active, ns since the run began. `None` if it never was. A fault that was never healed ends at
     /// `run_end_ns`.
     #[must_use]

@@ -1,10 +1,12 @@
-//! The note on power losses that discarded nothing. A pass may mean that the system syncs, or that the fault missed its writes.
+//! The notes on what power losses discarded.
 
 use growler_checker::finding::Note;
 use growler_nemesis::Plan;
 use growler_nemesis::internal::discarded_anything;
+use growler_results::internal::nodes::{NodeEvent, NodeVerdict, Time};
+use growler_results::internal::undone_before_outage;
 
-/// The note for an executed plan, if it needs one.
+/// The note on those that discarded nothing. A pass may mean that the system syncs, or that the fault missed its writes.
 pub(super) fn note(plan: &Plan) -> Option<Note> {
     let losses: Vec<bool> = plan.faults.iter().filter_map(discarded_anything).collect();
     let subject = match (losses.iter().filter(|discarded| !**discarded).count(), losses.len()) {
@@ -15,4 +17,27 @@ pub(super) fn note(plan: &Plan) -> Option<Note> {
     Some(Note::remark(format!(
         "{subject} discarded nothing, and so tested no more than a kill; that is expected if the nodes sync every write"
     )))
+}
+
+/// What the disks had lost before the first outage that no finding tells of. It may be why the run has no verdict.
+pub(super) fn before_outage(plan: &Plan, log: &[NodeEvent], nodes: &NodeVerdict) -> Vec<Note> {
+    if nodes.has_findings() {
+        return Vec::new();
+    }
+    let outages = log.iter().filter_map(|event| match event {
+        NodeEvent::Probes(round) if round.has_missed() => Some(round.began),
+        NodeEvent::SlowStart { node, .. } => last_heal(plan, node),
+        _ => None,
+    });
+    let Some(began) = outages.min() else { return Vec::new() };
+
+    let plan = serde_json::from_value(serde_json::json!(plan)).unwrap_or_default();
+    let sentences = undone_before_outage(&plan, began.ns()).into_iter();
+    sentences.map(|sentence| Note::remark(format!("before a node failed to return, {sentence}"))).collect()
+}
+
+/// The end of the last fault that killed this node.
+fn last_heal(plan: &Plan, node: &str) -> Option<Time> {
+    let kills = plan.faults.iter().filter(|fault| fault.evidence["processes"][node]["alive_before"] == true);
+    kills.filter_map(|fault| fault.actual).map(|[_, healed]| Time::from_ns(healed)).max()
 }

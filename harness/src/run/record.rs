@@ -17,7 +17,7 @@ use super::faults::disruptions::FaultRecord;
 use super::load::readers;
 use super::{Notes, Run, power_losses, reach};
 use crate::clock::nanoseconds;
-use crate::spec::{ClusterFile, TestSpec};
+use crate::spec::{ClusterFile, TestSpec, missing_crash_points};
 use crate::target::OwnCluster;
 
 /// A watch sends it to the child that checks the window, so no field may be skipped.
@@ -79,6 +79,9 @@ impl Run {
         let nodes = self.node_log.read(judge_nodes);
         let load = self.load_record(&nodes);
         let end = self.end(&nodes);
+        if let Some(plan) = &self.notes.plan {
+            self.notes.typed.extend(self.node_log.read(|log| power_losses::before_outage(plan, log, &nodes)));
+        }
 
         let mut test = std::mem::take(&mut self.test);
         test.timings.recoveries = self.node_log.read(recoveries);
@@ -182,7 +185,7 @@ pub(super) fn interrupted_during(phase: &str, why: Option<&str>) -> String {
 
 /// What the user may believe that the run tested, although it did not.
 fn untested(spec: &TestSpec) -> Vec<String> {
-    let mut notes = Vec::new();
+    let mut notes = Vec::from_iter(missing_crash_points(spec));
     if let Some(remedy) = spec.faults.kinds.iter().find_map(|kind| reach::lacks_peer_links(spec, kind)) {
         notes.push(format!("network faults affected only client links: {remedy}"));
     }

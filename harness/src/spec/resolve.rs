@@ -2,7 +2,7 @@
 
 pub(super) mod cases;
 mod maintenance;
-mod planner;
+pub(super) mod planner;
 
 use std::path::Path;
 use std::sync::Arc;

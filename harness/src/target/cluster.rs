@@ -41,8 +41,10 @@ use growler_nemesis::cluster::{
     CLIENTS, Clocks, Cluster, ClusterError, CustomFaults, Disks, Membership, Network, NodeName, Placements,
     ProcessState, Processes, Roles, Splits,
 };
+use growler_nemesis::internal::own_exit_time;
 use growler_nemesis::internal::{CrashPoints, NodeLeases};
 use growler_nemesis::{LocalProcesses, ProxyNetwork};
+use growler_results::internal::last_log_lines;
 use growler_results::internal::nodes::Action;
 use growler_workloads::dynamodb::Endpoint;
 
@@ -326,8 +328,18 @@ impl Nodes {
             Some(Lifecycle::Attached) | None => {
                 self.network.as_ref().map_or(Ok(()), |network| network.node_up(node))
             }
-            Some(_) => self.start(node).await,
+            Some(_) => self.start(node).await.map_err(|error| self.with_last_lines(error)),
         }
+    }
+
+    /// Quotes a node whose first start failed because it exited. After a restart, the finding does that.
+    fn with_last_lines(&self, mut error: ClusterError) -> ClusterError {
+        let log = own_exit_time(&self.processes, &error.node).and(self.processes.log(&error.node));
+        let lines = log.map(|log| last_log_lines(&log)).unwrap_or_default();
+        if !lines.is_empty() {
+            error.reason += &format!(", which ends with `{}`", lines.join("`, `"));
+        }
+        error
     }
 
     fn lifecycle(&self, node: &str) -> Option<&Lifecycle> {

@@ -70,6 +70,11 @@ pub(super) fn disk_scenarios() -> String {
     table(["scenario", "what it does"], all.map(|one| [format!("`{}`", one.name), one.about.to_owned()]))
 }
 
+pub(super) fn disk_error_scenarios() -> String {
+    let all = growler_nemesis::internal::DISK_ERROR_SCENARIOS.iter();
+    table(["scenario", "what it does"], all.map(|one| [format!("`{}`", one.name), one.about.to_owned()]))
+}
+
 pub(super) fn data_models() -> String {
     table(["`--model`", "the object, with each `f` and its `value`"], list("models").iter().map(definition))
 }

@@ -64,6 +64,7 @@ fn a_crash_before_a_sync_shows_an_early_acknowledgement() {
     for text in [
         "lost-element",
         "struck before sync journal-* on n1",
+        " bytes of journal-1 on n1",
         " crashes at 2 of ",
         "crashes: valid",
         "no node used the disk site `unlink owner`",
@@ -95,6 +96,48 @@ fn a_power_loss_discards_what_an_unfinished_sync_covers() {
         let plan = json!({"scenarios": [{"name": "slow", "repeat": 2, "steps": steps}]});
         let output = journal_test(directory.path(), mode, Some(plan)).output();
         assert_eq!(code(output.status), expected, "{}{}", stdout(&output), stderr(&output));
+    }
+}
+
+#[test]
+#[ignore = "long"]
+fn a_power_loss_just_after_an_unsynced_call_may_become_a_kill() {
+    if is_skipped(&["fuse"]) {
+        return;
+    }
+    let directory = tempfile::tempdir().unwrap();
+    let mut steps = vec![json!({"until": "writes", "deadline": "60s"})];
+    for moment in ["after", "before"] {
+        let mut detail = at(moment, "write", "journal-1");
+        detail["or_kill"] = json!(true);
+        steps.push(json!({"inject": "power-loss", "detail": detail}));
+        steps.push(json!({"heal": "power-loss", "until": "writes", "deadline": "60s"}));
+    }
+    let plan = json!({"scenarios": [{"name": "both", "steps": steps}]});
+    let output = journal_test(directory.path(), "durable", Some(plan)).output();
+    assert_eq!(code(output.status), 0, "{}{}", stdout(&output), stderr(&output));
+
+    let plan = read(&latest(directory.path()).join("plan.json"));
+    let kinds = Vec::from_iter(plan["faults"].as_array().unwrap().iter().map(|fault| &fault["fault"]));
+    assert_eq!(kinds, ["kill", "power-loss"]);
+}
+
+#[test]
+#[ignore = "long"]
+fn a_server_that_ignores_a_failed_sync_loses_writes_and_the_finding_names_the_file() {
+    if is_skipped(&["fuse"]) {
+        return;
+    }
+    let directory = tempfile::tempdir().unwrap();
+    let fail = json!({"inject": "disk-error", "nodes": "all", "detail": {"call": "sync"}, "until": "writes", "deadline": "60s"});
+    let plan = json!({"scenarios": [{"name": "errors", "steps": [fail]}]});
+    let output = journal_test(directory.path(), "ignores-errors", Some(plan)).output();
+
+    let summary = stdout(&output).split_whitespace().collect::<Vec<_>>().join(" ");
+    assert_eq!(code(output.status), 1, "{summary}{}", stderr(&output));
+    let page = std::fs::read_to_string(latest(directory.path()).join("index.html")).unwrap();
+    for text in ["lost-element", "he disk-error at ", " bytes of journal-1 on n1"] {
+        assert!(summary.contains(text) && page.contains(text), "{text}: {summary}");
     }
 }
 
@@ -134,6 +177,7 @@ fn fail_fast_ends_a_run_whose_node_cannot_start_again() {
     let summary = stdout(&output);
     assert_eq!(code(output.status), 1, "{summary}{}", stderr(&output));
     assert!(summary.contains("node-crashed") && summary.contains("missed two recoveries"), "{summary}");
+    assert!(summary.contains("n1 logged  the directory has an owner"), "{summary}");
 }
 
 #[test]

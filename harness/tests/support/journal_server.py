@@ -1,7 +1,8 @@
-"""A server of sets with a journal, for examples/clients/mmap_client.py: `journal_server.py DIRECTORY PORT durable|early-ack|starts-once`.
+"""A server of sets with a journal, for examples/clients/mmap_client.py: `journal_server.py DIRECTORY PORT MODE`.
 
-With early-ack, it responds between the write and the sync. Each start replaces the file `owner`.
+The modes are durable, early-ack, starts-once and ignores-errors. With early-ack, it responds between the write and the sync. Each start replaces the file `owner`.
 """
+import contextlib
 import json
 import os
 import socketserver
@@ -34,6 +35,9 @@ class Handler(socketserver.StreamRequestHandler):
         os.write(journal, json.dumps(records[-1]).encode() + b"\n")
         if mode == "durable":
             os.fsync(journal)
+        if mode == "ignores-errors":
+            with contextlib.suppress(OSError):
+                os.fsync(journal)
         self.respond(request)
         if mode == "early-ack":
             os.fsync(journal)

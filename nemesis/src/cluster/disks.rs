@@ -7,6 +7,7 @@ use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 
 use super::ClusterError;
+use super::site::DiskCall;
 
 /// How a disk misbehaves under a running node. The default is a healthy disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -16,6 +17,8 @@ pub struct DiskErrors {
     pub full: bool,
     /// One in this many reads, writes and syncs fails with `EIO`; 0 for none.
     pub eio_every: u64,
+    /// If it is set, only such calls fail.
+    pub(crate) eio_call: Option<DiskCall>,
     /// Added to each sync.
     pub sync_delay: Duration,
 }

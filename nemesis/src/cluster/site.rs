@@ -81,6 +81,11 @@ impl Site {
 }
 
 impl CrashPoint {
+    /// Whether a power loss at this point would undo the call.
+    pub(crate) fn follows_unsynced_call(&self) -> bool {
+        self.moment == Moment::After && self.call != DiskCall::Sync
+    }
+
     pub(crate) fn site(&self) -> Site {
         Site::new(self.call, &self.path)
     }

@@ -7,11 +7,12 @@ use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
 use super::site::{CrashPoint, Moment, Site};
+use super::undone::Undone;
 
 /// If the crash has not come by then, the calls go on, as on a slow disk. Whatever delays it may be waiting for the disk.
 const HOLD_MAX: Duration = Duration::from_secs(5);
 
-/// Control of the calls that nodes make to their disks. No method blocks for long.
+/// Control of the calls that nodes make to growler's disks, and of what a crash loses. No method blocks for long.
 pub trait CrashPoints: Send + Sync {
     /// The sites that any node has used since the last call, each with its latest use.
     fn take_sites(&self) -> Vec<(Site, Instant)>;
@@ -25,6 +26,15 @@ pub trait CrashPoints: Send + Sync {
     /// While a node is dying, its calls fail without an effect, also those that are held or under way. A process cannot exit
     /// before its calls return. It must have been signalled already, or it would see the errors.
     fn set_dying(&self, node: &str, is_dying: bool);
+
+    /// Discards the writes whose sync has failed. The node is dead.
+    fn discard_failed_writes(&self, node: &str);
+
+    /// Sets how many power losses came before the next. The disks imitate the file systems in turn.
+    fn set_turn(&self, node: &str, turn: usize);
+
+    /// What the node's disk lost last, unless that was taken already.
+    fn take_undone(&self, node: &str) -> Option<Undone>;
 }
 
 /// A crash that waits for its disk call. Several disks may share it.
@@ -44,6 +54,8 @@ pub struct Trap {
 pub(crate) struct Strike {
     pub(crate) node: String,
     pub(crate) point: CrashPoint,
+    /// Whether it is another call than the one that the trap was set for.
+    pub(crate) is_in_passing: bool,
     time: Instant,
 }
 
@@ -72,7 +84,8 @@ impl Trap {
 
             let Some(point) = self.point_at(site) else { return false };
             is_held = point.moment == Moment::Before;
-            *strike = Some(Strike { node: node.to_owned(), point, time: Instant::now() });
+            let is_in_passing = self.spared.is_some() && *site != self.site;
+            *strike = Some(Strike { node: node.to_owned(), point, is_in_passing, time: Instant::now() });
             true
         });
         is_held

@@ -3,12 +3,13 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::fs::File;
 use std::io;
+use std::ops::Range;
 use std::os::unix::fs::FileExt;
 
-use nix::fcntl::{OFlag, openat};
+use nix::fcntl::{FallocateFlags, OFlag, fallocate, openat};
 use nix::sys::stat::Mode;
 use nix::sys::statvfs::{Statvfs, fstatvfs};
-use nix::unistd::{UnlinkatFlags, Whence, lseek, unlinkat};
+use nix::unistd::{UnlinkatFlags, unlinkat};
 
 /// The unit in which space is allocated.
 pub(super) const BLOCK: u64 = 4096;
@@ -64,11 +65,20 @@ impl Backing {
         self.file(id)?.set_len(len)
     }
 
-    /// Whether every block from `start` to `end` has been written to.
-    pub(super) fn is_allocated(&mut self, id: u64, start: u64, end: u64) -> io::Result<bool> {
-        // Seeking fails beyond the end of the file, where nothing is allocated.
-        let hole = lseek(self.file(id)?, (start - start % BLOCK) as i64, Whence::SeekHole);
-        Ok(hole.is_ok_and(|hole| (hole as u64).next_multiple_of(BLOCK) >= end))
+    /// Fills a range within the file with zeros.
+    pub(super) fn zero(&mut self, id: u64, bytes: Range<u64>) -> io::Result<()> {
+        if bytes.is_empty() {
+            return Ok(());
+        }
+        let file = self.file(id)?;
+        let punch = FallocateFlags::FALLOC_FL_PUNCH_HOLE | FallocateFlags::FALLOC_FL_KEEP_SIZE;
+        if fallocate(file, punch, bytes.start as i64, (bytes.end - bytes.start) as i64).is_ok() {
+            return Ok(());
+        }
+        for start in bytes.clone().step_by(BLOCK as usize) {
+            file.write_all_at(&[0; BLOCK as usize][..BLOCK.min(bytes.end - start) as usize], start)?;
+        }
+        Ok(())
     }
 
     pub(super) fn remove(&mut self, id: u64) {

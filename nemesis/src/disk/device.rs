@@ -6,21 +6,28 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use fuser::{FileAttr, FileType, INodeNo};
 use nix::errno::Errno;
-use nix::libc::{S_IFDIR, S_IFIFO, S_IFLNK, S_IFMT, S_IFSOCK};
+use nix::libc::{
+    FALLOC_FL_KEEP_SIZE, FALLOC_FL_PUNCH_HOLE, FALLOC_FL_ZERO_RANGE, S_IFDIR, S_IFIFO, S_IFLNK, S_IFMT,
+    S_IFSOCK,
+};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
 use super::backing::BLOCK;
 use super::corruption::corrupt;
-use super::volume::{SyncScope, Volume};
+use super::journal::SyncScope;
+use super::volume::Volume;
 use crate::cluster::file_patterns::FilePatterns;
+use crate::cluster::site::DiskCall;
 use crate::cluster::trap::Trap;
+use crate::cluster::undone::Undone;
 use crate::cluster::{Corruption, DiskErrors};
 
 /// A node ID has the inode's number in this many bits, and the epoch above them.
@@ -58,6 +65,12 @@ pub(super) struct Device {
     pub(super) trap: Option<Arc<Trap>>,
     /// Its node is being killed.
     pub(super) is_dying: bool,
+    /// Whether the kernel may cache bytes of a failed write or sync. A restarted node must not take them for stored data.
+    pub(super) is_cache_stale: bool,
+    /// Selects the file system that the next power loss imitates.
+    pub(super) turn: usize,
+    /// The latest loss, until a fault takes it.
+    pub(super) undone: Option<Undone>,
     /// How often files were changed without the kernel.
     epoch: u64,
     /// How often each file is open for reading and writing. Only these files can have changed pages in the kernel's cache.
@@ -78,6 +91,9 @@ impl Device {
             corruptible: FilePatterns::default(),
             trap: None,
             is_dying: false,
+            is_cache_stale: false,
+            turn: 0,
+            undone: None,
             epoch: 0,
             mappable: BTreeMap::new(),
             awaited: BTreeSet::new(),
@@ -141,8 +157,10 @@ impl Device {
         if self.errors.full && self.volume.needs_space(id, start, end)? { self.claim_space() } else { Ok(()) }
     }
 
-    fn inject_eio(&mut self) -> io::Result<()> {
-        if self.errors.eio_every > 0 && self.rng.random_range(0..self.errors.eio_every) == 0 {
+    /// May fail a call, or without one a read.
+    fn inject_eio(&mut self, call: Option<DiskCall>) -> io::Result<()> {
+        let is_affected = self.errors.eio_call.is_none() || self.errors.eio_call == call;
+        if is_affected && self.errors.eio_every > 0 && self.rng.random_range(0..self.errors.eio_every) == 0 {
             self.count("eio", 1);
             return Err(Errno::EIO.into());
         }
@@ -151,7 +169,7 @@ impl Device {
 
     pub(super) fn read(&mut self, node: INodeNo, offset: u64, size: u32) -> io::Result<Vec<u8>> {
         let id = self.resolve(node)?;
-        self.inject_eio()?;
+        self.inject_eio(None)?;
         self.volume.read(id, offset, size.into())
     }
 
@@ -165,29 +183,33 @@ impl Device {
         // The kernel drops a page whose writeback failed, and the program may never see the error.
         if !mapped {
             self.claim_range(id, offset, offset + bytes.len() as u64)?;
-            self.inject_eio()?;
+            self.inject_eio(Some(DiskCall::Write))?;
         }
         self.volume.write(id, offset, bytes)?;
         self.count("bytes_written", bytes.len() as u64);
         Ok(())
     }
 
-    /// `fallocate`. The backing file stays sparse.
-    pub(super) fn allocate(
-        &mut self,
-        node: INodeNo,
-        start: u64,
-        end: u64,
-        keep_size: bool,
-    ) -> io::Result<()> {
+    /// `fallocate` in this mode. The backing file stays sparse.
+    pub(super) fn allocate(&mut self, node: INodeNo, bytes: Range<u64>, mode: i32) -> io::Result<()> {
         let id = self.resolve(node)?;
-        self.claim_range(id, start, end)?;
-        if !keep_size && end > self.volume.tree.get(id)?.len {
-            self.volume.resize(id, end)?;
+        let (zeroes, reserves) = match mode & !FALLOC_FL_KEEP_SIZE {
+            0 => (false, true),
+            FALLOC_FL_ZERO_RANGE => (true, true),
+            FALLOC_FL_PUNCH_HOLE => (true, false),
+            _ => return Err(Errno::EOPNOTSUPP.into()),
+        };
+
+        if reserves {
+            self.claim_range(id, bytes.start, bytes.end)?;
         }
-        let inode = self.volume.tree.get_mut(id)?;
-        inode.reserved = inode.reserved.max(end);
-        Ok(())
+        if zeroes {
+            self.volume.zero(id, bytes.clone())?;
+        }
+        if mode & FALLOC_FL_KEEP_SIZE == 0 && bytes.end > self.volume.tree.get(id)?.len {
+            self.volume.resize(id, bytes.end)?;
+        }
+        if reserves { self.volume.reserve(id, bytes.end) } else { Ok(()) }
     }
 
     pub(super) fn require_alive(&self) -> io::Result<()> {
@@ -197,19 +219,22 @@ impl Device {
     /// Begins a sync if it is growler's own. An error or a delay would count as evidence of a fault that the node never met.
     pub(super) fn begin_awaited_sync(&mut self, node: INodeNo) -> io::Result<Option<OpenSync>> {
         let id = self.resolve(node)?;
-        let sync = OpenSync { node, scope: self.volume.begin_sync(id), delay: Duration::ZERO };
+        let sync = OpenSync { node, scope: self.volume.begin_sync(id, true), delay: Duration::ZERO };
         Ok(self.awaited.remove(&id).then_some(sync))
     }
 
     /// Begins a node's sync of a file or a directory.
-    pub(super) fn begin_sync(&mut self, node: INodeNo) -> io::Result<OpenSync> {
+    pub(super) fn begin_sync(&mut self, node: INodeNo, is_data_only: bool) -> io::Result<OpenSync> {
         let id = self.resolve(node)?;
-        self.inject_eio()?;
+        if let Err(error) = self.inject_eio(Some(DiskCall::Sync)) {
+            self.volume.fail_sync(id)?;
+            return Err(error);
+        }
 
         let delay = self.errors.sync_delay;
         self.count("syncs", 1);
         self.count("syncs_delayed", u64::from(!delay.is_zero()));
-        Ok(OpenSync { node, scope: self.volume.begin_sync(id), delay })
+        Ok(OpenSync { node, scope: self.volume.begin_sync(id, is_data_only), delay })
     }
 
     pub(super) fn finish_sync(&mut self, sync: OpenSync) -> io::Result<()> {
@@ -261,7 +286,9 @@ impl Device {
 
     pub(super) fn lose_unsynced(&mut self, tear: Option<u64>) -> io::Result<()> {
         self.forget_open_files();
-        let loss = self.volume.lose_unsynced(tear)?;
+        let file_system = self.volume.choose_file_system(self.turn, tear.is_some());
+        let (loss, undone) = self.volume.lose_unsynced(file_system, tear)?;
+        self.undone = Some(undone);
         self.count("bytes_lost", loss.bytes);
         self.count("writes_torn", loss.writes_torn);
         self.count("entries_lost", loss.entries);
@@ -269,7 +296,16 @@ impl Device {
         Ok(())
     }
 
+    pub(super) fn discard_failed_pages(&mut self) -> io::Result<()> {
+        if let Some(undone) = self.volume.discard_failed_pages()? {
+            self.is_cache_stale = true;
+            self.undone = Some(undone);
+        }
+        Ok(())
+    }
+
     pub(super) fn corrupt(&mut self, how: Corruption, seed: u64) -> io::Result<Option<String>> {
+        self.discard_failed_pages()?;
         self.forget_open_files();
         let damage = corrupt(&mut self.volume, &self.corruptible, how, seed);
         // A later power loss must not repair it.

@@ -3,35 +3,32 @@
 //! The kernel does the rest: permissions, locks, FIFOs and sockets. It sends each `write` at once, and an `fsync` request for
 //! `fdatasync`, `msync`, `O_SYNC` and `O_DSYNC` too.
 
+mod replies;
+
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Instant, SystemTime};
 
 use fuser::{
-    BsdFileFlags, Errno, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo,
-    LockOwner, OpenFlags, Owner, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty,
-    ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, Request, TimeOrNow, WriteFlags,
+    BsdFileFlags, Errno, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, INodeNo, LockOwner,
+    OpenFlags, Owner, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry,
+    ReplyOpen, ReplyStatfs, ReplyWrite, Request, TimeOrNow, WriteFlags,
 };
-use nix::libc::{
-    EINVAL, ENOENT, EOPNOTSUPP, FALLOC_FL_KEEP_SIZE, O_ACCMODE, O_RDWR, S_IFDIR, S_IFLNK, S_IFMT,
-};
+use nix::libc::{EINVAL, ENOENT, O_ACCMODE, O_RDWR, S_IFDIR, S_IFLNK, S_IFMT};
 use parking_lot::Mutex;
 
+use self::replies::{
+    OPEN, reply_attributes, reply_created, reply_data, reply_empty, reply_entry, reply_space,
+};
 use super::device::{Device, OpenSync};
 use super::shared::Shared;
 use super::tree::Inode;
 use crate::cluster::site::DiskCall;
 
-/// How long the kernel keeps attributes. Every lookup renews them.
-const ATTRIBUTES_TTL: Duration = Duration::from_secs(3600);
-/// Names are not cached: see [`super::device`].
-const NAMES_TTL: Duration = Duration::ZERO;
-const OPEN: FopenFlags = FopenFlags::FOPEN_KEEP_CACHE.union(FopenFlags::FOPEN_NOFLUSH);
 /// The handle of a file that is open for reading and writing, as a writable shared mapping requires.
 const MAPPABLE: FileHandle = FileHandle(1);
 
@@ -43,45 +40,15 @@ pub(super) struct Server {
     shared: Arc<Shared>,
     /// By handle, the entries of each open directory when reading began. Offsets stay valid while entries are removed.
     listings: Mutex<BTreeMap<u64, Listing>>,
-    /// The kernel may keep the bytes of a failed write in its cache. A restarted node must not take them for stored data.
-    write_failed: AtomicBool,
 }
 
 fn error(code: i32) -> io::Error {
     io::Error::from_raw_os_error(code)
 }
 
-fn reply_empty(reply: ReplyEmpty, result: io::Result<()>) {
-    match result {
-        Ok(()) => reply.ok(),
-        Err(error) => reply.error(error.into()),
-    }
-}
-
-fn reply_entry(reply: ReplyEntry, result: io::Result<FileAttr>) {
-    match result {
-        Ok(attributes) => reply.entry_with_ttls(&ATTRIBUTES_TTL, &NAMES_TTL, &attributes, Generation(0)),
-        Err(error) => reply.error(error.into()),
-    }
-}
-
-fn reply_attributes(reply: ReplyAttr, result: io::Result<FileAttr>) {
-    match result {
-        Ok(attributes) => reply.attr(&ATTRIBUTES_TTL, &attributes),
-        Err(error) => reply.error(error.into()),
-    }
-}
-
-fn reply_data(reply: ReplyData, result: io::Result<Vec<u8>>) {
-    match result {
-        Ok(bytes) => reply.data(&bytes),
-        Err(error) => reply.error(error.into()),
-    }
-}
-
 impl Server {
     pub(super) fn new(shared: Arc<Shared>) -> Self {
-        Self { shared, listings: Mutex::default(), write_failed: AtomicBool::new(false) }
+        Self { shared, listings: Mutex::default() }
     }
 
     fn with<T>(
@@ -110,8 +77,8 @@ impl Server {
         })
     }
 
-    fn sync(&self, node: INodeNo, reply: ReplyEmpty) {
-        let sync = match self.begin_sync(node) {
+    fn sync(&self, node: INodeNo, is_data_only: bool, reply: ReplyEmpty) {
+        let sync = match self.begin_sync(node, is_data_only) {
             Ok(sync) => sync,
             Err(error) => return reply.error(error.into()),
         };
@@ -126,20 +93,22 @@ impl Server {
         let _ = std::thread::Builder::new().name("slow-sync".to_owned()).spawn(finish);
     }
 
-    fn begin_sync(&self, node: INodeNo) -> io::Result<OpenSync> {
+    fn begin_sync(&self, node: INodeNo, is_data_only: bool) -> io::Result<OpenSync> {
         if let Some(own) = self.shared.with(|device| device.begin_awaited_sync(node))? {
             return Ok(own);
         }
         self.shared.admit(DiskCall::Sync, node, None)?;
-        self.shared.with(|device| device.begin_sync(node))
+        self.shared.with(|device| device.begin_sync(node, is_data_only))
     }
 
     fn write_file(&self, node: INodeNo, offset: u64, bytes: &[u8], is_mapped: bool) -> io::Result<()> {
         // The program has changed these pages already, and a kill must not lose them.
-        if !is_mapped {
-            self.shared.admit(DiskCall::Write, node, None)?;
-        }
-        self.shared.with(|device| device.write(node, offset, bytes, is_mapped))
+        let admitted = if is_mapped { Ok(()) } else { self.shared.admit(DiskCall::Write, node, None) };
+        self.shared.with(|device| {
+            let written = admitted.and_then(|()| device.write(node, offset, bytes, is_mapped));
+            device.is_cache_stale |= written.is_err();
+            written
+        })
     }
 
     /// Runs a call that changes this inode, or a `name` in it.
@@ -216,7 +185,7 @@ impl Filesystem for Server {
         }
 
         let changed = self.with(node, |device, id| {
-            let inode = device.volume.tree.get_mut(id)?;
+            let inode = device.volume.change_attributes(id)?;
             inode.mode = mode.map_or(inode.mode, |mode| (inode.mode & S_IFMT) | (mode & !S_IFMT));
             inode.uid = uid.unwrap_or(inode.uid);
             inode.gid = gid.unwrap_or(inode.gid);
@@ -291,12 +260,26 @@ impl Filesystem for Server {
         reply: ReplyCreate,
     ) {
         let made = self.make(parent, name, Inode::new(mode, owner.uid, owner.gid));
-        match made.and_then(|file| Ok((file, self.open_file(file.ino, flags)?))) {
-            Ok((file, handle)) => {
-                reply.created_with_ttls(&ATTRIBUTES_TTL, &NAMES_TTL, &file, Generation(0), handle, OPEN);
-            }
-            Err(error) => reply.error(error.into()),
-        }
+        reply_created(reply, made.and_then(|file| Ok((file, self.open_file(file.ino, flags)?))));
+    }
+
+    fn tmpfile(
+        &self,
+        _: &Request,
+        parent: INodeNo,
+        mode: u32,
+        _: u32,
+        flags: i32,
+        _: bool,
+        owner: Owner,
+        reply: ReplyCreate,
+    ) {
+        let made = self.with(parent, |device, parent| {
+            device.claim_space()?;
+            let id = device.volume.create_unnamed(parent, Inode::new(mode, owner.uid, owner.gid));
+            device.reference(id)
+        });
+        reply_created(reply, made.and_then(|file| Ok((file, self.open_file(file.ino, flags)?))));
     }
 
     fn link(&self, _: &Request, node: INodeNo, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
@@ -342,8 +325,9 @@ impl Filesystem for Server {
     }
 
     fn open(&self, _: &Request, node: INodeNo, flags: OpenFlags, _: bool, reply: ReplyOpen) {
+        let is_cache_stale = self.shared.with(|device| Ok(device.is_cache_stale)).unwrap_or(true);
         match self.open_file(node, flags.0) {
-            Ok(handle) if self.write_failed.load(Ordering::Relaxed) => {
+            Ok(handle) if is_cache_stale => {
                 reply.opened(handle, OPEN.difference(FopenFlags::FOPEN_KEEP_CACHE));
             }
             Ok(handle) => reply.opened(handle, OPEN),
@@ -396,10 +380,7 @@ impl Filesystem for Server {
     ) {
         match self.write_file(node, offset, bytes, flags.contains(WriteFlags::FUSE_WRITE_CACHE)) {
             Ok(()) => reply.written(bytes.len() as u32),
-            Err(error) => {
-                self.write_failed.store(true, Ordering::Relaxed);
-                reply.error(error.into());
-            }
+            Err(error) => reply.error(error.into()),
         }
     }
 
@@ -413,19 +394,18 @@ impl Filesystem for Server {
         mode: i32,
         reply: ReplyEmpty,
     ) {
-        let allocated = self.change(DiskCall::Truncate, node, None, |device, _| match mode {
-            0 | FALLOC_FL_KEEP_SIZE => device.allocate(node, offset, offset + len, mode != 0),
-            _ => Err(error(EOPNOTSUPP)),
+        let allocated = self.change(DiskCall::Truncate, node, None, |device, _| {
+            device.allocate(node, offset..offset + len, mode)
         });
         reply_empty(reply, allocated);
     }
 
-    fn fsync(&self, _: &Request, node: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
-        self.sync(node, reply);
+    fn fsync(&self, _: &Request, node: INodeNo, _: FileHandle, is_data_only: bool, reply: ReplyEmpty) {
+        self.sync(node, is_data_only, reply);
     }
 
     fn fsyncdir(&self, _: &Request, node: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
-        self.sync(node, reply);
+        self.sync(node, false, reply);
     }
 
     fn opendir(&self, _: &Request, _: INodeNo, _: OpenFlags, reply: ReplyOpen) {
@@ -465,22 +445,9 @@ impl Filesystem for Server {
     }
 
     fn statfs(&self, _: &Request, _: INodeNo, reply: ReplyStatfs) {
-        match self.shared.with(|device| Ok((device.volume.backing.space()?, device.errors.full))) {
-            Ok((real, full)) => {
-                let free = if full { 0 } else { real.blocks_available() };
-                let (block, fragment) = (real.block_size() as u32, real.fragment_size() as u32);
-                reply.statfs(
-                    real.blocks(),
-                    free,
-                    free,
-                    real.files(),
-                    real.files_free(),
-                    block,
-                    255,
-                    fragment,
-                );
-            }
-            Err(error) => reply.error(error.into()),
-        }
+        reply_space(
+            reply,
+            self.shared.with(|device| Ok((device.volume.backing.space()?, device.errors.full))),
+        );
     }
 }

@@ -9,6 +9,8 @@ use std::time::SystemTime;
 use nix::errno::Errno;
 use nix::libc::{S_IFDIR, S_IFMT, S_IFREG};
 
+use super::extents::Extents;
+
 /// The number of the root directory.
 pub(super) const ROOT: u64 = 1;
 
@@ -23,6 +25,8 @@ pub(super) struct Inode {
     pub(super) len: u64,
     /// The offset up to which `fallocate` has promised space.
     pub(super) reserved: u64,
+    pub(super) extents: Extents,
+    pub(super) stamps: Stamps,
     /// Entries that name it.
     pub(super) links: u32,
     /// References that the kernel holds. They keep a file that is unlinked but open.
@@ -46,6 +50,8 @@ impl Inode {
             modified: SystemTime::now(),
             len: 0,
             reserved: 0,
+            extents: Extents::default(),
+            stamps: Stamps::default(),
             links: 0,
             references: 0,
             restorable: false,
@@ -58,10 +64,54 @@ impl Inode {
     pub(super) fn is_directory(&self) -> bool {
         self.mode & S_IFMT == S_IFDIR
     }
+
+    /// Sets its size, and frees the space beyond that.
+    pub(super) fn set_len(&mut self, len: u64) {
+        self.len = len;
+        self.reserved = self.reserved.min(len);
+        self.extents.remove(len..u64::MAX);
+    }
+}
+
+/// The sequence numbers of an inode's latest events, which decide what its sync commits: see [`super::journal`].
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Stamps {
+    /// Any change, also of its time alone.
+    pub(super) any: u64,
+    /// A change of its names, entries, mode or size.
+    pub(super) attributes: u64,
+    /// Its creation, or a change of its size or space other than by a write.
+    pub(super) size: u64,
+    pub(super) created: u64,
+    /// It lost a name.
+    pub(super) unlinked: u64,
+    /// It was renamed over another file.
+    pub(super) replaced_another: u64,
+    /// btrfs wrote its name to the log.
+    pub(super) logged: u64,
+    /// btrfs wrote all of it to the log.
+    pub(super) synced: u64,
+}
+
+impl Stamps {
+    /// Whether it was created or renamed after this.
+    pub(super) fn has_name_since(self, sequence: u64) -> bool {
+        self.created.max(self.unlinked) > sequence
+    }
+
+    pub(super) fn note_attributes(&mut self, sequence: u64) {
+        self.any = sequence;
+        self.attributes = sequence;
+    }
+
+    pub(super) fn note_size(&mut self, sequence: u64) {
+        self.note_attributes(sequence);
+        self.size = sequence;
+    }
 }
 
 /// A name in a directory, and its inode, if any.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Entry {
     pub(super) directory: u64,
     pub(super) name: OsString,
@@ -120,14 +170,25 @@ impl Tree {
         Ok(Entry { inode: before, ..entry })
     }
 
-    /// The path that an inode has, or had last.
-    pub(super) fn path(&self, mut id: u64) -> PathBuf {
-        let mut names = Vec::new();
-        while let Some((directory, name)) = self.inodes.get(&id).and_then(|inode| inode.place.as_ref()) {
-            names.push(name);
-            id = *directory;
+    pub(super) fn has_name(&self, id: u64) -> bool {
+        self.get(id).is_ok_and(|inode| inode.links > 0)
+    }
+
+    pub(super) fn note_logged(&mut self, id: u64, sequence: u64) {
+        if let Ok(inode) = self.get_mut(id) {
+            inode.stamps.logged = sequence;
         }
-        names.into_iter().rev().collect()
+    }
+
+    /// An inode, and the directories above the name that it has, or had last.
+    pub(super) fn ancestry(&self, id: u64) -> impl Iterator<Item = u64> {
+        std::iter::successors(Some(id), |id| Some(self.inodes.get(id)?.place.as_ref()?.0))
+    }
+
+    /// The path that an inode has, or had last.
+    pub(super) fn path(&self, id: u64) -> PathBuf {
+        let places = self.ancestry(id).filter_map(|id| self.inodes.get(&id)?.place.as_ref());
+        Vec::from_iter(places.map(|(_, name)| name)).into_iter().rev().collect()
     }
 
     /// Every name of a regular file.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 use std::io;
+use std::ops::Range;
 
 use rand::RngExt;
 use rand::rngs::ChaCha8Rng;
@@ -11,7 +12,7 @@ use super::backing::Backing;
 /// The unit that a disk writes atomically.
 pub(super) const SECTOR: u64 = 512;
 
-/// A write or a change of size, with what it takes to undo it.
+/// A write, a change of size or a hole, with what it takes to undo it.
 #[derive(Debug)]
 pub(super) struct Change {
     /// Its position among all changes to the volume.
@@ -20,8 +21,21 @@ pub(super) struct Change {
     pub(super) offset: u64,
     /// The bytes from `offset` on that it overwrote or cut off.
     pub(super) old: Vec<u8>,
-    /// The length of the write; 0 for a change of size.
+    /// The length of the write; 0 for a change of size or a hole.
     pub(super) written: u64,
+    pub(super) kind: ChangeKind,
+    /// Whether a sync that covered it has failed: see [`super::failed_pages`].
+    pub(super) has_failed: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ChangeKind {
+    Overwrite,
+    /// A write that needs new blocks or extends the file.
+    Allocation,
+    /// To the size `offset`.
+    Resize,
+    Hole,
 }
 
 /// Chooses which unsynced changes survive.
@@ -36,13 +50,40 @@ pub(super) struct Tear {
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Loss {
     pub(super) bytes: u64,
+    /// The writes that it took wholly or in part.
+    pub(super) writes: u64,
     pub(super) writes_torn: u64,
     pub(super) entries: u64,
     /// Changes of a file's size by `truncate` or `fallocate`.
     pub(super) resizes: u64,
 }
 
+impl Loss {
+    pub(super) fn add(&mut self, other: Self) {
+        self.bytes += other.bytes;
+        self.writes += other.writes;
+        self.writes_torn += other.writes_torn;
+        self.entries += other.entries;
+        self.resizes += other.resizes;
+    }
+}
+
 impl Change {
+    /// Whether a journal makes it durable, rather than the writeback of pages.
+    pub(super) fn is_metadata(&self) -> bool {
+        matches!(self.kind, ChangeKind::Resize | ChangeKind::Hole)
+    }
+
+    /// Whether the next sync of its file writes it.
+    pub(super) fn is_dirty_write(&self) -> bool {
+        !self.is_metadata() && !self.has_failed
+    }
+
+    /// The bytes that it wrote, cut off or zeroed.
+    pub(super) fn bytes(&self) -> Range<u64> {
+        self.offset..self.offset + self.written.max(self.old.len() as u64)
+    }
+
     /// The memory that it takes.
     pub(super) fn cost(&self) -> usize {
         size_of::<Self>() + self.old.len()
@@ -51,6 +92,15 @@ impl Change {
     pub(super) fn undo(&self, backing: &mut Backing, id: u64) -> io::Result<()> {
         backing.set_len(id, self.len_before)?;
         backing.write(id, self.offset, &self.old)
+    }
+
+    /// Applies a change of metadata again, to a file of this size. Returns the new size.
+    pub(super) fn redo(&self, backing: &mut Backing, id: u64, len: u64) -> io::Result<u64> {
+        match self.kind {
+            ChangeKind::Resize => backing.set_len(id, self.offset).map(|()| self.offset),
+            ChangeKind::Hole => backing.zero(id, self.offset..self.bytes().end.min(len)).map(|()| len),
+            ChangeKind::Overwrite | ChangeKind::Allocation => Ok(len),
+        }
     }
 }
 
@@ -73,10 +123,10 @@ pub(super) fn roll_back(
             change.undo(backing, id)?;
             len = Some(change.len_before);
             loss.bytes += change.written;
-            loss.resizes += u64::from(change.written == 0 && change.offset != change.len_before);
+            loss.writes += u64::from(!change.is_metadata());
             continue;
         };
-        if change.written == 0 {
+        if change.is_metadata() {
             // A change of size that survives keeps everything before it.
             break;
         }
@@ -107,6 +157,7 @@ pub(super) fn roll_back(
             start = stop;
         }
         loss.bytes += lost;
+        loss.writes += u64::from(lost > 0);
         loss.writes_torn += u64::from(0 < lost && lost < change.written);
     }
     Ok(len)

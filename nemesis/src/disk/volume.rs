@@ -1,37 +1,36 @@
 //! The durability model: a file system that remembers how to undo what has not been synced.
 //!
 //! - When a sync of a file returns, the contents and the size that the file had when it began are durable.
-//! - Directory operations are atomic and persist in order. Any sync, of a file or a directory, makes all earlier ones durable, as a
-//!   commit of ext4's journal does.
+//! - Directory operations are atomic. Which of them a sync makes durable depends on the file system: see [`super::journal`].
+//!   Each power loss [imitates one](power_loss) of ext4, XFS and btrfs.
+//! - A failed sync [loses its writes](super::failed_pages).
 //! - Modes, owners and times are durable at once.
-//! - Beyond a limit, the oldest changes become durable without a sync, as with a kernel's writeback.
+//! - Time makes nothing durable. Beyond 32 MiB of overwritten data, 4,096 directory operations or 256 MiB of removed files,
+//!   the oldest changes become durable without a sync, as with a kernel's writeback.
 //!
-//! A file that replaces another by `rename` can come back empty, unless it was synced first. POSIX allows that, but ext4 by
-//! default writes the data before the rename (`auto_da_alloc`).
-//!
-//! Growler can undo only 32 MiB of overwritten data, 4,096 directory operations and 256 MiB of removed files. Beyond that,
-//! changes become durable without a sync. Extended attributes, hole punching and `O_TMPFILE` are not supported, and errors
-//! are not injected into writes through `mmap`.
-//!
-//! If a power loss discarded nothing, a note says so: the node had synced everything, was idle, or writes outside
-//! `{{ data }}`.
+//! Extended attributes are not supported, and errors are not injected into writes through `mmap`.
+
+#[cfg(test)]
+mod measured;
+mod power_loss;
+#[cfg(test)]
+mod tests;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ffi::OsStr;
 use std::io;
+use std::ops::Range;
 use std::time::SystemTime;
 
 use nix::errno::Errno;
-use rand::SeedableRng;
-use rand::rngs::ChaCha8Rng;
-use rand::seq::IndexedRandom;
 
 use super::backing::{BLOCK, Backing};
+use super::failed_pages::FailedPages;
+use super::journal::{DirtyData, FileSystem, InLog, Journal, Operation, SyncScope};
 use super::tree::{Entry, Inode, Tree};
-use super::undo::{Change, Loss, Tear, roll_back};
-
-#[cfg(test)]
-mod tests;
+use super::undo::{Change, ChangeKind};
+use crate::cluster::site::DiskCall;
+use crate::cluster::undone::UndoneChange;
 
 /// The memory for undoing changes to files.
 const MAX_UNDO_BYTES: usize = 32 << 20;
@@ -40,12 +39,8 @@ const MAX_OPERATIONS: usize = 4096;
 /// The disk space for removed files that a power loss could bring back.
 const MAX_RESTORABLE_BYTES: u64 = 256 << 20;
 
-/// What a sync covers: the changes to one file, and all directory operations, up to a sequence number.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct SyncScope {
-    id: u64,
-    last: u64,
-}
+/// The name in the sites of a file that was opened with `O_TMPFILE`.
+const UNNAMED: &str = "(unnamed)";
 
 /// One node's files.
 #[derive(Debug)]
@@ -57,9 +52,10 @@ pub(super) struct Volume {
     unsynced: BTreeMap<u64, VecDeque<Change>>,
     undo_bytes: usize,
     max_undo_bytes: usize,
-    /// Unsynced directory operations: the sequence number of each, and the entries as they were before it.
-    journal: Vec<(u64, Vec<Entry>)>,
-    restorable_bytes: u64,
+    journal: Journal,
+    failed_pages: FailedPages,
+    /// The sequence number at which the latest successful sync began.
+    last_sync: u64,
 }
 
 impl Volume {
@@ -71,8 +67,9 @@ impl Volume {
             unsynced: BTreeMap::new(),
             undo_bytes: 0,
             max_undo_bytes: MAX_UNDO_BYTES,
-            journal: Vec::new(),
-            restorable_bytes: 0,
+            journal: Journal::default(),
+            failed_pages: FailedPages::default(),
+            last_sync: 0,
         }
     }
 
@@ -85,40 +82,81 @@ impl Volume {
         if bytes.is_empty() {
             return Ok(());
         }
-        let (len_before, written) = (self.tree.get(id)?.len, bytes.len() as u64);
+        let inode = self.tree.get(id)?;
+        let len_before = inode.len;
+        let written = bytes.len() as u64;
+        let end = offset + written;
+        let allocates = end > len_before || !inode.extents.contains(offset..end);
+        let kind = if allocates { ChangeKind::Allocation } else { ChangeKind::Overwrite };
         let old = self.read(id, offset, written)?;
-        let change = Change { sequence: self.sequence + 1, len_before, offset, old, written };
+        let sequence = self.sequence + 1;
+        let change = Change { sequence, len_before, offset, old, written, kind, has_failed: false };
         if let Err(error) = self.backing.write(id, offset, bytes) {
             // The real disk failed, perhaps halfway. The node gets its error.
             let _ = change.undo(&mut self.backing, id);
             return Err(error);
         }
-        self.record(id, change, len_before.max(offset + written))
+
+        let inode = self.tree.get_mut(id)?;
+        inode.len = len_before.max(end);
+        inode.extents.insert(offset..end);
+        self.record(id, change)
     }
 
     pub(super) fn resize(&mut self, id: u64, len: u64) -> io::Result<()> {
         let len_before = self.tree.get(id)?.len;
-        let undoable = len_before.saturating_sub(len) <= self.max_undo_bytes as u64 / 2;
-        let old = if undoable { self.backing.read(id, len, len_before)? } else { Vec::new() };
-        self.backing.set_len(id, len)?;
-        if len <= len_before {
-            let inode = self.tree.get_mut(id)?;
-            inode.reserved = inode.reserved.min(len);
+        self.change_metadata(id, ChangeKind::Resize, len..len_before, |backing, inode| {
+            backing.set_len(id, len)?;
+            if len <= len_before {
+                inode.set_len(len)
+            } else {
+                inode.len = len
+            }
+            Ok(())
+        })
+    }
+
+    /// Punches a hole, which does not change the size.
+    pub(super) fn zero(&mut self, id: u64, bytes: Range<u64>) -> io::Result<()> {
+        let bytes = bytes.start..bytes.end.min(self.tree.get(id)?.len);
+        if bytes.is_empty() {
+            return Ok(());
         }
-        self.record(
-            id,
-            Change { sequence: self.sequence + 1, len_before, offset: len, old, written: 0 },
-            len,
-        )?;
-        if !undoable {
-            self.sync(id);
+        self.change_metadata(id, ChangeKind::Hole, bytes.clone(), |backing, inode| {
+            inode.extents.remove(bytes.clone());
+            backing.zero(id, bytes)
+        })
+    }
+
+    /// Applies a change that discards these bytes. If they are too many to remember, it is durable at once.
+    fn change_metadata(
+        &mut self,
+        id: u64,
+        kind: ChangeKind,
+        discarded: Range<u64>,
+        apply: impl FnOnce(&mut Backing, &mut Inode) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let Range { start: offset, end } = discarded;
+        let is_undoable = end.saturating_sub(offset) <= self.max_undo_bytes as u64 / 2;
+        let old = if is_undoable { self.backing.read(id, offset, end)? } else { Vec::new() };
+        let sequence = self.sequence + 1;
+        let inode = self.tree.get_mut(id)?;
+        let len_before = inode.len;
+        apply(&mut self.backing, inode)?;
+
+        inode.stamps.note_size(sequence);
+        self.record(id, Change { sequence, len_before, offset, old, written: 0, kind, has_failed: false })?;
+        if !is_undoable {
+            self.failed_pages.forget_file(id);
+            self.finish_sync(self.begin_sync(id, false));
         }
         Ok(())
     }
 
-    fn record(&mut self, id: u64, change: Change, len: u64) -> io::Result<()> {
+    fn record(&mut self, id: u64, change: Change) -> io::Result<()> {
         let inode = self.tree.get_mut(id)?;
-        (inode.len, inode.modified) = (len, SystemTime::now());
+        inode.modified = SystemTime::now();
+        inode.stamps.any = change.sequence;
         self.sequence = change.sequence;
         self.undo_bytes += change.cost();
         self.unsynced.entry(id).or_default().push_back(change);
@@ -129,55 +167,109 @@ impl Volume {
         Ok(())
     }
 
-    /// Makes the changes up to `last` durable, and all directory operations.
+    /// The inode, for a change of its mode, owner or time. Its next sync then commits metadata.
+    pub(super) fn change_attributes(&mut self, id: u64) -> io::Result<&mut Inode> {
+        self.sequence += 1;
+        let inode = self.tree.get_mut(id)?;
+        inode.stamps.note_attributes(self.sequence);
+        Ok(inode)
+    }
+
+    /// Promises space up to this offset.
+    pub(super) fn reserve(&mut self, id: u64, end: u64) -> io::Result<()> {
+        self.sequence += 1;
+        let inode = self.tree.get_mut(id)?;
+        if end > inode.reserved {
+            inode.reserved = end;
+            inode.stamps.note_size(self.sequence);
+        }
+        Ok(())
+    }
+
+    /// Makes the changes up to `last` durable, and all metadata.
     fn write_back(&mut self, last: u64) {
         for id in Vec::from_iter(self.unsynced.keys().copied()) {
             self.drop_changes(id, last);
         }
-        self.commit(self.sequence);
+        self.commit();
     }
 
     /// Whether a write from `start` to `end` needs space that the file does not have.
-    pub(super) fn needs_space(&mut self, id: u64, start: u64, end: u64) -> io::Result<bool> {
-        let reserved = self.tree.get(id)?.reserved.next_multiple_of(BLOCK);
-        Ok(end > reserved && !self.backing.is_allocated(id, start.max(reserved), end)?)
+    pub(super) fn needs_space(&self, id: u64, start: u64, end: u64) -> io::Result<bool> {
+        let inode = self.tree.get(id)?;
+        let reserved = inode.reserved.next_multiple_of(BLOCK);
+        Ok(end > reserved && !inode.extents.contains(start.max(reserved)..end))
     }
 
-    /// The start of an `fsync` of a file or a directory.
-    pub(super) fn begin_sync(&self, id: u64) -> SyncScope {
-        SyncScope { id, last: self.sequence }
+    /// The start of a sync of a file or a directory.
+    pub(super) fn begin_sync(&self, id: u64, is_data_only: bool) -> SyncScope {
+        SyncScope { id, last: self.sequence, is_data_only }
     }
 
-    pub(super) fn finish_sync(&mut self, SyncScope { id, last }: SyncScope) {
-        self.drop_changes(id, last);
-        self.commit(last);
+    pub(super) fn finish_sync(&mut self, scope: SyncScope) {
+        let changes = self.unsynced.get(&scope.id).into_iter().flatten();
+        let writes = changes.filter(|change| change.sequence <= scope.last && !change.is_metadata());
+        let dirty = writes.map(|write| {
+            if write.kind == ChangeKind::Allocation { DirtyData::Allocations } else { DirtyData::Overwrites }
+        });
+        self.journal.sync(scope, dirty.max().unwrap_or(DirtyData::None), &mut self.tree);
+
+        self.last_sync = self.last_sync.max(scope.last);
+        self.drop_changes(scope.id, scope.last);
+        self.drop_operations();
     }
 
-    fn sync(&mut self, id: u64) {
-        self.finish_sync(self.begin_sync(id));
+    /// A sync of this file has failed.
+    pub(super) fn fail_sync(&mut self, id: u64) -> io::Result<()> {
+        let len = self.tree.get(id)?.len;
+        let Some(changes) = self.unsynced.get_mut(&id) else { return Ok(()) };
+        self.failed_pages.add(&mut self.backing, (id, len), changes)?;
+
+        // What the disk holds of the pages assumes the file's truncations and holes.
+        if changes.iter().any(Change::is_metadata) {
+            self.commit();
+        }
+        Ok(())
     }
 
     pub(super) fn sync_all(&mut self) {
         self.write_back(self.sequence);
     }
 
-    /// Forgets how to undo a file's changes up to `last`.
+    /// Makes a file's changes up to `last` durable.
     fn drop_changes(&mut self, id: u64, last: u64) {
-        let Some(changes) = self.unsynced.get_mut(&id) else { return };
-        let count = changes.partition_point(|change| change.sequence <= last);
-        self.undo_bytes -= changes.drain(..count).map(|change| change.cost()).sum::<usize>();
-
-        if changes.is_empty() {
-            self.unsynced.remove(&id);
-        } else {
-            changes.shrink_to_fit();
+        for change in self.take_changes(id, last) {
+            self.failed_pages.rewrite(id, &change);
         }
     }
 
+    /// Removes and returns a file's unsynced changes up to `last`.
+    fn take_changes(&mut self, id: u64, last: u64) -> VecDeque<Change> {
+        let Some(mut changes) = self.unsynced.remove(&id) else { return VecDeque::new() };
+        let later = changes.split_off(changes.partition_point(|change| change.sequence <= last));
+        if !later.is_empty() {
+            self.unsynced.insert(id, later);
+        }
+        self.undo_bytes -= changes.iter().map(Change::cost).sum::<usize>();
+        changes
+    }
+
     pub(super) fn create(&mut self, directory: u64, name: &OsStr, inode: Inode) -> io::Result<u64> {
-        let id = self.tree.add(inode);
+        let id = self.add(inode);
         self.link(id, directory, name).inspect_err(|_| self.collect(id))?;
         Ok(id)
+    }
+
+    /// `O_TMPFILE`.
+    pub(super) fn create_unnamed(&mut self, directory: u64, inode: Inode) -> u64 {
+        self.add(Inode { place: Some((directory, UNNAMED.into())), ..inode })
+    }
+
+    fn add(&mut self, mut inode: Inode) -> u64 {
+        self.sequence += 1;
+        inode.stamps.created = self.sequence;
+        inode.stamps.note_size(self.sequence);
+        self.tree.add(inode)
     }
 
     pub(super) fn link(&mut self, id: u64, directory: u64, name: &OsStr) -> io::Result<()> {
@@ -185,8 +277,8 @@ impl Volume {
             return Err(Errno::EEXIST.into());
         }
         // Writes through the first name keep their site.
-        let first = self.tree.get(id)?.place.clone();
-        self.operate(&[(directory, name, Some(id))])?;
+        let first = self.tree.get(id)?.place.clone().filter(|_| self.tree.has_name(id));
+        self.operate(DiskCall::Create, id, &[(directory, name, Some(id))])?;
         if first.is_some() {
             self.tree.get_mut(id)?.place = first;
         }
@@ -195,8 +287,9 @@ impl Volume {
 
     /// `unlink` or `rmdir`. The kernel has checked the type.
     pub(super) fn remove(&mut self, directory: u64, name: &OsStr) -> io::Result<()> {
-        self.check_empty(self.tree.find(directory, name)?.ok_or(Errno::ENOENT)?)?;
-        self.operate(&[(directory, name, None)])
+        let id = self.tree.find(directory, name)?.ok_or(Errno::ENOENT)?;
+        self.check_empty(id)?;
+        self.operate(DiskCall::Unlink, id, &[(directory, name, None)])
     }
 
     /// Moves an entry, or with `exchange` swaps two. The kernel has checked the types, and that no directory moves into itself.
@@ -210,49 +303,81 @@ impl Volume {
         let replaced = self.tree.find(to.0, to.1)?;
         match replaced {
             Some(id) if id == moved => return Ok(()),
-            Some(id) if !exchange => self.check_empty(id)?,
+            Some(id) if !exchange => {
+                self.check_empty(id)?;
+                self.tree.get_mut(moved)?.stamps.replaced_another = self.sequence + 1;
+            }
             _ => {}
         }
-        self.operate(&[(to.0, to.1, Some(moved)), (from.0, from.1, replaced.filter(|_| exchange))])
+        let entries = [(to.0, to.1, Some(moved)), (from.0, from.1, replaced.filter(|_| exchange))];
+        self.operate(DiskCall::Rename, moved, &entries)
     }
 
     fn check_empty(&self, id: u64) -> io::Result<()> {
         if self.tree.get(id)?.entries.is_empty() { Ok(()) } else { Err(Errno::ENOTEMPTY.into()) }
     }
 
-    /// Sets entries as one atomic operation.
-    fn operate(&mut self, entries: &[(u64, &OsStr, Option<u64>)]) -> io::Result<()> {
+    /// Sets entries as one atomic operation on the inode `subject`.
+    fn operate(
+        &mut self,
+        call: DiskCall,
+        subject: u64,
+        entries: &[(u64, &OsStr, Option<u64>)],
+    ) -> io::Result<()> {
+        let mut paths = entries
+            .iter()
+            .map(|(directory, name, _)| self.tree.path(*directory).join(name).to_string_lossy().into_owned());
+        let mut description = UndoneChange::new(call, paths.next().unwrap_or_default());
+        description.from = paths.next();
+
         let mut before = Vec::new();
+        let mut removed_bytes = 0;
         for &(directory, name, inode) in entries {
             let entry = self.tree.set(Entry { directory, name: name.to_owned(), inode })?;
             if let Some(id) = entry.inode {
                 let inode = self.tree.get_mut(id)?;
                 inode.restorable = true;
-                if inode.links == 0 {
-                    self.restorable_bytes = self.restorable_bytes.saturating_add(inode.len);
-                }
+                removed_bytes += if inode.links == 0 { inode.len } else { 0 };
             }
             before.push(entry);
         }
         self.sequence += 1;
-        self.journal.push((self.sequence, before));
-        if self.journal.len() > MAX_OPERATIONS || self.restorable_bytes > MAX_RESTORABLE_BYTES {
-            self.commit(self.sequence);
+        let sequence = self.sequence;
+        let is_exchange = matches!(entries, [_, (_, _, Some(_))]);
+        let operation = Operation {
+            sequence,
+            subject,
+            before,
+            description,
+            removed_bytes,
+            is_exchange,
+            in_log: InLog::No,
+        };
+        self.journal.append(operation, &mut self.tree);
+
+        let pending = &self.journal.operations;
+        let restorable_bytes = pending.iter().fold(0, |sum, one| one.removed_bytes.saturating_add(sum));
+        if pending.len() > MAX_OPERATIONS || restorable_bytes > MAX_RESTORABLE_BYTES {
+            self.commit();
         }
         Ok(())
     }
 
-    /// Makes the directory operations up to `last` durable.
-    fn commit(&mut self, last: u64) {
-        let count = self.journal.partition_point(|(sequence, _)| *sequence <= last);
-        let (committed, pending) = self.journal.split_at(count);
-        let settled = &unlinked_by(committed) - &unlinked_by(pending);
-        self.journal.drain(..count);
-        if self.journal.is_empty() {
-            self.restorable_bytes = 0;
+    /// Makes all metadata durable.
+    fn commit(&mut self) {
+        for file_system in FileSystem::ALL {
+            self.journal.commit(file_system, self.sequence);
         }
+        self.drop_operations();
+    }
 
-        for id in settled {
+    /// Forgets how to undo the operations that all file systems keep.
+    fn drop_operations(&mut self) {
+        let durable = self.journal.take_durable();
+        if durable.is_empty() {
+            return;
+        }
+        for id in &unlinked_by(&durable) - &unlinked_by(&self.journal.operations) {
             if let Ok(inode) = self.tree.get_mut(id) {
                 inode.restorable = false;
                 self.collect(id);
@@ -265,36 +390,10 @@ impl Volume {
         if self.tree.get(id).is_ok_and(|inode| inode.links == 0 && inode.references == 0 && !inode.restorable)
         {
             self.tree.inodes.remove(&id);
-            self.drop_changes(id, self.sequence);
+            self.take_changes(id, u64::MAX);
+            self.failed_pages.forget_file(id);
             self.backing.remove(id);
         }
-    }
-
-    /// Undoes what was not synced; with the seed `tear`, only some of it. What remains is durable.
-    pub(super) fn lose_unsynced(&mut self, tear: Option<u64>) -> io::Result<Loss> {
-        let mut tear = tear.and_then(|seed| {
-            let mut rng = ChaCha8Rng::seed_from_u64(seed);
-            let changes = self.unsynced.values().flatten().map(|change| change.sequence);
-            let pending: Vec<u64> =
-                changes.chain(self.journal.iter().map(|(sequence, _)| *sequence)).collect();
-            Some(Tear { last: *pending.choose(&mut rng)?, rng })
-        });
-        let mut loss = Loss::default();
-        for (&id, changes) in &self.unsynced {
-            if let Some(len) = roll_back(&mut self.backing, id, changes, tear.as_mut(), &mut loss)? {
-                let inode = self.tree.get_mut(id)?;
-                (inode.len, inode.reserved) = (len, inode.reserved.min(len));
-            }
-        }
-        let last = tear.map_or(0, |tear| tear.last);
-        while let Some((_, entries)) = self.journal.pop_if(|(sequence, _)| *sequence > last) {
-            loss.entries += 1;
-            for entry in entries.into_iter().rev() {
-                self.tree.set(entry)?;
-            }
-        }
-        self.close_files();
-        Ok(loss)
     }
 
     /// Makes everything durable and drops the references to all but directories, as a restart of the machine does.
@@ -317,7 +416,7 @@ impl Volume {
 }
 
 /// The inodes that lost a name through these directory operations.
-fn unlinked_by(operations: &[(u64, Vec<Entry>)]) -> BTreeSet<u64> {
-    let entries = operations.iter().flat_map(|(_, entries)| entries);
+fn unlinked_by(operations: &[Operation]) -> BTreeSet<u64> {
+    let entries = operations.iter().flat_map(|operation| &operation.before);
     entries.filter_map(|entry| entry.inode).collect()
 }

@@ -31,6 +31,11 @@ pub trait Fault: Send {
         Ok(())
     }
 
+    /// Another kind that it has turned into at its moment, if any.
+    fn changed_kind(&self) -> Option<&'static FaultKind> {
+        None
+    }
+
     /// Resolves the targets and injects the fault.
     ///
     /// # Errors

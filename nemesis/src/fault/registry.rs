@@ -41,6 +41,7 @@ const KINDS: &[FaultKind] = &[
 pub(crate) mod kinds {
     pub(crate) use crate::fault::clock::KIND as CLOCK;
     pub(crate) use crate::fault::disk::corrupt::KIND as CORRUPT;
+    pub(crate) use crate::fault::disk::errors::ERROR as DISK_ERROR;
     pub(crate) use crate::fault::disk::power_loss::KIND as POWER_LOSS;
     pub(crate) use crate::fault::membership::KIND as MEMBERSHIP;
     pub(crate) use crate::fault::network::delay::KIND as DELAY;

@@ -17,6 +17,7 @@ use async_trait::async_trait;
 use crate::cluster::file_patterns::FilePatterns;
 use crate::cluster::site::Site;
 use crate::cluster::trap::{CrashPoints, Trap};
+use crate::cluster::undone::Undone;
 use crate::cluster::{
     ClockSetting, Clocks, ClusterError, Corruption, DiskErrors, Disks, Grudge, Network, NodeName, Unavailable,
 };
@@ -166,4 +167,12 @@ impl CrashPoints for FuseDisks {
     fn disarm(&self, _: &str, _: &Arc<Trap>) {}
 
     fn set_dying(&self, _: &str, _: bool) {}
+
+    fn discard_failed_writes(&self, _: &str) {}
+
+    fn set_turn(&self, _: &str, _: usize) {}
+
+    fn take_undone(&self, _: &str) -> Option<Undone> {
+        match *self {}
+    }
 }

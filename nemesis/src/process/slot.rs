@@ -37,6 +37,8 @@ struct State {
     waiter: Option<JoinHandle<()>>,
     /// The exit of the latest process, set once its callbacks have run.
     latest: Option<Ended>,
+    /// When the latest process exited, unless growler ended it.
+    own_exit: Option<Instant>,
     closed: bool,
     has_listened: bool,
 }
@@ -81,6 +83,7 @@ impl Slot {
             ended: has_ended.clone(),
         });
         life.latest = Some(has_ended.clone());
+        life.own_exit = None;
         let slot = Arc::clone(self);
         life.waiter = Some(thread::spawn(move || slot.wait_for(child, pid, &over, &*ended)));
         Some(has_ended)
@@ -114,6 +117,7 @@ impl Slot {
         // Kill the node's descendants now: its id cannot be reused until it is reaped.
         if let Some(running) = &mut life.running {
             let _ = running.tree.signal(Signal::SIGKILL);
+            life.own_exit = (!running.killed && !running.terminated).then(Instant::now);
         }
         (child.wait().unwrap_or_default(), life.running.take())
     }
@@ -127,7 +131,11 @@ impl Slot {
         }
     }
 
-    /// Whether any process of this node has.
+    pub(super) fn own_exit(&self) -> Option<Instant> {
+        self.life.lock().own_exit
+    }
+
+    /// Whether any process of this node has listened.
     pub(super) fn has_listened(&self) -> bool {
         self.life.lock().has_listened
     }

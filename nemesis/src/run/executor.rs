@@ -141,6 +141,8 @@ impl Executor {
             Some(Err(reason)) => return skip(index, planned, reason),
             None => return unreached(index, planned),
         }
+        let kind = fault.changed_kind().unwrap_or(kind);
+        kind.name.clone_into(&mut planned.fault);
         let errors = self.inject_and_heal(index, kind, &mut *fault, &mut planned, schedule, &mut stop).await;
         Executed { index, fault: planned, errors }
     }

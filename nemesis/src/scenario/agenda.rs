@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use rand::rngs::ChaCha8Rng;
 
-use super::catalogue::{BuiltInScenario, SCENARIOS};
+use super::catalogue::{BuiltInScenario, built_in_scenarios};
 use super::composition::{chain, episode, injection};
 use super::crash_sites::CrashSites;
 use super::disk_scenarios::{CORRUPT, Crashes, SITE_WAIT, can_crash, corruption};
@@ -107,7 +107,8 @@ impl Agenda {
             agenda.script.extend(script.iter().map(Scenario::without_results));
             agenda.scripted = agenda.script_left();
         } else {
-            let applicable = SCENARIOS.iter().filter(|built_in| built_in.obstacle(settings).is_none());
+            let applicable =
+                built_in_scenarios(settings).filter(|built_in| built_in.obstacle(settings).is_none());
             agenda.entries.extend(applicable.map(|built_in| Entry { built_in, runs: 0 }));
             agenda
                 .debts

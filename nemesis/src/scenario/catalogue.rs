@@ -5,6 +5,8 @@
 
 use std::time::Duration;
 
+use serde_json::{Value, json};
+
 use super::omission::Obstacle;
 use super::settings::{Leaders, ScenarioSettings};
 use super::step::Role::{All, Follower, Followers, FormerLeader, Lagging, Leader, Minority};
@@ -18,6 +20,7 @@ pub(super) const PAUSE: &str = kinds::PAUSE.name;
 pub(super) const KILL: &str = kinds::KILL.name;
 const CLOCK: &str = kinds::CLOCK.name;
 pub(super) const POWER_LOSS: &str = kinds::POWER_LOSS.name;
+const DISK_ERROR: &str = kinds::DISK_ERROR.name;
 
 /// Long enough for a few requests and heartbeats.
 const MOMENT: Duration = Duration::from_millis(200);
@@ -43,6 +46,10 @@ struct Variant {
     crash: &'static str,
     /// Whether optional restarts happen.
     restarts: bool,
+    has_power_loss: bool,
+    /// Whether all nodes may be out at once.
+    allows_all_out: bool,
+    round: usize,
     can_fail_over: bool,
     is_brief: bool,
     /// The bound on the time of a failover.
@@ -161,8 +168,66 @@ pub const SCENARIOS: &[BuiltInScenario] = &[
     },
 ];
 
+/// The scenarios of `disk-error`. Only a run that names this kind has them, and there they come first.
+pub const DISK_ERROR_SCENARIOS: &[BuiltInScenario] = &[
+    BuiltInScenario {
+        name: "failed-write",
+        about: "fails some writes, and then cuts the power",
+        needs_failover: false,
+        fewest_nodes: 1,
+        unavailable: |_, _| 1,
+        steps: |variant| failing_disk(variant, json!({"call": "write", "eio_every": eio_every(variant)})),
+    },
+    BuiltInScenario {
+        name: "failed-sync",
+        about: "fails some syncs, and then cuts the power",
+        needs_failover: false,
+        fewest_nodes: 1,
+        unavailable: |_, _| 1,
+        steps: |variant| failing_disk(variant, json!({"call": "sync", "eio_every": eio_every(variant)})),
+    },
+    BuiltInScenario {
+        name: "slow-sync",
+        about: "delays syncs, and cuts the power during one",
+        needs_failover: false,
+        fewest_nodes: 1,
+        unavailable: |_, _| 1,
+        steps: |variant| failing_disk(variant, json!({"sync_delay_ms": 400})),
+    },
+];
+
+/// How long a disk fails: long enough for a node to go on after an error, and to acknowledge more writes.
+const DISK_ERROR_TIME: Duration = Duration::from_millis(1_500);
+
+/// The scenarios that a run with these settings considers, in order.
+pub fn built_in_scenarios(
+    settings: &ScenarioSettings,
+) -> impl Iterator<Item = &'static BuiltInScenario> + use<> {
+    let on_disks = if settings.has_kind(DISK_ERROR) { DISK_ERROR_SCENARIOS } else { &[] };
+    on_disks.iter().chain(SCENARIOS)
+}
+
 /// A brief run has only so many of the scenarios.
 const MAIN_SCENARIOS: usize = 8;
+
+/// Frequent errors meet an idle node too. Rare ones let a node get further between two.
+fn eio_every(variant: &Variant) -> u64 {
+    [3, 10, 30][variant.round % 3]
+}
+
+/// The power fails before the heal, whose restart would let a node repair or sync its files.
+fn failing_disk(variant: &Variant, detail: Value) -> Vec<Step> {
+    // Replication would hide what a single node loses, but only a single node shows what the others do about it.
+    let takes_all = variant.allows_all_out && variant.round.is_multiple_of(2);
+    let [first, again] = if takes_all { [All, All] } else { [Leader, Lagging] };
+
+    let mut steps = vec![Step::inject(DISK_ERROR, first).with(detail).hold(DISK_ERROR_TIME)];
+    if variant.has_power_loss {
+        // The nodes restart on a working disk, so that nothing excuses a failed recovery.
+        steps.extend([Step::inject(POWER_LOSS, again).hold(MOMENT), Step::heal(DISK_ERROR)]);
+    }
+    steps
+}
 
 fn full_restart(&Variant { crash, can_fail_over, is_brief, .. }: &Variant) -> Vec<Step> {
     if !can_fail_over {
@@ -240,6 +305,9 @@ impl BuiltInScenario {
             is_brief: settings.is_brief,
             crash: crashes.get((round + place) % crashes.len().max(1)).unwrap_or(&KILL),
             restarts: round % 2 == 1 && !crashes.is_empty() && settings.allows_all_out(),
+            has_power_loss: settings.has_kind(POWER_LOSS),
+            allows_all_out: settings.allows_all_out(),
+            round,
             can_fail_over: expects_failover && nodes >= 3 && settings.leaders != Leaders::Absent,
         };
         Scenario::new(self.name, (self.steps)(&variant))

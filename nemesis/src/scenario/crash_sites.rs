@@ -41,6 +41,9 @@ pub struct SiteTally {
     pub site: Site,
     /// Whether a node used it after the load had begun.
     pub under_load: bool,
+    /// Whether a node was seen to use it before that.
+    #[serde(default)]
+    pub before_load: bool,
     /// How many crashes struck there.
     pub strikes: u32,
     /// How often it was expected, and a crash came by the clock instead.
@@ -50,6 +53,7 @@ pub struct SiteTally {
 #[derive(Debug, Default)]
 struct Record {
     under_load: bool,
+    before_load: bool,
     last_use: Duration,
     /// Whether it is expected in service, and in a recovery. A whole wait without it ends that, until its next use.
     in_service: bool,
@@ -76,6 +80,7 @@ impl CrashSites {
         let record = self.0.entry(site).or_default();
         record.last_use = at;
         record.under_load |= activity != Activity::FirstStart;
+        record.before_load |= activity == Activity::FirstStart;
         record.in_service |= activity == Activity::Service;
         record.in_recovery |= activity == Activity::Recovery;
     }
@@ -109,10 +114,6 @@ impl CrashSites {
         Some(site.point(record.strikes))
     }
 
-    pub(super) fn is_struck(&self, site: &Site) -> bool {
-        self.0.get(site).is_some_and(|record| record.strikes > 0)
-    }
-
     /// The sites that a crash must not take in passing: they have had one, or will get one in their turn.
     pub(super) fn spared(&self) -> Vec<&Site> {
         let spared = self.0.iter().filter(|(_, record)| record.strikes > 0 || record.in_service);
@@ -137,8 +138,14 @@ impl CrashSites {
 
     pub(super) fn tallies(&self) -> Vec<SiteTally> {
         let mut tallies = Vec::new();
-        for (site, &Record { under_load, strikes, misses, .. }) in &self.0 {
-            tallies.push(SiteTally { site: site.clone(), under_load, strikes, not_reached: misses });
+        for (site, &Record { under_load, before_load, strikes, misses, .. }) in &self.0 {
+            tallies.push(SiteTally {
+                site: site.clone(),
+                under_load,
+                before_load,
+                strikes,
+                not_reached: misses,
+            });
         }
         tallies
     }

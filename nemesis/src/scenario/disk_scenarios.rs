@@ -10,8 +10,8 @@ use super::catalogue::{KILL, PARTITION, PAUSE, POWER_LOSS};
 use super::crash_sites::{Activity, CrashSites};
 use super::settings::{Leaders, ScenarioSettings};
 use super::step::{Nodes, Role, Scenario, Step, Until};
-use crate::cluster::site::{DiskCall, Moment};
 use crate::draw::pick;
+use crate::fault::disk::power_loss::{OR_KILL, TEAR};
 use crate::fault::process::crash_point::{CRASH_POINT, SPARED_SITES, WAIT_MS};
 use crate::fault::registry::kinds;
 use crate::stage::minority;
@@ -113,12 +113,9 @@ impl Crashes<'_> {
 
     fn step(&self, activity: Activity, rng: &mut ChaCha8Rng) -> Option<Step> {
         let point = self.sites.least_tried(activity, rng)?;
-        // A power loss would undo a call that was not synced, and so test the moment before it.
-        let is_unsynced = point.moment == Moment::After && point.call != DiskCall::Sync;
+        let allows = |kind: &str| self.kinds.iter().any(|allowed| allowed == kind);
         // Many sites get only one crash, and a power loss shows more.
-        let prefers_kill = is_unsynced || (self.sites.is_struck(&point.site()) && rng.random_bool(0.3));
-        let preferred = if prefers_kill { [KILL, POWER_LOSS] } else { [POWER_LOSS, KILL] };
-        let kind = preferred.into_iter().find(|kind| self.kinds.iter().any(|allowed| allowed == kind))?;
+        let kind = [POWER_LOSS, KILL].into_iter().find(|kind| allows(kind))?;
 
         let start = if activity == Activity::Recovery { self.settings.failover } else { Duration::ZERO };
         let mut detail = json!({
@@ -127,8 +124,11 @@ impl Crashes<'_> {
             WAIT_MS: (start + self.wait).as_millis() as u64,
             "pick": pick(rng),
         });
-        if kind == POWER_LOSS && (is_unsynced || rng.random_bool(0.25)) {
-            detail["tear"] = json!(rng.random::<u32>());
+        if kind == POWER_LOSS && (point.follows_unsynced_call() || rng.random_bool(0.25)) {
+            detail[TEAR] = json!(rng.random::<u32>());
+        }
+        if kind == POWER_LOSS && allows(KILL) {
+            detail[OR_KILL] = json!(true);
         }
         Some(Step { inject: Some(kind.to_owned()), detail, ..Step::default() })
     }

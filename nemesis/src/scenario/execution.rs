@@ -111,14 +111,14 @@ impl Execution {
             (Observation::Served(served), Phase::Preparing(wait) | Phase::Waiting(wait)) => {
                 wait.observe(served, now);
             }
-            (Observation::Injected { fault, targets, detail }, _) => {
+            (Observation::Injected { fault, kind, targets, detail }, _) => {
                 let fault = &mut self.faults[*fault];
                 fault.injected = Some(now);
                 fault.targets.clone_from(targets);
 
-                let step = &mut self.scenario.steps[fault.step];
-                if step.has_crash_point() {
-                    step.record_crash(targets, detail);
+                if self.scenario.steps[fault.step].has_crash_point() {
+                    self.scenario.record_crash(fault.step, kind, targets, detail);
+                    fault.kind.clone_from(kind);
                     fault.unavailability = Unavailability::Targets;
                     self.roles.note_crash(targets);
                 }

@@ -35,6 +35,8 @@ pub enum Observation {
     },
     Injected {
         fault: FaultNumber,
+        /// A power loss may have become a kill at its crash point.
+        kind: String,
         targets: Vec<NodeName>,
         detail: Value,
     },
@@ -47,7 +49,12 @@ pub enum Observation {
 
 impl Observation {
     pub(crate) fn injected(number: FaultNumber, fault: &PlannedFault) -> Self {
-        Self::Injected { fault: number, targets: fault.targets.clone(), detail: fault.detail.clone() }
+        Self::Injected {
+            fault: number,
+            kind: fault.fault.clone(),
+            targets: fault.targets.clone(),
+            detail: fault.detail.clone(),
+        }
     }
 }
 

@@ -8,7 +8,7 @@ use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
 
 use super::agenda::{Agenda, Situation, owes_crashes};
-use super::catalogue::SCENARIOS;
+use super::catalogue::built_in_scenarios;
 use super::crash_sites::{Activity, CrashSites, SiteTally};
 use super::execution::{Context, Execution};
 use super::failover_time::FailoverTime;
@@ -288,7 +288,7 @@ impl Scheduler {
         match &self.settings.script {
             Some(script) => script.iter().for_each(|one| add(&one.name, self.obstacle(&one.name, false))),
             None => {
-                for one in SCENARIOS {
+                for one in built_in_scenarios(&self.settings) {
                     add(
                         one.name,
                         one.obstacle(&self.settings).or_else(|| self.obstacle(one.name, one.needs_failover)),

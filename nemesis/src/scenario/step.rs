@@ -202,6 +202,21 @@ impl Scenario {
         }
     }
 
+    /// Takes a step's kind and point from its injected fault, so that its heal and a replay match them.
+    pub(super) fn record_crash(&mut self, index: usize, kind: &str, targets: &[NodeName], detail: &Value) {
+        let mut fields = detail.as_object().cloned().unwrap_or_default();
+        fields.remove(SCENARIO);
+        fields.remove(REACHED_BY);
+
+        let Some((step, later)) = self.steps[index..].split_first_mut() else { return };
+        let planned = step.inject.replace(kind.to_owned());
+        step.detail = fields.into();
+        step.targets = targets.to_vec();
+        if let Some(heal) = later.iter_mut().find(|later| later.heal == planned) {
+            heal.heal = Some(kind.to_owned());
+        }
+    }
+
     /// Without the steps of other kinds of fault. None if no fault is left.
     #[must_use]
     pub fn with_only(mut self, kinds: &[String]) -> Option<Self> {
@@ -249,6 +264,10 @@ impl Step {
         Self { nodes: Some(Nodes::Role(role)), ..self }
     }
 
+    pub(crate) fn with(self, detail: Value) -> Self {
+        Self { detail, ..self }
+    }
+
     pub(crate) fn until(self, until: Until) -> Self {
         Self { until: Some(until), ..self }
     }
@@ -275,15 +294,6 @@ impl Step {
         let goes_on = self.until.is_none() && self.hold.is_none();
         let are_injections = self.inject.is_some() && next.inject.is_some() && !self.has_crash_point();
         goes_on && (are_injections || (self.heal.is_some() && next.has_crash_point()))
-    }
-
-    /// Takes the point from the detail of its injected fault, so that a replay strikes the same one.
-    pub(super) fn record_crash(&mut self, targets: &[NodeName], detail: &Value) {
-        let mut fields = detail.as_object().cloned().unwrap_or_default();
-        fields.remove(SCENARIO);
-        fields.remove(REACHED_BY);
-        self.detail = fields.into();
-        self.targets = targets.to_vec();
     }
 
     /// The fault that it injects on these targets, among all these nodes.

@@ -71,6 +71,13 @@ impl Stage {
         node: &str,
         processes: &dyn Processes,
     ) -> Option<Result<(), ClusterError>> {
+        if let Some(disks) =
+            self.cluster.crash_points().filter(|_| processes.state(node) == ProcessState::Dead)
+        {
+            // The new process must recover from what is on the disk, and not from the cache of the old one.
+            disks.discard_failed_writes(node);
+        }
+
         let mut start = pin!(processes.start(node));
         tokio::select! {
             biased;

@@ -5,11 +5,13 @@
 //! it has to work. A corrupted node may fail at any later time, and is then *lost*: it stays down.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 
 use super::{Capability, FaultId, Stage};
+use crate::cluster::undone::Undone;
 use crate::cluster::{
     ClusterError, Corruption, DiskErrors, DiskEvent, Disks, NodeName, ProcessState, Processes,
 };
@@ -21,6 +23,7 @@ pub(super) struct DiskHolds {
     errors: tokio::sync::Mutex<BTreeMap<(NodeName, FaultId), DiskErrors>>,
     /// The nodes that `corrupt` has been aimed at.
     victims: Mutex<BTreeSet<NodeName>>,
+    power_losses: AtomicUsize,
 }
 
 impl DiskHolds {
@@ -68,10 +71,12 @@ pub(crate) fn minority(nodes: usize) -> usize {
 }
 
 fn combine(all: DiskErrors, one: DiskErrors) -> DiskErrors {
-    let rates = [all.eio_every, one.eio_every].into_iter().filter(|every| *every > 0);
+    let failing = [all, one].into_iter().filter(|errors| errors.eio_every > 0);
+    let calls = failing.clone().map(|errors| errors.eio_call);
     DiskErrors {
         full: all.full || one.full,
-        eio_every: rates.min().unwrap_or(0),
+        eio_every: failing.map(|errors| errors.eio_every).min().unwrap_or(0),
+        eio_call: calls.reduce(|first, second| first.filter(|_| first == second)).flatten(),
         sync_delay: all.sync_delay.max(one.sync_delay),
     }
 }
@@ -121,6 +126,24 @@ impl Stage {
         let held: Vec<_> = self.disks.errors.lock().await.keys().cloned().collect();
         let repairs = held.iter().map(|(node, id)| self.repair_disk(*id, node));
         futures_util::future::join_all(repairs).await.into_iter().filter_map(Result::err).collect()
+    }
+
+    /// Lets these disks imitate the same file system in their next power loss. A replica that loses less would hide the loss.
+    pub(crate) fn begin_power_loss(&self, nodes: &[NodeName]) {
+        let turn = self.disks.power_losses.fetch_add(1, Ordering::Relaxed);
+        if let Some(disks) = self.cluster.crash_points() {
+            nodes.iter().for_each(|node| disks.set_turn(node, turn));
+        }
+    }
+
+    /// What the node's disk lost last, if that was anything and has not been taken.
+    pub(crate) fn take_undone(&self, node: &str) -> Option<Undone> {
+        self.cluster.crash_points()?.take_undone(node).filter(|undone| !undone.changes.is_empty())
+    }
+
+    /// Whether the node has stopped because its disk fails.
+    pub(crate) async fn has_halted(&self, node: &str) -> bool {
+        self.life(node).await.is_ok_and(|life| life.damage.halted)
     }
 
     /// Discards the unsynced writes of a node that the caller holds down.

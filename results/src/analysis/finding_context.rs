@@ -4,6 +4,7 @@
 
 mod crashes;
 mod moment;
+mod undone;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,11 +16,12 @@ use growler_checker::internal::{CollectTree, IndexSort};
 use growler_checker::verdict::Anomaly;
 
 pub(crate) use self::moment::missed_write;
+use self::undone::Rarity;
 use crate::files::contents::Contents;
 use crate::files::leaders::Tenure;
 use crate::files::phase_kind::PhaseKind;
 use crate::narrative::{Step, tell};
-use crate::plan::{FaultEntry, TOLD};
+use crate::plan::{FaultEntry, PlanFile, TOLD};
 use crate::text::visible::visible;
 use crate::text::words::{displayed, duration, join_and, sentence_case};
 use crate::verdict::{Crash, RecoveryMiss, WHOLE};
@@ -29,6 +31,9 @@ const RECENT_NS: u64 = 5_000_000_000;
 /// How long after a fault its node counts as just back from it.
 pub(crate) const SOON_NS: u64 = 1_000_000_000;
 const TITLE_CHARS_MAX: usize = 80;
+/// How many lost changes of a power loss a summary names, and of how many power losses.
+const UNDONE_NAMED: usize = 3;
+const POWER_LOSSES_NAMED: usize = 2;
 
 /// What a finding is about.
 #[derive(Debug)]
@@ -57,7 +62,7 @@ pub(crate) struct Situation<'a> {
     wrong: Option<&'a Operation<'a>>,
     /// The tenure that its node had just begun, or was about to.
     new_tenure: Option<&'a Tenure>,
-    /// The kills and power losses that may have caused it.
+    /// The kills, power losses and failed syncs that may have caused it.
     crashes: Vec<&'a FaultEntry>,
     knows_all_faults: bool,
     /// Whether the span begins at a write that a replica missed. Nodes may still avoid a replica that has just returned.
@@ -99,7 +104,7 @@ impl<'a> Situation<'a> {
         let crashes = match &incident {
             Incident::Operations(steps) => crashes::before_response(contents, &details, steps),
             Incident::Crash(crash) => crashes::before_exit(contents, crash),
-            Incident::Recovery(_) | Incident::FinalReads => crashes::before_outage(contents, from),
+            Incident::Recovery(_) | Incident::FinalReads => crashes::before_outage(contents.faults(), from),
         };
         Some(Self {
             incident,
@@ -121,6 +126,22 @@ impl<'a> Situation<'a> {
     pub(crate) fn follows_fault(&self) -> bool {
         let mut faults = self.active.iter().chain(self.healed.iter().map(|(fault, _)| fault));
         faults.any(|fault| fault.fault != TOLD)
+    }
+
+    /// A sentence on the rarest changes that the nodes' disks had lost, for each of the first few faults.
+    pub(crate) fn undone(&self, contents: &Contents<'_>) -> Vec<String> {
+        let mut sentences = self.all_undone(contents, UNDONE_NAMED);
+        sentences.truncate(POWER_LOSSES_NAMED);
+        sentences
+    }
+
+    /// The same for every fault, with up to so many changes.
+    pub(crate) fn all_undone(&self, contents: &Contents<'_>, named_max: usize) -> Vec<String> {
+        if !self.crashes.iter().any(|crash| crash.has_undone(None)) {
+            return Vec::new();
+        }
+        let node = if let Incident::Crash(crash) = self.incident { Some(crash.node.as_str()) } else { None };
+        Rarity::among(contents.faults()).sentences(&self.crashes, node, named_max)
     }
 
     /// `during partition n3; n1 and n3 both claimed to lead p0`. Empty if neither faults nor leaders are known.
@@ -228,6 +249,13 @@ impl<'a> Situation<'a> {
             all => all.first().map(Leadership::summary),
         }
     }
+}
+
+/// What the disks had lost just before an outage that began at this time, for a run in which that outage is no finding.
+#[must_use]
+pub fn undone_before_outage(plan: &PlanFile, began_ns: u64) -> Vec<String> {
+    let crashes = crashes::before_outage(plan.faults.iter(), began_ns);
+    Rarity::among(plan.faults.iter()).sentences(&crashes, None, UNDONE_NAMED)
 }
 
 /// A fault's name and targets, shortened and escaped.

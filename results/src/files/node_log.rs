@@ -7,6 +7,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
+use crate::files::run::folder_name;
 use crate::files::run_file;
 use crate::history::timestamp;
 use crate::text::redaction::known::masked_output;
@@ -51,6 +52,11 @@ impl Logs {
             find(directory, "clients", CLIENTS_MAX, notes, |name| is_log(name).then(|| name.into()));
         Self { nodes, clients }
     }
+
+    pub(crate) fn of_node(&self, node: &str) -> Option<&Log> {
+        let name = folder_name(node).ok()?;
+        self.nodes.iter().find(|log| log.name == name)
+    }
 }
 
 /// The logs of one subdirectory. `log_of` gives an entry's log, relative to that subdirectory.
@@ -74,15 +80,10 @@ fn find(
     for name in names.iter().take(logs_max) {
         let Some(path) = log_of(name.as_ref()).map(|log| Path::new(parent).join(log)) else { continue };
         match run_file::open(directory, &path).and_then(|file| file.metadata()) {
-            Ok(metadata) => logs.push(Log {
-                name: visible(&clipped(&name.to_string_lossy())).into_owned(),
-                path,
-                size: metadata.len(),
-                directory: directory.to_owned(),
-                is_withheld: false,
-                times_bytes_max: 0,
-                times: OnceLock::new(),
-            }),
+            Ok(metadata) => {
+                let name = visible(&clipped(&name.to_string_lossy())).into_owned();
+                logs.push(Log::new(name, directory, path, metadata.len()));
+            }
             Err(e) if is_absent(&e) => {}
             Err(e) => notes.push(format!("cannot read {}: {e}", visible(&path.to_string_lossy()))),
         }
@@ -91,6 +92,11 @@ fn find(
 }
 
 impl Log {
+    fn new(name: String, directory: &Path, path: PathBuf, size: u64) -> Self {
+        let directory = directory.to_owned();
+        Self { name, path, size, directory, is_withheld: false, times_bytes_max: 0, times: OnceLock::new() }
+    }
+
     /// The capture times, read on first use. Runs of earlier releases have none.
     pub(crate) fn times(&self) -> Result<&Times, &io::Error> {
         let read = || {
@@ -125,7 +131,40 @@ impl Log {
         }
         Ok(lines)
     }
+
+    /// What the node wrote last before it exited at this time. A stack trace may bury the cause, so a fatal line of its last
+    /// moments comes first.
+    pub(crate) fn last_lines(&self, exit_ns: u64) -> Vec<String> {
+        let times = self.times().ok().filter(|times| times.time_of(0).is_some());
+        let end = times.map_or(self.size, |times| times.length_at(exit_ns.saturating_add(CAPTURE_LAG_NS)));
+        let recent = times.map_or(0, |times| times.length_at(exit_ns.saturating_sub(LAST_MOMENTS_NS)));
+
+        let mut lines = self.lines(end.saturating_sub(TAIL_BYTES)..end).unwrap_or_default();
+        lines.retain(|line| !line.is_blank());
+        let (earlier, last) = lines.split_at(lines.len().saturating_sub(LAST_LINES));
+        let fatal = earlier.iter().rfind(|line| line.bytes.start >= recent && line.is_fatal());
+        let fatal =
+            fatal.filter(|_| !last.iter().any(Line::is_fatal)).map(|line| [line.text(), "…".to_owned()]);
+        fatal.into_iter().flatten().chain(last.iter().map(Line::text)).collect()
+    }
 }
+
+/// The last lines of the log of a node that has just exited, redacted and escaped.
+#[must_use]
+pub fn last_log_lines(path: &Path) -> Vec<String> {
+    let Some((directory, name)) = path.parent().zip(path.file_name()) else { return Vec::new() };
+    let size = path.metadata().map_or(0, |metadata| metadata.len());
+    Log::new(String::new(), directory, name.into(), size).last_lines(u64::MAX)
+}
+
+/// How many lines of a node that exited are quoted.
+const LAST_LINES: usize = 4;
+/// The bytes before a crash that are searched for its fatal line. A Go process prints the stack of every goroutine.
+pub(crate) const TAIL_BYTES: u64 = 1 << 20;
+/// How long after a line is written it may be captured.
+const CAPTURE_LAG_NS: u64 = 1_000_000_000;
+/// How long before its exit a node may have logged the cause.
+const LAST_MOMENTS_NS: u64 = 2_000_000_000;
 
 /// Bytes that are kept of a line.
 const LINE_BYTES_MAX: usize = 4 << 10;

@@ -26,6 +26,8 @@ pub(super) const STYLE: &str = include_str!("page/cause.css");
 
 /// The most entries in a list of faults, partitions or tenures.
 const LISTED_MAX: usize = 8;
+/// The most changes that are named for one power loss.
+const UNDONE_MAX: usize = 20;
 const SENTENCE_CHARS_MAX: usize = 240;
 
 /// The section "At that moment" of one finding.
@@ -37,6 +39,8 @@ pub(super) struct Cause {
     healed: Vec<String>,
     /// The crashes up to that time, which explain why a node logged nothing.
     crashes: Vec<String>,
+    /// What the nodes' disks had lost.
+    undone: Vec<String>,
     leaders: Vec<Leader>,
     /// Partitions beyond those in `leaders`.
     more_partitions: usize,
@@ -67,6 +71,7 @@ pub(super) fn cause(contents: &Contents<'_>, situation: &Situation<'_>) -> Cause
         active: listed(situation.active.iter().map(|fault| sentence(fault))),
         healed: listed(situation.healed.iter().map(healed)),
         crashes: listed(crashes.iter().map(crash)),
+        undone: listed(situation.all_undone(contents, UNDONE_MAX).into_iter()),
         leaders: situation.leadership.iter().take(LISTED_MAX).map(leader).collect(),
         more_partitions: situation.leadership.len().saturating_sub(LISTED_MAX),
         log: table::table(contents, situation),

@@ -24,7 +24,7 @@ use crate::narrative::api::ApiStory;
 use crate::narrative::{STEPS_MAX, Step, Story, tell};
 use crate::text::proof::shown_proof;
 use crate::text::visible::visible;
-use crate::text::words::{grouped, join_and};
+use crate::text::words::{grouped, join_and, sentence_case};
 use crate::verdict::Results;
 
 /// How many findings are shown in full. The first of each kind comes before the second of any.
@@ -98,6 +98,8 @@ struct Finding {
     surroundings: Option<Interval>,
     /// The faults and leaders of its time in one line, without a full stop.
     situation: String,
+    /// What the nodes' disks had lost, in sentences without a full stop.
+    undone: Vec<String>,
     /// The indexes of its proof.
     operations: Vec<u64>,
     /// The operation with the wrong response.
@@ -249,6 +251,11 @@ fn brief(
         }),
         surroundings: surroundings.map(|(from_ns, to_ns)| axis.interval(from_ns, to_ns)),
         situation: situation.map(Situation::summary).unwrap_or_default(),
+        undone: situation
+            .iter()
+            .flat_map(|situation| situation.undone(contents))
+            .map(|text| sentence_case(&text))
+            .collect(),
         operations: shown_proof(anomaly).to_vec(),
         wrong: contents.details(check, anomaly, false).wrong,
         others: other_explanations(contents, anomaly),

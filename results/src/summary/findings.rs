@@ -1,5 +1,6 @@
 //! The diagnostics of a run or a history: one for each kind of finding.
 
+use growler_checker::anomaly::NODE_CRASHED;
 use growler_checker::finding::{Facts, Finding, Verification};
 use growler_checker::internal::api::remarks;
 use growler_checker::internal::repeated_write;
@@ -7,11 +8,11 @@ use growler_checker::verdict::Anomaly;
 
 use super::diagnostic::Diagnostic;
 use super::{operations, requests};
-use crate::analysis::finding_context::Situation;
+use crate::analysis::finding_context::{Incident, Situation};
 use crate::analysis::{common_traits, meaning};
 use crate::files::contents::Contents;
 use crate::text::words::{clip, clipped, grouped, join_and};
-use crate::verdict::{Results, Standing};
+use crate::verdict::{Crash, Results, Standing};
 
 /// Later diagnostics have no evidence, which keeps a server with hundreds of defects from filling a file with them.
 const WITH_EVIDENCE_MAX: usize = 100;
@@ -100,13 +101,26 @@ fn add_evidence(diagnostic: &mut Diagnostic, contents: &Contents<'_>, (check, an
         .notes
         .extend(also_fits.map(|names| format!("the history also fits {}", join_and(names, "or"))));
 
+    let has_faults = contents.faults().next().is_some();
+    let is_relevant = has_faults || anomaly.kind == NODE_CRASHED;
+    let Some(situation) = is_relevant.then(|| Situation::of(contents, check, anomaly, true)).flatten() else {
+        return;
+    };
+    if let Incident::Crash(crash) = situation.incident {
+        diagnostic.evidence = last_lines(contents, crash);
+    }
     // A run without faults has nothing to tell of them.
-    if let Some(situation) =
-        contents.faults().next().and_then(|_| Situation::of(contents, check, anomaly, true))
-    {
+    if has_faults {
         diagnostic.notes.extend(Some(situation.clauses()).filter(|clauses| !clauses.is_empty()));
+        diagnostic.notes.extend(situation.undone(contents));
         diagnostic.follows_fault = situation.follows_fault();
     }
+}
+
+/// A row for each line that the node logged last.
+fn last_lines(contents: &Contents<'_>, crash: &Crash) -> Vec<Vec<String>> {
+    let Some(log) = contents.logs.of_node(&crash.node) else { return Vec::new() };
+    log.last_lines(crash.at_ns).into_iter().map(|line| vec![format!("{} logged", log.name), line]).collect()
 }
 
 /// Whether its sentence tells only what the operations did: it has no diagnosis, no caveat and nothing to add up.

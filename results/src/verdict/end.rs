@@ -88,7 +88,7 @@ pub struct RecoveryMiss {
 pub struct Crash {
     /// The node.
     pub node: String,
-    /// When it was noticed, ns since the run began.
+    /// When it exited, or else when that was noticed, ns since the run began.
     #[serde(deserialize_with = "timestamp::read")]
     pub at_ns: u64,
     /// Its exit status and the last line of its log, if known.

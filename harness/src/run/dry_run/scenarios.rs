@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use growler_nemesis::internal::{DISK_SCENARIOS, Omission, SCENARIOS, Scenario};
+use growler_nemesis::internal::{DISK_SCENARIOS, Omission, Scenario, built_in_scenarios};
 
 use crate::run::faults::disruptions::omission_notes;
-use crate::spec::TestSpec;
+use crate::spec::{TestSpec, missing_crash_points};
 use crate::terminal::is_verbose;
 
 pub(super) fn lines(spec: &TestSpec) -> Vec<String> {
@@ -21,7 +21,7 @@ pub(super) fn lines(spec: &TestSpec) -> Vec<String> {
 
     let settings = spec.scenario_settings(Duration::ZERO);
     let mut omissions = Vec::new();
-    for built_in in SCENARIOS {
+    for built_in in built_in_scenarios(&settings) {
         match built_in.obstacle(&settings) {
             Some(obstacle) => omissions.push(Omission { scenario: built_in.name.to_owned(), obstacle }),
             None if is_verbose() => lines.push(with_steps(&built_in.scenario(&settings, 0, true))),
@@ -32,6 +32,7 @@ pub(super) fn lines(spec: &TestSpec) -> Vec<String> {
         let on_disks = DISK_SCENARIOS.iter().filter(|scenario| scenario.applies_to(&spec.faults.kinds));
         lines.extend(on_disks.map(|scenario| format!("  {}: {}", scenario.name, scenario.about)));
     }
+    lines.extend(missing_crash_points(spec));
     lines.extend(omission_notes(&omissions, spec));
     lines
 }

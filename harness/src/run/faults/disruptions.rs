@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use growler_nemesis::internal::{
-    Leaders, Obstacle, Omission, Property, ScenarioOutcome, ScenarioReport, SiteTally, Until, has_struck,
+    DiskCall, Leaders, Obstacle, Omission, Property, ScenarioOutcome, ScenarioReport, SiteTally, Until,
+    has_struck,
 };
 use growler_nemesis::run::Outage;
 use growler_nemesis::{Outcome, Plan, PlannedFault};
@@ -200,13 +201,28 @@ fn site_notes(sites: &[SiteTally]) -> Vec<String> {
         Vec::from_iter(sites.iter().filter(|tally| tally.under_load).map(|tally| tally.site.to_string()));
     let used = Vec::from_iter(used.iter().map(String::as_str));
     for tally in unused.iter().take(SITES_NAMED) {
-        let site = tally.site.to_string();
-        notes.push(format!(
-            "no node used the disk site `{site}`, so the crash came by the clock; {}",
-            proposal(&site, &used)
-        ));
+        notes.push(unused_site_note(tally, &used));
     }
     notes
+}
+
+/// `used` are the sites that the nodes used under load.
+fn unused_site_note(tally: &SiteTally, used: &[&str]) -> String {
+    let site = tally.site.to_string();
+    if tally.before_load {
+        return format!(
+            "the nodes used the disk site `{site}` only before the load, so the crash came by the clock"
+        );
+    }
+    let exception = if tally.site.call == DiskCall::Write {
+        ", unless through mmap, which has no crash points"
+    } else {
+        ""
+    };
+    format!(
+        "no node used the disk site `{site}`{exception}, so the crash came by the clock; {}",
+        proposal(&site, used)
+    )
 }
 
 fn are_all_dead(members: &[String], kills: &[(&PlannedFault, u64)]) -> bool {

@@ -67,7 +67,8 @@ impl Run {
                 self.node_log.append(NodeEvent::SlowStart { node, reason });
             } else if !is_held {
                 let restart = failed_restart(&node, plan).filter(|_| action == "start");
-                let at = restart.unwrap_or_else(|| self.clock.now());
+                let exit = system.own_exit_time(&node).map(|time| self.clock.time_of(time));
+                let at = exit.or(restart).unwrap_or_else(|| self.clock.now());
                 self.node_log.append(NodeEvent::FoundDown { node, at, reason });
             }
         }

@@ -22,7 +22,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::bail;
-use growler_nemesis::internal::{DISK_SCENARIOS, Property, SCENARIOS};
+use growler_nemesis::internal::{DISK_SCENARIOS, Property, built_in_scenarios};
 use growler_workloads::internal::{TableKind, table_kind};
 
 use crate::mechanism::Mechanism;
@@ -78,6 +78,15 @@ pub(super) fn enable_crash_points(spec: &mut TestSpec) {
     }
 }
 
+/// A sentence that says why a run lacks the crash points that its cluster file asks for, if it does.
+pub(crate) fn missing_crash_points(spec: &TestSpec) -> Option<String> {
+    spec.target
+        .cluster()
+        .filter(|file| file.uses(Mechanism::Disks) && may_have_crash_points(&spec.faults))?;
+    let why = Mechanism::Disks.probe().err()?;
+    Some(format!("there are no crash points, so kills come by the clock: {why}"))
+}
+
 fn may_have_crash_points(faults: &Faults) -> bool {
     match faults.scenarios {
         Some(Scenarios::BuiltIn) => DISK_SCENARIOS.iter().any(|scenario| scenario.applies_to(&faults.kinds)),
@@ -118,7 +127,7 @@ fn must_overlap_changes(spec: &TestSpec) -> bool {
 
 fn has_applicable_scenario(spec: &TestSpec) -> bool {
     let settings = spec.scenario_settings(Duration::ZERO);
-    SCENARIOS.iter().any(|scenario| scenario.obstacle(&settings).is_none())
+    built_in_scenarios(&settings).any(|scenario| scenario.obstacle(&settings).is_none())
 }
 
 fn choose_duration(spec: &mut TestSpec) {

@@ -78,6 +78,10 @@ impl NodeProcesses {
         exits
     }
 
+    pub(crate) fn own_exit_time(&self, name: &str) -> Option<std::time::Instant> {
+        self.all().iter().find_map(|node| growler_nemesis::internal::own_exit_time(&node.process, name))
+    }
+
     /// A node that has exited with an error, and that error.
     pub(super) fn fatal_error(&self) -> Option<(NodeName, String)> {
         self.all()

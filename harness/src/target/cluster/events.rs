@@ -37,6 +37,10 @@ impl OwnCluster {
         self.nodes.runner.shortage.event(clock)
     }
 
+    pub(in crate::target) fn own_exit_time(&self, node: &str) -> Option<Instant> {
+        nemesis::own_exit_time(&self.nodes.processes, node)
+    }
+
     /// The exits of growler's children since the last call.
     pub(in crate::target) fn take_local_exits(&self) -> Vec<growler_nemesis::Exit> {
         let mut exits = self.nodes.processes.unexpected_exits();

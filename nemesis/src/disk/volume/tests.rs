@@ -1,15 +1,16 @@
-//! The durability model against an oracle that keeps a copy of every state.
+//! The durability model against an oracle that keeps a copy of every state. `measured.rs` tests which of them remains.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
 use std::fs::File;
 
 use nix::libc::{S_IFDIR, S_IFREG};
 use proptest::prelude::*;
+use serde_json::json;
 use tempfile::TempDir;
 
 use super::super::tree::ROOT;
-use super::{Backing, Inode, MAX_OPERATIONS, SyncScope, Volume};
+use super::{Backing, FileSystem, Inode, MAX_OPERATIONS, SyncScope, Volume};
 
 const NAMES: [&str; 3] = ["a", "b", "c"];
 
@@ -27,7 +28,8 @@ enum Step {
     Link(usize, usize),
     Rename(usize, usize, bool),
     Remove(usize),
-    PowerLoss(Option<u64>),
+    Punch(usize, usize, usize),
+    PowerLoss(FileSystem, Option<u64>),
 }
 
 fn step() -> impl Strategy<Value = Step> {
@@ -43,16 +45,24 @@ fn step() -> impl Strategy<Value = Step> {
         1 => (name(), name()).prop_map(|(from, to)| Step::Link(from, to)),
         2 => (name(), name(), any::<bool>()).prop_map(|(from, to, swap)| Step::Rename(from, to, swap)),
         1 => name().prop_map(Step::Remove),
-        2 => any::<Option<u64>>().prop_map(Step::PowerLoss),
+        1 => (name(), 0..2500_usize, 1..1500_usize).prop_map(|(name, at, len)| Step::Punch(name, at, len)),
+        2 => (0..3_usize, any::<Option<u64>>()).prop_map(|(turn, tear)| {
+            let file_system = FileSystem::ALL[turn];
+            Step::PowerLoss(file_system, tear.filter(|_| file_system != FileSystem::Btrfs))
+        }),
     ]
 }
 
 type Names = [Option<u64>; 3];
 
-/// Every state since the last sync, the synced one first.
+/// Every state since the last sync of the directory or the file, the synced one first.
 struct Oracle {
     names: Vec<Names>,
+    /// The names of files that were synced under them, and have kept them since.
+    synced_names: Names,
     files: BTreeMap<u64, Vec<Vec<u8>>>,
+    /// The files that were resized or punched since their last complete sync.
+    reshaped: BTreeSet<u64>,
     open_syncs: Vec<OpenSync>,
 }
 
@@ -60,7 +70,6 @@ struct Oracle {
 struct OpenSync {
     scope: SyncScope,
     id: u64,
-    later_names: usize,
     later_contents: usize,
 }
 
@@ -77,7 +86,9 @@ impl Oracle {
         let mut names = self.names();
         change(&mut names);
         self.names.push(names);
-        self.open_syncs.iter_mut().for_each(|sync| sync.later_names += 1);
+        for (synced, now) in self.synced_names.iter_mut().zip(names) {
+            *synced = synced.filter(|id| Some(*id) == now);
+        }
     }
 
     fn change(&mut self, id: u64, content: Vec<u8>) {
@@ -92,7 +103,6 @@ impl Oracle {
         let sync = self.open_syncs.remove(0);
         volume.finish_sync(sync.scope);
 
-        keep_last(&mut self.names, sync.later_names + 1);
         if let Some(contents) = self.files.get_mut(&sync.id) {
             keep_last(contents, sync.later_contents + 1);
         }
@@ -140,38 +150,56 @@ fn write(volume: &mut Volume, oracle: &mut Oracle, file: usize, offset: Option<u
     oracle.change(id, content);
 }
 
-fn lose_power(volume: &mut Volume, oracle: &mut Oracle, tear: Option<u64>, writes_back: bool) {
-    volume.lose_unsynced(tear).unwrap();
-    let allowed = if tear.is_some() || writes_back { usize::MAX } else { 1 };
+fn sync(volume: &mut Volume, id: u64) {
+    volume.finish_sync(volume.begin_sync(id, false));
+}
+
+fn lose_power(volume: &mut Volume, oracle: &mut Oracle, file_system: FileSystem, tear: Option<u64>) {
+    volume.lose_unsynced(file_system, tear).unwrap();
     let names = names(volume);
-    assert!(oracle.names.iter().take(allowed).any(|state| *state == names));
+    assert!(file_system == FileSystem::Btrfs || oracle.names.contains(&names));
+    for (at, id) in names.into_iter().enumerate() {
+        assert!(oracle.names.iter().any(|state| state[at] == id));
+        assert!(oracle.synced_names[at].is_none_or(|synced| id == Some(synced)));
+    }
+
     let mut files = BTreeMap::new();
     for id in names.into_iter().flatten() {
         let (found, versions) = (content(volume, id), &oracle.files[&id]);
-        if tear.is_none() {
-            assert!(versions.iter().take(allowed).any(|version| *version == found));
-        }
         let len = found.len();
         let ends_in_an_append =
             len % 512 == 0 && versions.windows(2).any(|pair| (pair[0].len()..pair[1].len()).contains(&len));
         assert!(ends_in_an_append || versions.iter().any(|version| version.len() == len));
-        for (at, sector) in found.chunks(512).enumerate() {
+
+        // A truncation or a hole can survive without the writes before it, and so mix versions within a sector.
+        let is_reshaped = oracle.reshaped.contains(&id);
+        assert!(tear.is_some() || is_reshaped || versions.contains(&found));
+        let unit = if is_reshaped { 1 } else { 512 };
+        for (at, part) in found.chunks(unit).enumerate() {
             let held = |version: &Vec<u8>| {
-                let padded = version.iter().skip(at * 512).chain(std::iter::repeat(&0));
-                version.len() > at * 512 && sector.iter().zip(padded).all(|(found, held)| found == held)
+                let padded = version.iter().skip(at * unit).chain(std::iter::repeat(&0));
+                (is_reshaped || version.len() > at * unit)
+                    && part.iter().zip(padded).all(|(found, held)| found == held)
             };
-            assert!(versions.iter().any(held), "sector {at} never held this");
+            assert!(versions.iter().any(held), "part {at} never held this");
         }
         files.insert(id, vec![found]);
     }
     assert_eq!(volume.tree.inodes.len(), files.len() + 1);
+    oracle.reshaped.clear();
     (oracle.names, oracle.files) = (vec![names], files);
 }
 
 fn run(steps: Vec<Step>, limit: Option<usize>) {
     let (mut volume, directory) = volume();
     volume.max_undo_bytes = limit.unwrap_or(volume.max_undo_bytes);
-    let mut oracle = Oracle { names: vec![[None; 3]], files: BTreeMap::new(), open_syncs: Vec::new() };
+    let mut oracle = Oracle {
+        names: vec![[None; 3]],
+        synced_names: [None; 3],
+        files: BTreeMap::new(),
+        reshaped: BTreeSet::new(),
+        open_syncs: Vec::new(),
+    };
     for (step, byte) in steps.into_iter().zip(1..) {
         let now = oracle.names();
         match step {
@@ -182,22 +210,32 @@ fn run(steps: Vec<Step>, limit: Option<usize>) {
                 volume.resize(id, len as u64).unwrap();
                 let mut content = oracle.content(id);
                 content.resize(len, 0);
+                oracle.reshaped.insert(id);
                 oracle.change(id, content);
             }
             Step::Sync(file) => {
                 let Some(id) = now[file] else { continue };
-                volume.sync(id);
+                sync(&mut volume, id);
                 oracle.files.insert(id, vec![oracle.content(id)]);
-                oracle.names = vec![now];
+                oracle.reshaped.remove(&id);
+                oracle.synced_names[file] = Some(id);
+            }
+            Step::Punch(file, at, len) => {
+                let Some(id) = now[file] else { continue };
+                volume.zero(id, at as u64..(at + len) as u64).unwrap();
+                let mut content = oracle.content(id);
+                content.iter_mut().skip(at).take(len).for_each(|byte| *byte = 0);
+                oracle.reshaped.insert(id);
+                oracle.change(id, content);
             }
             Step::SyncDirectory => {
-                volume.sync(ROOT);
+                sync(&mut volume, ROOT);
                 oracle.names = vec![now];
             }
             Step::BeginSync(file) => {
                 let Some(id) = now[file] else { continue };
-                let scope = volume.begin_sync(id);
-                oracle.open_syncs.push(OpenSync { scope, id, later_names: 0, later_contents: 0 });
+                let scope = volume.begin_sync(id, false);
+                oracle.open_syncs.push(OpenSync { scope, id, later_contents: 0 });
             }
             Step::FinishSync => oracle.finish_oldest_sync(&mut volume),
             Step::Link(from, to) => {
@@ -218,7 +256,7 @@ fn run(steps: Vec<Step>, limit: Option<usize>) {
                 assert_eq!(volume.remove(ROOT, name(file)).is_ok(), now[file].is_some());
                 oracle.rename(|names| names[file] = None);
             }
-            Step::PowerLoss(tear) => lose_power(&mut volume, &mut oracle, tear, limit.is_some()),
+            Step::PowerLoss(file_system, tear) => lose_power(&mut volume, &mut oracle, file_system, tear),
         }
         assert_eq!(names(&volume), oracle.names());
         for id in oracle.names().into_iter().flatten() {
@@ -227,7 +265,7 @@ fn run(steps: Vec<Step>, limit: Option<usize>) {
         let held: usize = volume.unsynced.values().flatten().map(super::Change::cost).sum();
         assert!(held == volume.undo_bytes && held <= volume.max_undo_bytes);
     }
-    lose_power(&mut volume, &mut oracle, None, limit.is_some());
+    lose_power(&mut volume, &mut oracle, FileSystem::Btrfs, None);
     drop(volume);
     assert_eq!(directory.path().read_dir().unwrap().count(), 0);
 }
@@ -251,9 +289,9 @@ fn torn(offset: u64, seed: u64) -> Vec<u8> {
     let (mut volume, _directory) = volume();
     let id = create(&mut volume, name(0));
     volume.write(id, 0, &[1; 2048]).unwrap();
-    volume.sync(id);
+    sync(&mut volume, id);
     volume.write(id, offset, &[2; 2048]).unwrap();
-    let loss = volume.lose_unsynced(Some(seed)).unwrap();
+    let (loss, _) = volume.lose_unsynced(FileSystem::Xfs, Some(seed)).unwrap();
     let sectors: Vec<u8> = content(&mut volume, id).into_iter().step_by(512).collect();
     let kept = sectors.iter().filter(|byte| **byte == 2).count() as u64;
     assert_eq!((loss.bytes, loss.writes_torn), (2048 - kept * 512, u64::from(!kept.is_multiple_of(4))));
@@ -262,8 +300,7 @@ fn torn(offset: u64, seed: u64) -> Vec<u8> {
 
 #[test]
 fn an_overwrite_tears_into_any_subset_and_an_append_into_any_prefix() {
-    let outcomes =
-        |offset| (0..150).map(|seed| torn(offset, seed)).collect::<std::collections::BTreeSet<_>>();
+    let outcomes = |offset| (0..150).map(|seed| torn(offset, seed)).collect::<BTreeSet<_>>();
     assert_eq!(outcomes(0).len(), 16);
     let prefixes = (0..=4).map(|kept| [vec![1; 4], vec![2; kept]].concat());
     assert_eq!(outcomes(2048), prefixes.collect());
@@ -275,29 +312,29 @@ fn a_power_loss_inside_a_sync_keeps_all_part_or_none() {
     let kept = |tear| {
         let (mut volume, _directory) = volume();
         let id = create(&mut volume, name(0));
-        volume.sync(id);
+        sync(&mut volume, id);
         volume.write(id, 0, &[1; 1024]).unwrap();
-        let scope = volume.begin_sync(id);
-        volume.lose_unsynced(tear).unwrap();
+        let scope = volume.begin_sync(id, false);
+        volume.lose_unsynced(FileSystem::Xfs, tear).unwrap();
         volume.finish_sync(scope);
         content(&mut volume, id).len()
     };
     assert_eq!(kept(None), 0);
-    assert_eq!(std::collections::BTreeSet::from_iter((0..40).map(Some).map(kept)), [0, 512, 1024].into());
+    assert_eq!(BTreeSet::from_iter((0..40).map(Some).map(kept)), [0, 512, 1024].into());
 }
 
 #[test]
 fn a_truncation_never_survives_without_the_rename_before_it() {
-    let mut outcomes = std::collections::BTreeSet::new();
+    let mut outcomes = BTreeSet::new();
     for seed in 0..40 {
         let (mut volume, _directory) = volume();
         let log = create(&mut volume, name(0));
         volume.write(log, 0, b"log").unwrap();
-        volume.sync(log);
+        sync(&mut volume, log);
         create(&mut volume, name(1));
         volume.rename((ROOT, name(1)), (ROOT, name(2)), false).unwrap();
         volume.resize(log, 0).unwrap();
-        volume.lose_unsynced(Some(seed)).unwrap();
+        volume.lose_unsynced(FileSystem::Xfs, Some(seed)).unwrap();
         outcomes.insert((names(&volume)[2].is_some(), content(&mut volume, log).is_empty()));
     }
     assert_eq!(outcomes, [(false, false), (true, false), (true, true)].into());
@@ -311,4 +348,76 @@ fn removed_files_do_not_pile_up_without_syncs() {
         volume.remove(ROOT, name(0)).unwrap();
     }
     assert!(volume.tree.inodes.len() <= MAX_OPERATIONS / 2 + 1);
+}
+
+#[test]
+fn file_systems_take_turns_among_those_that_lose_more_than_the_last_calls() {
+    let (mut volume, _directory) = volume();
+    let log = create(&mut volume, name(0));
+    volume.write(log, 0, b"zeros").unwrap();
+    volume.sync_all();
+    let choices = |volume: &Volume, tears| [0, 1, 2].map(|turn| volume.choose_file_system(turn, tears));
+    assert_eq!(choices(&volume, false), FileSystem::ALL);
+    assert!(!choices(&volume, true).contains(&FileSystem::Btrfs));
+
+    volume.rename((ROOT, name(0)), (ROOT, name(1)), false).unwrap();
+    volume.write(log, 0, b"acked").unwrap();
+    volume.finish_sync(volume.begin_sync(log, true));
+    volume.write(log, 0, b"later").unwrap();
+    assert_eq!(choices(&volume, false), [FileSystem::Ext4; 3]);
+
+    let (_, undone) = volume.lose_unsynced(FileSystem::Ext4, None).unwrap();
+    let rename = json!({"call": "rename", "path": "b", "site": "b", "from": "a"});
+    let write = json!({"call": "write", "path": "b", "site": "b", "bytes": 5});
+    assert_eq!(json!(undone), json!({"file_systems": ["ext4"], "changes": [rename, write], "omitted": 0}));
+}
+
+/// Takes these steps on a synced file of two pages of `a`, and returns the first byte of each page. A digit and a letter
+/// write that letter to the start of that page, or with `+` to its second byte.
+fn pages_after(steps: &str) -> String {
+    let (mut volume, _directory) = volume();
+    let id = create(&mut volume, name(0));
+    volume.write(id, 0, &[b'a'; 8192]).unwrap();
+    volume.sync_all();
+
+    for step in steps.split(' ') {
+        match step.as_bytes() {
+            b"sync" => sync(&mut volume, id),
+            b"fail" => volume.fail_sync(id).unwrap(),
+            b"empty" => volume.resize(id, 0).unwrap(),
+            b"exit" => drop(volume.discard_failed_pages().unwrap()),
+            b"cut" => drop(volume.lose_unsynced(FileSystem::Ext4, None).unwrap()),
+            [page, letter] => {
+                let offset = u64::from(page - b'0') * 4096 + u64::from(*letter == b'+');
+                volume.write(id, offset, &[*letter]).unwrap();
+            }
+            _ => panic!("no such step: {step}"),
+        }
+    }
+    content(&mut volume, id).into_iter().step_by(4096).map(|byte| char::from(byte.max(b'0'))).collect()
+}
+
+#[test]
+fn a_failed_sync_loses_its_pages_unless_they_are_written_again() {
+    for (steps, expected) in [
+        ("0b fail sync", "ba"),
+        ("0b fail sync cut", "aa"),
+        ("0b fail sync exit", "aa"),
+        ("0b fail 1c sync cut", "ac"),
+        ("0b fail 0b sync cut", "ba"),
+        ("0b fail 0+ sync cut", "ba"),
+        ("0b fail sync 0c cut", "aa"),
+        ("0b fail 0c exit", "ca"),
+        ("0b fail 0c fail sync exit", "aa"),
+        ("0b sync fail cut", "ba"),
+        ("0b exit", "ba"),
+        ("2b fail cut", "aa"),
+        ("2b fail 3c sync cut", "aa0c"),
+        ("empty 0b fail sync cut", "0"),
+        ("empty 0b fail cut", ""),
+        ("0b fail empty 0c sync cut", "c"),
+        ("0b fail exit 0c sync cut", "ca"),
+    ] {
+        assert_eq!(pages_after(steps), expected, "{steps}");
+    }
 }

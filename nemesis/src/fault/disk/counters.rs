@@ -1,7 +1,11 @@
-//! Reads a disk's counters, which are the evidence of disk faults.
+//! Reads a disk's counters and losses, which are the evidence of disk faults.
 
 use std::collections::BTreeMap;
 
+use serde_json::{Value, json};
+
+use crate::cluster::NodeName;
+use crate::cluster::undone::Undone;
 use crate::stage::Stage;
 
 /// Counters by name.
@@ -18,4 +22,20 @@ pub(crate) fn since(stage: &Stage, node: &str, before: &Counts) -> Counts {
     let names: Vec<_> = before.keys().copied().collect();
     let now = read(stage, node, &names);
     now.into_iter().map(|(name, count)| (name, count.saturating_sub(before[name]))).collect()
+}
+
+/// What the disks of these nodes have just lost.
+pub(crate) fn take_undone<'n>(
+    stage: &Stage,
+    nodes: impl IntoIterator<Item = &'n NodeName>,
+) -> BTreeMap<NodeName, Undone> {
+    nodes.into_iter().filter_map(|node| Some((node.clone(), stage.take_undone(node)?))).collect()
+}
+
+/// Adds the losses to a fault's evidence, if there are any.
+pub(crate) fn with_undone(mut evidence: Value, undone: &BTreeMap<NodeName, Undone>) -> Value {
+    if !undone.is_empty() {
+        evidence["undone"] = json!(undone);
+    }
+    evidence
 }

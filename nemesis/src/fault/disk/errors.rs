@@ -11,6 +11,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::counters::{self, Counts};
+use crate::cluster::site::DiskCall;
+use crate::cluster::undone::Undone;
 use crate::cluster::{ClusterError, DiskErrors, NodeName, ProcessState};
 use crate::draw::{Draw, Drawn};
 use crate::fault::kind::{
@@ -36,13 +38,13 @@ pub(crate) const FULL: FaultKind = FaultKind {
 pub(crate) const ERROR: FaultKind = FaultKind {
     name: "disk-error",
     heal: "repair-disk",
-    about: "delays fsync, or fails disk I/O with EIO and then restarts the nodes that got one; needs `disks` \
+    about: "fails disk calls with EIO and then restarts the nodes that got one, or delays syncs; needs `disks` \
             in the cluster file",
     needs: &[Capability::Processes, Capability::Disks],
     effects: Effects { processes: OnProcesses::Restarted, links: OnLinks::None, data: OnData::Failing },
     draw: draw_error,
     trials: one_trial,
-    fields: &[Selector::FIELDS, &["eio_every", "sync_delay_ms"]],
+    fields: &[Selector::FIELDS, &["eio_every", "call", "sync_delay_ms"]],
     build: |id, planned| FailingDisk::build(id, planned, parse::<Fields>(planned)?.errors()?),
 };
 
@@ -56,17 +58,28 @@ const SYNC_DELAY_MS: std::ops::RangeInclusive<u64> = 50..=1_500;
 #[derive(Debug, Deserialize)]
 struct Fields {
     eio_every: Option<u64>,
+    /// If it is set, only such calls fail.
+    call: Option<DiskCall>,
     sync_delay_ms: Option<u64>,
 }
 
 impl Fields {
     /// With neither field, every call fails.
     fn errors(self) -> Result<DiskErrors, String> {
-        let eio_every = self.eio_every.unwrap_or(u64::from(self.sync_delay_ms.is_none()));
+        if !matches!(self.call, None | Some(DiskCall::Write | DiskCall::Sync)) {
+            return Err("the `call` of a disk-error is `write` or `sync`".to_owned());
+        }
+        let eio_every =
+            self.eio_every.unwrap_or(u64::from(self.sync_delay_ms.is_none() || self.call.is_some()));
         match self.sync_delay_ms.unwrap_or(0) {
             0 if eio_every == 0 => Err("disk-error needs a positive eio_every or sync_delay_ms".to_owned()),
             ms if ms > MAX_SYNC_DELAY_MS => Err(format!("sync_delay_ms exceeds {MAX_SYNC_DELAY_MS}")),
-            ms => Ok(DiskErrors { full: false, eio_every, sync_delay: Duration::from_millis(ms) }),
+            ms => Ok(DiskErrors {
+                full: false,
+                eio_every,
+                eio_call: self.call,
+                sync_delay: Duration::from_millis(ms),
+            }),
         }
     }
 }
@@ -89,6 +102,8 @@ struct FailingDisk {
     selector: Selector,
     errors: DiskErrors,
     seen: BTreeMap<NodeName, NodeEvidence>,
+    /// The writes of failed syncs that a restart has discarded.
+    undone: BTreeMap<NodeName, Undone>,
     healed: bool,
 }
 
@@ -99,13 +114,14 @@ impl FailingDisk {
             selector: Selector::new(planned)?,
             errors,
             seen: BTreeMap::new(),
+            undone: BTreeMap::new(),
             healed: false,
         }))
     }
 
     /// The counters that this fault increments. An overlapping fault may increment the others.
     fn counters(&self) -> Vec<&'static str> {
-        let DiskErrors { full, eio_every, sync_delay } = self.errors;
+        let DiskErrors { full, eio_every, sync_delay, .. } = self.errors;
         let all = [("enospc", full), ("eio", eio_every > 0), ("syncs_delayed", !sync_delay.is_zero())];
         all.into_iter().filter_map(|(name, moves)| moves.then_some(name)).collect()
     }
@@ -124,6 +140,8 @@ impl Fault for FailingDisk {
     async fn inject(&mut self, stage: &Stage) -> Result<Injected, ClusterError> {
         let found = self.selector.find(stage).await?;
         for node in &found.targets {
+            // An earlier loss is not this fault's.
+            stage.take_undone(node);
             let before = counters::read(stage, node, &self.counters());
             self.seen.insert(node.clone(), NodeEvidence { before, ..NodeEvidence::default() });
         }
@@ -136,7 +154,7 @@ impl Fault for FailingDisk {
         self.look(stage);
         Evidence {
             shows: self.seen.values().flat_map(|seen| seen.counts.values()).any(|count| *count > 0),
-            value: json!({ "disks": self.seen }),
+            value: counters::with_undone(json!({ "disks": self.seen }), &self.undone),
             missing: "no disk call of a target failed or was delayed; a program that preallocates its files \
                       meets a full disk only under more load or a longer --fault-window",
         }
@@ -149,7 +167,9 @@ impl Fault for FailingDisk {
         let repairs = self.seen.iter_mut().map(|(node, seen)| async move {
             stage.repair_disk(id, node).await.map(|restarted| seen.restarted |= restarted)
         });
-        join_all(repairs).await.into_iter().filter_map(Result::err).collect()
+        let errors = join_all(repairs).await.into_iter().filter_map(Result::err).collect();
+        self.undone.extend(counters::take_undone(stage, self.seen.keys()));
+        errors
     }
 }
 

@@ -129,7 +129,7 @@ impl DueCrash {
         found
     }
 
-    fn strike(&self) -> Option<Strike> {
+    pub(crate) fn strike(&self) -> Option<Strike> {
         self.armed
             .trap
             .strike()

@@ -8,6 +8,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::crash_point::{self, Aim, DueCrash};
+use crate::cluster::trap::Strike;
 use crate::cluster::{ClusterError, NodeName, ProcessState};
 use crate::draw::Draw;
 use crate::fault::kind::{
@@ -60,6 +61,11 @@ impl Kill {
     /// Whether the evidence so far shows this node alive before and dead after.
     pub(crate) fn killed(&self, node: &str) -> bool {
         self.seen.get(node).is_some_and(|seen| seen.alive_before && seen.dead)
+    }
+
+    /// The disk call at which it is about to strike, if it has waited for one.
+    pub(crate) fn strike(&self) -> Option<Strike> {
+        self.due.as_ref()?.strike()
     }
 
     fn note_targets(&mut self, targets: &[NodeName], stage: &Stage) {

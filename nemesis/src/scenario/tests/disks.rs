@@ -174,3 +174,38 @@ fn a_corrupted_node_stands_for_election_beside_nodes_that_have_caught_up() {
         assert_eq!(run.outcome, Some(Completed));
     }
 }
+
+#[test]
+fn a_crash_that_becomes_a_kill_is_healed_and_recorded_as_one() {
+    let outcome = with_disks(1, "kill,power-loss").run();
+    let double = Vec::from_iter(outcome.scenarios.iter().filter(|one| one.name == "crash-in-recovery"));
+
+    assert!(
+        double
+            .iter()
+            .any(|run| run.steps[0].inject.as_deref() == Some("kill") && run.steps[0].has_crash_point())
+    );
+    for run in double {
+        assert_eq!(run.steps[1].heal, run.steps[0].inject);
+        assert_eq!(run.steps[1].targets, ["n1"]);
+    }
+}
+
+#[test]
+fn disk_errors_fail_a_write_then_a_sync_and_then_delay_one() {
+    for (kinds, ending) in [
+        ("disk-error", ""),
+        ("kill,power-loss,disk-error", "; power-loss all and hold 200ms; heal disk-error"),
+    ] {
+        let outcome = with_disks(3, kinds).run();
+        let runs = outcome.scenarios.iter().filter(|one| one.kinds().next() == Some("disk-error")).take(3);
+        let names = Vec::from_iter(runs.clone().map(|run| run.name.as_str()));
+        assert_eq!(names, ["failed-write", "failed-sync", "slow-sync"]);
+
+        for run in runs {
+            let steps = Vec::from_iter(run.steps.iter().map(ToString::to_string)).join("; ");
+            assert_eq!(steps, format!("disk-error all and hold 1.5s{ending}"));
+            assert_eq!(run.outcome, Some(Completed));
+        }
+    }
+}

@@ -192,7 +192,12 @@ impl Simulation {
         if point.path != "rare" {
             fault.detail["reached_by"] = fault.targets[0].clone().into();
             fault.detail.as_object_mut().unwrap().remove("wait_ms");
+            if fault.detail["or_kill"] == true && point.follows_unsynced_call() {
+                fault.fault = "kill".to_owned();
+                fault.detail.as_object_mut().unwrap().remove("tear");
+            }
         }
+        fault.detail.as_object_mut().unwrap().remove("or_kill");
     }
 
     fn serve(&self, cluster: &mut Cluster) {

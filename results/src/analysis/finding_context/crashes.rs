@@ -1,4 +1,4 @@
-//! The kills and power losses that came before a finding, and the disk calls at which they struck.
+//! The kills, power losses and failed syncs that came before a finding, and the disk calls at which they struck.
 
 use growler_checker::history::POLL;
 use growler_checker::internal::IndexSort;
@@ -24,17 +24,20 @@ pub(super) fn before_response<'a>(
     let Some((right_ns, wrong_ns)) = turning_point(contents, details, steps) else { return Vec::new() };
     let first_ns = steps.iter().map(|step| step.op.start_ns()).min().unwrap_or(0);
 
-    let crashes = crashes_until(contents, wrong_ns, has_killed_any);
+    let crashes = crashes_until(contents.faults(), wrong_ns, has_hit_any);
     between_or_last(crashes, right_ns, first_ns.saturating_sub(RECENT_NS))
 }
 
 /// A node that stays down may be noticed much later, so only the faults that killed it count.
 pub(super) fn before_exit<'a>(contents: &'a Contents<'a>, crash: &Crash) -> Vec<&'a FaultEntry> {
-    last_series(crashes_until(contents, crash.at_ns, |fault| fault.has_killed(&crash.node)))
+    last_series(crashes_until(contents.faults(), crash.at_ns, |fault| has_hit(fault, &crash.node)))
 }
 
-pub(super) fn before_outage<'a>(contents: &'a Contents<'a>, began_ns: u64) -> Vec<&'a FaultEntry> {
-    let mut crashes = last_series(crashes_until(contents, began_ns, has_killed_any));
+pub(super) fn before_outage<'a>(
+    faults: impl Iterator<Item = &'a FaultEntry>,
+    began_ns: u64,
+) -> Vec<&'a FaultEntry> {
+    let mut crashes = last_series(crashes_until(faults, began_ns, has_hit_any));
     crashes.retain(|crash| began_ns.saturating_sub(end(crash)) <= RECENT_NS);
     crashes
 }
@@ -71,25 +74,29 @@ fn turning_point(contents: &Contents<'_>, details: &Details, steps: &[Step<'_>])
     Some((right.start_ns(), wrong.end_ns().unwrap_or(u64::MAX)))
 }
 
-fn has_killed_any(fault: &FaultEntry) -> bool {
-    fault.targets.iter().any(|node| fault.has_killed(node))
+fn has_hit(fault: &FaultEntry, node: &str) -> bool {
+    fault.has_killed(node) || fault.has_undone(Some(node))
+}
+
+fn has_hit_any(fault: &FaultEntry) -> bool {
+    fault.targets.iter().any(|node| has_hit(fault, node))
 }
 
 /// In order of time.
 fn crashes_until<'a>(
-    contents: &'a Contents<'a>,
+    faults: impl Iterator<Item = &'a FaultEntry>,
     until_ns: u64,
     is_crash: impl Fn(&FaultEntry) -> bool,
 ) -> Vec<&'a FaultEntry> {
-    let mut crashes =
-        Vec::from_iter(contents.faults().filter(|fault| is_crash(fault) && start(fault) <= until_ns));
+    let mut crashes = Vec::from_iter(faults.filter(|fault| is_crash(fault) && start(fault) <= until_ns));
     crashes.index_sort_by_key(|crash| start(crash));
     crashes
 }
 
 /// The crashes from `since_ns` on, or else the last series that ended no sooner than `earliest_ns`.
-fn between_or_last(mut crashes: Vec<&FaultEntry>, since_ns: u64, earliest_ns: u64) -> Vec<&FaultEntry> {
-    let later = crashes.split_off(crashes.partition_point(|crash| start(crash) < since_ns));
+fn between_or_last(crashes: Vec<&FaultEntry>, since_ns: u64, earliest_ns: u64) -> Vec<&FaultEntry> {
+    let (mut crashes, later): (Vec<_>, Vec<_>) =
+        crashes.into_iter().partition(|crash| time_of_loss(crash) < since_ns);
     if !later.is_empty() {
         return later;
     }
@@ -104,6 +111,11 @@ fn last_series(mut crashes: Vec<&FaultEntry>) -> Vec<&FaultEntry> {
         _ => 1,
     };
     crashes.split_off(crashes.len().saturating_sub(count))
+}
+
+/// The writes of failed syncs are lost in the restart that ends their fault.
+fn time_of_loss(fault: &FaultEntry) -> u64 {
+    if fault.fault == "disk-error" { end(fault) } else { start(fault) }
 }
 
 fn start(fault: &FaultEntry) -> u64 {

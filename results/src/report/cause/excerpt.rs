@@ -3,15 +3,12 @@
 use std::io;
 use std::ops::Range;
 
-use crate::files::node_log::{Line, Log, Times};
+use crate::files::node_log::{Line, Log, TAIL_BYTES, Times};
 
 /// A line is folded into an equal one among this many before it, since retries often log several lines in turn.
 const FOLD_DISTANCE: usize = 4;
 /// A notable line counts as this many times nearer to a marker.
 const NOTABLE_WEIGHT: usize = 8;
-/// The number of bytes before a crash that are searched for its fatal line. A Go process prints the stack of every
-/// goroutine.
-const TAIL_BYTES: u64 = 1 << 20;
 /// Lines shown before the fatal line, from it on, and at the very end.
 const TAIL_LINES: (usize, usize, usize) = (8, 20, 4);
 /// Fatal lines within this many lines of each other belong to one crash.

@@ -102,7 +102,7 @@ fn events(contents: &Contents<'_>, situation: &Situation<'_>) -> Vec<Marker> {
         }
     }
     for crash in contents.crashes() {
-        events.push(marker(crash.at_ns, "crash", &format!("growler notices that {} crashed", crash.node)));
+        events.push(marker(crash.at_ns, "crash", &format!("{} has crashed", crash.node)));
     }
     events
 }

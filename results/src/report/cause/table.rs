@@ -11,7 +11,6 @@ use super::markers::markers;
 use crate::analysis::finding_context::{Incident, Situation};
 use crate::files::contents::Contents;
 use crate::files::node_log::Log;
-use crate::files::run::folder_name;
 use crate::text::words::{count, counted, join_and, seconds};
 
 /// How far the window reaches before and after the finding. Lines are captured a little after they are written.
@@ -52,10 +51,9 @@ pub(super) fn table(contents: &Contents<'_>, situation: &Situation<'_>) -> Table
     let mut from = beginning(situation);
     let to = situation.span.1.saturating_add(MARGINS_NS.1);
     let crashed = match situation.incident {
-        Incident::Crash(crash) => folder_name(&crash.node).ok(),
+        Incident::Crash(crash) => contents.logs.of_node(&crash.node),
         _ => None,
     };
-    let crashed = logs.iter().find(|log| Some(&log.name) == crashed.as_ref());
     if let Some(log) = crashed {
         let times = log.times().ok().filter(|times| times.time_of(0).is_some());
         table.add(log, excerpt::tail(log, times.map_or(log.size, |times| times.length_at(to))));
