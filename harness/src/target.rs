@@ -171,7 +171,10 @@ impl System {
             Self::Endpoints(_) => (Vec::new(), Vec::new()),
         };
 
-        let exits = exits.into_iter().map(|exit| local_exit(exit, clock));
+        let exits = exits.into_iter().map(|exit| {
+            let last_line = self.own_cluster().and_then(|cluster| cluster.last_line(&exit));
+            local_exit(exit, last_line, clock)
+        });
         exits.chain(others).chain([NodeEvent::End { at: clock.time_of(end) }]).collect()
     }
 
@@ -274,12 +277,13 @@ impl System {
     }
 }
 
-fn local_exit(exit: growler_nemesis::Exit, clock: RunClock) -> NodeEvent {
+fn local_exit(exit: growler_nemesis::Exit, last_line: Option<String>, clock: RunClock) -> NodeEvent {
     let time = clock.time_of(exit.time);
     NodeEvent::Exit(Exit {
         node: exit.node,
         kind: ExitKind::OfStartedNode,
         status: Some(exit.status.to_string()),
+        last_line,
         last_seen: time,
         noticed: time,
         returned: None,

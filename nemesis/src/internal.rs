@@ -28,8 +28,9 @@ pub use crate::platform::mark::Mark;
 pub use crate::platform::proc_stat::ProcStat;
 #[cfg(target_os = "macos")]
 pub use crate::platform::stand_ins::{serve_agent, watch_agent};
-pub use crate::process::exit_time::own_exit_time;
 pub use crate::process::listeners::expect_listeners;
+pub use crate::process::own_exits::{latest_own_exit, own_exit_until};
+pub use crate::process::slot::OwnExit;
 pub use crate::process::start_sparing_restarts;
 pub use crate::run::log_trigger::check_log_trigger;
 pub use crate::run::scenarios::{ScenarioHost, ScenarioReport, run_scenarios};

@@ -9,10 +9,10 @@
 
 #[cfg(target_os = "linux")]
 mod container;
-pub(crate) mod exit_time;
 pub(crate) mod listeners;
+pub(crate) mod own_exits;
 mod process_tree;
-mod slot;
+pub(crate) mod slot;
 mod spawner;
 
 use std::collections::BTreeMap;

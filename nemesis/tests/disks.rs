@@ -310,11 +310,15 @@ async fn a_failed_sync_makes_nothing_durable() {
 async fn a_repeated_sync_succeeds_and_a_new_process_reads_what_the_disk_holds() {
     let Some(disk) = Disk::mount() else { return };
     let file = disk.synced("file", b"old");
-    file.write_all_at(b"new", 0).unwrap();
+    let other = disk.open("file");
+    other.write_all_at(b"new", 0).unwrap();
     disk.set_errors(|errors| errors.eio_every = 1).await;
     assert_eq!(errno(file.sync_all()), Errno::EIO);
     disk.set_errors(|_| {}).await;
     file.sync_all().unwrap();
+    assert_eq!(errno(other.sync_all()), Errno::EIO, "each description learns of the failure");
+    other.sync_all().unwrap();
+    disk.open("file").sync_all().unwrap();
     assert_eq!(disk.read("file"), b"new");
 
     disk.disks.discard_failed_writes("n1");

@@ -23,6 +23,8 @@ IMAGE_BYTES = 320 << 20
 MKFS = {"ext4": ["-b", str(BLOCK), "-E", "lazy_itable_init=0,lazy_journal_init=0"], "xfs": [], "btrfs": []}
 # A write in the same tick of the kernel's clock as the last one does not change the file's time.
 TICK_SECONDS = 0.011
+# Closing a rewritten file starts its writeback, and does not wait for it.
+FLUSH_SECONDS = 0.05
 
 
 def run(*command: str | Path) -> None:
@@ -62,6 +64,9 @@ def make_file_call(call: str, file: int, block: bytes) -> None:
     elif call == "overwrite":
         time.sleep(TICK_SECONDS)
         os.pwrite(file, block, 0)
+    elif call == "rewrite":
+        os.ftruncate(file, 0)
+        os.pwrite(file, block, 0)
     elif call == "truncate":
         os.ftruncate(file, 0)
     elif call == "fallocate":
@@ -73,8 +78,10 @@ def make_file_call(call: str, file: int, block: bytes) -> None:
 def make_calls(calls: str, root: Path, letters: Iterator[str]) -> None:
     for line in filter(str.strip, calls.split(",")):
         call, *paths = line.split()
-        block = next(letters).encode() * BLOCK if call in ("append", "overwrite") else b""
+        block = next(letters).encode() * BLOCK if call in ("append", "overwrite", "rewrite") else b""
         make_call(call, root / paths[0], root / paths[-1], block)
+        if call == "rewrite":
+            time.sleep(FLUSH_SECONDS)
 
 
 def state(root: Path) -> str:
@@ -121,7 +128,7 @@ def random_call(rng: random.Random, root: Path) -> str:
     if files:
         file = rng.choice(files)
         calls += [f"{call} {file}" for call in ("append", "overwrite", "fsync", "fdatasync")] * 2
-        calls += [f"unlink {file}", rng.choice([f"truncate {file}", f"fallocate {file}"])]
+        calls += [f"unlink {file}", rng.choice([f"truncate {file}", f"fallocate {file}", f"rewrite {file}"])]
         calls += [f"rename {file} {name}"] * 2 * (name != file) + [f"link {file} {name}"] * (name not in files and rng.random() < 0.3)
     return rng.choice(calls)
 

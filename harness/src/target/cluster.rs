@@ -41,7 +41,7 @@ use growler_nemesis::cluster::{
     CLIENTS, Clocks, Cluster, ClusterError, CustomFaults, Disks, Membership, Network, NodeName, Placements,
     ProcessState, Processes, Roles, Splits,
 };
-use growler_nemesis::internal::own_exit_time;
+use growler_nemesis::internal::latest_own_exit;
 use growler_nemesis::internal::{CrashPoints, NodeLeases};
 use growler_nemesis::{LocalProcesses, ProxyNetwork};
 use growler_results::internal::last_log_lines;
@@ -334,8 +334,8 @@ impl Nodes {
 
     /// Quotes a node whose first start failed because it exited. After a restart, the finding does that.
     fn with_last_lines(&self, mut error: ClusterError) -> ClusterError {
-        let log = own_exit_time(&self.processes, &error.node).and(self.processes.log(&error.node));
-        let lines = log.map(|log| last_log_lines(&log)).unwrap_or_default();
+        let exit = latest_own_exit(&self.processes, &error.node).zip(self.processes.log(&error.node));
+        let lines = exit.map(|(exit, log)| last_log_lines(&log, exit.log_length)).unwrap_or_default();
         if !lines.is_empty() {
             error.reason += &format!(", which ends with `{}`", lines.join("`, `"));
         }

@@ -136,7 +136,7 @@ fn a_server_that_ignores_a_failed_sync_loses_writes_and_the_finding_names_the_fi
     let summary = stdout(&output).split_whitespace().collect::<Vec<_>>().join(" ");
     assert_eq!(code(output.status), 1, "{summary}{}", stderr(&output));
     let page = std::fs::read_to_string(latest(directory.path()).join("index.html")).unwrap();
-    for text in ["lost-element", "he disk-error at ", " bytes of journal-1 on n1"] {
+    for text in ["lost-element", " sync that failed in the disk-error at ", " bytes of journal-1 on n1"] {
         assert!(summary.contains(text) && page.contains(text), "{text}: {summary}");
     }
 }

@@ -11,11 +11,11 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use fuser::{FileAttr, FileType, INodeNo};
+use fuser::{FileAttr, FileHandle, FileType, INodeNo};
 use nix::errno::Errno;
 use nix::libc::{
-    FALLOC_FL_KEEP_SIZE, FALLOC_FL_PUNCH_HOLE, FALLOC_FL_ZERO_RANGE, S_IFDIR, S_IFIFO, S_IFLNK, S_IFMT,
-    S_IFSOCK,
+    FALLOC_FL_KEEP_SIZE, FALLOC_FL_PUNCH_HOLE, FALLOC_FL_ZERO_RANGE, O_ACCMODE, O_RDWR, S_IFDIR, S_IFIFO,
+    S_IFLNK, S_IFMT, S_IFSOCK,
 };
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
@@ -49,9 +49,22 @@ const COUNTERS: [&str; 9] = [
 #[derive(Debug, Clone, Copy)]
 pub(super) struct OpenSync {
     node: INodeNo,
+    /// None for a directory.
+    handle: Option<FileHandle>,
     scope: SyncScope,
     /// How long it takes.
     pub(super) delay: Duration,
+}
+
+/// A file description.
+#[derive(Debug, Clone, Copy)]
+struct OpenFile {
+    id: u64,
+    /// Whether it is open for reading and writing, as a writable shared mapping requires. Only such files can have changed
+    /// pages in the kernel's cache.
+    is_mappable: bool,
+    /// How many of the file's failed syncs it need not report.
+    known_failures: u64,
 }
 
 /// One node's disk.
@@ -73,8 +86,8 @@ pub(super) struct Device {
     pub(super) undone: Option<Undone>,
     /// How often files were changed without the kernel.
     epoch: u64,
-    /// How often each file is open for reading and writing. Only these files can have changed pages in the kernel's cache.
-    mappable: BTreeMap<u64, usize>,
+    open_files: BTreeMap<u64, OpenFile>,
+    last_handle: u64,
     /// During a sync of the whole disk, the mappable files that have not been synced yet.
     awaited: BTreeSet<u64>,
     /// Chooses what fails. A fixed period could always hit the same step of a write-and-sync loop.
@@ -95,7 +108,8 @@ impl Device {
             turn: 0,
             undone: None,
             epoch: 0,
-            mappable: BTreeMap::new(),
+            open_files: BTreeMap::new(),
+            last_handle: 0,
             awaited: BTreeSet::new(),
             rng: ChaCha8Rng::seed_from_u64(seed),
         }
@@ -217,24 +231,34 @@ impl Device {
     }
 
     /// Begins a sync if it is growler's own. An error or a delay would count as evidence of a fault that the node never met.
-    pub(super) fn begin_awaited_sync(&mut self, node: INodeNo) -> io::Result<Option<OpenSync>> {
+    pub(super) fn begin_awaited_sync(
+        &mut self,
+        node: INodeNo,
+        handle: Option<FileHandle>,
+    ) -> io::Result<Option<OpenSync>> {
         let id = self.resolve(node)?;
-        let sync = OpenSync { node, scope: self.volume.begin_sync(id, true), delay: Duration::ZERO };
+        let sync = OpenSync { node, handle, scope: self.volume.begin_sync(id, true), delay: Duration::ZERO };
         Ok(self.awaited.remove(&id).then_some(sync))
     }
 
     /// Begins a node's sync of a file or a directory.
-    pub(super) fn begin_sync(&mut self, node: INodeNo, is_data_only: bool) -> io::Result<OpenSync> {
+    pub(super) fn begin_sync(
+        &mut self,
+        node: INodeNo,
+        handle: Option<FileHandle>,
+        is_data_only: bool,
+    ) -> io::Result<OpenSync> {
         let id = self.resolve(node)?;
         if let Err(error) = self.inject_eio(Some(DiskCall::Sync)) {
             self.volume.fail_sync(id)?;
+            self.take_failure(handle);
             return Err(error);
         }
 
         let delay = self.errors.sync_delay;
         self.count("syncs", 1);
         self.count("syncs_delayed", u64::from(!delay.is_zero()));
-        Ok(OpenSync { node, scope: self.volume.begin_sync(id, is_data_only), delay })
+        Ok(OpenSync { node, handle, scope: self.volume.begin_sync(id, is_data_only), delay })
     }
 
     pub(super) fn finish_sync(&mut self, sync: OpenSync) -> io::Result<()> {
@@ -244,27 +268,42 @@ impl Device {
             self.require_alive()?;
         }
         self.volume.finish_sync(sync.scope);
-        Ok(())
+        if self.take_failure(sync.handle) { Err(Errno::EIO.into()) } else { Ok(()) }
     }
 
-    /// Counts an open file through which a program could change mapped pages.
-    pub(super) fn open_mappable(&mut self, node: INodeNo) -> io::Result<()> {
-        *self.mappable.entry(self.resolve(node)?).or_default() += 1;
-        Ok(())
+    /// Whether a sync of the file has failed since this description was opened, or last reported one. Linux tells every
+    /// description, since the lost pages may have been written through any of them.
+    fn take_failure(&mut self, handle: Option<FileHandle>) -> bool {
+        let Some(file) = handle.and_then(|handle| self.open_files.get_mut(&handle.0)) else { return false };
+        let failures = self.volume.tree.get(file.id).map_or(0, |inode| inode.failed_syncs);
+        std::mem::replace(&mut file.known_failures, failures) < failures
     }
 
-    /// The kernel releases a file after its last mapping is gone and written back.
-    pub(super) fn release_mappable(&mut self, node: INodeNo) -> io::Result<()> {
+    pub(super) fn open(&mut self, node: INodeNo, flags: i32) -> io::Result<FileHandle> {
         let id = self.resolve(node)?;
-        if let Some(count) = self.mappable.remove(&id).filter(|count| *count > 1) {
-            self.mappable.insert(id, count - 1);
+        let known_failures = self.volume.tree.get(id)?.failed_syncs;
+        self.last_handle += 1;
+        self.open_files.insert(
+            self.last_handle,
+            OpenFile { id, is_mappable: flags & O_ACCMODE == O_RDWR, known_failures },
+        );
+        Ok(FileHandle(self.last_handle))
+    }
+
+    /// The kernel releases a file after its last mapping is gone and written back. One from before a power loss is unknown.
+    pub(super) fn release(&mut self, handle: FileHandle) {
+        if let Some(file) = self.open_files.remove(&handle.0) {
+            self.volume.close(file.id);
         }
-        Ok(())
+    }
+
+    fn mappable_files(&self) -> BTreeSet<u64> {
+        self.open_files.values().filter(|file| file.is_mappable).map(|file| file.id).collect()
     }
 
     /// Begins a sync of the whole disk, and returns its [awaited files](Self::awaited_files): see [`super::writeback`].
     pub(super) fn begin_sync_all(&mut self) -> Vec<PathBuf> {
-        self.awaited = self.mappable.keys().copied().collect();
+        self.awaited = self.mappable_files();
         self.awaited_files()
     }
 
@@ -273,8 +312,9 @@ impl Device {
         if self.awaited.is_empty() {
             return Vec::new();
         }
+        let mappable = self.mappable_files();
         let files = self.volume.tree.files().into_iter().map(|(path, id, _)| (id, path));
-        let awaited = files.filter(|(id, _)| self.awaited.contains(id) && self.mappable.contains_key(id));
+        let awaited = files.filter(|(id, _)| self.awaited.contains(id) && mappable.contains(id));
         awaited.collect::<BTreeMap<_, _>>().into_values().collect()
     }
 
@@ -315,6 +355,6 @@ impl Device {
 
     fn forget_open_files(&mut self) {
         self.epoch += 1;
-        self.mappable.clear();
+        self.open_files.clear();
     }
 }

@@ -1,6 +1,6 @@
 //! The pages whose writeback has failed.
 //!
-//! Linux reports the failure to one sync, and marks the pages clean. They stay readable, but no later sync writes them. So the
+//! Linux reports the failure once to each open descriptor, and marks the pages clean. They stay readable, but no later sync writes them. So the
 //! disk keeps their earlier content, until the program changes any byte of such a page and that change becomes durable.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -47,14 +47,19 @@ impl FailedPages {
             new.range_mut(pages_of(change.bytes()))
                 .for_each(|(page, content)| revert(change, *page, content));
         }
-        // A truncation or a hole does not depend on the writeback.
+        let new_pages = BTreeSet::from_iter(new.keys().copied());
+        self.0.extend(new.into_iter().map(|(page, content)| ((id, page), content)));
+
+        // A truncation or a hole does not depend on the writeback. An earlier failure has accounted for those before it.
         for change in changes.iter().filter(|change| change.is_metadata()) {
-            for (page, content) in new.range_mut(pages_of(change.bytes())) {
+            let Range { start, end } = pages_of(change.bytes());
+            let pages = self.0.range_mut((id, start)..(id, end));
+            for ((_, page), content) in
+                pages.filter(|((_, page), _)| !change.has_failed || new_pages.contains(page))
+            {
                 content[within(change.bytes(), *page)].fill(0);
             }
         }
-
-        self.0.extend(new.into_iter().map(|(page, content)| ((id, page), content)));
         changes.iter_mut().for_each(|change| change.has_failed = true);
         Ok(())
     }

@@ -121,8 +121,19 @@ impl Operation {
 
     /// The entries that a power loss restores, if the file system does not keep it.
     pub(super) fn lost_entries(&self, file_system: FileSystem) -> &[Entry] {
-        let keeps_new_name = file_system == FileSystem::Btrfs && self.in_log == InLog::NewNameOnly;
-        &self.before[usize::from(keeps_new_name)..]
+        &self.before[usize::from(self.keeps_new_name(file_system))..]
+    }
+
+    /// What a power loss that does not keep it has undone.
+    pub(super) fn into_loss(self, file_system: FileSystem) -> UndoneChange {
+        match self.description.from.clone().filter(|_| self.keeps_new_name(file_system)) {
+            Some(old_name) => UndoneChange::new(DiskCall::Unlink, old_name),
+            None => self.description,
+        }
+    }
+
+    fn keeps_new_name(&self, file_system: FileSystem) -> bool {
+        file_system == FileSystem::Btrfs && self.in_log == InLog::NewNameOnly
     }
 }
 

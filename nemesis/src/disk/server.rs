@@ -18,7 +18,7 @@ use fuser::{
     OpenFlags, Owner, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry,
     ReplyOpen, ReplyStatfs, ReplyWrite, Request, TimeOrNow, WriteFlags,
 };
-use nix::libc::{EINVAL, ENOENT, O_ACCMODE, O_RDWR, S_IFDIR, S_IFLNK, S_IFMT};
+use nix::libc::{EINVAL, ENOENT, S_IFDIR, S_IFLNK, S_IFMT};
 use parking_lot::Mutex;
 
 use self::replies::{
@@ -28,9 +28,6 @@ use super::device::{Device, OpenSync};
 use super::shared::Shared;
 use super::tree::Inode;
 use crate::cluster::site::DiskCall;
-
-/// The handle of a file that is open for reading and writing, as a writable shared mapping requires.
-const MAPPABLE: FileHandle = FileHandle(1);
 
 type Listing = Vec<(INodeNo, FileType, OsString)>;
 
@@ -71,14 +68,11 @@ impl Server {
     }
 
     fn open_file(&self, node: INodeNo, flags: i32) -> io::Result<FileHandle> {
-        self.with(node, |device, _| match flags & O_ACCMODE {
-            O_RDWR => device.open_mappable(node).map(|()| MAPPABLE),
-            _ => Ok(FileHandle(0)),
-        })
+        self.shared.with(|device| device.open(node, flags))
     }
 
-    fn sync(&self, node: INodeNo, is_data_only: bool, reply: ReplyEmpty) {
-        let sync = match self.begin_sync(node, is_data_only) {
+    fn sync(&self, node: INodeNo, handle: Option<FileHandle>, is_data_only: bool, reply: ReplyEmpty) {
+        let sync = match self.begin_sync(node, handle, is_data_only) {
             Ok(sync) => sync,
             Err(error) => return reply.error(error.into()),
         };
@@ -93,12 +87,17 @@ impl Server {
         let _ = std::thread::Builder::new().name("slow-sync".to_owned()).spawn(finish);
     }
 
-    fn begin_sync(&self, node: INodeNo, is_data_only: bool) -> io::Result<OpenSync> {
-        if let Some(own) = self.shared.with(|device| device.begin_awaited_sync(node))? {
+    fn begin_sync(
+        &self,
+        node: INodeNo,
+        handle: Option<FileHandle>,
+        is_data_only: bool,
+    ) -> io::Result<OpenSync> {
+        if let Some(own) = self.shared.with(|device| device.begin_awaited_sync(node, handle))? {
             return Ok(own);
         }
         self.shared.admit(DiskCall::Sync, node, None)?;
-        self.shared.with(|device| device.begin_sync(node, is_data_only))
+        self.shared.with(|device| device.begin_sync(node, handle, is_data_only))
     }
 
     fn write_file(&self, node: INodeNo, offset: u64, bytes: &[u8], is_mapped: bool) -> io::Result<()> {
@@ -338,16 +337,15 @@ impl Filesystem for Server {
     fn release(
         &self,
         _: &Request,
-        node: INodeNo,
+        _: INodeNo,
         handle: FileHandle,
         _: OpenFlags,
         _: Option<LockOwner>,
         _: bool,
         reply: ReplyEmpty,
     ) {
-        if handle == MAPPABLE {
-            // Files from before a power loss have been forgotten already.
-            let _ = self.shared.with(|device| device.release_mappable(node));
+        if let Some(device) = self.shared.device.lock().as_mut() {
+            device.release(handle);
         }
         reply.ok();
     }
@@ -400,12 +398,12 @@ impl Filesystem for Server {
         reply_empty(reply, allocated);
     }
 
-    fn fsync(&self, _: &Request, node: INodeNo, _: FileHandle, is_data_only: bool, reply: ReplyEmpty) {
-        self.sync(node, is_data_only, reply);
+    fn fsync(&self, _: &Request, node: INodeNo, handle: FileHandle, is_data_only: bool, reply: ReplyEmpty) {
+        self.sync(node, Some(handle), is_data_only, reply);
     }
 
     fn fsyncdir(&self, _: &Request, node: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
-        self.sync(node, false, reply);
+        self.sync(node, None, false, reply);
     }
 
     fn opendir(&self, _: &Request, _: INodeNo, _: OpenFlags, reply: ReplyOpen) {

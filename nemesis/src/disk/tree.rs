@@ -27,6 +27,9 @@ pub(super) struct Inode {
     pub(super) reserved: u64,
     pub(super) extents: Extents,
     pub(super) stamps: Stamps,
+    /// Whether it was emptied and has not been closed since. All three file systems start its writeback at that close.
+    pub(super) flushes_on_close: bool,
+    pub(super) failed_syncs: u64,
     /// Entries that name it.
     pub(super) links: u32,
     /// References that the kernel holds. They keep a file that is unlinked but open.
@@ -52,6 +55,8 @@ impl Inode {
             reserved: 0,
             extents: Extents::default(),
             stamps: Stamps::default(),
+            flushes_on_close: false,
+            failed_syncs: 0,
             links: 0,
             references: 0,
             restorable: false,
@@ -165,9 +170,25 @@ impl Tree {
             inode.place = Some((entry.directory, entry.name.clone()));
         }
         if let Some(id) = before {
-            self.get_mut(id)?.links -= 1;
+            let inode = self.get_mut(id)?;
+            inode.links -= 1;
+            let was_its_place = inode
+                .place
+                .as_ref()
+                .is_some_and(|(directory, name)| (*directory, name) == (entry.directory, &entry.name));
+            if was_its_place && inode.links > 0 {
+                self.get_mut(id)?.place = self.find_name(id);
+            }
         }
         Ok(Entry { inode: before, ..entry })
+    }
+
+    /// Searches all directories for a name of this inode.
+    fn find_name(&self, id: u64) -> Option<(u64, OsString)> {
+        self.inodes.iter().find_map(|(directory, inode)| {
+            let (name, _) = inode.entries.iter().find(|(_, named)| **named == id)?;
+            Some((*directory, name.clone()))
+        })
     }
 
     pub(super) fn has_name(&self, id: u64) -> bool {

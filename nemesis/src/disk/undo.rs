@@ -26,6 +26,8 @@ pub(super) struct Change {
     pub(super) kind: ChangeKind,
     /// Whether a sync that covered it has failed: see [`super::failed_pages`].
     pub(super) has_failed: bool,
+    /// The sequence number at which a close started the writeback of the file, if this was its latest change then.
+    pub(super) flushed: Option<u64>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -90,7 +90,8 @@ impl Volume {
         let kind = if allocates { ChangeKind::Allocation } else { ChangeKind::Overwrite };
         let old = self.read(id, offset, written)?;
         let sequence = self.sequence + 1;
-        let change = Change { sequence, len_before, offset, old, written, kind, has_failed: false };
+        let change =
+            Change { sequence, len_before, offset, old, written, kind, has_failed: false, flushed: None };
         if let Err(error) = self.backing.write(id, offset, bytes) {
             // The real disk failed, perhaps halfway. The node gets its error.
             let _ = change.undo(&mut self.backing, id);
@@ -107,6 +108,7 @@ impl Volume {
         let len_before = self.tree.get(id)?.len;
         self.change_metadata(id, ChangeKind::Resize, len..len_before, |backing, inode| {
             backing.set_len(id, len)?;
+            inode.flushes_on_close |= len == 0 && len_before > 0;
             if len <= len_before {
                 inode.set_len(len)
             } else {
@@ -145,7 +147,10 @@ impl Volume {
         apply(&mut self.backing, inode)?;
 
         inode.stamps.note_size(sequence);
-        self.record(id, Change { sequence, len_before, offset, old, written: 0, kind, has_failed: false })?;
+        self.record(
+            id,
+            Change { sequence, len_before, offset, old, written: 0, kind, has_failed: false, flushed: None },
+        )?;
         if !is_undoable {
             self.failed_pages.forget_file(id);
             self.finish_sync(self.begin_sync(id, false));
@@ -173,6 +178,15 @@ impl Volume {
         let inode = self.tree.get_mut(id)?;
         inode.stamps.note_attributes(self.sequence);
         Ok(inode)
+    }
+
+    /// A descriptor of this file is closed.
+    pub(super) fn close(&mut self, id: u64) {
+        let flushes = self.tree.get_mut(id).is_ok_and(|inode| std::mem::take(&mut inode.flushes_on_close));
+        if let Some(latest) = self.unsynced.get_mut(&id).and_then(VecDeque::back_mut).filter(|_| flushes) {
+            self.sequence += 1;
+            latest.flushed = Some(self.sequence);
+        }
     }
 
     /// Promises space up to this offset.
@@ -221,7 +235,9 @@ impl Volume {
 
     /// A sync of this file has failed.
     pub(super) fn fail_sync(&mut self, id: u64) -> io::Result<()> {
-        let len = self.tree.get(id)?.len;
+        let inode = self.tree.get_mut(id)?;
+        inode.failed_syncs += 1;
+        let len = inode.len;
         let Some(changes) = self.unsynced.get_mut(&id) else { return Ok(()) };
         self.failed_pages.add(&mut self.backing, (id, len), changes)?;
 

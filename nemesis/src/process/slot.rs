@@ -22,6 +22,15 @@ use crate::platform::{child_state, wait_for_exit};
 /// How a process ended, once it has.
 pub(super) type Ended = watch::Receiver<Option<ExitStatus>>;
 
+/// An end of a node's process that growler did not cause.
+#[derive(Debug, Clone, Copy)]
+pub struct OwnExit {
+    /// When it ended.
+    pub time: Instant,
+    /// The length of the node's log then. Later lines are those of another process.
+    pub log_length: u64,
+}
+
 /// The slot of one node.
 #[derive(Debug)]
 pub(super) struct Slot {
@@ -37,8 +46,9 @@ struct State {
     waiter: Option<JoinHandle<()>>,
     /// The exit of the latest process, set once its callbacks have run.
     latest: Option<Ended>,
-    /// When the latest process exited, unless growler ended it.
-    own_exit: Option<Instant>,
+    own_exits: Vec<OwnExit>,
+    /// Whether the last of those is that of the latest process.
+    has_exited_itself: bool,
     closed: bool,
     has_listened: bool,
 }
@@ -83,7 +93,7 @@ impl Slot {
             ended: has_ended.clone(),
         });
         life.latest = Some(has_ended.clone());
-        life.own_exit = None;
+        life.has_exited_itself = false;
         let slot = Arc::clone(self);
         life.waiter = Some(thread::spawn(move || slot.wait_for(child, pid, &over, &*ended)));
         Some(has_ended)
@@ -117,7 +127,11 @@ impl Slot {
         // Kill the node's descendants now: its id cannot be reused until it is reaped.
         if let Some(running) = &mut life.running {
             let _ = running.tree.signal(Signal::SIGKILL);
-            life.own_exit = (!running.killed && !running.terminated).then(Instant::now);
+            life.has_exited_itself = !running.killed && !running.terminated;
+        }
+        if life.has_exited_itself {
+            let log_length = self.command.log.metadata().map_or(0, |log| log.len());
+            life.own_exits.push(OwnExit { time: Instant::now(), log_length });
         }
         (child.wait().unwrap_or_default(), life.running.take())
     }
@@ -131,8 +145,13 @@ impl Slot {
         }
     }
 
-    pub(super) fn own_exit(&self) -> Option<Instant> {
-        self.life.lock().own_exit
+    pub(super) fn own_exits(&self) -> Vec<OwnExit> {
+        self.life.lock().own_exits.clone()
+    }
+
+    pub(super) fn latest_own_exit(&self) -> Option<OwnExit> {
+        let life = self.life.lock();
+        life.own_exits.last().copied().filter(|_| life.has_exited_itself)
     }
 
     /// Whether any process of this node has listened.

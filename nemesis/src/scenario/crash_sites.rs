@@ -42,7 +42,7 @@ pub struct SiteTally {
     /// Whether a node used it after the load had begun.
     pub under_load: bool,
     /// Whether a node was seen to use it before that.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub before_load: bool,
     /// How many crashes struck there.
     pub strikes: u32,

@@ -65,19 +65,22 @@ impl Stage {
         join(processes.kill(node), async { disks.set_dying(node, true) }).await.0
     }
 
+    /// Lets a dead node's next process recover from what is on its disk, and not from the cache of the old one.
+    pub(super) fn discard_failed_writes(&self, node: &str, processes: &dyn Processes) {
+        if let Some(disks) =
+            self.cluster.crash_points().filter(|_| processes.state(node) == ProcessState::Dead)
+        {
+            disks.discard_failed_writes(node);
+        }
+    }
+
     /// Starts a process. None if a [crash](Self::crash) has killed it before it was ready.
     pub(super) async fn start(
         &self,
         node: &str,
         processes: &dyn Processes,
     ) -> Option<Result<(), ClusterError>> {
-        if let Some(disks) =
-            self.cluster.crash_points().filter(|_| processes.state(node) == ProcessState::Dead)
-        {
-            // The new process must recover from what is on the disk, and not from the cache of the old one.
-            disks.discard_failed_writes(node);
-        }
-
+        self.discard_failed_writes(node, processes);
         let mut start = pin!(processes.start(node));
         tokio::select! {
             biased;

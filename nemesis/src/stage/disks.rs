@@ -236,6 +236,8 @@ impl Stage {
                 processes.kill(node).await?;
             }
         }
+        // Another fault may delay the start, but the loss belongs to this one.
+        self.discard_failed_writes(node, processes);
         life.damage.failing.clear();
         life.damage.halted = false;
         processes.note_disk(node, DiskEvent::Repaired);

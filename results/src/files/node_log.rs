@@ -149,12 +149,11 @@ impl Log {
     }
 }
 
-/// The last lines of the log of a node that has just exited, redacted and escaped.
+/// The last lines in the first `length` bytes of a node's log, redacted and escaped.
 #[must_use]
-pub fn last_log_lines(path: &Path) -> Vec<String> {
+pub fn last_log_lines(path: &Path, length: u64) -> Vec<String> {
     let Some((directory, name)) = path.parent().zip(path.file_name()) else { return Vec::new() };
-    let size = path.metadata().map_or(0, |metadata| metadata.len());
-    Log::new(String::new(), directory, name.into(), size).last_lines(u64::MAX)
+    Log::new(String::new(), directory, name.into(), length).last_lines(u64::MAX)
 }
 
 /// How many lines of a node that exited are quoted.

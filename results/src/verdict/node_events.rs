@@ -203,6 +203,9 @@ pub struct Exit {
     pub kind: ExitKind,
     /// Known for a child process.
     pub status: Option<String>,
+    /// What a child process logged last.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_line: Option<String>,
     pub last_seen: Time,
     pub noticed: Time,
     /// When the node was found running again, although growler had not started it.

@@ -224,6 +224,12 @@ struct Downtime<'a> {
 }
 
 impl NodeVerdict {
+    /// Whether a node has certainly crashed or failed to recover.
+    #[must_use]
+    pub fn has_findings(&self) -> bool {
+        !self.crashes.is_empty() || self.service.misses.iter().any(|miss| miss.doubt.is_none())
+    }
+
     fn add_environment(&mut self, reason: String) {
         if !self.environment.contains(&reason) {
             self.environment.push(reason);
@@ -237,12 +243,6 @@ impl NodeVerdict {
     }
 
     /// It is no crash. The probes decide whether the node recovered, but later faults have spared it.
-    /// Whether a node has certainly crashed or failed to recover.
-    #[must_use]
-    pub fn has_findings(&self) -> bool {
-        !self.crashes.is_empty() || self.service.misses.iter().any(|miss| miss.doubt.is_none())
-    }
-
     fn add_slow_start(&mut self, node: &str, reason: &str) {
         let text = format!(
             "{node} was not back within `deadline`, and was left running; raise that if it is only slow: {reason}"

@@ -79,7 +79,10 @@ impl NodeProcesses {
     }
 
     pub(crate) fn own_exit_time(&self, name: &str) -> Option<std::time::Instant> {
-        self.all().iter().find_map(|node| growler_nemesis::internal::own_exit_time(&node.process, name))
+        self.all()
+            .iter()
+            .find_map(|node| growler_nemesis::internal::latest_own_exit(&node.process, name))
+            .map(|exit| exit.time)
     }
 
     /// A node that has exited with an error, and that error.

@@ -2,8 +2,9 @@
 
 use std::time::Instant;
 
-use growler_nemesis::cluster::NodeName;
+use growler_nemesis::cluster::{NodeName, Processes};
 use growler_nemesis::internal::{self as nemesis, RemoteExit};
+use growler_results::internal::last_log_lines;
 use growler_results::internal::nodes::{Controller, Exit, ExitKind, NodeEvent, ProcessEnd, Setting};
 
 use super::OwnCluster;
@@ -38,7 +39,14 @@ impl OwnCluster {
     }
 
     pub(in crate::target) fn own_exit_time(&self, node: &str) -> Option<Instant> {
-        nemesis::own_exit_time(&self.nodes.processes, node)
+        nemesis::latest_own_exit(&self.nodes.processes, node).map(|exit| exit.time)
+    }
+
+    /// What a child of growler logged last before this exit.
+    pub(in crate::target) fn last_line(&self, exit: &growler_nemesis::Exit) -> Option<String> {
+        let log = self.nodes.processes.log(&exit.node)?;
+        let own = nemesis::own_exit_until(&self.nodes.processes, &exit.node, exit.time)?;
+        last_log_lines(&log, own.log_length).pop()
     }
 
     /// The exits of growler's children since the last call.
@@ -118,6 +126,7 @@ fn remote_exit(node: NodeName, exit: &RemoteExit, clock: RunClock) -> NodeEvent 
         node,
         kind,
         status: None,
+        last_line: None,
         last_seen: clock.time_of(exit.last_seen),
         noticed: clock.time_of(exit.noticed),
         returned: exit.returned.map(|returned| clock.time_of(returned)),

@@ -39,6 +39,10 @@ fn make_call(volume: &mut Volume, words: &[&str], letters: &mut impl Iterator<It
     match words[0] {
         "append" => volume.write(id, len, &[letters.next().unwrap(); BLOCK as usize]).unwrap(),
         "overwrite" => volume.write(id, 0, &[letters.next().unwrap(); BLOCK as usize]).unwrap(),
+        "rewrite" => {
+            volume.resize(id, 0).unwrap();
+            volume.write(id, 0, &[letters.next().unwrap(); BLOCK as usize]).unwrap();
+        }
         "truncate" => volume.resize(id, 0).unwrap(),
         "fallocate" => volume.resize(id, len + BLOCK).unwrap(),
         "fsync" | "fdatasync" => volume.finish_sync(volume.begin_sync(id, words[0] == "fdatasync")),
@@ -53,6 +57,7 @@ fn make_call(volume: &mut Volume, words: &[&str], letters: &mut impl Iterator<It
         }
         call => panic!("no such call: {call}"),
     }
+    volume.close(id);
 }
 
 fn list(volume: &mut Volume, directory: u64, prefix: &str, found: &mut Vec<String>) {

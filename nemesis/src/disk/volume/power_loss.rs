@@ -60,7 +60,9 @@ impl Volume {
         let committed = self.journal.committed(file_system);
         let mut changes =
             self.unsynced.get(&id).into_iter().flatten().filter(|change| change.sequence <= committed);
-        match file_system {
+        let closed =
+            changes.clone().rfind(|change| change.flushed.is_some_and(|flushed| flushed <= committed));
+        let by_own_rule = match file_system {
             // It writes a file that replaces another, if that needs new blocks (`auto_da_alloc`).
             FileSystem::Ext4 => {
                 let replaced = self.tree.get(id).map_or(0, |inode| inode.stamps.replaced_another);
@@ -77,7 +79,8 @@ impl Volume {
                 extensions.last().map_or(0, |change| change.sequence)
             }
             FileSystem::Btrfs => 0,
-        }
+        };
+        by_own_rule.max(closed.map_or(0, |change| change.sequence))
     }
 
     /// Undoes what this file system has not made durable; with the seed `tear`, only some of it. What remains is durable.
@@ -109,7 +112,8 @@ impl Volume {
         let operations = operations
             .into_iter()
             .filter(|one| one.inodes().any(|id| named.contains(&id) || self.tree.has_name(id)));
-        let changes = operations.map(|operation| operation.description).chain(self.describe(files));
+        let changes =
+            operations.map(|operation| operation.into_loss(file_system)).chain(self.describe(files));
         let undone = Undone::new(file_systems, changes.collect());
 
         self.close_files();
@@ -120,12 +124,32 @@ impl Volume {
     pub(in crate::disk) fn discard_failed_pages(&mut self) -> io::Result<Option<Undone>> {
         let mut files = Vec::new();
         for id in self.failed_pages.files() {
+            let undone = self.undo_failed_writes(id)?;
             let len = self.tree.get(id)?.len;
             let unsynced = self.unsynced.get(&id).into_iter().flatten();
-            let bytes = self.failed_pages.discard(&mut self.backing, (id, len), unsynced)?;
+            let bytes = undone + self.failed_pages.discard(&mut self.backing, (id, len), unsynced)?;
             files.push(self.file_loss(id, Loss { bytes, writes: 1, ..Loss::default() }));
         }
         Ok((!files.is_empty()).then(|| Undone::new(Vec::new(), self.describe(files))))
+    }
+
+    /// Undoes a file's latest writes, if their sync has failed and none has succeeded since, and returns their bytes. What
+    /// they appended then leaves no zeros behind, since no sync has committed the new size.
+    fn undo_failed_writes(&mut self, id: u64) -> io::Result<u64> {
+        let Some(changes) = self.unsynced.get_mut(&id) else { return Ok(0) };
+        let mut bytes = 0;
+        let kept = changes.iter().rposition(|change| !change.has_failed || change.is_metadata());
+        for write in changes.drain(kept.map_or(0, |index| index + 1)..).rev() {
+            self.undo_bytes -= write.cost();
+            write.undo(&mut self.backing, id)?;
+            bytes += write.written;
+
+            let inode = self.tree.get_mut(id)?;
+            if write.len_before != inode.len {
+                inode.set_len(write.len_before);
+            }
+        }
+        Ok(bytes)
     }
 
     fn roll_back_files(

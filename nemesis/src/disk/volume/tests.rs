@@ -412,12 +412,25 @@ fn a_failed_sync_loses_its_pages_unless_they_are_written_again() {
         ("0b sync fail cut", "ba"),
         ("0b exit", "ba"),
         ("2b fail cut", "aa"),
+        ("2b fail exit", "aa"),
+        ("2b fail sync exit", "aa0"),
+        ("2b fail exit 2c sync cut", "aac"),
         ("2b fail 3c sync cut", "aa0c"),
         ("empty 0b fail sync cut", "0"),
         ("empty 0b fail cut", ""),
+        ("0b fail empty 0c fail sync cut", "0"),
         ("0b fail empty 0c sync cut", "c"),
         ("0b fail exit 0c sync cut", "ca"),
     ] {
         assert_eq!(pages_after(steps), expected, "{steps}");
     }
+}
+
+#[test]
+fn a_file_that_was_published_by_a_link_is_known_by_its_remaining_name() {
+    let (mut volume, _directory) = volume();
+    let id = create(&mut volume, name(0));
+    volume.link(id, ROOT, name(1)).unwrap();
+    volume.remove(ROOT, name(0)).unwrap();
+    assert_eq!(volume.tree.path(id), name(1));
 }

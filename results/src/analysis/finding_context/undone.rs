@@ -88,11 +88,13 @@ impl Rarity {
         parts.extend((more > 0).then(|| format!("and {more} more")));
 
         let (start, _) = fault.actual?;
-        let kind = displayed(&fault.fault, PATH_CHARS_MAX);
-        Some((
-            rarest,
-            format!("the {kind} at {} undid{}: {}", seconds(start), imitated(&losses), parts.join("; ")),
-        ))
+        let subject = format!("the {} at {}", displayed(&fault.fault, PATH_CHARS_MAX), seconds(start));
+        let is_of_failed_sync = losses.values().all(|loss| loss.file_systems.is_empty());
+        let lead = match is_of_failed_sync {
+            true => format!("a sync that failed in {subject} lost"),
+            false => format!("{subject} undid{}", imitated(&losses)),
+        };
+        Some((rarest, format!("{lead}: {}", parts.join("; "))))
     }
 }
 

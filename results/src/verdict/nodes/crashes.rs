@@ -179,13 +179,24 @@ fn judge_exit(exit: &Exit, interventions: &[&Intervention], log: &Log<'_>) -> Ju
 
     // Only growler starts its own children, so there is no return to wait for.
     let status = exit.status.as_deref().unwrap_or("an unknown status");
-    if has_disk_fault(interventions, exit.time(), REAPED_WITHIN) {
-        Judgement::Allowed(format!("it exited ({status})"))
+    let lag = if was_found_down(exit, log) { Duration::ZERO } else { REAPED_WITHIN };
+    if has_disk_fault(interventions, exit.time(), lag) {
+        let quotation =
+            exit.last_line.as_ref().map(|line| format!(", after logging `{line}`")).unwrap_or_default();
+        Judgement::Allowed(format!("it exited ({status}) at {}{quotation}", seconds(exit.time().ns())))
     } else if during.iter().any(|intervention| intervention.action == Action::Replace) {
         Judgement::Expected
     } else {
         Judgement::Crash(format!("it exited with {status}; its log is nodes/{}/node.log", exit.node))
     }
+}
+
+/// Whether the nemesis, which knows when it restarted the node, has reported this exit.
+fn was_found_down(exit: &Exit, log: &Log<'_>) -> bool {
+    let is_close = |at: Time| at.since(exit.time()).max(exit.time().since(at)) <= REAPED_WITHIN;
+    log.events.iter().any(
+        |event| matches!(event, NodeEvent::FoundDown { node, at, .. } if *node == exit.node && is_close(*at)),
+    )
 }
 
 /// The manager has `deadline` to replace a process, once no fault is in its way.

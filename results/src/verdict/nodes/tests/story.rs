@@ -152,6 +152,7 @@ impl Story {
 pub(super) fn exit(node: &str, kind: ExitKind, second: i64, returned: Option<i64>) -> NodeEvent {
     let noticed = at(second + i64::from(kind == ExitKind::Unconfirmed));
     NodeEvent::Exit(Exit {
+        last_line: None,
         node: node.to_owned(),
         kind,
         status: None,

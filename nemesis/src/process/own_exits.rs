@@ -1,0 +1,18 @@
+//! The exits of a node that growler did not ask for, also those during a start.
+
+use std::time::Instant;
+
+use super::LocalProcesses;
+use super::slot::OwnExit;
+
+/// The exit of the node's latest process. None if it runs, or if growler ended it.
+#[must_use]
+pub fn latest_own_exit(processes: &LocalProcesses, node: &str) -> Option<OwnExit> {
+    processes.slots.get(node)?.latest_own_exit()
+}
+
+/// The node's last exit up to this time.
+#[must_use]
+pub fn own_exit_until(processes: &LocalProcesses, node: &str, time: Instant) -> Option<OwnExit> {
+    processes.slots.get(node)?.own_exits().into_iter().rfind(|exit| exit.time <= time)
+}
