@@ -13,7 +13,7 @@ pub use crate::agent::traffic::{OwnTraffic, TrafficReport};
 pub use crate::agent::{server::serve_agent, watchdog::watch_agent};
 pub use crate::cluster::file_patterns::FilePatterns;
 pub use crate::cluster::lease::{LeaseExpiry, NodeLeases};
-pub use crate::cluster::site::{DiskCall, Site};
+pub use crate::cluster::site::{DiskCall, Site, mask_paths_with};
 pub use crate::cluster::trap::{CrashPoints, Trap};
 pub use crate::cluster::undone::Undone;
 pub use crate::fault::disk::power_loss::discarded_anything;

@@ -5,6 +5,7 @@ use growler_nemesis::Plan;
 use growler_nemesis::internal::discarded_anything;
 use growler_results::internal::nodes::{NodeEvent, NodeVerdict, Time};
 use growler_results::internal::undone_before_outage;
+use serde_json::Value;
 
 /// The note on those that discarded nothing. A pass may mean that the system syncs, or that the fault missed its writes.
 pub(super) fn note(plan: &Plan) -> Option<Note> {
@@ -36,8 +37,11 @@ pub(super) fn before_outage(plan: &Plan, log: &[NodeEvent], nodes: &NodeVerdict)
     sentences.map(|sentence| Note::remark(format!("before a node failed to return, {sentence}"))).collect()
 }
 
-/// The end of the last fault that killed this node.
+/// The end of the last fault that killed this node, or took changes from its disk.
 fn last_heal(plan: &Plan, node: &str) -> Option<Time> {
-    let kills = plan.faults.iter().filter(|fault| fault.evidence["processes"][node]["alive_before"] == true);
+    let has_hit = |evidence: &Value| {
+        evidence["processes"][node]["alive_before"] == true || evidence["undone"][node].is_object()
+    };
+    let kills = plan.faults.iter().filter(|fault| has_hit(&fault.evidence));
     kills.filter_map(|fault| fault.actual).map(|[_, healed]| Time::from_ns(healed)).max()
 }

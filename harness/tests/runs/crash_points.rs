@@ -136,9 +136,36 @@ fn a_server_that_ignores_a_failed_sync_loses_writes_and_the_finding_names_the_fi
     let summary = stdout(&output).split_whitespace().collect::<Vec<_>>().join(" ");
     assert_eq!(code(output.status), 1, "{summary}{}", stderr(&output));
     let page = std::fs::read_to_string(latest(directory.path()).join("index.html")).unwrap();
-    for text in ["lost-element", " sync that failed in the disk-error at ", " bytes of journal-1 on n1"] {
+    for text in ["lost-element", "he disk-error at ", " bytes of journal-1 on n1, whose sync had failed"] {
         assert!(summary.contains(text) && page.contains(text), "{text}: {summary}");
     }
+}
+
+#[test]
+#[ignore = "long"]
+fn a_secret_in_the_name_of_a_lost_file_reaches_no_artifact() {
+    if is_skipped(&["fuse"]) {
+        return;
+    }
+    let directory = tempfile::tempdir().unwrap();
+    let steps = json!([{"until": "writes", "deadline": "60s"}, {"inject": "kill", "nodes": "all"}, {"heal": "kill", "until": "writes", "deadline": "60s"}, {"inject": "power-loss", "nodes": "all"}]);
+    let test = journal_test(
+        directory.path(),
+        "durable",
+        Some(json!({"scenarios": [{"name": "cut", "steps": steps}]})),
+    );
+    let file = directory.path().join("cluster.toml");
+    let command = "run = \"DB_PASSWORD=Marmalade-Walrus7; echo x >> {{ data }}/user-$DB_PASSWORD; ";
+    let text = std::fs::read_to_string(&file).unwrap().replace("run = \"exec", &format!("{command}exec"));
+    std::fs::write(file, text).unwrap();
+    let output = test.output();
+
+    let plan = std::fs::read_to_string(latest(directory.path()).join("plan.json")).unwrap();
+    assert!(
+        plan.contains("\"site\": \"user-REDACTED\"") && !plan.contains("Marmalade"),
+        "{plan}{}",
+        stderr(&output)
+    );
 }
 
 #[test]

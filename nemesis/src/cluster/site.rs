@@ -1,11 +1,24 @@
 //! The places in a program's use of its disk at which it can be crashed.
 
 use std::fmt;
+use std::sync::OnceLock;
 
 use serde::{Deserialize, Serialize};
 
 /// Stands for the numbers and random parts of a path.
 pub(crate) const ANY: &str = "*";
+
+static MASK: OnceLock<fn(&str) -> String> = OnceLock::new();
+
+/// Sets the function that removes secrets from the nodes' paths. It must come first, since a secret with `*` in place of its
+/// digits would no longer be recognised.
+pub fn mask_paths_with(mask: fn(&str) -> String) {
+    MASK.get_or_init(|| mask);
+}
+
+pub(crate) fn masked(path: &str) -> String {
+    MASK.get().map_or_else(|| path.to_owned(), |mask| mask(path))
+}
 
 /// A kind of call that changes a disk. Those that usually commit something come first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -57,6 +70,7 @@ impl Site {
     /// The site of a call on this path, which may have been generalised already.
     #[must_use]
     pub fn new(call: DiskCall, path: &str) -> Self {
+        let path = masked(path);
         let names = path.split('/').filter(|name| !matches!(*name, "" | "."));
         let names: Vec<_> = names.map(generalise).collect();
         let path = if names.is_empty() { ".".to_owned() } else { names.join("/") };

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::site::{DiskCall, Site};
+use super::site::{DiskCall, Site, masked};
 
 /// The most changes that are listed for one node, and for one site.
 const LISTED_MAX: usize = 20;
@@ -15,7 +15,7 @@ const LISTED_PER_SITE: usize = 3;
 pub struct Undone {
     /// The file systems that would have lost the same. Empty if only a failed sync lost it.
     pub(crate) file_systems: Vec<&'static str>,
-    /// Those of the sites with the fewest lost calls come first.
+    /// Those of failed syncs come first, and then those of the sites with the fewest lost calls.
     pub(crate) changes: Vec<UndoneChange>,
     /// How many more there were.
     pub(crate) omitted: usize,
@@ -35,14 +35,17 @@ pub(crate) struct UndoneChange {
     /// The lost bytes of writes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) bytes: Option<u64>,
+    /// Whether a sync of the file had failed.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) sync_failed: bool,
     #[serde(skip)]
     pub(crate) calls: u64,
 }
 
 impl UndoneChange {
-    pub(crate) fn new(call: DiskCall, path: String) -> Self {
-        let site = Site::new(call, &path).path;
-        Self { call, path, site, from: None, bytes: None, calls: 1 }
+    pub(crate) fn new(call: DiskCall, path: &str) -> Self {
+        let site = Site::new(call, path).path;
+        Self { call, path: masked(path), site, from: None, bytes: None, sync_failed: false, calls: 1 }
     }
 }
 
@@ -51,10 +54,12 @@ impl Undone {
     pub(crate) fn new(file_systems: Vec<&'static str>, changes: Vec<UndoneChange>) -> Self {
         let mut by_site: BTreeMap<_, Vec<UndoneChange>> = BTreeMap::new();
         for change in merged(changes) {
-            by_site.entry((change.call, change.site.clone())).or_default().push(change);
+            by_site.entry((change.sync_failed, change.call, change.site.clone())).or_default().push(change);
         }
         let mut sites = Vec::from_iter(by_site.into_values());
-        sites.sort_by_key(|changes| changes.iter().map(|change| change.calls).sum::<u64>());
+        sites.sort_by_key(|changes| {
+            (!changes[0].sync_failed, changes.iter().map(|change| change.calls).sum::<u64>())
+        });
 
         let count: usize = sites.iter().map(Vec::len).sum();
         let listed = sites.into_iter().flat_map(|changes| changes.into_iter().take(LISTED_PER_SITE));
@@ -82,8 +87,8 @@ mod tests {
 
     #[test]
     fn a_rare_change_comes_first_and_a_busy_site_does_not_fill_the_list() {
-        let unlinks = (0..50).map(|number| UndoneChange::new(DiskCall::Unlink, format!("log.{number}")));
-        let rare = ["nodes.conf"; 2].map(|path| UndoneChange::new(DiskCall::Write, path.to_owned()));
+        let unlinks = (0..50).map(|number| UndoneChange::new(DiskCall::Unlink, &format!("log.{number}")));
+        let rare = ["nodes.conf"; 2].map(|path| UndoneChange::new(DiskCall::Write, path));
         let undone = Undone::new(Vec::new(), unlinks.chain(rare).collect());
 
         let paths = Vec::from_iter(undone.changes.iter().map(|change| change.path.as_str()));

@@ -127,7 +127,7 @@ impl Operation {
     /// What a power loss that does not keep it has undone.
     pub(super) fn into_loss(self, file_system: FileSystem) -> UndoneChange {
         match self.description.from.clone().filter(|_| self.keeps_new_name(file_system)) {
-            Some(old_name) => UndoneChange::new(DiskCall::Unlink, old_name),
+            Some(old_name) => UndoneChange::new(DiskCall::Unlink, &old_name),
             None => self.description,
         }
     }

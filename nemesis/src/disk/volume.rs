@@ -29,7 +29,7 @@ use super::failed_pages::FailedPages;
 use super::journal::{DirtyData, FileSystem, InLog, Journal, Operation, SyncScope};
 use super::tree::{Entry, Inode, Tree};
 use super::undo::{Change, ChangeKind};
-use crate::cluster::site::DiskCall;
+use crate::cluster::site::{DiskCall, masked};
 use crate::cluster::undone::UndoneChange;
 
 /// The memory for undoing changes to files.
@@ -343,8 +343,8 @@ impl Volume {
         let mut paths = entries
             .iter()
             .map(|(directory, name, _)| self.tree.path(*directory).join(name).to_string_lossy().into_owned());
-        let mut description = UndoneChange::new(call, paths.next().unwrap_or_default());
-        description.from = paths.next();
+        let mut description = UndoneChange::new(call, &paths.next().unwrap_or_default());
+        description.from = paths.next().as_deref().map(masked);
 
         let mut before = Vec::new();
         let mut removed_bytes = 0;

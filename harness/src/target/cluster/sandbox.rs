@@ -10,9 +10,10 @@ use growler_checker::internal::CollectTree;
 use growler_nemesis::clock::process::ProcessClocks;
 use growler_nemesis::cluster::NodeName;
 use growler_nemesis::disk::FuseDisks;
-use growler_nemesis::internal::expect_listeners;
+use growler_nemesis::internal::{expect_listeners, mask_paths_with};
 use growler_nemesis::network::switch::SwitchNetwork;
 use growler_nemesis::{LocalProcesses, NodeCommand, ProxyNetwork};
+use growler_results::internal::masked_output;
 
 use crate::mechanism::Mechanism;
 
@@ -52,6 +53,7 @@ impl Sandbox {
                 }
                 Mechanism::Clocks => ProcessClocks::create(nodes).map(|clocks| sandbox.clocks = Some(clocks)),
                 Mechanism::Disks => {
+                    mask_paths_with(masked_output);
                     let directories: BTreeMap<_, _> =
                         nodes.iter().map(|node| (node.clone(), data.join(node))).collect_tree();
                     FuseDisks::mount(&directories).map(|disks| sandbox.disks = Some(disks))

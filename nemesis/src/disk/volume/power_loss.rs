@@ -18,6 +18,7 @@ struct FileLoss {
     id: u64,
     path: String,
     had_name: bool,
+    sync_failed: bool,
     loss: Loss,
 }
 
@@ -128,7 +129,7 @@ impl Volume {
             let len = self.tree.get(id)?.len;
             let unsynced = self.unsynced.get(&id).into_iter().flatten();
             let bytes = undone + self.failed_pages.discard(&mut self.backing, (id, len), unsynced)?;
-            files.push(self.file_loss(id, Loss { bytes, writes: 1, ..Loss::default() }));
+            files.push(self.file_loss(id, Loss { bytes, ..Loss::default() }, true));
         }
         Ok((!files.is_empty()).then(|| Undone::new(Vec::new(), self.describe(files))))
     }
@@ -187,7 +188,9 @@ impl Volume {
                 loss.resizes += u64::from(change.offset != change.len_before);
             }
         }
-        loss.bytes += self.failed_pages.discard(&mut self.backing, (id, len), [].iter())?;
+        let failed_bytes = self.failed_pages.discard(&mut self.backing, (id, len), [].iter())?;
+        loss.bytes += failed_bytes;
+        let sync_failed = failed_bytes > 0 || changes.iter().any(|change| change.has_failed);
 
         let inode = self.tree.get_mut(id)?;
         if len != len_before {
@@ -196,7 +199,7 @@ impl Volume {
         for change in changes.iter().filter(|change| change.kind == ChangeKind::Allocation) {
             inode.extents.remove(change.bytes());
         }
-        Ok(self.file_loss(id, loss))
+        Ok(self.file_loss(id, loss, sync_failed))
     }
 
     /// Undoes the operations with these sequence numbers, the newest first, and returns them.
@@ -213,24 +216,29 @@ impl Volume {
         Ok(lost)
     }
 
-    fn file_loss(&self, id: u64, loss: Loss) -> FileLoss {
+    fn file_loss(&self, id: u64, loss: Loss, sync_failed: bool) -> FileLoss {
         let path = self.tree.path(id).to_string_lossy().into_owned();
-        FileLoss { id, path, had_name: self.tree.has_name(id), loss }
+        FileLoss { id, path, had_name: self.tree.has_name(id), sync_failed, loss }
     }
 
     fn describe(&self, files: Vec<FileLoss>) -> Vec<UndoneChange> {
         let mut changes = Vec::new();
-        for FileLoss { path, loss, .. } in
+        for FileLoss { path, sync_failed, loss, .. } in
             files.into_iter().filter(|file| file.had_name || self.tree.has_name(file.id))
         {
             if loss.bytes > 0 {
-                let write = UndoneChange::new(DiskCall::Write, path.clone());
-                changes.push(UndoneChange { bytes: Some(loss.bytes), calls: loss.writes.max(1), ..write });
+                let write = UndoneChange::new(DiskCall::Write, &path);
+                changes.push(UndoneChange {
+                    bytes: Some(loss.bytes),
+                    sync_failed,
+                    calls: loss.writes.max(1),
+                    ..write
+                });
             }
             if loss.resizes > 0 {
                 changes.push(UndoneChange {
                     calls: loss.resizes,
-                    ..UndoneChange::new(DiskCall::Truncate, path)
+                    ..UndoneChange::new(DiskCall::Truncate, &path)
                 });
             }
         }

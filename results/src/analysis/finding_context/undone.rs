@@ -27,6 +27,7 @@ struct Change {
     site: String,
     from: Option<String>,
     bytes: u64,
+    sync_failed: bool,
 }
 
 /// A change, and the node that lost it.
@@ -52,7 +53,11 @@ impl Rarity {
         Self(counts)
     }
 
+    /// A failed sync is rarer than anything that a power loss alone takes.
     fn count(&self, change: &Change) -> usize {
+        if change.sync_failed {
+            return 0;
+        }
         self.0.get(&(change.call.clone(), change.site.clone())).copied().unwrap_or(0)
     }
 
@@ -88,13 +93,11 @@ impl Rarity {
         parts.extend((more > 0).then(|| format!("and {more} more")));
 
         let (start, _) = fault.actual?;
-        let subject = format!("the {} at {}", displayed(&fault.fault, PATH_CHARS_MAX), seconds(start));
-        let is_of_failed_sync = losses.values().all(|loss| loss.file_systems.is_empty());
-        let lead = match is_of_failed_sync {
-            true => format!("a sync that failed in {subject} lost"),
-            false => format!("{subject} undid{}", imitated(&losses)),
-        };
-        Some((rarest, format!("{lead}: {}", parts.join("; "))))
+        let kind = displayed(&fault.fault, PATH_CHARS_MAX);
+        Some((
+            rarest,
+            format!("the {kind} at {} undid{}: {}", seconds(start), imitated(&losses), parts.join("; ")),
+        ))
     }
 }
 
@@ -125,7 +128,9 @@ fn describe(lost: &[Lost<'_>]) -> String {
         (call, _) => format!("the {} of {path}", displayed(call, PATH_CHARS_MAX)),
     };
     let nodes = Vec::from_iter(lost.iter().map(|(node, _)| *node));
-    format!("{what} on {}", displayed(&nodes.join(", "), PATH_CHARS_MAX))
+    let cause =
+        if lost.iter().any(|(_, change)| change.sync_failed) { ", whose sync had failed" } else { "" };
+    format!("{what} on {}{cause}", displayed(&nodes.join(", "), PATH_CHARS_MAX))
 }
 
 #[cfg(test)]
