@@ -32,7 +32,7 @@ const RECENT_NS: u64 = 5_000_000_000;
 pub(crate) const SOON_NS: u64 = 1_000_000_000;
 const TITLE_CHARS_MAX: usize = 80;
 /// How many lost changes of a power loss a summary names, and of how many power losses.
-const UNDONE_NAMED: usize = 3;
+const UNDONE_NAMED: usize = 4;
 const POWER_LOSSES_NAMED: usize = 2;
 
 /// What a finding is about.

@@ -84,7 +84,10 @@ impl Rarity {
             .flat_map(|(node, loss)| loss.changes.iter().map(move |change| (node.as_str(), change)));
         // The sort is stable, and each node's list begins with what it changed least often.
         let mut alike = grouped(by_node.map(|(node, change)| ((&change.call, &change.path), (node, change))));
-        alike.sort_by_key(|(_, lost)| self.count(lost[0].1));
+        // The rename of a temporary file tells all that its creation does.
+        let renamed = BTreeSet::from_iter(alike.iter().filter_map(|(_, lost)| lost[0].1.from.as_ref()));
+        let is_temporary = |change: &Change| change.call == "create" && renamed.contains(&change.path);
+        alike.sort_by_key(|(_, lost)| (is_temporary(lost[0].1), self.count(lost[0].1)));
         let rarest = self.count(alike.first()?.1[0].1);
 
         let mut parts = Vec::from_iter(alike.iter().take(named_max).map(|(_, lost)| describe(lost)));
@@ -151,11 +154,12 @@ mod tests {
     fn the_change_that_the_fewest_power_losses_took_is_named_first() {
         let log = |bytes| json!({"call": "write", "path": "log.1", "site": "log.*", "bytes": bytes});
         let rename = json!({"call": "rename", "path": "nodes.conf", "site": "nodes.conf", "from": "tmp"});
+        let create = json!({"call": "create", "path": "tmp", "site": "tmp"});
         let usual = power_loss(1, &json!({"n1": {"file_systems": ["XFS", "ext4"], "changes": [log(1)]}}));
         let rare = power_loss(
             2,
             &json!({
-                "n1": {"file_systems": ["XFS", "btrfs"], "changes": [log(9), rename]},
+                "n1": {"file_systems": ["XFS", "btrfs"], "changes": [create, log(9), rename]},
                 "n2": {"file_systems": ["btrfs"], "changes": [log(7)], "omitted": 2},
             }),
         );
@@ -163,9 +167,9 @@ mod tests {
         let rarity = Rarity::among(faults.into_iter());
 
         assert_eq!(
-            rarity.sentences(&faults, None, 3),
+            rarity.sentences(&faults, None, 2),
             [
-                "the power-loss at 2.000 s undid, as btrfs could: the rename of tmp to nodes.conf on n1; up to 9 bytes of log.1 on n1, n2; and 2 more",
+                "the power-loss at 2.000 s undid, as btrfs could: the rename of tmp to nodes.conf on n1; up to 9 bytes of log.1 on n1, n2; and 3 more",
                 "the power-loss at 1.000 s undid, as XFS or ext4 could: 1 byte of log.1 on n1",
             ]
         );
