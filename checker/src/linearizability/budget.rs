@@ -5,18 +5,21 @@
 
 use super::general::Limits;
 
-/// Shrinking one proof may take this many times the steps of the first search, and this many passes over the object.
+/// Shrinking one proof may take `SHRINKING_FACTOR` times the steps of the first search on top of a floor. If steps are
+/// computations, the floor includes `SHRINKING_PASSES` passes over the object.
 const SHRINKING_FACTOR: u64 = 2;
 const SHRINKING_PASSES: u64 = 200;
 /// All proofs after the first may take this many times the budget of one.
 const LATER_PROOFS: u64 = 5;
-/// A search under a weaker assumption may use the remaining budget divided by this.
+/// A *trial* is a search under a weaker assumption, such as that reads may lag. It may use the remaining budget divided
+/// by this.
 const TRIAL_SHARE: u64 = 8;
-/// The most steps of such a search, unless this multiple of the first search is more.
+/// A trial is also capped at `TRIAL_STEPS`, or at `TRIAL_FACTOR` times the steps of the first search if that is more.
 const TRIAL_STEPS: u64 = 2_000_000;
 const TRIAL_FACTOR: u64 = 8;
-/// If steps are requests, the whole budget takes hours. Later searches then get the steps of the first, and this many for
-/// each operation. An object counts as having at least `FEW_OPERATIONS`.
+/// If steps are requests to another process, spending the whole budget takes hours. So all later searches together get
+/// as many steps as the first took, plus `REQUESTS_EACH` for each operation. An object counts as having at least
+/// `FEW_OPERATIONS` operations.
 const REQUESTS_EACH: u64 = 20;
 const FEW_OPERATIONS: usize = 500;
 
@@ -64,7 +67,7 @@ impl ObjectBudget {
         Limits { steps: total.saturating_sub(self.steps), ..self.limits }
     }
 
-    /// The limits of a search under a weaker assumption. It must leave enough to check the rest.
+    /// The limits of a trial, which must leave enough of the budget to check the rest of the object.
     pub(crate) fn for_trial(&self) -> Limits {
         let most = TRIAL_STEPS.max(TRIAL_FACTOR * self.first_search.unwrap_or(0));
         Limits { steps: most.min(self.for_search().steps / TRIAL_SHARE), ..self.limits }
@@ -76,7 +79,8 @@ impl ObjectBudget {
         Limits { steps: steps.min(self.limits.steps), ..self.limits }
     }
 
-    /// The limits for shrinking the next proof of a series that may be endless.
+    /// The limits for shrinking the next proof. Unlike `for_one_proof`, this deducts what earlier proofs took from a
+    /// shared total, because an object may have any number of violations.
     pub(crate) fn for_next_proof(&self) -> Limits {
         let one = self.for_one_proof().steps;
         let left = (one * (1 + LATER_PROOFS)).saturating_sub(self.certificate_steps);

@@ -1,5 +1,10 @@
 //! The general engine: searches for an order of the jobs, for any [`Model`].
 //!
+//! A *job* is an operation with the interval in which it may take effect. It is *open* between its call and its return,
+//! and *mandatory* if it must take effect, otherwise *optional*. A *configuration* is a state of the model together
+//! with the open jobs that have taken effect. A *step* is the unit of work: about one attempt to apply a job in a
+//! state. Steps are *requests* if the model runs in another process.
+//!
 //! Finding an order and proving that there is none need different algorithms, so several searches take turns (`portfolio`):
 //!
 //! | search | keeps | can conclude |
@@ -106,12 +111,14 @@ pub trait Guide<M: Model> {
         true
     }
 
-    /// Whether having applied `job` is at least as good as having it open, other things equal. Reads need no such claim.
+    /// Whether `job` is *free*: of two configurations that are otherwise equal, the one that has applied it can
+    /// continue in every way that the other can. Reads are free without this claim.
     fn is_free(&self, _job: JobId) -> bool {
         false
     }
 
-    /// Whether `job` can take effect in every state and leaves one that does not depend on it.
+    /// Whether `job` is *blind*: it can take effect in every state, and always leaves the same state, as a plain write
+    /// does.
     fn is_blind(&self, _job: JobId) -> bool {
         false
     }
@@ -121,8 +128,8 @@ pub trait Guide<M: Model> {
         false
     }
 
-    /// Whether `job`, blind and free, has all its observers invoked by the moment `now`, and they are all
-    /// plain reads: then it and they fit in just before any other blind job.
+    /// Whether `job` is *closed* at the moment `now`: it is blind and free, and the jobs that observe it are all plain
+    /// reads that have been invoked. The job and those reads then fit in just before any other blind job.
     fn is_closed(&self, _job: JobId, _now: Moment) -> bool {
         false
     }
@@ -166,10 +173,12 @@ impl<'a, M: Model> Input<'a, M> {
         portfolio::solve(self, guide, limits)
     }
 
-    /// The states from which a sweep continues at the moment `cut`, if the limits suffice, and the steps used.
+    /// Returns the states that a sweep holds at the moment `cut`, and the steps used. The states are `None` if no sweep
+    /// reaches `cut`, because of the limits or because there is no order.
     ///
-    /// If the problem has an order, it has one that passes through one of them after all jobs that return before `cut`,
-    /// and before all that are called from then on. A relaxed sweep only adds states.
+    /// If the problem has an order, it has one that is in one of these states after all jobs that return before `cut`,
+    /// and before all jobs that are called from then on. If the exact sweep fails, a relaxed one is tried, which can
+    /// only add states.
     pub(crate) fn states_at(mut self, cut: Moment, limits: Limits) -> (Option<Vec<M::State>>, u64) {
         self.timeline.moments.retain(|&(moment, _)| moment < cut);
 
@@ -185,7 +194,7 @@ impl<'a, M: Model> Input<'a, M> {
     }
 }
 
-/// Whether the jobs can be ordered into a run of the model.
+/// Searches for an order of the jobs that respects real time and is a legal run of the model.
 pub fn search<M: Model, G: Guide<M>>(
     model: &M,
     guide: &G,

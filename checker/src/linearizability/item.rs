@@ -5,6 +5,9 @@
 //! absence, blind and conditional deletes, strong reads, and failed conditions that report the value they observed. Any
 //! number of operations may be indeterminate.
 //!
+//! A *job* is an operation with the interval in which it may take effect. A *mandatory* job must take effect, and an
+//! *optional* one, such as an indeterminate write, may. A *blind* write or delete does not depend on the current value.
+//!
 //! 1. [`facts`]: which optional jobs took effect, and which job replaced each value (Lemmas 1 and 2).
 //! 2. [`blocks`]: chains of conditional writes, which are contiguous in any order. Each is checked in isolation.
 //! 3. [`zones`]: conflicts between blocks (Theorem 1, after Gibbons & Korach 1997 and Golab et al. 2011).
@@ -62,7 +65,7 @@ pub enum Answer {
 /// Jobs that are suspected to contradict each other, and when.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Conflict {
-    /// The jobs, in order. Empty where only the moment is known.
+    /// The jobs, sorted by id. Empty if only the moment is known.
     pub suspects: Vec<JobId>,
     /// The moment at which it became certain, or one close to it.
     pub at: Moment,

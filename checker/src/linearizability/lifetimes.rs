@@ -27,7 +27,7 @@ use crate::specification::register::{Need, Register, RegisterOp, Symbol};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Successor {
     Any,
-    /// The conditional write that must take effect on it.
+    /// Only this job: a mandatory write that is conditional on the value.
     Only(JobId),
     /// There are several such writes, and at most one can succeed.
     Several,

@@ -58,6 +58,7 @@ pub(crate) struct FacetResults {
     pub(crate) unchecked: Option<Facet>,
 }
 
+/// How many observations of each kind an object's history contains.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Observed {
     reads: u64,
@@ -111,7 +112,7 @@ pub(crate) trait CheckedObject {
     fn spans(&self) -> Box<dyn DoubleEndedIterator<Item = Span> + '_>;
 }
 
-/// The finding of a search that got stuck `at` this moment. Its proof is the whole object.
+/// The finding for a search that got stuck `at` this moment, before any shrinking: its proof is the whole object.
 pub(crate) fn plain_finding(object: &dyn CheckedObject, at: Moment) -> Finding {
     let indexes: Vec<u64> = object.spans().map(|span| span.index).collect();
     let nearest = object.spans().min_by_key(|span| span.ret.since(at).max(at.since(span.ret)));

@@ -6,9 +6,9 @@
 //!
 //! # What a certificate means
 //!
-//! The definition of `docs/reference/interface.md#certificates`, for any model: the history of the object stays
-//! non-linearizable when every operation outside the certificate is *weakened*, and becomes linearizable when
-//! any member is weakened too. What weakening leaves of an operation, the vocabulary says ([`Weak`]):
+//! A *certificate* is a minimal counterexample, as `docs/reference/interface.md#certificates` defines it: the history
+//! of the object stays non-linearizable when every operation outside the certificate is *weakened*, and becomes
+//! linearizable when any member is weakened too. The vocabulary says what weakening leaves of an operation ([`Weak`]):
 //!
 //! - of a read-only operation, nothing;
 //! - of one with a unique effect (a write of a unique value, an element added once), that effect, at any moment or never;
@@ -180,13 +180,15 @@ pub trait Vocabulary: Model<Op: Send + Sync> + Send + Sync {
     #[doc(hidden)]
     fn prefetch(&self, _steps: NextSteps<'_, Self::State, Self::Op>) {}
 
-    /// The jobs at fault in violations of this kind, as far as one pass finds them. They are counted without proofs.
+    /// The indices of the jobs at fault in violations of this kind, as far as one pass finds them. Once enough
+    /// violations of the kind are listed, these are counted without proofs.
     #[doc(hidden)]
     fn at_fault(&self, _jobs: &[Job<Self::Op>], _kind: &str) -> Vec<usize> {
         Vec::new()
     }
 
-    /// Tells whether a weakened call can help to order the `strong` calls. Proofs omit those that cannot.
+    /// Returns a test of whether a weakened call can help to order the `strong` calls, which are those that are not
+    /// weakened. The search for a proof omits the weakened calls that cannot.
     #[doc(hidden)]
     fn can_help(&self, _strong: &[&Self::Op]) -> impl Fn(&Self::Op) -> bool {
         |_| true
@@ -297,7 +299,7 @@ pub(crate) struct Object<'h, O> {
     key: Option<&'h Key>,
     pub(crate) ops: Vec<Operation<'h>>,
     pub(crate) entries: Vec<Entry<O>>,
-    /// The names of its parts.
+    /// The names of the object's parts (its elements or registers), indexed by their symbols.
     parts: Vec<&'h Value>,
 }
 

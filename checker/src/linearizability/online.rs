@@ -107,7 +107,7 @@ impl Item {
         self.window.push(op, moment);
     }
 
-    /// Whether the completion makes a violation certain.
+    /// Records a completion and checks the window. Returns true if the completion makes a violation certain.
     fn complete(&mut self, invocation: &Event, call: Moment, completion: &Event, moment: Moment) -> bool {
         if self.is_settled {
             return false;

@@ -15,7 +15,7 @@ use rustc_hash::FxHashMap;
 use super::general::Job;
 use crate::history::Moment;
 
-/// A job that nothing explains.
+/// A mandatory job that fits in no order, found without a search.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Unexplained {
     /// Its index in the list of jobs.

@@ -55,6 +55,7 @@ pub(crate) fn judge_all(
 ) -> Vec<ObjectReport> {
     let mut findings =
         in_parallel(objects.iter(), |object| judge(object, engine, limits(object), None, interim));
+    // Find the kinds of observation that are invalid alone on some key. Continue only if there is exactly one.
     let wrong = |finding: &ObjectReport| {
         finding.apart.as_ref().map_or([false; 3], |apart| apart.alone.map(is_refuted))
     };
@@ -62,6 +63,7 @@ pub(crate) fn judge_all(
     let refuted: Vec<usize> = (0..FACETS.len()).filter(is_wrong).collect();
     let [suspected] = refuted[..] else { return findings };
     let suspected = FACETS[suspected];
+    // With that kind suspected, check again the invalid keys on which no kind is invalid alone.
     let is_open = |finding: &ObjectReport| !finding.findings.is_empty() && wrong(finding) == [false; 3];
     let open: Vec<usize> = (0..objects.len()).filter(|&at| is_open(&findings[at])).collect();
     let again = in_parallel(open.iter(), |&at| {
@@ -95,6 +97,8 @@ fn judge(
         if are_writes_right && suspected.is_none_or(|sort| sort == Facet::Reads) {
             progress.look_for_lag(object, engine);
         }
+        // Sort the kinds from most to least trusted. In order of weight, a kind comes later if it is the reads and lag
+        // explains everything, if it is not valid alone, and if other keys implicate it. `FACETS` breaks ties.
         let mut order = [0, 1, 2].map(|at| {
             let is_stale = progress.lags && FACETS[at] == Facet::Reads;
             (is_stale, alone[at] != Validity::Valid, Some(FACETS[at]) == suspected, at)
@@ -105,6 +109,8 @@ fn judge(
         let (_, is_refuted, ..) = order[0];
         stages = usize::from(!is_refuted)..FACETS.len();
     }
+    // Each stage adds one kind and ignores the `untold` ones after it. It reports and excludes anomalies until the rest
+    // has an order or is undecided.
     'stages: for stage in stages {
         let untold = &sorts[stage + 1..];
         loop {
@@ -124,7 +130,7 @@ fn judge(
             let found =
                 progress.hidden_stale_read(&found, (object, &remainder.left), engine).unwrap_or(found);
             progress.exclude(object, &found);
-            // Other keys may yet shift the blame for what is wrong only in combination.
+            // Report early only if the blame is final. If no kind is invalid alone, other keys may still shift it.
             if suspected.is_some() || alone.into_iter().any(is_refuted) {
                 interim.found(&found.finding);
             }
@@ -195,7 +201,7 @@ impl CheckProgress {
 
         let facet = found.denied.facet;
         self.denied.push(facet);
-        // From then on, observations are excluded in bulk.
+        // After `MOST` anomalies of one kind, its observations are excluded in bulk, which may affect any operation.
         if self.denied.iter().filter(|&&denied| denied == facet).count() == MOST {
             self.same_until.limit(None);
         }
@@ -271,6 +277,7 @@ impl CheckProgress {
         if !certificate.irreducible && !self.denied.is_empty() {
             return None;
         }
+        // A *cure* is a single observation without which the certificate has an order.
         let mut cures = Vec::new();
         for &member in certificate.members.iter().take(SUSPECTS) {
             for facet in { FACETS }.into_iter().filter(|&facet| object.entries[member].says(facet)) {
@@ -283,7 +290,9 @@ impl CheckProgress {
         Some(classify::finding(recorded, &history, &certificate, &cures, sort, self.lags))
     }
 
-    /// A stale read that came before a rollback. The undone writes are excluded, which would hide that read.
+    /// Looks for a stale read that came before the rollback that `rollback` reports. The caller must report it first,
+    /// because excluding the undone writes would hide it. `None` if there is none, or the finding is no rollback of
+    /// writes that had been read.
     fn hidden_stale_read(
         &mut self,
         rollback: &Classified,
@@ -307,8 +316,8 @@ impl CheckProgress {
         None
     }
 
-    /// The kinds of observation to blame: those that are invalid `alone`; otherwise those in an invalid pair; otherwise
-    /// all.
+    /// Marks as invalid, in the order of `FACETS`, the kinds of observation to blame: those that are invalid `alone`;
+    /// otherwise those in an invalid pair; otherwise all.
     fn facets(&mut self, object: &Object<'_>, alone: [Validity; 3], engine: Engine) -> [Validity; 3] {
         if alone.into_iter().any(is_refuted) {
             return alone;

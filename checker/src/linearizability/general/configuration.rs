@@ -4,6 +4,9 @@
 //! taken effect, and a half-word count for each class. A job holds its bit from call to return, so the row width depends
 //! on concurrency rather than history length. When the bits run out, all rows are widened.
 //!
+//! A *slot* is the index of a job's bit. A *class* is a set of equal indeterminate jobs, and its *lane* is the index of
+//! its count.
+//!
 //! Rows are contiguous in flat vectors, so a step copies a few words and allocates nothing.
 
 /// The number of a link of a path ([`super::paths`]).
@@ -94,7 +97,8 @@ pub(super) fn remove(row: &mut [u64], slot: u32) {
     row[1 + slot as usize / 64] &= !(1 << (slot % 64));
 }
 
-/// What the bits that are in use mean for dominance.
+/// Masks over the slots that say how each open job counts for dominance. One configuration *dominates* another if it
+/// can continue in every way that the other can, so that the other may be dropped.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Roles {
     /// Applying these dominates leaving them open: reads and free jobs.

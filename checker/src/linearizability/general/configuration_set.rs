@@ -10,11 +10,12 @@ const NONE: u32 = u32::MAX;
 pub(super) struct ConfigurationSet {
     layout: Layout,
     rows: Vec<u64>,
-    /// The next row of the same state and contested jobs; and whether the row is still undominated.
+    /// For each row: the next row in the chain of those with the same state and contested jobs, and whether the row is
+    /// still undominated.
     entries: Vec<(u32, bool)>,
     /// The first row of each such chain.
     heads: Index,
-    /// How many rows were compared since this was last taken.
+    /// The number of row comparisons. The sweep resets it when it charges them to the budget.
     pub(super) compared: u64,
 }
 
@@ -26,7 +27,7 @@ impl ConfigurationSet {
         self.heads.clear();
     }
 
-    /// Adds a row unless an existing row dominates it. Returns its index.
+    /// Adds a row and returns its index, or returns `None` if an existing row dominates it.
     pub(super) fn insert(&mut self, row: &[u64], roles: &Roles) -> Option<usize> {
         let (layout, rows) = (self.layout, &self.rows);
         let row_at = |at: u32| &rows[at as usize * layout.stride()..][..layout.stride()];

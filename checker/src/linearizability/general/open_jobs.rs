@@ -31,7 +31,7 @@ pub(super) struct OpenJobs {
 }
 
 impl OpenJobs {
-    /// A slot for a job. The layout may be wider afterwards.
+    /// Assigns a free slot to a job. This may widen `layout`, and the caller must then widen its rows.
     pub(super) fn take_slot(&mut self, job: JobId) -> u32 {
         if self.vacant.is_empty() {
             let first = u32::try_from(self.job_of.len()).unwrap_or(u32::MAX - 64);
@@ -40,7 +40,7 @@ impl OpenJobs {
             self.layout.mask += 1;
             self.roles.widen(self.layout.mask);
         }
-        // There is one now.
+        // `vacant` is not empty: it was refilled above if necessary.
         let slot = self.vacant.pop().unwrap_or_default();
         self.job_of[slot as usize] = Some(job);
         slot

@@ -16,7 +16,7 @@ const FEW: usize = 1 << 16;
 pub(super) struct PathArena<T> {
     /// The job, and the link before.
     links: Vec<(T, Link)>,
-    /// How many there were after the last collection.
+    /// The number of links after the last collection.
     kept: usize,
 }
 
@@ -53,12 +53,12 @@ impl<T: Copy> PathArena<T> {
         for path in &paths {
             let mut at = **path;
             while at != START && moved[at as usize] == START {
-                // Marked; the number comes below.
+                // Mark the link as live. The next loop assigns its new number.
                 moved[at as usize] = 0;
                 at = self.links[at as usize].1;
             }
         }
-        // A link is younger than the one before it, so that one has its number already.
+        // A link is stored after its predecessor, so the predecessor has already been renumbered.
         let mut kept = 0;
         for at in 0..self.links.len() {
             if moved[at] == START {

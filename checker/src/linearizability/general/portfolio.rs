@@ -1,11 +1,15 @@
 //! Divides the budget among the witness searches and the sweeps.
 //!
+//! A *witness* is an order that proves the history linearizable. A witness search looks only for such an order, whereas
+//! the exact sweep can also prove that there is none.
+//!
 //! The exact sweep starts alone, and continues while it is cheap, as it is with few concurrent writes. Then the witness
 //! search runs alone while it advances, which settles most linearizable histories. When it is stuck, the sweeps take
 //! turns with it, each in proportion to the steps that it has been stuck for.
 //!
-//! If it stays stuck, a second one joins, which ranks by timing. Only the one with fewer steps per return runs while it
-//! advances. The other gets as many steps as a sweep, so it costs little where it does not suit the model.
+//! If the witness search stays stuck, a second witness search joins, which ranks partial orders by timing. Of the two,
+//! only the one with the better *pace* (fewer steps per return passed) runs for as long as it advances. The other gets
+//! as many steps as a sweep, so it costs little where it does not suit the model.
 //!
 //! To follow the search for an order, read this module, `general/witness.rs`, `general/witness/ranking.rs`,
 //! `general/witness/depth_first.rs`, `general/sweep.rs`.
@@ -16,23 +20,24 @@ use super::{Answer, Exhausted, Guide, Input, JobId, Limits, Moment, Outcome};
 use crate::collections::index_sort::IndexSort;
 use crate::specification::Model;
 
-/// The exact sweep is cheap while it has taken no more than `HEAD_START` steps, and `CHEAP` for each event passed.
+/// The exact sweep counts as cheap while it has taken at most `HEAD_START` steps plus `CHEAP` for each event passed.
 const HEAD_START: u64 = 1_024;
 const CHEAP: u64 = 6;
 
 /// The most steps for which the witness search may be stuck before the sweeps take a turn.
 const GRACE: u64 = 4_096;
 
-/// The same for each job, so that small problems are refuted soon.
+/// The first turn is also limited to this many steps per job, so that the sweeps refute a small problem soon.
 const GRACE_PER_JOB: u64 = 8;
 
 /// The exact sweep may take this many steps for each one of the other searches.
 const EXACT_SHARE: u64 = 2;
 
-/// A sweep that yields gets its turn divided by this.
+/// The turn of a sweep that is too slow (see `Portfolio::should_yield`) is divided by this.
 const YIELDING: u64 = 4;
 
-/// Timing says little about optional jobs. It ranks only problems with at least this many jobs for each of them.
+/// Timing says little about optional jobs, so the ranking by timing is used only if at most one job in this many is
+/// optional.
 const JOBS_PER_OPTIONAL: usize = 4;
 
 pub(super) fn solve<M: Model>(
@@ -41,11 +46,13 @@ pub(super) fn solve<M: Model>(
     limits: Limits,
 ) -> Outcome<M::State> {
     let mut exact = Sweep::new(Mode::Exact, input, guide);
-    // The searches for an order try fewer different steps, which is all that counts if they are requests.
+    // Start with the exact sweep. If steps are requests, it gets only its head start: only distinct steps cost a
+    // request, and the other searches try fewer of them.
     let cheap = if input.prefetch.is_some() { 0 } else { CHEAP };
     let outcome = run_while_cheap(&mut exact, cheap, Limits { steps: limits.steps / 4, ..limits });
     let Answer::Unknown { from, to, why } = outcome.answer else { return outcome };
 
+    // Try the depth-first search, if it suits the problem.
     let share = Limits { steps: limits.steps / 2, bytes: limits.bytes.saturating_sub(exact.bytes()) };
     let (order, steps) = if depth_first::suits(input) { depth_first::find(input, share) } else { (None, 0) };
     let steps = outcome.steps + steps;
@@ -53,6 +60,7 @@ pub(super) fn solve<M: Model>(
         return Outcome { answer: Answer::Linearizable, steps, stuck: None, order };
     }
 
+    // Let the witness searches and the sweeps take turns, each turn half as long again as the last.
     let mut sweeps = Vec::from_iter((why == Exhausted::Steps).then_some(exact));
     if !input.timeline.classes.is_empty() {
         sweeps.extend([Mode::Greedy, Mode::Relaxed].map(|mode| Sweep::new(mode, input, guide)));
@@ -78,7 +86,7 @@ fn suits_timing<M: Model>(input: &Input<'_, M>) -> bool {
 
 /// The searches that can still answer.
 struct Portfolio<'a, M: Model> {
-    /// The one with the best pace is first.
+    /// The witness searches. The one with the fewest steps per return is first.
     witnesses: Vec<Witness<'a, M>>,
     sweeps: Vec<Sweep<'a, M>>,
     limits: Limits,
@@ -110,7 +118,8 @@ impl<M: Model> Portfolio<'_, M> {
         Some(Outcome { answer, steps: self.steps, stuck: None, order: None })
     }
 
-    /// Compares their paces every `GRACE` steps, until the better one is stuck.
+    /// Gives the slower witness search one turn, and then runs the faster one until it is stuck. Which is faster is
+    /// decided again every `GRACE` steps. Returns the order, if either finds one.
     fn run_witnesses(&mut self, turn: u64) -> Option<Vec<JobId>> {
         if let Some(order) = self.run_witness(1, turn, turn) {
             return Some(order);
@@ -127,7 +136,8 @@ impl<M: Model> Portfolio<'_, M> {
         }
     }
 
-    /// Runs a witness search until it has been stuck for `patience` steps, or has taken `most` in all.
+    /// Runs the witness search at index `at` until it has been stuck for `patience` steps, or has taken `most` steps
+    /// since it was created. Returns the order, if it finds one.
     fn run_witness(&mut self, at: usize, patience: u64, most: u64) -> Option<Vec<JobId>> {
         let (before, bytes) = self.witnesses.get(at).map(|witness| (witness.steps, witness.bytes()))?;
         let limits = self.share(before, bytes);
@@ -144,6 +154,8 @@ impl<M: Model> Portfolio<'_, M> {
         None
     }
 
+    /// Gives the sweep of this mode a turn. Returns the outcome if the sweep has an answer that is reliable for its
+    /// mode. A sweep that ends with an unreliable answer is dropped.
     fn run_sweep(&mut self, mode: Mode, turn: u64) -> Option<Outcome<M::State>> {
         let at = self.sweeps.iter().position(|sweep| sweep.mode == mode)?;
         let before = self.sweeps[at].steps;
@@ -172,7 +184,8 @@ impl<M: Model> Portfolio<'_, M> {
         None
     }
 
-    /// Whether a sweep should pay for the second witness search: at its pace, the budget ends before it catches up.
+    /// Whether a sweep's turn is shortened to make room for the second witness search. It is if, at the sweep's pace,
+    /// the budget would run out before it reaches the furthest moment that any search has reached.
     fn should_yield(&self, sweep: &Sweep<'_, M>) -> bool {
         self.witnesses.len() > 1 && sweep.projected_steps(self.to) > self.limits.steps
     }
@@ -195,7 +208,8 @@ impl<M: Model> Portfolio<'_, M> {
         }
     }
 
-    /// The limits of a search that has taken these `steps` and holds these `bytes`: its own, and what is left.
+    /// The limits for a search that has taken `steps` and holds `bytes`: what it has used, plus all that no search has
+    /// used.
     fn share(&self, steps: u64, bytes: u64) -> Limits {
         let held = self.sweeps.iter().map(Sweep::bytes).chain(self.witnesses.iter().map(Witness::bytes));
         Limits {

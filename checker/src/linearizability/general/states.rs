@@ -41,7 +41,7 @@ pub(super) struct States<'a, M: Model> {
     steps: Vec<Transition>,
     choices: Vec<u32>,
     bytes: u64,
-    /// How many there were after the last collection.
+    /// The number of states after the last collection.
     kept: usize,
 }
 
@@ -87,7 +87,7 @@ impl<'a, M: Model> States<'a, M> {
         let Some(first) = reached.next() else { return Next::Nowhere };
         let Some(second) = reached.next() else {
             drop(reached);
-            // Most steps that stay are reads: no need to look the state up.
+            // A step that leaves the state unchanged, as a read does, needs no lookup.
             return Next::To(if first == *from { state } else { self.number(first) });
         };
         let all: Vec<M::State> = [first, second].into_iter().chain(reached).collect();

@@ -40,13 +40,13 @@ use super::{Answer, END, Exhausted, Guide, Input, Job, JobId, Limits, Moment, Ou
 use crate::collections::ids::{Id, IdVec};
 use crate::specification::Model;
 
-/// How many states are named as clues where a search gets stuck.
+/// The most states that `Outcome::stuck` lists.
 const CLUES: usize = 16;
 
 /// This many comparisons of configurations count as one step.
 const COMPARISONS: u64 = 16;
 
-/// A step includes trying this many open reads. Further ones count as comparisons, since thousands are open if they may lag.
+/// A step covers trying this many open reads. Further reads count as comparisons: thousands are open if reads may lag.
 const READS_OF_STEP: u64 = 64;
 
 /// A greedy sweep extends at most this many configurations at one return.
@@ -55,7 +55,7 @@ const GREEDY_ROWS: usize = 4_096;
 /// A relaxed sweep gives up on longer chains of jobs. A repeated append, for example, would never run out of states.
 const RELAXED_DEPTH: usize = 256;
 
-/// The rows of an extension that are equally many jobs away from the frontier.
+/// The current breadth-first layer of `seen`: its depth, counted from 1, and the index of the row at which it ends.
 #[derive(Debug, Clone, Copy, Default)]
 struct Layer {
     depth: usize,
@@ -171,7 +171,7 @@ impl<'a, M: Model> Sweep<'a, M> {
         self.at
     }
 
-    /// The steps that it would take in all to reach a moment, at its pace so far.
+    /// Estimates the total steps that the sweep needs to reach the moment `to`, at its pace so far.
     pub(super) fn projected_steps(&self, to: Moment) -> u64 {
         let events = self.timeline.moments.partition_point(|&(moment, _)| moment <= to);
         self.steps.saturating_mul(events as u64) / (self.at as u64 + 1)
@@ -230,7 +230,7 @@ impl<'a, M: Model> Sweep<'a, M> {
             let lane = self.open_jobs.supply(class, !self.is_relaxed());
             self.fit(before);
             if !self.is_relaxed() && self.has_plenty(lane) {
-                // The class is no longer counted.
+                // No run can use up this class, so stop counting its uses.
                 for row in self.frontier.chunks_exact_mut(self.open_jobs.layout.stride()) {
                     self.open_jobs.layout.set_count(row, lane, 0);
                 }
@@ -370,7 +370,7 @@ impl<'a, M: Model> Sweep<'a, M> {
     /// Frees the states and paths that no configuration refers to.
     fn collect(&mut self) {
         let stride = self.open_jobs.layout.stride();
-        // The numbers that it holds are about to change.
+        // `seen` holds numbers of states and paths, which are about to change.
         self.seen.reset(self.open_jobs.layout);
         let mut heads: Vec<_> = self.frontier.iter().step_by(stride).map(|&head| halves(head)).collect();
         if self.states.is_due() {
@@ -427,7 +427,7 @@ impl<'a, M: Model> Sweep<'a, M> {
         }
     }
 
-    /// Lets a job take effect in the current row; `next` has it marked already.
+    /// Applies `job` to the row `base` and stores the results. The caller must already have marked the job in `next`.
     fn place(&mut self, job: JobId, op: u32, now: Moment, target: u32) {
         self.steps += 1;
         let from = configuration::state(&self.base);

@@ -25,8 +25,9 @@ pub(super) struct Timeline {
     class_of: Vec<Option<u32>>,
     /// The members of each class. A class is a set of equal optional jobs without a return. Both lists are in call order.
     pub(super) classes: Vec<SmallVec<[JobId; 2]>>,
-    /// The most members that a run can need of a class that always leaves the same state: between two other jobs, a
-    /// minimal run visits no state twice, since the loop could be removed.
+    /// An upper bound on how many members of a class a run can need, if the class's operation always leaves the same
+    /// state. Between two jobs that return, a minimal run visits no state twice, since the loop could be removed. So
+    /// the bound is the number of such jobs plus one.
     pub(super) plenty: u32,
 }
 
@@ -67,7 +68,7 @@ impl Timeline {
         Self { moments, ops: by_op.len(), op_of: op_of.into(), class_of, classes, plenty: number(others + 1) }
     }
 
-    /// The class of a job.
+    /// The index of the job's class. `None` unless the job is optional, has no return and is not a read.
     pub(super) fn class_of<O>(&self, job: JobId, jobs: &[Job<O>]) -> Option<usize> {
         let class = self.class_of[self.op_of[job] as usize];
         class.filter(|_| is_endless(&jobs[job.index()])).map(|class| class as usize)

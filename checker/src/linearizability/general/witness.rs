@@ -1,13 +1,18 @@
-//! The search for an order. It is fast on linearizable histories, and proves nothing if it fails.
+//! The search for a *witness*: an order that proves the history linearizable. It is fast on linearizable histories, and
+//! proves nothing if it fails.
 //!
-//! It follows the most promising *candidate* (a partial order) from one return to the next, and leaves the others at
-//! their *level*. When it is stuck, it repairs the recent past in rounds. Each round goes back further and extends more
-//! candidates per level. Once one of them gets further than before, the search is narrow again. A [`Ranking`] says
-//! what is promising.
+//! A *candidate* is a partial order. Each return in the timeline has a *level*, which holds the candidates that have
+//! got as far as that return. A *task* is a way of extending a candidate that has not been tried yet.
 //!
-//! Indeterminate jobs are tried only after some rounds have failed without them, since one that is used needlessly may be
-//! missing later. Candidates that differ only in which ones they used count as duplicates, so those choices do not
-//! multiply. If the search stays stuck, it starts again, with more rounds before it uses one and a longer memory.
+//! The search follows the most promising candidate from one level to the next, and leaves the others where they are.
+//! When it is stuck, it revisits the recent levels in *rounds*. Each round goes back further and extends more
+//! candidates per level. Once a candidate gets further than any before, the search again follows only the best. A
+//! [`Ranking`] says what is promising.
+//!
+//! Indeterminate jobs are tried only after some rounds have failed without them, since one that is used needlessly may
+//! be missing later. Candidates that differ only in which ones they used count as duplicates, so those choices do not
+//! multiply. If the search stays stuck, it starts a new *attempt* from the beginning, which keeps more levels and waits
+//! more rounds before it uses an indeterminate job.
 
 mod candidate;
 pub(super) mod depth_first;
@@ -28,7 +33,7 @@ const HORIZON: usize = 512;
 /// The first attempt ends when it has been stuck for this many steps, or for longer than it took to get there.
 const PATIENCE: u64 = 1 << 16;
 
-/// The horizon and the patience grow fourfold with each restart.
+/// The most restarts. The horizon and the patience grow fourfold with each.
 const RESTARTS: u32 = 8;
 
 /// The first attempt tries indeterminate jobs after this many rounds. Each restart adds as many.
@@ -48,7 +53,7 @@ pub(super) enum Progress {
 /// The position in a round of repair.
 #[derive(Debug, Clone, Copy)]
 struct Round {
-    /// 0 for the first at a level.
+    /// Counts from 0, and starts again whenever the search reaches a new level.
     number: u32,
     level: usize,
     /// How many tasks of each source were taken from the level.
@@ -63,11 +68,12 @@ pub(super) struct Witness<'a, M: Model> {
     round: Round,
     /// The number of restarts.
     attempt: u32,
-    /// The last level of this attempt, and the steps at which the attempt started and reached it.
+    /// The furthest level of this attempt. `started` and `advanced` are the values of `steps` when the attempt began
+    /// and when it reached that level.
     front: usize,
     started: u64,
     advanced: u64,
-    /// The last level of any attempt, its moment, and the steps at which it was reached.
+    /// The furthest level of any attempt, the moment of its return, and the value of `steps` when it was reached.
     record: (usize, Moment, u64),
     pub(super) steps: u64,
 }
@@ -94,7 +100,7 @@ impl<'a, M: Model> Witness<'a, M> {
         self.record.1
     }
 
-    /// Its steps for each level that it has reached.
+    /// The average number of steps per level reached. Lower is faster.
     pub(super) fn pace(&self) -> u64 {
         self.steps / (self.record.0 as u64 + 1)
     }

@@ -43,7 +43,7 @@ use crate::linearizability::general::{END, Exhausted, Limits};
 pub(super) enum SweepResult {
     /// The tasks in a legal order.
     Order(Vec<TaskId>),
-    /// The last state died at this moment.
+    /// No order exists: the last state was ruled out at this moment.
     Dead {
         at: Moment,
     },
@@ -64,7 +64,7 @@ enum SweepEvent {
     Due(TaskId),
     /// A zone begins.
     Begin(TaskId),
-    /// A choice makes no difference from here on.
+    /// All tasks of a choice are over, so states that chose differently can be compared again.
     Forget(ChoiceId),
 }
 
@@ -80,6 +80,7 @@ impl PackedEvent {
     const BEGIN: u64 = 3;
     const FORGET: u64 = 4;
 
+    /// The mask of the bits that hold the id of the task or choice.
     const WHAT: u64 = (1 << 29) - 1;
 
     /// Tasks and choices are below 2^29: there are no more jobs than events, and those are numbered in 30 bits.
@@ -111,7 +112,7 @@ struct Sweep<'t> {
     tasks: &'t Tasks,
     steps: Vec<PackedEvent>,
     states: Vec<SweepState>,
-    /// Deletes that are open and never due.
+    /// The open deletes without a deadline, in the order in which they opened. Each state counts how many it has used.
     lasting: Vec<TaskId>,
     /// The placed tasks, each with a link to the previous entry of the same state.
     log: IdVec<LogId, (TaskId, Option<LogId>)>,
@@ -381,7 +382,8 @@ impl<'t> Sweep<'t> {
         true
     }
 
-    /// Places now the tasks that are due after `step` and before `until`. Returns false if that is impossible.
+    /// Places the open tasks that would become due inside a zone that lasts until `until`, so that they precede the
+    /// zone. `step` is the index of the event that begins the zone. Returns false if one of them cannot be placed.
     fn bring_forward(&mut self, state: &mut SweepState, step: usize, until: Moment) -> bool {
         let tasks = self.tasks;
         let mut next = step + 1;

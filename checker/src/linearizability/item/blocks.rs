@@ -50,7 +50,7 @@ impl Block {
     }
 }
 
-/// One cluster of a block on the timeline; the delete that ends a block is one without reads.
+/// The calls and returns of one cluster of a block. The delete that ends a block counts as a cluster without reads.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Link {
     pub(super) writer: JobId,
@@ -63,6 +63,8 @@ pub(super) struct Link {
     pub(super) last_read: Moment,
 }
 
+/// Groups the writes that took effect into blocks. Fails if the jobs of a block cannot be ordered, or if conditional
+/// writes form a cycle.
 pub(super) fn find(facts: &Facts<'_>) -> Result<IdVec<BlockId, Block>, Conflict> {
     let mut blocks = IdVec::default();
     let mut chain = Vec::new();
@@ -117,7 +119,7 @@ fn link(facts: &Facts<'_>, writer: JobId, value: Symbol) -> Link {
     Link { writer, value, call: job.call, ret: job.ret, first_read, last_read }
 }
 
-/// The links of the block that begins with this value.
+/// Replaces the contents of `chain` with the links of the block that begins with the value `first`.
 pub(super) fn links(facts: &Facts<'_>, first: Symbol, chain: &mut Vec<Link>) {
     chain.clear();
     let mut value = first;
@@ -157,7 +159,8 @@ fn chained(facts: &Facts<'_>, chain: &[Link], on_absence: bool) -> Result<Block,
 /// The conflict of a chain in which a later job returned before an earlier one was called. Picks the closest such pair.
 fn future(facts: &Facts<'_>, chain: &[Link]) -> Conflict {
     let mut best: Option<(usize, usize)> = None;
-    // Links whose last call is greater than all that follow them so far, with that call.
+    // A monotonic stack: the last call and the index of each link so far whose last call is later than those of all
+    // links after it.
     let mut greater: Vec<(Moment, usize)> = Vec::new();
     for (at, link) in chain.iter().enumerate() {
         let ends = link.ret.min(link.first_read);
@@ -195,8 +198,8 @@ impl Link {
     }
 }
 
-/// The jobs that tie a stretch of a chain together: its writers, and the read (if it is one) of its ends with
-/// this return or call.
+/// The suspects for a conflict that involves these consecutive links: their writers, the jobs that prove that optional
+/// writers took effect, and the reads of the first or last value that return at `ret` or are called at `call`.
 pub(super) fn stretch(facts: &Facts<'_>, links: &[Link], ret: Moment, call: Moment) -> Vec<JobId> {
     let mut found = Vec::new();
     for link in links {

@@ -24,24 +24,26 @@ use crate::history::Moment;
 use crate::linearizability::general::{END, Job, JobId};
 use crate::specification::register::{ABSENT, Need, RegisterOp, Symbol};
 
+/// What is known about one value.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Fact {
     /// The job that writes it, if one does.
     pub(super) writer: Option<JobId>,
-    /// The job that takes effect for certain and replaces it, if there is one.
+    /// The job that certainly took effect and replaced this value on the condition that it was current, if there is
+    /// one.
     pub(super) heir: Option<JobId>,
-    /// The first return among its plain reads; the end if there are none.
+    /// The first return among the value's mandatory plain reads, or `END` if there are none.
     pub(super) first_ret: Moment,
-    /// The last call among its plain reads; the start if there are none.
+    /// The last call among those reads, or `Moment::START` if there are none.
     pub(super) last_call: Moment,
 }
 
 #[derive(Debug)]
 pub(super) struct Facts<'j> {
     pub(super) jobs: &'j [Job<RegisterOp>],
-    /// By value.
+    /// Indexed by the value's symbol.
     pub(super) values: Vec<Fact>,
-    /// Of each job, whether it takes effect for certain, and is to be placed.
+    /// For each job, whether it certainly took effect. Opaque refusals are not marked, since step 5 places them.
     pub(super) taken: IdVec<JobId, bool>,
 }
 

@@ -82,7 +82,8 @@ fn with_moments(jobs: &[Job<RegisterOp>], order: &[JobId], moments: &[Moment]) -
     let (mut additions, mut missed): (Vec<(usize, JobId)>, Vec<JobId>) = (Vec::new(), Vec::new());
     for (at, job) in numbered(jobs).filter(|(_, job)| is_refusal(job)) {
         let Need::Not(value) = job.op.need else { continue };
-        // Between which jobs it may come: after all that happen before its call, before all after its return.
+        // The refusal may be inserted at any index in `first..=last`: after every job that takes effect before its
+        // call, and before every job that takes effect after its return.
         let first = moments.partition_point(|&moment| moment < job.call);
         let last = moments.partition_point(|&moment| moment <= job.ret);
         let place = if states[first] == value { changes[first] } else { first };

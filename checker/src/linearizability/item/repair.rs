@@ -34,18 +34,18 @@ const REACHES: [usize; 5] = [6, 16, 40, 100, 250];
 /// How many unobserved writes of each kind are offered: blind ones, and those conditional on the refused value.
 const SPARE: usize = 3;
 
-/// The steps of one attempt, for each job of the reach.
+/// One attempt may take this many steps, multiplied by its entry of `REACHES`.
 const ATTEMPT: u64 = 2_000;
 
 /// All attempts together may use the step limit divided by this.
 const SHARE: u64 = 4;
 
-/// Turns a draft that contains all refusals into an order that satisfies them. Returns `None` if none is found within the
-/// limits.
+/// Turns a *draft*, an order that contains all refusals but violates some, into an order that satisfies them. Returns
+/// `None` if none is found within the limits.
 pub(super) fn repair(facts: &Facts<'_>, draft: &[JobId], limits: Limits) -> Option<Vec<JobId>> {
     let mut repair = Repair::new(facts, draft);
     let mut limits = Limits { steps: limits.steps / SHARE, ..limits };
-    // Beyond the first reach that covers everything, all are the same.
+    // Once a reach covers the whole draft, a larger one would repeat the same search.
     let distinct = REACHES.partition_point(|&reach| reach < draft.len()) + 1;
     let mut place = 0;
     while let Some(&at) = draft.get(place) {
@@ -65,14 +65,14 @@ struct Repair<'f> {
     /// The order so far, all of it satisfied, and the state after each job.
     done: Vec<JobId>,
     states: Vec<Symbol>,
-    /// By place in the draft: the first return from there on.
+    /// For each index in the draft, the first return among the jobs from that index on.
     first_ret: Vec<Moment>,
     /// Whether a job is in the order or the draft.
     used: IdVec<JobId, bool>,
     /// Unused blind writes without a return, in call order.
     blind: Vec<JobId>,
     next_blind: usize,
-    /// Conditional ones, by what they need.
+    /// Unused conditional writes without a return, sorted by the value that they need.
     conditional: Vec<(Symbol, JobId)>,
 }
 
@@ -148,7 +148,7 @@ impl<'f> Repair<'f> {
         }
         let blind = self.blind[self.next_blind..].iter().copied().take(2 * SPARE);
         let mut found: Vec<JobId> = blind.filter(may_come).take(SPARE).collect();
-        // The first of them is the refusal that is not satisfied.
+        // The first of `jobs` is the refusal that is not satisfied.
         if let Some(&refusal) = jobs.first()
             && let Need::Not(value) = self.facts.job(refusal).op.need
         {
@@ -176,7 +176,8 @@ impl<'f> Repair<'f> {
         let mut jobs = Vec::with_capacity(among.len() + 2);
         let start = RegisterOp { need: Need::Any, set: Some(name(before)) };
         jobs.push(Job { op: start, call: Moment::START, ret: Moment::START, must: true });
-        // Behind all others, and before those that never end.
+        // The read that enforces the final state comes at `last`. Returns are capped below it, so that it follows every
+        // other job.
         let last = END.previous();
         for &at in among {
             let Job { op, call, ret, .. } = *self.facts.job(at);

@@ -62,7 +62,8 @@ impl SweepState {
             && self.has_as_many_deletes(other)
     }
 
-    /// Whether each of the other's deletes can be matched with one of these that is due no sooner.
+    /// Whether each unused delete of `other` can be matched with a different unused delete of this state that is due no
+    /// sooner.
     fn has_as_many_deletes(&self, other: &Self) -> bool {
         // Deletes without a deadline cancel out, except for the difference in how many were used.
         let (more, fewer) = (other.spent.saturating_sub(self.spent), self.spent.saturating_sub(other.spent));
@@ -91,7 +92,8 @@ fn is_part_of(part: &[TaskId], whole: &[TaskId]) -> bool {
     part.iter().all(|task| whole.any(|other| other == task))
 }
 
-/// Whether each of some inserts can be matched with one of the others that is due no later.
+/// Whether the k-th most urgent of `inserts` is due no sooner than the k-th most urgent of `others`, for every k. False
+/// if `others` has fewer.
 fn no_more_urgent(inserts: &BTreeSet<(Moment, TaskId)>, others: &BTreeSet<(Moment, TaskId)>) -> bool {
     inserts.len() <= others.len() && inserts.iter().zip(others).all(|(mine, theirs)| mine.0 >= theirs.0)
 }

@@ -43,7 +43,8 @@ pub(super) enum Subject {
     Block(BlockId),
     /// A job that is in no block.
     Job(JobId),
-    /// The blind write at the bottom of an optional conditional delete: see [`Task::ending`].
+    /// Neither a block nor a single job. The task is an optional conditional delete together with the unobserved writes
+    /// that it depends on (see [`Task::ending`]), or was carried over from the discarded part of a window.
     Nothing,
 }
 
@@ -53,7 +54,7 @@ pub(super) enum TaskKind {
     Absent,
     Write,
     Insert,
-    /// With what it needs and what it leaves.
+    /// A forward zone, with whether the item must be absent before it and whether the item is absent after it.
     Zone {
         on_absence: bool,
         leaves_absence: bool,
@@ -67,10 +68,11 @@ pub(super) struct Task {
     pub(super) subject: Subject,
     /// The optional conditional delete that ends it, if one does.
     pub(super) ending: Option<JobId>,
-    /// The first and the last moment. For a zone, its start, twice.
+    /// The first and the last moment at which the task may be placed. For a zone, both are the zone's start.
     pub(super) open: Moment,
     pub(super) close: Moment,
-    /// The end of a zone that is longer than what was cut out, else [`Moment::START`].
+    /// If an optional delete ends this task's zone, the end of that zone, which may lie beyond what was cut out of the
+    /// timeline. Otherwise [`Moment::START`].
     pub(super) until: Moment,
     pub(super) must: bool,
     /// The choice that it is part of, if it is part of one.
@@ -103,7 +105,8 @@ pub(super) struct Tasks {
     pub(super) choices: IdVec<ChoiceId, Choice>,
 }
 
-/// One way in which a conditional delete may end something.
+/// One way for an optional conditional delete to take effect: the delete, and the unobserved optional writes that it
+/// depends on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Ending {
     /// The first return among its jobs.
@@ -148,7 +151,7 @@ impl Tasks {
         self.choices = of_blocks.copied().collect();
     }
 
-    /// When the first task of a choice opens, and when the last one is over.
+    /// The moments at which the first task of a choice opens and the last one closes.
     pub(super) fn span(&self, choice: Choice) -> (Moment, Moment) {
         let among = choice.tasks().map(|task| &self.all[task]);
         let from = among.clone().map(|task| task.open).min().unwrap_or_default();
@@ -233,7 +236,7 @@ fn bare(job: &Job<RegisterOp>) -> Option<TaskKind> {
     }
 }
 
-/// The task of a block that ends with this delete, if with any.
+/// The task of a block. `delete` is the conditional delete that ends the block, if any. The caller must set `subject`.
 fn task(block: &Block, delete: Option<JobId>, zones: &Zones, until: Moment) -> Task {
     let leaves_absence = delete.is_some();
     let (sort, (open, close)) = if block.is_forward() {
@@ -316,7 +319,8 @@ enum ChainOrigin {
     Value(Symbol),
     /// This blind write, which may have happened.
     Blind(JobId),
-    /// Nothing that could make a difference: a write on absence, or none.
+    /// The chain begins with a write on absence, or cannot happen at all. Either way, the delete cannot make an
+    /// existing item absent.
     Useless,
 }
 
@@ -338,7 +342,7 @@ fn below(facts: &Facts<'_>, mut value: Symbol, mut pass: impl FnMut(&Job<Registe
     ChainOrigin::Useless
 }
 
-/// The jobs of a task, in order.
+/// Appends the jobs of a task to `order`, in the order in which they take effect.
 pub(super) fn jobs_of(
     facts: &Facts<'_>,
     blocks: &IdVec<BlockId, Block>,

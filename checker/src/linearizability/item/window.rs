@@ -1,9 +1,9 @@
 //! The item algorithm on a history that is still growing. The prefix that is final is discarded.
 //!
-//! A [`Window`] holds the jobs that may still matter, and a [`WindowStart`] that summarises all earlier ones. An open or
-//! indeterminate operation is an optional job without a return. [`Window::conflict`] runs the algorithm on the window's
-//! jobs, starting from the carry. The window is about as large as the number of concurrent operations, so this takes
-//! microseconds.
+//! A [`Window`] holds the jobs that may still matter, and the *carry*, which summarises all earlier ones as the states
+//! in which they can leave the sweep (each a [`WindowStart`]). An open or indeterminate operation is an optional job
+//! without a return. [`Window::conflict`] runs the algorithm on the window's jobs, starting from the carry. The window
+//! is about as large as the number of concurrent operations, so this takes microseconds.
 //!
 //! **What can be discarded.** Let p be the first call among the open operations: no future completion was called before
 //! p. A block A is *dead* if there is another forward zone Z with f(Z) < p and f(A) < s(Z). A future observer of A would
@@ -155,7 +155,7 @@ impl Window {
         Ok(Analysis { facts, blocks, zones, tasks, carried, starts })
     }
 
-    /// Adds the tasks that are open from before.
+    /// Adds the open tasks of a carried state to `tasks`, and returns that state as a start for the sweep.
     fn start(&self, carry: &WindowStart, zones: &Zones, tasks: &mut Tasks) -> Start {
         let task = |&(sort, close): &(TaskKind, Moment)| {
             Task::new(sort, Subject::Nothing, zones.cut(self.from, close))
@@ -197,7 +197,7 @@ impl Analysis<'_> {
 
     /// Which blocks may still be observed.
     fn alive(&self, open: Moment) -> IdVec<BlockId, bool> {
-        // The zone that ends last among those that have certainly begun, and the one after it.
+        // Among the zones that began before `open`: the latest end with its block, and the second latest end.
         let (mut last, mut second) = ((Moment::START, None), Moment::START);
         for zone in self.zones.spans.iter().filter(|zone| zone.start < open) {
             if zone.end > last.0 {
@@ -284,7 +284,7 @@ struct Retained {
     gone: Vec<bool>,
     /// Operations that may still be open, and can no longer take effect unless their response says that they did.
     excluded: Vec<JobId>,
-    /// What is left of chains that are cut.
+    /// For each chain that is cut, the write and the read that replace its head.
     heads: Vec<Job<RegisterOp>>,
 }
 

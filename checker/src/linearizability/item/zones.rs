@@ -109,7 +109,7 @@ pub(super) fn clash(facts: &Facts<'_>, one: &Block, other: &Block) -> Conflict {
     let (mut ours, mut theirs) = (Vec::new(), Vec::new());
     links(facts, one.first, &mut ours);
     links(facts, other.first, &mut theirs);
-    // The shortest stretch of each that is enough against the other's.
+    // Narrow each chain to a shortest stretch that still conflicts with the other.
     let whole = |chain: &[Link]| {
         let ret = chain.iter().map(Link::first_ret).min().unwrap_or_default();
         let call = chain.iter().map(Link::last_call).max().unwrap_or_default();

@@ -8,7 +8,8 @@ use crate::provenance::causes::{Cause, Exclusion};
 use crate::verdict::Facet;
 
 impl<O: Clone + Eq> Object<'_, O> {
-    /// The member of a certificate to deny.
+    /// The member of a certificate to *deny*, that is, to blame and weaken permanently. Among the mandatory members it
+    /// prefers a read-only one, then one whose result can be dropped, then the one that returned last.
     pub(super) fn denied(&self, certificate: &Core) -> usize {
         let rank = |&at: &usize| {
             let entry = &self.entries[at];
@@ -18,7 +19,7 @@ impl<O: Clone + Eq> Object<'_, O> {
         musts.max_by_key(rank).expect("where nothing must have happened, nothing is refuted")
     }
 
-    /// The entry with a response that ended nearest to a moment.
+    /// The mandatory entry that returned nearest to the moment `at`, preferring entries whose result can be dropped.
     pub(super) fn nearest_response(&self, at: Moment) -> usize {
         let responses = self.entries.iter().enumerate().filter(|(_, entry)| entry.must);
         let nearest = responses.min_by_key(|(_, entry)| {
@@ -27,7 +28,8 @@ impl<O: Clone + Eq> Object<'_, O> {
         nearest.expect("where nothing must have happened, nothing is refuted").0
     }
 
-    /// A cause that provenance found, if it says what to exclude, without the responses that this check ignores.
+    /// Restricts a cause from the provenance check to the responses that this check examines. `None` if the cause
+    /// excludes nothing, or no such response remains.
     pub(super) fn strong_part<'h>(&self, cause: &Cause<'h>) -> Option<Cause<'h>> {
         let mut cause = (!cause.exclusions.is_empty()).then(|| cause.clone())?;
         cause
@@ -44,7 +46,8 @@ impl<O: Clone + Eq> Object<'_, O> {
         Some(cause)
     }
 
-    /// The position before which excluding a cause changes nothing.
+    /// The position in the history before which the exclusions of a cause change nothing. `None` if they may affect any
+    /// operation.
     pub(super) fn same_until(&self, cause: &Cause<'_>) -> Option<usize> {
         let until = |exclusion: &Exclusion<'_>| match *exclusion {
             Exclusion::Part(place, _) | Exclusion::Repetitions(place, _) => self.ops[place].ret,

@@ -1,5 +1,8 @@
 //! Finds a certificate for a violation of any model.
 //!
+//! A *proof* is a set of entries that has no order even when all other entries are weakened. A *certificate* is a proof
+//! that has been minimised, as far as the budget allows. An *attempt* tests whether a set is a proof.
+//!
 //! As for registers (`crate::linearizability::counterexample::certificate`), it doubles the number of operations around the
 //! moment where the search got stuck until they suffice, takes the shortest sufficient prefix by end time, and minimises
 //! that.
@@ -8,10 +11,10 @@ use crate::collections::index_sort::IndexSort;
 use crate::history::Moment;
 use crate::linearizability::counterexample::minimise::{Core, Minimiser, Prove};
 
-/// The earliest violation is sought among this many times as many operations as first sufficed.
+/// Once the n nearest operations form a proof, the earliest violation is sought among the nearest `NEIGHBOURHOOD * n`.
 const NEIGHBOURHOOD: usize = 4;
 
-/// More suspects than this are reduced only as far as [`ATTEMPTS`] allow: those of a counter may all be needed.
+/// A longer list of suspects is reduced only as far as [`ATTEMPTS`] allows, since a counter's proof may need them all.
 const MANY: usize = 256;
 
 /// The budget for reducing that many suspects, in passes over the history.
@@ -26,8 +29,9 @@ const FEW: usize = 64;
 /// How many members of a long proof are tried to estimate how many are needed.
 const ESTIMATE: usize = 8;
 
-/// Finds a certificate among entries with these intervals, which are a proof. The engine got stuck `at` this moment.
-/// None if `patience` attempts are undecided before the first proof.
+/// Finds a certificate among the entries with these intervals. All entries together must be a proof, and `at` is the
+/// moment at which the search for an order got stuck. `None` if `patience` attempts are undecided before one finds a
+/// proof.
 pub(super) fn find(
     spans: &[(Moment, Moment)],
     at: Moment,
@@ -65,7 +69,8 @@ pub(super) fn nearby(
     Some(reduce(spans, order, count, search))
 }
 
-/// Finds a certificate among these suspects alone. `entries` is the object's size.
+/// Finds a certificate among `suspects`, or returns `None` if they cannot be shown to be a proof. `entries` is the
+/// number of entries in the object.
 pub(super) fn among(suspects: &[usize], entries: usize, search: &mut Minimiser<impl Prove>) -> Option<Core> {
     if suspects.is_empty() || !search.proves(suspects) {
         return None;
@@ -81,25 +86,27 @@ pub(super) fn among(suspects: &[usize], entries: usize, search: &mut Minimiser<i
     Some(search.core(&suspects.iter().rev().copied().collect::<Vec<_>>()))
 }
 
-/// Whether most suspects seem needed, and the budget cannot show that. A reduction that cannot finish removes nothing.
+/// Whether minimising is futile: every sampled suspect is needed, and the budget is too small to test them all. A
+/// reduction that cannot finish removes nothing.
 fn is_too_long(suspects: &[usize], entries: usize, search: &mut Minimiser<impl Prove>) -> bool {
     let before = search.steps();
     if samples(suspects, SAMPLE).any(|rest| search.proves(&rest)) {
         return false;
     }
 
-    // Showing that a suspect is needed takes such an attempt, and at least two passes.
+    // Testing one suspect costs about as much as one sample did, and at least two passes over the object.
     let steps_each = ((search.steps() - before) / SAMPLE as u64).max(2 * entries as u64);
     suspects.len() as u64 * steps_each > search.steps_left()
 }
 
-/// A proof without each of `count` evenly spaced members in turn.
+/// Returns `count` copies of a proof, each without one member. The omitted members are evenly spaced.
 fn samples(proof: &[usize], count: usize) -> impl Iterator<Item = Vec<usize>> {
     let places = (1..=count).map(move |part| part * proof.len() / (count + 1));
     places.map(|at| [&proof[..at], &proof[at + 1..]].concat())
 }
 
-/// Minimises the earliest proof near the first `count` entries, which are one.
+/// Minimises the proof that ends earliest among the first `NEIGHBOURHOOD * count` entries of `order`. The first `count`
+/// entries must be a proof.
 fn reduce(
     spans: &[(Moment, Moment)],
     mut order: Vec<usize>,
@@ -115,12 +122,13 @@ fn reduce(
         return Core { members: order, irreducible: false };
     }
 
-    // The proof depends on those that ended last, so they are removed last.
+    // The proof depends on the entries that returned last, so put them first, where `core` prefers to keep them.
     order.reverse();
     search.core(&order)
 }
 
-/// Whether a sample suggests that the budget cannot pay two attempts for each needed member. One hit may be chance.
+/// Whether a sample suggests that the remaining budget is less than two attempts for each member that the proof needs.
+/// A single needed member in the sample may be chance, so it takes at least two.
 fn needs_too_many(proof: &[usize], search: &mut Minimiser<impl Prove>) -> bool {
     let before = search.steps();
     let hits = samples(proof, ESTIMATE).filter(|rest| search.attempt(rest) == Some(false)).count();

@@ -14,7 +14,8 @@ use crate::provenance::causes::{Cause, Exclusion};
 use crate::specification::register::Symbol;
 use crate::verdict::{Dropped, Facet};
 
-/// The completions of the failed operations that causes exclude, made indeterminate.
+/// For each operation whose failure a cause excludes, an `info` completion to use instead. The keys are indices in
+/// `operations`.
 pub(super) fn indeterminate(operations: &[Operation<'_>], causes: &[Cause<'_>]) -> BTreeMap<usize, Event> {
     let mut completions = BTreeMap::new();
     for exclusion in causes.iter().flat_map(|cause| &cause.exclusions) {
@@ -27,7 +28,8 @@ pub(super) fn indeterminate(operations: &[Operation<'_>], causes: &[Cause<'_>]) 
     completions
 }
 
-/// An object from which causes are excluded, in batches.
+/// What remains of an object after the exclusions of its causes. They are applied in batches, when the object is next
+/// needed.
 pub(super) struct Remainder<'c, O> {
     object: Object<'c, O>,
     completions: &'c BTreeMap<usize, Event>,
@@ -41,7 +43,7 @@ impl<'c, O: Clone + Eq> Remainder<'c, O> {
         Self { object, completions, exclusions: Vec::new(), applied: 0 }
     }
 
-    /// Excludes what a cause explains, and returns that as a finding states it.
+    /// Queues the exclusions of a cause, and returns them in the form of a finding's `dropped`.
     pub(super) fn exclude(&mut self, cause: &'c Cause<'c>, original: &Object<'_, O>) -> Vec<Dropped> {
         let mut dropped: BTreeMap<usize, Dropped> = BTreeMap::new();
         for exclusion in &cause.exclusions {
@@ -63,6 +65,7 @@ impl<'c, O: Clone + Eq> Remainder<'c, O> {
         dropped.into_values().collect()
     }
 
+    /// Applies the queued exclusions, and returns what remains of the object.
     pub(super) fn object<V: Vocabulary<Op = O>>(&mut self, check: &Modelled<V>) -> &mut Object<'c, O> {
         let mut rewritten = None::<Vec<Operation<'c>>>;
         for &exclusion in &self.exclusions[self.applied..] {
@@ -73,7 +76,7 @@ impl<'c, O: Clone + Eq> Remainder<'c, O> {
             };
             rewritten.get_or_insert_with(|| self.object.ops.clone())[place].completion = completion;
         }
-        // What one operation says can change how the others are weakened.
+        // Rebuild the whole object, because one changed completion can change how other operations are weakened.
         if let Some(Ok(object)) = rewritten.map(|operations| check.object(self.object.key, operations)) {
             (self.object, self.applied) = (object, 0);
         }
@@ -120,14 +123,15 @@ impl<O: Clone + Eq> Object<'_, O> {
         self.entries.get(at).filter(|entry| entry.op == place).map(|_| at)
     }
 
-    /// Whether the operation at this place has a response that this check examines.
+    /// Whether `ops[place]` has a response that this check examines.
     pub(super) fn examines(&self, place: usize) -> bool {
         self.entry_of(place).is_some()
             && self.ops[place].outcome() == Outcome::Ok
             && !self.ops[place].is_eventual()
     }
 
-    /// Weakens entries permanently.
+    /// Permanently weakens the entries for which `is_aside` holds. Read-only ones are removed, which shifts the indices
+    /// of later entries.
     pub(super) fn set_aside(&mut self, is_aside: impl Fn(usize, &Entry<O>) -> bool) {
         let entries = std::mem::take(&mut self.entries).into_iter().enumerate();
         let left = |(at, entry): (usize, Entry<O>)| {
@@ -146,7 +150,8 @@ impl<O: Clone + Eq> Entry<O> {
         Some(self)
     }
 
-    /// Its effect once more, at any time after its invocation or never.
+    /// An optional entry that applies this entry's effect a second time, at any moment after its invocation. `None` for
+    /// a read-only entry.
     fn repeated(&self, operations: &[Operation<'_>]) -> Option<Self> {
         let (op, call) = (self.weak_job()?.op, Moment::of(operations[self.op].call));
         let said = Said { weak: Weak::InTime(op.clone()), op };

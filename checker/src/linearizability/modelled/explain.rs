@@ -1,4 +1,4 @@
-//! The facts of a counterexample that no scan of [`mod@crate::provenance::causes`] explains.
+//! Builds the finding for a counterexample that no scan of [`mod@crate::provenance::causes`] explains.
 
 use serde_json::Value;
 
@@ -21,7 +21,8 @@ impl<O: Clone> Object<'_, O> {
         certificate.members.iter().map(|&at| self.operation(at).index).collect()
     }
 
-    /// The finding that a certificate proves in an object that passing lag explains.
+    /// The finding for a certificate in an object that has an order if reads may lag temporarily. `read` is the entry
+    /// that is blamed.
     pub(super) fn lag_finding(&self, certificate: &Core, read: usize) -> Finding {
         let indexes = self.indexes(certificate);
         let read = self.operation(read).into();
@@ -33,7 +34,8 @@ impl<O: Clone> Object<'_, O> {
         Finding::new(causes(Evidence::PASSING_LAG).main.name(), self.key, indexes, facts)
     }
 
-    /// The finding whose sentence describes the end of a proof, and only counts its past.
+    /// The finding for a proof that includes the whole past. Its message describes the last few operations, and only
+    /// counts the earlier ones.
     pub(super) fn ending_finding(&self, ending: &Ending) -> Finding {
         let mut proof = Proof::new(&self.indexes(&ending.core), Vec::new());
         proof.omitted += ending.past;
@@ -149,8 +151,12 @@ fn are_two_holders(proof: &[&Operation<'_>]) -> bool {
     proof.len() == 2 && proof.iter().all(|op| op.f() == "acquire" && op.outcome() == Outcome::Ok)
 }
 
-/// Whether the proof of a lock's violation shows only a further effect of the `earlier` one: another acquire that was
-/// rejected after the same release, or the end of two holders' time. Both are given as places in `operations`.
+/// Whether `proof` shows only a consequence of the lock violation that `earlier` proved. Both are indices in
+/// `operations`.
+///
+/// If `earlier` shows two holders, that is so if `proof` adds only their releases and operations that were rejected
+/// while either held the lock. Otherwise, both proofs must contain a rejected operation, and agree in all other
+/// operations.
 pub(super) fn is_same_lock_fault(operations: &[Operation<'_>], earlier: &[usize], proof: &[usize]) -> bool {
     let holders: Vec<&Operation<'_>> = earlier.iter().map(|&place| &operations[place]).collect();
     if !are_two_holders(&holders) {
@@ -177,7 +183,7 @@ fn cause_of_rejection(operations: &[Operation<'_>], proof: &[usize]) -> Option<V
     (rest.len() < proof.len()).then_some(rest)
 }
 
-/// The place of the first release that may have ended this acquire's hold.
+/// The index of the first release that may have ended this acquire's hold.
 fn release_of(operations: &[Operation<'_>], acquire: usize) -> Option<usize> {
     let holder = &operations[acquire];
     (acquire..operations.len()).find(|&place| {

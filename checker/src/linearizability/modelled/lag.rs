@@ -1,7 +1,8 @@
 //! Checks an object again under the assumption that reads may lag: they may take effect before their invocation.
 //!
-//! A read that may begin at any time stays open for the whole search, which is slow. So the reads are moved back in
-//! growing steps. An order at any step is an explanation, and only the last step can refute it.
+//! A read that may begin at any time stays open for the whole search, which is slow. So the calls of the reads are
+//! moved back in growing steps. An order found at any step shows that lag explains the object. Only the last step,
+//! which allows any lag, can show that it does not.
 
 use std::collections::BTreeSet;
 
@@ -15,11 +16,11 @@ use crate::linearizability::general::Answer;
 use crate::provenance::ObjectKind;
 use crate::specification::register::Symbol;
 
-/// Reads first lag by up to this many writes, and each further step multiplies that by it.
+/// Reads may first lag by up to this many writes. Each further step multiplies the lag by the same number.
 const GROWTH: usize = 16;
 /// Up to this many reads can be open from the start without slowing the search.
 const FEW_READS: usize = 16;
-/// Up to this many reads at which the search gets stuck are tried alone. Each costs a search.
+/// The most reads that `is_explained_by_stuck_reads` allows to lag. Each costs a search.
 const STUCK_READS: usize = 3;
 
 pub(super) struct LagTrial<'a, 'h, V: Vocabulary> {
@@ -51,7 +52,8 @@ impl<'a, 'h, V: Vocabulary> LagTrial<'a, 'h, V> {
         Some(Self { check, object, reads, writes })
     }
 
-    /// Whether there is an order if only the reads at these places lag. False if they are many.
+    /// Whether an order is found if only these reads may lag. `places` are indices in the object's operations. Returns
+    /// false without a search if there are no such reads, or more than `FEW_READS`.
     pub(super) fn is_explained_by(&self, places: &BTreeSet<usize>, budget: &mut ObjectBudget) -> bool {
         let is_lagging = |&read: &usize| places.contains(&self.object.entries[read].op);
         let lagging: Vec<usize> = self.reads.iter().copied().filter(is_lagging).collect();
@@ -86,8 +88,8 @@ impl<'a, 'h, V: Vocabulary> LagTrial<'a, 'h, V> {
         result
     }
 
-    /// Whether there is an order if only the few reads lag at which the search gets stuck, none of them a last one. That
-    /// search is much easier than one in which all reads lag.
+    /// Whether an order is found by letting only those reads lag at which the search gets stuck, adding one at a time.
+    /// The last reads must stay current. These searches are much easier than one in which all reads lag.
     fn is_explained_by_stuck_reads(&self, mut answer: Answer, budget: &mut ObjectBudget) -> bool {
         let current = self.last_reads(0);
         let mut lagging = Vec::new();
@@ -103,7 +105,8 @@ impl<'a, 'h, V: Vocabulary> LagTrial<'a, 'h, V> {
         answer == Answer::Linearizable
     }
 
-    /// The read that this many others follow. If reads cover different registers, that of each register.
+    /// The read that is followed by exactly `from_end` other reads. If the object has several registers, one such read
+    /// for each register.
     fn last_reads(&self, from_end: usize) -> BTreeSet<usize> {
         if V::OBJECT_KIND != Some(ObjectKind::Registers) {
             return self.reads.iter().copied().nth_back(from_end).into_iter().collect();

@@ -8,7 +8,7 @@ use crate::verdict::{Dropped, Report};
 /// How many findings of one name an object lists.
 const LISTED: u64 = 10;
 
-/// What a report says of an object beside its listed findings.
+/// The number of an object's findings by name, listed or not, and the reasons why parts of it were not checked.
 #[derive(Debug, Default)]
 pub(super) struct Tally {
     totals: BTreeMap<String, u64>,
@@ -39,12 +39,13 @@ pub(super) struct Listing {
 }
 
 impl Listing {
-    /// Whether the last listed finding has this name. Only then can it stand for more, because a name says what its
-    /// exclusions mean.
+    /// Whether the last listed finding has this name. The exclusions of unlisted findings are appended to that finding,
+    /// and its name determines what they mean. So only findings of the same name may go unlisted.
     pub(super) fn ends_with(&self, name: &str) -> bool {
         self.findings.last().is_some_and(|last| last.name() == name)
     }
 
+    /// Whether the next finding of this name should only be counted, not listed.
     pub(super) fn is_full(&self, name: &str) -> bool {
         self.ends_with(name) && self.tally.totals.get(name).is_some_and(|&total| total >= LISTED)
     }
@@ -71,7 +72,7 @@ impl Listing {
         }
     }
 
-    /// Records one more wrong response with the last cause.
+    /// Records one more wrong response that has the same cause as the last finding.
     pub(super) fn recurs(&mut self, dropped: Dropped) {
         if let Some(last) = self.findings.last_mut().filter(|_| self.unlisted.is_empty()) {
             last.count += 1;
@@ -79,7 +80,8 @@ impl Listing {
         self.absorb(dropped);
     }
 
-    /// Extends the last finding, if the same response is wrong in the same way about one more part.
+    /// Merges `dropped` into the last finding, if the same response is wrong in the same way about one more part.
+    /// Returns true if it did, and the caller must then not record a new finding.
     pub(super) fn extends(&mut self, name: &str, dropped: &Dropped) -> bool {
         let is_last = self.ends_with(name) && self.unlisted.is_empty() && !dropped.about.is_empty();
         let Some([last]) = self.findings.last_mut().map(|last| last.anomaly.dropped.as_mut_slice()) else {

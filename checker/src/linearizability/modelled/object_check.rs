@@ -47,15 +47,17 @@ struct ObjectCheck<'a, V> {
     check: &'a Modelled<V>,
     interim: &'a Interim<'a>,
     budget: ObjectBudget,
-    /// The steps of the proofs of the scans' causes. These are few, so they do not count toward the budget of the others.
+    /// The steps spent on proving the causes that scans found. Those proofs are few, so they are not charged to
+    /// `budget`.
     scan_steps: u64,
     same_until: Unaffected,
     /// Whether what is left of the object has an order if reads lag for a while. None until that is tried.
     lag: Option<Answer>,
     has_more_than_lag: bool,
     listing: Listing,
+    /// How many more proofs of causes may fail before no more are attempted.
     attempts_left: usize,
-    /// The operation indexes of the last proof that the search found.
+    /// The operations of the last proof of a lock violation, to recognise later violations that only follow from it.
     last_proof: Vec<usize>,
 }
 
@@ -113,6 +115,7 @@ impl<V: Vocabulary> Modelled<V> {
             return None;
         }
         let mut trial = object.clone();
+        // Minimise over the parts: `told` are the parts of the result that are kept, and the others are dropped.
         let prove = |told: &[usize], limits: Limits| {
             let mut is_told = vec![false; parts.len()];
             told.iter().for_each(|&at| is_told[at] = true);
@@ -140,12 +143,13 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         self.listing.list(finding);
     }
 
-    /// The causes of the values without an origin, with what they exclude from this check.
+    /// Selects the `origins` (causes that the provenance check found) that concern this check, and adapts their
+    /// exclusions.
     fn unwritten<'h>(&mut self, object: &Object<'h, V::Op>, origins: &[Cause<'h>]) -> Vec<Cause<'h>> {
         let Some(kind) = V::OBJECT_KIND else { return Vec::new() };
         let mut causes: Vec<Cause<'h>> =
             origins.iter().filter_map(|cause| object.strong_part(cause)).collect();
-        // Once a failure is excluded, its operation could explain an earlier phantom.
+        // Phantoms go first: once a failed write counts as indeterminate, it could explain one.
         causes.index_sort_by_key(|cause| (cause.name != PHANTOM_VALUE, cause.name));
 
         rollbacks::exclude(kind, &object.ops, &mut causes, |operations| {
@@ -212,7 +216,7 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         let mut causes = unwritten;
         causes.extend(V::OBJECT_KIND.into_iter().flat_map(|kind| causes::scan(kind, &operations)));
 
-        // A scan looks at one write at a time, so the search has the last word on whether reads only lag.
+        // A scan looks at one write at a time, so only a search can decide whether lagging reads explain everything.
         let is_scan_complete = self.is_explained_by(object, &causes);
         if is_scan_complete {
             self.lag = Some(Answer::Linearizable);
@@ -230,6 +234,7 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
             }
         }
 
+        // Prove and exclude each cause.
         let completions = indeterminate(&object.ops, &causes);
         let mut rest = Remainder::new(object.clone(), &completions);
         let unproved: Vec<&Cause<'_>> =
@@ -242,6 +247,7 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
             return Answer::Linearizable;
         }
 
+        // Search what remains for violations that no scan found.
         let left = rest.object(self.check);
         if unproved.len() < causes.len() {
             answer = self.solve(left);
@@ -271,7 +277,8 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         answer
     }
 
-    /// A sum that lags until the end may fit no lost increment, so the scan misses it. Its finding needs a record too.
+    /// Records on each `nonlinearizable` finding of a counter which increment the last reads miss, if lag explains the
+    /// object. The scan overlooks a sum that lags until the end if the shortfall matches no lost increment.
     fn doubt_unnamed_sums(&mut self, object: &Object<'_, V::Op>) {
         let mut unnamed =
             self.listing.findings.iter_mut().filter(|finding| finding.name() == NONLINEARIZABLE).peekable();
@@ -284,7 +291,8 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         }
     }
 
-    /// Lists or counts a cause, and excludes what it explains. Returns false if it lacks the proof that this needs.
+    /// Lists or counts a cause, and excludes what it explains. Returns false, and excludes nothing, if the cause has no
+    /// proof and cannot be counted under the last listed finding.
     fn take<'c>(
         &mut self,
         cause: &'c Cause<'c>,
@@ -420,7 +428,8 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         true
     }
 
-    /// Reports the first violation by the end of its proof, if slow steps left the `certificate` long. Returns whether it did.
+    /// Reports the object's first violation with a proof that keeps the past as recorded and is minimised only at its
+    /// end. This is for a model with slow steps whose `certificate` stayed long. Returns whether a finding was listed.
     fn find_ending(&mut self, object: &mut Object<'_, V::Op>, at: Moment, certificate: &Core) -> bool {
         let is_readable = certificate.irreducible || certificate.members.len() <= SHORT_PROOF;
         // Each such proof costs a sweep of the past, and lists it.
@@ -446,7 +455,8 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         object.entries[at].must && self.check.vocabulary.parts(&object.entries[at].said.op, &[]).is_empty()
     }
 
-    /// Counts and weakens the entries at fault in violations of a kind of which enough are listed. `first` is one of them.
+    /// Counts and weakens, without proofs, the entries at fault in violations of this `kind`. Call it once enough
+    /// findings of the kind are listed. `first` is an entry that is known to be at fault.
     fn count_all(&mut self, object: &mut Object<'_, V::Op>, kind: &str, first: usize) {
         let mut denied = BTreeSet::from_iter(self.check.vocabulary.at_fault(&object.jobs(), kind));
         denied.retain(|&at| self.is_whole(object, at));

@@ -91,7 +91,8 @@ fn exclude_values<'h>(operations: &[Operation<'h>], causes: &mut [Cause<'h>]) {
     }
 }
 
-/// Whether an older value is read after a dirty one, before the next acknowledged write.
+/// Whether an older value is read after `read` returned the `dirty` value (that of a failed write), and before the next
+/// acknowledged write. `known` holds the moment at which each value was first acknowledged or read.
 fn is_reverted(
     operations: &[Operation<'_>],
     known: &FxHashMap<Access<'_>, Moment>,
@@ -121,8 +122,8 @@ fn is_reverted(
     false
 }
 
-/// Whether a strong read lacks the cause's failed write after another had shown it. Only the first and the last read that
-/// are not its responses are searched, since each may be long.
+/// Whether a strong read lacks the cause's failed write after another read had shown it. Of the later reads that the
+/// cause does not blame, only the first and the last are examined, since each result may be long.
 fn is_rolled_back(operations: &[Operation<'_>], cause: &Cause<'_>) -> bool {
     let written = operations[cause.culprit].argument();
     let shows = |result: &Value| match (result, written) {

@@ -51,7 +51,7 @@ impl<O: Clone> Said<O> {
 }
 
 impl<O: Eq> Said<O> {
-    /// The same in terms of a model that has more calls.
+    /// Converts the operation for a model with more calls, by applying `wrap` to both its full and its weakened form.
     pub(crate) fn map<P>(self, wrap: fn(O) -> P) -> Said<P> {
         let weak = match self.weak {
             Weak::Nothing => Weak::Nothing,

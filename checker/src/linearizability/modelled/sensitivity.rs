@@ -21,8 +21,8 @@ pub struct SingleFault {
     pub amid_writes: bool,
 }
 
-/// Tries the faults of a vocabulary on a check, unless their kind is one that it `permits`. None if there are none, or the
-/// history is not valid.
+/// Injects the vocabulary's faults into copies of the history, and measures how many `check` detects. Faults of the
+/// kinds in `permits` are skipped. `None` if there is no fault to inject, or the history is not valid to begin with.
 pub(crate) fn measure(
     check: &impl Check,
     vocabulary: &impl Vocabulary,

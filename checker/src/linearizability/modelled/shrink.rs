@@ -1,7 +1,8 @@
 //! Shrinks the proof of a violation within a window of the history, so that an attempt does not cost a pass over all of it.
 //!
-//! A weakened operation is optional, so an order of a window is also one of the whole object. A member that the window
-//! needs is therefore needed. A refutation does not carry over, so the final proof is checked against the whole object.
+//! A weakened operation is optional, so an order of a window is also an order of the whole object. A member that the
+//! proof needs in the window is therefore needed in the whole object too. But a window may have no order although the
+//! whole object has one, so the final proof is checked against the whole object.
 //!
 //! That check visits every state that the weakened past can reach, which may be too many requests to a custom model. Then
 //! the past stays in the proof as it was recorded, and only the window is shrunk.
@@ -16,9 +17,9 @@ use crate::history::Moment;
 use crate::linearizability::counterexample::minimise::{Core, Minimiser};
 use crate::linearizability::general::{Input, Limits};
 
-/// A window is worthwhile after this many entries.
+/// A window is used only if more than this many entries were called by the time of the violation.
 const LONG: usize = 512;
-/// The entries among which members are sought. As many weakened ones before them stand in for the past.
+/// The number of entries among which members are sought. As many entries before them, weakened, represent the past.
 const WINDOW: usize = 64;
 /// The window may use the budget divided by this.
 const WINDOW_SHARE: u64 = 4;
@@ -44,7 +45,8 @@ impl Ending {
     }
 }
 
-/// Some consecutive entries, followed by all others that are open at some time between `since` and their last response.
+/// The entries in `range`, followed by all other entries that are open at some time between the moment `since` and the
+/// last response in `range`.
 struct Window<O> {
     range: Range<usize>,
     entries: Vec<Entry<O>>,
@@ -70,7 +72,8 @@ impl<O: Clone> Window<O> {
 }
 
 impl<V: Vocabulary> Modelled<V> {
-    /// A certificate for a search that got stuck `at` this moment, and the steps used. `suspects` may be a proof.
+    /// Returns a certificate for a search that got stuck `at` this moment, and the steps used. It tries `suspects`
+    /// first, then a window before `at`, then the whole object. If all fail, the certificate is the whole object.
     pub(super) fn shrink(
         &self,
         entries: &[Entry<V::Op>],
@@ -117,8 +120,9 @@ impl<V: Vocabulary> Modelled<V> {
 
     /// Shrinks only the end of a proof, for a model with slow steps.
     ///
-    /// A window starts from every state that the recorded past can leave. What is open then is weakened, so it may take
-    /// effect on both sides of the cut. That only allows more orders, so a refutation holds.
+    /// The history is cut shortly before `at`, and the window after the cut starts from every state that the recorded
+    /// past can leave. Operations that are open at the cut are weakened, so they may take effect on both sides of it.
+    /// That only allows more orders, so if the window has no order, the object has none.
     pub(super) fn shrink_ending(
         &self,
         entries: &[Entry<V::Op>],

@@ -5,7 +5,8 @@ use crate::history::Moment;
 use crate::linearizability::general::{self, Answer, Input, Job, Limits, Outcome, Unguided};
 
 impl<V: Vocabulary> Modelled<V> {
-    /// Whether these members are refuted with the other entries weakened, and what that cost.
+    /// Searches for an order with all entries but `members` weakened. `Answer::Not` means that the members prove a
+    /// violation. Also returns the steps used.
     pub(super) fn prove(&self, entries: &[Entry<V::Op>], members: &[usize], limits: Limits) -> (Answer, u64) {
         let (answer, steps) = self.solve_jobs(self.weakened(entries, members), limits);
         // Building the problem visits every entry, however short the search.
@@ -25,7 +26,7 @@ impl<V: Vocabulary> Modelled<V> {
         };
         let jobs = entries.iter().zip(is_strong).filter_map(job);
 
-        // What begins after the last strong response cannot explain it.
+        // A job that is called after the last strong response cannot explain any strong response.
         let responses = strong.iter().map(|&at| &entries[at]).filter(|entry| entry.must);
         let last = responses.map(|entry| entry.ret).max().unwrap_or(Moment::START);
         jobs.filter(|job| job.call <= last).collect()

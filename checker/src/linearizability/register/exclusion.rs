@@ -10,7 +10,7 @@ use super::object::{Action, Entry, Object};
 use crate::collections::index_sort::IndexSort;
 use crate::verdict::{Dropped, Facet};
 
-/// What is left of an operation without one of its observations.
+/// What is left of an entry without its observation of this kind. `None` if the rest constrains nothing.
 pub(crate) fn without(entry: Entry, facet: Facet) -> Option<Entry> {
     let action = match (facet, entry.action) {
         (Facet::Acknowledgements, _) => return entry.unanswered().or(Some(entry)),

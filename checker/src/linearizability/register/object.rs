@@ -24,7 +24,7 @@ pub(crate) enum Action {
     Cas { old: Symbol, new: Symbol, replaced: Option<Symbol> },
     /// It did not write `new`, because the value was not `old`. The server may have reported the actual value.
     Refused { old: Symbol, new: Symbol, met: Option<Symbol> },
-    /// It observed this value. The outcome of its condition was excluded.
+    /// A failed conditional write that reported this value, after the outcome of its condition was excluded.
     Met(Symbol),
 }
 
@@ -60,7 +60,7 @@ impl Action {
 /// An operation that constrains the order.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Entry {
-    /// Its place in [`Object::ops`].
+    /// Its index in [`Object::ops`].
     pub(crate) op: usize,
     pub(crate) call: Moment,
     /// When it was completed; none where it is indeterminate.

@@ -57,7 +57,7 @@ impl Reduced {
 struct Fact {
     /// How many jobs write it. Being an initial value counts as one.
     writers: u32,
-    /// One of them.
+    /// The index of the last job that writes it, or `usize::MAX` if none does.
     writer: usize,
     /// Some job that is kept needs it.
     needed: bool,
@@ -68,7 +68,7 @@ struct Fact {
     /// The first return, and the first call, of the jobs that demand it.
     first_ret: Moment,
     first_call: Moment,
-    /// Decided writers among those that demand it, whose own intervals are not final yet.
+    /// How many decided writers (see `Draft::decided`) demand it and do not have their final interval yet.
     pending: u32,
 }
 
@@ -83,7 +83,8 @@ impl Fact {
 struct Draft {
     jobs: Vec<Job<RegisterOp>>,
     kept: Vec<bool>,
-    /// Jobs that were optional, and must take effect after all.
+    /// The *decided* writers: jobs that were optional, but must have taken effect because a mandatory job needs their
+    /// value.
     decided: Vec<usize>,
     facts: Vec<Fact>,
     /// Whether some job needs a value not to be current.
@@ -166,8 +167,9 @@ impl Draft {
         Buckets::of_indexes(self.facts.len(), self.jobs.iter().map(writes))
     }
 
-    /// Gives every decided writer the interval in which its first observer needs it. A writer is final once
-    /// all decided writers that demand its value are; those in a cycle never are, and cannot happen anyway.
+    /// Narrows the interval of each decided writer to that in which its value is first needed. A writer's interval is
+    /// final once the intervals of all decided writers that need its value are. Writers in a cycle never become final,
+    /// and cannot take effect anyway.
     fn tighten(&mut self) {
         let mut is_decided = vec![false; self.jobs.len()];
         for &at in &self.decided {

@@ -39,7 +39,8 @@ impl Problem {
         Solution { steps: self.work + solution.steps, ..solution }
     }
 
-    /// Solves the problem without the general engine, if possible.
+    /// Tries the item algorithm and then the precheck. `None` if neither decides, so that the general engine must
+    /// search.
     fn solve_at_once(&self, limits: Limits) -> Option<Solution> {
         let steps = self.jobs.len() as u64;
         let solution =

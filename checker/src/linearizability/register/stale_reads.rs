@@ -1,9 +1,11 @@
 //! Tests whether stale reads alone explain a register's history.
 //!
 //! A stale read returns a value that once existed, so it is modelled as a read that may take effect before its
-//! invocation. But if the history ends with two reads that both miss a write, the write counts as lost, so one of the two
-//! must be current, as of the first one's invocation. For example, write 1, write 2, read 1, read 2 in sequence is explained; write 1, write 2, read 1,
-//! read 1 is not.
+//! invocation. But if the history ends with two reads that both miss a write, the write counts as lost. So one of the
+//! last two reads must be current, as of the invocation of the earlier one.
+//!
+//! For example, stale reads explain the sequence write 1, write 2, read 1, read 2. They do not explain write 1, write
+//! 2, read 1, read 1.
 
 use super::object::{Action, Entry, Object};
 use super::problem::{Problem, as_recorded};
@@ -25,7 +27,8 @@ pub(crate) fn problems<'o>(object: &'o Object<'_>) -> impl Iterator<Item = Probl
     current.into_iter().map(|current| relaxed(object, current))
 }
 
-/// The last reads, the last one first, if they are enough to show a permanent state and the history ends with one of them.
+/// The last two reads, the latest first. `None` if there are fewer, or if the last completed operation that observed or
+/// wrote a value is not a read.
 pub(crate) fn closing_reads<'o>(
     entries: impl DoubleEndedIterator<Item = &'o Entry>,
 ) -> Option<[&'o Entry; Persistence::RESPONSES]> {
@@ -56,7 +59,8 @@ pub(crate) fn relaxed(object: &Object<'_>, current: Option<Job<RegisterOp>>) -> 
             _ => jobs.push(as_recorded(entry)),
         }
     }
-    // Beginning with the value's first write is as good as beginning earlier, and keeps the search narrow.
+    // Move each read's call back only to the first write of its value. An earlier call would allow no more orders, and
+    // would keep the read open for longer.
     let mut written = vec![Moment::END; object.values.len()];
     for job in &jobs {
         if let Some(value) = job.op.set {

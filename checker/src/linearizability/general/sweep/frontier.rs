@@ -1,4 +1,5 @@
-//! What a sweep tells others about its configurations: their states, and the steps that it will try from them.
+//! Reports the states of a sweep's configurations, and announces the steps that it will try from them, so that a model
+//! in another process can compute those steps in one batch.
 
 use std::collections::BTreeSet;
 
@@ -27,8 +28,8 @@ impl<M: Model> Sweep<'_, M> {
         self.states.prefetch(self.input, rows.map(|row| (configuration::state(row), job)));
     }
 
-    /// Announces the open writes in the rows from `first` on, and then the open reads after each. Returns the end of
-    /// those rows.
+    /// Announces the open writes in a batch of rows of `seen` that starts at `first`, and then the open reads after
+    /// each write. Returns the index at which the next batch starts, or `usize::MAX` if this sweep announces nothing.
     pub(super) fn prefetch_rows(&mut self, first: usize) -> usize {
         // A greedy sweep skips most of its rows.
         if self.input.prefetch.is_none() || self.mode == Mode::Greedy {

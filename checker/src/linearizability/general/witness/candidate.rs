@@ -23,6 +23,9 @@ pub(super) enum Position {
 ///
 /// A job can still be inserted just before it, if the job had been called by then and the write leads to the same state
 /// anyway. Nothing after the write changes. So the search need not guess early which writes were overwritten unseen.
+///
+/// For example, writes of 1 and 2 overlap, and the write of 2 returns first and is placed. When the write of 1 returns,
+/// it can be *hidden* before the write of 2, so that the state stays 2.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Overwrite {
     pub(super) job: JobId,
@@ -30,7 +33,8 @@ pub(super) struct Overwrite {
     pub(super) at: Moment,
     pub(super) before: u32,
     pub(super) after: u32,
-    /// If so, only a write that also seems blind replaces it.
+    /// Whether the write's result seems independent of the previous state. If so, only another such write replaces it
+    /// as the overwrite.
     pub(super) seems_blind: bool,
 }
 
@@ -82,7 +86,8 @@ impl Candidate {
     }
 }
 
-/// How many members of each class of indeterminate jobs have taken effect. Siblings share all but their last use.
+/// How many members of each class of indeterminate jobs have taken effect. The class of the latest use is kept apart,
+/// in `last`, so that candidates with the same parent can share `counts`.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Spent {
     counts: Option<Rc<Vec<u32>>>,
@@ -102,7 +107,8 @@ impl Spent {
         counts
     }
 
-    /// These uses, whose `counts` are given, and one more of a class.
+    /// Returns these uses plus one more of `class`. `counts` must be the result of `self.counts()`, which the caller
+    /// computes once for all classes.
     pub(super) fn and(&self, counts: &Rc<Vec<u32>>, class: u32) -> Self {
         Self { counts: Some(Rc::clone(counts)), last: Some(class), total: self.total + 1 }
     }

@@ -1,4 +1,5 @@
-//! A depth-first search for an order, for models whose steps are requests. It proves nothing if it fails.
+//! A depth-first search for an order, for models that run in another process, where each distinct step costs a request.
+//! It proves nothing if it fails.
 //!
 //! The witness search repairs many levels at once, which multiplies the states if a wrong guess stays hidden for long, as
 //! at the bottom of a stack. This one revises the latest guess first, and so tries far fewer different steps while few jobs
@@ -18,20 +19,23 @@ use super::levels::{Levels, OpenJob};
 use crate::collections::ids::Id;
 use crate::specification::Model;
 
-/// It may take this many steps for each return passed, and for up to `HEAD_START` more.
+/// The search may take `CHEAP` steps for each return that it has passed. It starts with credit for one return per job,
+/// up to `HEAD_START`.
 const CHEAP: u64 = 64;
 const HEAD_START: usize = 2_048;
 
-/// It suits problems with at least this many jobs for each optional one.
+/// The search is used only if at most about one job in this many is optional.
 const JOBS_PER_OPTIONAL: usize = 16;
 
-/// A search that is stuck will need most of its tasks. So it takes one more at a time for this many steps without progress.
+/// A stuck search will need most of its tasks, so it requests them in batches. A batch grows by one task for each
+/// `STEPS_PER_WIDTH` steps without progress, up to `WIDEST`.
 const STEPS_PER_WIDTH: u64 = 256;
 const WIDEST: u64 = 16;
 
-/// It backjumps after this many steps without progress.
+/// The search backjumps (see `repair`) after this many steps without progress.
 const BACKJUMP_AFTER: u64 = 24;
-/// After each further period of this many, it tries longer runs of indeterminate jobs, up to `LONGEST_RUN`.
+/// After each further `RUN_AFTER` steps without progress, the search tries longer runs of equal indeterminate jobs, up
+/// to `LONGEST_RUN` jobs.
 const RUN_AFTER: u64 = 128;
 const LONGEST_RUN: usize = 4;
 
@@ -65,17 +69,17 @@ struct DepthFirst<'a, M: Model> {
     /// What backjumps have learnt: the writes to try before each write, and the states that no indeterminate job may leave.
     predecessors: FxHashMap<JobId, Vec<JobId>>,
     needed_states: FxHashSet<u32>,
-    /// The furthest node of all, and the furthest since the last backjump.
+    /// `front` is the node at the furthest level, and `lead` the furthest node since the last backjump.
     front: Option<usize>,
     lead: Option<usize>,
-    /// The steps at which the lead last changed, and the number of repairs since.
+    /// `advanced` is the value of `steps` when `lead` last changed, and `repairs` counts the repairs since then.
     advanced: u64,
     repairs: usize,
     order: Option<Vec<JobId>>,
     steps: u64,
 }
 
-/// An order, if it finds one soon, and the steps used.
+/// Returns an order, or `None` if the search does not find one cheaply, and the steps used.
 pub(in super::super) fn find<M: Model>(input: &Input<'_, M>, limits: Limits) -> (Option<Vec<JobId>>, u64) {
     let mut search = DepthFirst {
         input,

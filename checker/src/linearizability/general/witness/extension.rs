@@ -18,12 +18,12 @@ const READS_PER_STEP: usize = 8;
 /// What makes a candidate less promising for [`Ranking::JustInTime`]. These values only affect speed, and were tuned on
 /// `tools/peers/grid.py`.
 mod penalty {
-    /// A read that has taken effect before it returns is one constraint less.
+    /// A read that takes effect before it returns is rewarded: one constraint fewer remains.
     pub(super) const EARLY_READ: i64 = -2;
-    /// A write that has taken effect before it returns is one choice less.
+    /// A write that takes effect before it returns is penalised: one choice fewer remains.
     pub(super) const EARLY_WRITE: i64 = 8;
     pub(super) const INDETERMINATE: i64 = 8;
-    /// A blind job is the more useful one to keep.
+    /// Using a blind indeterminate job costs more, since it fits in any state and so is more useful later.
     pub(super) const BLIND_INDETERMINATE: i64 = 12;
     /// An extension by a job that the returning one does not need.
     pub(super) const DETOUR: i64 = 12;
@@ -37,14 +37,14 @@ pub(super) struct Candidates<'a, M: Model> {
     states: States<'a, M>,
     paths: PathArena<(JobId, Position)>,
     pub(super) levels: Levels,
-    /// The operations that were tried in the current extension carry its number.
+    /// For each operation, the value of `extensions` when it was last tried, so that one extension tries it only once.
     tried: Vec<u64>,
     extensions: u64,
     /// Whether an indeterminate job was used.
     pub(super) has_spent: bool,
     /// The order of a candidate that reached the end.
     pub(super) order: Option<Vec<JobId>>,
-    /// The steps since this was last taken.
+    /// The steps that the witness search has not yet added to its own count.
     pub(super) steps: u64,
 }
 
@@ -107,6 +107,8 @@ impl<'a, M: Model> Candidates<'a, M> {
         }
 
         let from = self.levels.get(level).candidates[index as usize].clone();
+        // Try the returning job itself, and queue the other extensions for later. Other jobs are tried at once only if
+        // the returning job is mandatory and the current state rejects it.
         if reach == Reach::Direct {
             self.levels.schedule(level, source, (from.penalty + penalty::DETOUR, index, Reach::Any));
             let is_optional = !self.input.jobs[target.job.index()].must;
@@ -169,8 +171,8 @@ impl<'a, M: Model> Candidates<'a, M> {
         }
     }
 
-    /// Adds the candidates in which a job joins `from`, at either position. With [`Reach::Direct`], the returning job must
-    /// follow it.
+    /// Adds the candidates in which a job joins `from`, either at the end or hidden before the overwrite. With
+    /// [`Reach::Direct`], the returning job must follow it.
     fn try_job(&mut self, level: usize, from: &Candidate, (job, slot): Move, reach: Reach) {
         let Some(target) = self.levels.get(level).target else { return };
         if self.ranking == Ranking::Timing {
@@ -235,7 +237,8 @@ impl<'a, M: Model> Candidates<'a, M> {
         self.input.jobs[job.index()].must && self.guide.is_constant(job) && !self.guide.is_blind(job)
     }
 
-    /// The candidate after a job that leads `to` a state. `None` if the overwrite would not hide that state.
+    /// The candidate in which a job joins `from` at `position` and leads to the state `to`. `None` if the job is to be
+    /// hidden, but the overwrite cannot lead from `to` to its own result.
     fn apply(
         &mut self,
         level: usize,

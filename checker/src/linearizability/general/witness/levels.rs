@@ -48,7 +48,7 @@ pub(super) enum Reach {
     Any,
 }
 
-/// Work that waits: its penalty, the candidate's index and what to try.
+/// A pending extension: its penalty, the candidate's index and what to try. The lowest penalty is taken first.
 type Task = Reverse<(i64, u32, Reach)>;
 
 #[derive(Debug, Default)]
@@ -147,8 +147,8 @@ impl Levels {
         }
     }
 
-    /// Whether a level has no duplicate of this candidate, or only ones that used more indeterminate jobs.
-    /// Returns its index if so.
+    /// Adds a candidate to a level and returns its index. Returns `None` instead if the level has a duplicate that used
+    /// no more indeterminate jobs.
     pub(super) fn insert(&mut self, level: usize, candidate: Candidate) -> Option<u32> {
         let own = &mut self.levels[level - self.first];
         let least = own.seen.entry(candidate.fingerprint()).or_insert(u32::MAX);

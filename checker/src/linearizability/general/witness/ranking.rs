@@ -3,9 +3,11 @@
 /// Which candidates are the most promising.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in super::super) enum Ranking {
-    /// Those that place the fewest writes before they return. It suits writes that hide earlier ones, as in a register.
+    /// Prefers candidates that apply the fewest writes ahead of their returns. It suits writes that hide earlier ones,
+    /// as in a register.
     JustInTime,
-    /// Those closest to the order of the intervals' middles. It suits writes whose effects last, as in a queue or a counter.
+    /// Prefers candidates that are closest to the order of the intervals' midpoints. It suits writes whose effects
+    /// last, as in a queue or a counter.
     Timing,
 }
 

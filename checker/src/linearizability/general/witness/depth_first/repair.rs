@@ -25,8 +25,10 @@ const PROBES: usize = 8;
 const CLASSES: usize = 12;
 
 impl<M: Model> DepthFirst<'_, M> {
-    /// Revises the guess that keeps a node from passing its level. Returns whether it found a new one to revise.
+    /// Revises the guess that keeps the node `stuck` from passing its level. Returns false if it finds no such guess,
+    /// or has revised it before.
     pub(super) fn backjump(&mut self, stuck: usize) -> bool {
+        // Find the latest ancestor whose state accepts the rejected job. The culprit is the job that left that state.
         let path: Vec<usize> = self.ancestors(stuck).take(FURTHEST).collect();
         let Some(accepting @ 1..) = self.first_accepting(&path, self.nodes[stuck].target.job) else {
             return false;
@@ -38,6 +40,8 @@ impl<M: Model> DepthFirst<'_, M> {
             return self.retract(path[accepting - 1], state);
         }
 
+        // The enabler is the earliest job that led to the accepting state and that real time allows to follow the
+        // culprit. Go back to the node before the enabler, and try the culprit first.
         let call = self.input.jobs[culprit.index()].call;
         let visits = path[accepting..].iter().filter(|&&node| self.state(node) == state);
         let mut origins = visits.filter_map(|&node| self.nodes[node].origin);
@@ -54,7 +58,9 @@ impl<M: Model> DepthFirst<'_, M> {
         true
     }
 
-    /// Abandons a node that an indeterminate job reached from this state, and all later nodes. Once for each state.
+    /// Drops the tasks of `node`, which an indeterminate job reached from `state`, and of all later nodes.
+    /// Indeterminate jobs may not leave `state` from then on. Returns false, and does nothing, if they were already
+    /// barred from it.
     fn retract(&mut self, node: usize, state: u32) -> bool {
         let is_new = self.needed_states.insert(state);
         if is_new {
@@ -64,7 +70,7 @@ impl<M: Model> DepthFirst<'_, M> {
         is_new
     }
 
-    /// The place of the first of these nodes whose state accepts a job.
+    /// The index in `nodes` of the first node whose state accepts `job`.
     fn first_accepting(&mut self, nodes: &[usize], job: JobId) -> Option<usize> {
         (0..nodes.len()).find(|&at| {
             if at % PROBES == 0 {
@@ -75,7 +81,8 @@ impl<M: Model> DepthFirst<'_, M> {
         })
     }
 
-    /// Tries runs of `length` equal indeterminate jobs, wherever the job that a node waits for was open.
+    /// Tries runs of `length` equal indeterminate jobs at the node `stuck`, and at those of its ancestors at which the
+    /// job that it waits for was already open.
     pub(super) fn try_indeterminate_jobs(&mut self, stuck: usize, length: usize) {
         let call = self.nodes[stuck].target.call;
         let recent = self.ancestors(stuck).take_while(|&node| self.nodes[node].target.ret >= call);
@@ -112,7 +119,7 @@ impl<M: Model> DepthFirst<'_, M> {
         unused.iter().take(CLASSES).map(|members| members[..length].to_vec()).collect()
     }
 
-    /// Schedules the jobs that a node rejects after each run that enables them.
+    /// Applies each run to `node`, and schedules those of the `rejected` jobs that the resulting state accepts.
     fn enable(&mut self, node: usize, runs: &[Vec<JobId>], rejected: &[OpenJob]) {
         self.states.prefetch(self.input, runs.iter().map(|run| (self.state(node), run[0])));
         let ends =
@@ -125,7 +132,8 @@ impl<M: Model> DepthFirst<'_, M> {
         self.tasks.extend(tasks);
     }
 
-    /// The node after an indeterminate job. Of several possible states it takes the first that is new.
+    /// Applies an indeterminate job to `node` and returns the new node, with the first successor state that differs
+    /// from the current one. `None` if there is no such state, or a backjump has barred leaving the current one.
     fn spend(&mut self, node: usize, job: JobId) -> Option<usize> {
         let from = self.state(node);
         if self.needed_states.contains(&from) {

@@ -15,7 +15,7 @@ use crate::specification::Model;
 const OVERTAKING: i64 = 100;
 /// A read that matches confirms the guesses before it.
 pub(super) const EARLY_READ: i64 = -150;
-/// The penalty for a recent indeterminate job, and for each doubling of its age.
+/// Using an indeterminate job costs `INDETERMINATE`, plus `AGE` for each doubling of the time since its call.
 const INDETERMINATE: i64 = 100;
 const AGE: i64 = 50;
 
