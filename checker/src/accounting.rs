@@ -1,4 +1,4 @@
-//! No check ignores input silently.
+//! Accounts for every operation of a history, so that no check ignores input silently.
 //!
 //! To a check, each operation is *examined* (its response could fail the check), *context* (it explains responses),
 //! *ignored* by a named rule, or *not understood*. [`understand`] finds the last kind. [`account`] adds the counts to a
@@ -43,7 +43,7 @@ use crate::verdict::{CheckResult, Report, Usage, Validity};
 ///
 /// # Errors
 ///
-/// The first operation that does not. If its result is at fault, the error names the completion.
+/// The first operation that the model does not define. If its result is at fault, the error names the completion.
 pub fn understand(model: &str, history: &History<'_>) -> Result<(), VocabularyError> {
     let Some(model) = built_in(model) else { return Ok(()) };
     let operations = history.operations();
@@ -106,7 +106,8 @@ pub(crate) fn blind_spots(check: &str, model: &str, history: &History<'_>, repor
     spots.into_iter().map(|spot| Note::new(NoteKind::BlindSpot, spot)).collect()
 }
 
-/// Counts the operations that a check uses, and those that it ignores by rule. `own` is the check's own count.
+/// Counts the operations that a check uses, and, by the name of the rule, those that it ignores. If the check has
+/// counted its `own` usage, that is taken instead, and the remaining operations count as ignored `by_model`.
 fn count(
     check: &checks::Descriptor,
     model: &Descriptor,
@@ -149,7 +150,7 @@ fn check_shape(model: &Descriptor, operation: &Operation<'_>) -> Result<(), Voca
         let found = clipped(&found.to_string());
         Err(VocabularyError::Shape { index, f: f.to_owned(), model: name, expected, found })
     };
-    // Its checks parse the requests, and report one that they do not understand.
+    // The checks of an API model parse the requests themselves, and report any that they do not understand.
     if model.kind.is_api() {
         return Ok(());
     }

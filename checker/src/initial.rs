@@ -133,6 +133,7 @@ impl Begun {
         }
     }
 
+    /// Maps the indexes in an anomaly back to the original history, and drops those of initial operations. Its
     /// `dependencies` need no change: the models that have them get no initial operations.
     pub(crate) fn renumber(&self, found: &mut Anomaly) {
         let own = |index| self.own(index);
@@ -152,7 +153,7 @@ impl Begun {
     }
 }
 
-/// A custom model defines its own initial state, so it accepts no other.
+/// How a model takes initial values. A custom model defines its own initial state, so it accepts no other.
 fn rule_of(model: &str) -> &'static Initial {
     &descriptor_of(model).initial
 }

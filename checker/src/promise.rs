@@ -143,7 +143,8 @@ const ALIASES: &[(&str, &[&str])] = &[
     ("strict-serializable", &["PL-SS", "strong-serializable", "strict-1SR"]),
 ];
 
-/// Levels that growler does not decide, after the nearest weaker and stronger levels that it does.
+/// Elle's levels that growler does not decide. Each row has the nearest weaker level that it does decide, the nearest
+/// stronger one, and the names of the levels between them.
 const BETWEEN: &[(&str, &str, &[&str])] = &[
     ("read-committed", "read-atomic", &["monotonic-atomic-view"]),
     (
@@ -290,7 +291,7 @@ pub fn checks_on_terms(
         return Ok(weak_checks(model, promise, terms));
     }
     let mut checks = (model.checks)(promise);
-    // A bank's own checks include it, since it needs the opening balances.
+    // A bank's own checks already include `provenance`, which needs the opening balances there.
     if model.provenance != Some(ObjectKind::Bank) {
         checks.extend(provenance(model));
     }

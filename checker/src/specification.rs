@@ -7,7 +7,7 @@
 //! A model's operation is a normalised call *with its response*. For example, four kinds of API call on a register all
 //! become a [`register::RegisterOp`]: a precondition and an effect.
 //!
-//! Checks and verifiers both use them. [`crate::model`] exports them.
+//! Both the checks and the verifiers use these specifications. [`crate::model`] exports them.
 
 use std::hash::Hash;
 

@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::history::{Key, Operation, POLL, TRANSACTION, elements};
 use crate::model::descriptor::FinalState;
 
-/// A key, and a register or list in the steps of its transactions.
+/// Identifies an object: the operation's key and, for a transaction, the register or list that one of its steps names.
 pub(crate) type Object<'h> = (Option<&'h Key>, Option<Value>);
 
 /// Visits the objects that an operation accesses, with whether it writes each.
@@ -55,7 +55,7 @@ pub(crate) fn writes(state: FinalState<'_>, operation: &Operation<'_>) -> bool {
     writes
 }
 
-/// When the last write of any object ended.
+/// When the last-invoked write of any object ended, or began if it has no end. 0 if there is no write.
 pub(crate) fn load_end_ns(state: FinalState<'_>, operations: &[Operation<'_>]) -> u64 {
     let last_write = operations.iter().rfind(|operation| writes(state, operation));
     last_write.map_or(0, |write| write.end_ns().unwrap_or(write.start_ns()))

@@ -15,32 +15,35 @@ pub(super) struct Descriptor {
     source: RuleSource,
     /// What an operation is to the check.
     pub(super) role: fn(&Operation<'_>, Access) -> Role,
-    /// Why it had nothing to examine although the history has responses.
+    /// Why a pass is vacuous although the history has responses; `None` if the check could have failed.
     pub(super) why_unchecked: fn(&Pass<'_, '_>) -> Option<&'static str>,
     /// What it could not see, as sentences.
     pub(super) blind_spots: fn(&Pass<'_, '_>) -> Vec<String>,
-    /// Whether its findings on a group of connected keys hold whatever the other keys show, so that it can take batches.
+    /// Whether the check's findings on a group of connected keys hold whatever the other keys show. If so, a history
+    /// can be checked in batches of keys.
     is_per_key: fn(&dyn Check, &Model) -> bool,
     on_prefix: OnPrefix,
     /// Whether it lists the findings of every key, and not only the first few of each name.
     lists_every_key: bool,
 }
 
-/// Whether a violation in the beginning of a history is one in all of it.
+/// When a violation that a check finds in a prefix of a history is also a violation of the whole history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum OnPrefix {
+    /// Always.
     Sound,
     /// If the consistency model includes real-time order.
     InRealTime,
-    /// If it includes that, or every value that was read has its write in the prefix.
+    /// If the consistency model includes real-time order, or every value that was read has its write in the prefix.
     WithoutPhantoms,
-    /// If the later writes of the values that were read are added.
+    /// If the prefix is extended by the later writes of the values that were read in it.
     WithLaterWrites,
     /// If the prefix ends before the final reads. Only responses that are marked as final need the end.
     BeforeFinalReads,
-    /// The same, if no fault moves a clock. Such a fault is recorded only after its injection.
+    /// As `BeforeFinalReads`, and only if no fault moves a clock, since such a fault is recorded only after its
+    /// injection.
     WithSteadyClocks,
-    /// It needs the end of the history.
+    /// Never: the check needs the end of the history.
     Unsound,
 }
 
@@ -58,7 +61,8 @@ pub(crate) fn lists_every_key(check: &str) -> bool {
     find(check).lists_every_key
 }
 
-/// A floor applies to the requests of all keys together. Without one, they are only counted.
+/// Whether the check `availability` has no floor (`--min-availability`). Only then is it per key: a floor applies to
+/// the requests of all keys together, while without one they are only counted.
 fn has_no_floor(availability: &dyn Check, _: &Model) -> bool {
     !availability.examine(&History::default(), &Budget::default()).stats.contains_key("floor")
 }

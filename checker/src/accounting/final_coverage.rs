@@ -41,7 +41,7 @@ pub struct FinalCoverage {
     pub not_attempted: u64,
     /// The first object in either group.
     pub example: Option<String>,
-    /// Whether the test meant to read every object.
+    /// Whether final reads were due: the test meant to read every object.
     pub is_required: bool,
 }
 
@@ -52,11 +52,12 @@ struct LastReads<'h> {
     /// Whether responses have removed all that was written, so that nothing is left to read.
     is_emptied: bool,
     reads: Vec<Operation<'h>>,
-    /// The marked reads of the latest earlier round that had any.
+    /// The reads marked as final in the latest earlier round that had any.
     earlier: Vec<Operation<'h>>,
 }
 
 impl LastReads<'_> {
+    /// Records a write of the object, which begins a new round of reads: earlier reads may not show its final state.
     fn start_round(&mut self) {
         self.is_written = true;
         self.reads.retain(Operation::is_marked_final);
@@ -65,18 +66,19 @@ impl LastReads<'_> {
         }
     }
 
-    /// The outcome of the last round, whose final reads begin at `first_final`.
+    /// The outcome of the last round. `first_final` is the index in `reads` of its first final read, if it has one.
     fn outcome(&self, state: FinalState<'_>, first_final: Option<usize>) -> ReadOutcome {
         if self.is_emptied && self.reads.last().is_some_and(|read| read.outcome() == Outcome::Ok) {
             return ReadOutcome::Succeeded;
         }
 
+        // If no read is explicitly final, ordinary reads after the last write can show the final state.
         let is_explicit = self.reads.iter().any(is_explicitly_final);
         if !is_explicit && outcome(state, &self.reads) == ReadOutcome::Succeeded {
             return ReadOutcome::Succeeded;
         }
 
-        // A write does not make up for final reads that failed before it.
+        // The last round has no final read. If those of an earlier round failed, the object still counts as failed.
         let Some(first) = first_final else {
             let has_failed = outcome(state, &self.earlier) == ReadOutcome::Failed;
             return if has_failed { ReadOutcome::Failed } else { ReadOutcome::NotAttempted };
@@ -90,8 +92,8 @@ impl LastReads<'_> {
         outcome(state, &reads)
     }
 
-    /// Whether only one node answered the final reads that begin at `first_final`, although others were asked. An earlier
-    /// read of this round counts as an answer if it agrees.
+    /// Whether only one node responded to the final reads that begin at `first_final`, although others were asked. An
+    /// earlier read of this round counts as a response if it is a replica read or has the same result.
     fn has_lone_node(&self, first_final: usize) -> bool {
         let finals = self.reads[first_final..].iter().filter(|read| !is_not_a_replica(read));
         let result = finals.clone().filter(|read| read.outcome() == Outcome::Ok).find_map(Operation::result);
@@ -111,6 +113,7 @@ impl LastReads<'_> {
     }
 }
 
+/// How well the final reads of one object went, from worst to best.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum ReadOutcome {
     NotAttempted,
@@ -124,15 +127,16 @@ enum ReadOutcome {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Count {
     coverage: FinalCoverage,
-    /// The least part and key without a successful final read.
+    /// The least `(part, key)` among the objects without a successful final read, which serves as the example. A part
+    /// is a register or list that the steps of transactions name.
     first: Option<(Option<String>, Option<Key>)>,
     /// The objects whose final reads only one node answered, although others were asked.
     with_lone_node: u64,
 }
 
 impl Count {
-    /// The coverage of a history by itself. It follows each [`Round`] of reads. If reads `may_lag`, one node
-    /// does not stand for the others.
+    /// The coverage of a history, judged from its operations alone, by the last [`Round`] of reads of each object. If
+    /// reads `may_lag`, one node's response says nothing about the other nodes.
     pub(crate) fn of_history(
         state: FinalState<'_>,
         may_lag: bool,
@@ -179,7 +183,7 @@ impl Count {
         Self::of(state, objects.get(&(None, None)).map(outcome), written)
     }
 
-    /// `keyless` is the outcome of the reads without a key.
+    /// Adds up the outcomes of the `written` objects. `keyless` is the outcome of the reads without a key.
     fn of<'o>(
         state: FinalState<'_>,
         keyless: Option<ReadOutcome>,
@@ -239,7 +243,8 @@ impl Count {
     }
 }
 
-/// A bank counts from its first transfer, since many are opened and never used.
+/// Whether a write makes a final read of its object necessary. Opening an account does not, since many banks are opened
+/// and never used.
 fn needs_final_read(write: &Operation<'_>) -> bool {
     let opens_account = write.f() == OPEN_ACCOUNT && write.argument().get("account").is_some();
     Round::is_started_by(write) && !opens_account
@@ -258,7 +263,7 @@ struct RunObject {
     is_written: bool,
     /// The best outcome of a single read.
     best: Option<ReadOutcome>,
-    /// The events of its reads, if they only count together.
+    /// The events of the object's reads, if the final state takes several reads together (`FinalState::Sweep`).
     sweep: Vec<Event>,
 }
 
@@ -271,7 +276,7 @@ impl<'f> RunCoverage<'f> {
         Self { state, from_ns, has_reads: false, objects: FxHashMap::default() }
     }
 
-    /// Takes further operations.
+    /// Adds further operations of the run.
     pub fn add(&mut self, operations: &[Operation<'_>]) {
         for operation in operations {
             each_access(self.state, operation, |(key, part), is_write| {
@@ -292,7 +297,7 @@ impl<'f> RunCoverage<'f> {
         }
     }
 
-    /// The coverage.
+    /// The coverage of all operations that were added.
     #[must_use]
     pub fn finish(mut self) -> FinalCoverage {
         self.objects.values_mut().for_each(|object| object.sweep.index_sort_by_key(|event| event.index));

@@ -18,7 +18,7 @@ use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
 pub(crate) const CHECK: &str = "result-types";
 
-/// The check that reports them. It is planned only for a history that has one.
+/// The check that reports impossible responses. It is planned only for a history that has one.
 pub(crate) struct ResultTypes(pub(crate) &'static Descriptor);
 
 impl Check for ResultTypes {
@@ -44,7 +44,8 @@ impl Check for ResultTypes {
     }
 }
 
-/// The events of a history, in which each impossible response is indeterminate. None if it has no such response.
+/// The events of a history, with each impossible response made indeterminate. `None` if there is no such response, or
+/// if the history seems to be of another model.
 #[must_use]
 pub fn without_impossible_values(model: &str, history: &History<'_>) -> Option<Vec<Event>> {
     let model = built_in(model)?;
@@ -70,7 +71,7 @@ pub fn without_impossible_values(model: &str, history: &History<'_>) -> Option<V
     Some(events)
 }
 
-/// Each with a description of what its function returns.
+/// The operations with an impossible response, each with a description of what its function should return.
 fn impossible_responses<'o, 'h>(
     model: &'static Descriptor,
     history: &'o History<'h>,

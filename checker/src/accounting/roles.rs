@@ -41,11 +41,13 @@ pub(super) fn access(model: &Descriptor, f: &str) -> Access {
         return if is_auxiliary(f) { Access::Read } else { Access::Conditional };
     }
 
-    // Other tools name a transaction after its steps, such as `read`. That means what it does in other models.
+    // Other tools name a transaction after its steps, such as `read`. If this model lacks the name, use its meaning in
+    // another model.
     let function = model.function(f).or_else(|| MODELS.iter().find_map(|other| other.function(f)));
     function.map_or(Access::Write, |function| function.access)
 }
 
+/// The default role. An operation is examined if its response shows something about the state.
 fn any(operation: &Operation<'_>, access: Access) -> Role {
     let is_conditional = || access == Access::Conditional || operation.observed().is_some();
     let shows_state = || matches!(access, Access::Read | Access::Removal) || is_conditional();

@@ -5,10 +5,10 @@ use rustc_hash::FxHashMap;
 /// Counts values. The default keeps each of them, and so is exact.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Histogram {
-    /// Values that agree in so many leading bits share a bucket.
+    /// Values that agree in this many leading bits share a bucket. `None` if the histogram is exact.
     bits: Option<u32>,
     values: Vec<u64>,
-    /// By its lower bound: the greatest value in a bucket, and the number of values.
+    /// Maps the lower bound of each bucket to the greatest value in it and the number of its values.
     buckets: FxHashMap<u64, (u64, u64)>,
 }
 
@@ -17,13 +17,13 @@ pub struct Histogram {
 pub struct Ranks(Vec<(u64, u64)>);
 
 impl Histogram {
-    /// One whose percentiles are at most 0.05 % too high.
+    /// A histogram whose percentiles are at most 0.05 % too high.
     #[must_use]
     pub fn fine() -> Self {
         Self { bits: Some(12), ..Self::default() }
     }
 
-    /// One whose percentiles are at most 2 % too high.
+    /// A histogram whose percentiles are at most 2 % too high.
     #[must_use]
     pub fn coarse() -> Self {
         Self { bits: Some(7), ..Self::default() }
@@ -44,7 +44,7 @@ impl Histogram {
         *count += times;
     }
 
-    /// Adds the values of another, and takes its precision if this one is exact.
+    /// Adds the values of `other`. If this histogram is exact, it adopts the precision of `other`.
     pub fn merge(&mut self, other: &Self) {
         self.bits = self.bits.or(other.bits);
         self.values.extend(&other.values);

@@ -1,14 +1,18 @@
-//! Shortens a list that proves a violation, by removing runs of its members.
+//! Shortens a list that proves a violation, by removing runs of consecutive members, as in delta debugging.
 
 /// The runs that [`remove_runs`] tries for each length.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Runs {
+    /// Every run, from the start of the list to its end.
     FromStart,
+    /// Every run, from the end of the list to its start.
     FromEnd,
+    /// Only the run at the end of the list.
     LastOnly,
 }
 
-/// Removes ever shorter runs of a proof's members while the rest is a proof. Returns false at the first undecided attempt.
+/// Tries to remove runs of a proof's members, halving the run length down to 1. A removal is kept if `is_proof` returns
+/// `Some(true)` for the rest. If `is_proof` returns `None` (undecided), this stops and returns false.
 ///
 /// The members are a proof at every step, so a search that runs out of budget keeps its progress.
 pub(crate) fn remove_runs<P, T>(

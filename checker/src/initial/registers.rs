@@ -1,7 +1,8 @@
 //! Initial values of `rw-register`.
 //!
-//! A transaction that writes them would not do: most isolation levels need not order it first. The check already orders null
-//! before every write, so each register's initial value is swapped with null. The same swap restores the findings.
+//! Prepending a transaction that writes the initial values would not work: most isolation levels need not order it
+//! first. But the check already orders null before every write, so each register's initial value is swapped with null
+//! throughout the history. The same swap restores the values in the findings.
 
 use serde_json::Value;
 

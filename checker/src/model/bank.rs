@@ -77,7 +77,7 @@ fn validate(history: &History<'_>) -> Result<(), HistoryError> {
     Err(VocabularyError::Shape { index, f, model, expected: TRANSFER.expected, found }.into())
 }
 
-/// The shape of an opening is checked with those of all functions.
+/// Openings are exempt here: `accounting` checks them against their `Shape`, as it does for every function.
 fn is_malformed(operation: &Operation<'_>) -> bool {
     operation.f() != OPEN_ACCOUNT && malformed(std::slice::from_ref(operation)).is_some()
 }
@@ -93,7 +93,8 @@ fn initial_read(initial: &Value, events: &[&Event]) -> Result<Calls, &'static st
 
     let own = initial.get(key.to_string()).filter(|own| own.is_object());
     let balances = initial_balances(own.unwrap_or(initial), events)?;
-    // Those of another bank would count as missing from this one.
+    // Unless the balances are given under this bank's key, the bank must use all their accounts: an account of another
+    // bank would count as missing from this one.
     let is_named = |account: &String| events.iter().any(|event| names(event, account));
     if own.is_none() && !balances.as_object().is_some_and(|balances| balances.keys().all(is_named)) {
         return Err("the balances of each bank under its key, as in {\"b0\": {\"a\": 60, \"b\": 40}}");

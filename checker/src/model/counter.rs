@@ -5,7 +5,8 @@
 //! | `add` d | d was added, to `observed` if that is there | d may be added | nothing |
 //! | `read` | the sum was the value; null is 0 | nothing | nothing |
 //!
-//! Before any search, [`violation`] refutes what it can, and [`witness`] looks for an order of a counter that only grows.
+//! Two shortcuts come before the general search: [`violation`] finds responses that are out of bounds, and [`witness`]
+//! looks for a linearization of a counter that only grows.
 //!
 //! # Tightening
 //!
@@ -109,6 +110,7 @@ impl Vocabulary for Counter {
         additions.sort_unstable();
         let (mut sums, none) = (sums::Sums::default(), sums::Sums::default());
         additions.into_iter().for_each(|(call, delta)| sums.add(call, delta));
+        // Find the responses whose sum the increments invoked by then cannot explain.
         let odd = jobs.iter().enumerate().filter(|(_, job)| match job.op {
             CounterOp::Read(sum) | CounterOp::Add { observed: Some(sum), .. } if job.must => {
                 !sums.explain(&none, job.ret, sum)
@@ -144,7 +146,7 @@ impl Vocabulary for Counter {
     }
 }
 
-/// The first response outside its bounds.
+/// The first response whose sum is below the least or above the greatest value that the counter can have had then.
 fn violation(jobs: &[Job<CounterOp>]) -> Option<Unexplained> {
     let (observations, floors) = (observations(jobs), [1, -1].map(|sign| Floor::new(jobs, sign)));
     let (mut sweeps, mut ended) = (floors.each_ref().map(Sweep::new), by_end(&observations));

@@ -30,15 +30,16 @@ pub(crate) struct Descriptor {
     pub(crate) default_promise: &'static str,
     /// Its own checks for a consistency model, the main one first.
     pub(crate) checks: fn(&str) -> Vec<Box<dyn Check>>,
-    /// If given, the checks of `convergence` replace its own under eventual consistency.
+    /// If set, the checks in the module `convergence` replace `checks` under eventual consistency.
     pub(crate) replicated: Option<Replicated>,
     /// The rules of the check `provenance`. None if its own checks trace every value to a write.
     pub(crate) provenance: Option<ObjectKind>,
     pub(crate) staleness: Staleness,
     pub(crate) final_state: FinalState<'static>,
-    /// What a successful operation must return, if it returned something that the model's checks cannot represent.
+    /// If a successful operation returned a value that the model's checks cannot represent, describes what it should
+    /// have returned. `None` for a well-formed result.
     pub(crate) impossible_result: fn(&Descriptor, &Operation<'_>) -> Option<&'static str>,
-    /// Why a history cannot violate linearizability although its responses were examined.
+    /// Why a history could not have violated linearizability although its responses were examined, if that is so.
     pub(crate) why_vacuous: fn(&History<'_>) -> Option<&'static str>,
     /// Completes the sentence "a test needs …".
     pub(crate) test_needs: &'static str,
@@ -125,7 +126,7 @@ pub(crate) enum Access {
     Read,
     /// It changes the state. Only its old image, if it has one, shows the state.
     Write,
-    /// A write whose old image the check of linearizability does not use.
+    /// A write for which the linearizability check ignores the old image.
     BlindWrite,
     /// It removes elements and returns them.
     Removal,
@@ -158,7 +159,7 @@ pub(crate) enum Initial {
     },
     /// A read before the history returns it. The function derives that read from an object's events.
     Snapshot(fn(&Value, &[&Event]) -> Result<Calls, &'static str>),
-    /// It is swapped with null throughout the history.
+    /// The initial value and null are exchanged throughout the history (see `initial::registers`).
     SwappedWithNull,
 }
 
@@ -183,12 +184,12 @@ pub(crate) enum Replicated {
 /// How a test reads the state in which an object ends.
 #[derive(Clone, Copy)]
 pub(crate) enum FinalState<'f> {
-    /// Each of these functions returns all of it.
+    /// One call of any of these functions returns the whole state.
     Reads(&'f [&'f str]),
     /// The read steps of transactions return it.
     Transactions,
-    /// It takes several requests, which are combined. `reaches_end` tells whether these have read all of it.
-    /// `is_emptied` tells whether an object's operations have removed all that they wrote.
+    /// The state is read in several calls of `reads`, whose results are combined. `reaches_end` tells whether the given
+    /// calls have read all of it. `is_emptied` tells whether an object's operations have removed all that they wrote.
     Sweep {
         reads: &'f [&'f str],
         reaches_end: fn(&[Operation<'_>]) -> bool,
@@ -196,7 +197,7 @@ pub(crate) enum FinalState<'f> {
     },
     /// A poll returns the changes of all objects.
     Stream,
-    /// No function is known to return it. The requests that the test marks as final probe it.
+    /// No function is known to return the state. The requests that the test marks as final probe it instead.
     MarkedRequests,
 }
 

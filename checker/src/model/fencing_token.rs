@@ -47,7 +47,8 @@ impl<C: Check> Check for Fenced<C> {
     }
 }
 
-/// A number is meant to be compared, so it prevents a pass. Any other token may only name its holder, and gets a note.
+/// Reports the tokens that are not 64-bit integers. Any other number was meant to be compared, so it prevents a pass. A
+/// token of another type may just name its holder, so it gets only a note.
 fn report_incomparable(history: &History<'_>, report: &mut Report, interim: &Interim<'_>) {
     let grants = history.operations().iter().filter(|op| op.f() == "acquire" && op.outcome() == Outcome::Ok);
     let tokens: Vec<(u64, &Value)> =

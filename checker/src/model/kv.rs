@@ -102,6 +102,7 @@ impl Vocabulary for Kv {
             }
         }
         let gets = jobs.iter().enumerate().filter(|(_, job)| job.must);
+        // Find the gets whose string the puts and appends invoked by then cannot explain.
         let odd = gets.filter(|(_, job)| match &job.op {
             KvOp::Get(text) => !texts.explain(text, job.ret),
             KvOp::Put(_) | KvOp::Append(_) => false,
@@ -133,7 +134,7 @@ impl Vocabulary for Kv {
     }
 }
 
-/// For each job, whether it is an optional append of something that one of these strings contains.
+/// For each job, whether it is an optional append whose text occurs in one of the sorted `gets`.
 fn seen_appends(jobs: &[Job<KvOp>], gets: &[String]) -> Vec<bool> {
     fn piece(job: &Job<KvOp>) -> Option<&[u8]> {
         if let (KvOp::Append(more), false) = (&job.op, job.must) { Some(more.as_bytes()) } else { None }
@@ -181,7 +182,7 @@ struct Readable {
 }
 
 impl Model for Readable {
-    /// None stands for every string that is no such prefix.
+    /// `None` stands for all strings that are not a prefix of any string that was read.
     type State = Option<String>;
     type Op = KvOp;
 

@@ -5,16 +5,17 @@
 //! | `acquire` | `{"lease_ms": n}` | an integer fencing token, a string that only names the holder, or null |
 //! | `release` | the token, or null | ignored |
 //!
-//! The server grants the lock at an unknown moment of the `acquire`, and may keep it for longer than the lease. So a hold has
-//! begun by its acknowledgement, and cannot end before its release begins, or before the invocation plus the lease. Between
-//! those, its holder is *certain*. A grant comes before another if it was acknowledged before the other's hold could end.
-//! Two rules follow:
+//! A *grant* is an acknowledged `acquire`, and its *hold* is the time for which it has the lock. The server grants the
+//! lock at an unknown moment of the `acquire`, and may keep it for longer than the lease. So a hold has begun by its
+//! acknowledgement, and cannot end until its release is invoked or the lease, counted from the invocation of the
+//! `acquire`, expires. Between the acknowledgement and that earliest end, its holder is *certain*. A grant comes before
+//! another if it was acknowledged before the other's hold could end. Two rules follow:
 //!
 //! - No two grants come before each other.
 //! - No token is granted twice, and a later grant has a greater one.
 //!
-//! A release may take effect until it completes, and an indeterminate one at any later time. So it also ends the later holds
-//! that it fits, as where a client has no token, or the same name each time.
+//! A release may take effect until it completes, and an indeterminate one at any later time. So a release may also end
+//! later holds that it matches. That happens if a client has no token, or has the same name each time.
 //!
 //! A clock fault can end any lease while it is active. A rejected or indeterminate `acquire` proves nothing.
 //! The check takes O(n log n).
@@ -113,6 +114,7 @@ struct Coverage {
     anonymous: u64,
     after_open_release: usize,
     under_clock_fault: usize,
+    /// Whether some lock had two certain holders or two tokens, without which no rule can be violated.
     can_fail: bool,
 }
 
@@ -232,15 +234,16 @@ struct Grant<'a, 'h> {
     is_cut_by_clock_fault: bool,
     /// The `index` of the first release that may end it.
     release: Option<u64>,
-    /// Whether that release began before the acquire.
+    /// Whether that release was invoked before the acquire, and may still have taken effect after it.
     follows_open_release: bool,
 }
 
-/// A release, in a list of those that fit the same holds.
+/// An entry in a list of the releases that match the same holds, in order of invocation.
 struct Release {
     call: usize,
     index: u64,
-    /// The last position at which it or one before it can take effect.
+    /// The last position at which this release, or an earlier one in its list, can take effect. It never decreases
+    /// along the list, which allows a binary search.
     until: usize,
 }
 
@@ -361,7 +364,9 @@ fn check_tokens(grants: &[Grant<'_, '_>], findings: &mut Findings) {
             ended.insert(grant);
         }
 
-        // Holds that overlap have no order, unless their calls have one.
+        // Find the greatest token among the grants that must precede `second`: those acknowledged before it was
+        // invoked, and those that come before it without their holds overlapping. Overlapping holds of concurrent
+        // acquires have no order.
         let earlier = [acknowledged.before(second.acquire.call), ended.before(second.earliest_end)];
         let greater = earlier.into_iter().flatten().find(|first| first.token > second.token);
         let same = *granted.entry(token).or_insert(second);

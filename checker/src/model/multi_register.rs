@@ -6,8 +6,8 @@
 //! Registers that no transactions connect are separate objects, since linearizability is local. Unique values have a
 //! specialised search (`versions`); repeated values use the general one.
 //!
-//! `tighten` omits an optional transaction none of whose values is read: the previous values last longer, which no read
-//! notices. It also merges all unread values of a register.
+//! `tighten` omits an optional transaction if no read returns any value that it writes: the previous values then last
+//! longer, which no read contradicts. It also replaces all unread values of a register by one value.
 
 mod versions;
 
@@ -234,7 +234,7 @@ fn named<'h>((kind, register, value): MicroOp<'h>, names: &mut Names<'h>) -> Txn
 #[derive(Default)]
 struct Components<'h> {
     numbers: HashMap<&'h Value, usize>,
-    /// A register of the same component with a number that is no greater.
+    /// For each register, its parent in the union-find, whose number is no greater. A root is its own parent.
     parents: Vec<usize>,
 }
 

@@ -146,6 +146,8 @@ impl Vocabulary for TryLock {
 
     fn unexplained(&self, jobs: &[Job<Attempt>]) -> Option<Unexplained> {
         let grants = grants(jobs);
+        // In order of tokens, look for a token that was granted twice, or for a grant that was invoked after one with a
+        // greater token had returned.
         let (job, other) = grants.windows(2).find_map(|pair| {
             let (lower, higher) = (pair[0], pair[1]);
             let is_late = jobs[lower.job].call > higher.first_end.0;

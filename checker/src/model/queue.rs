@@ -5,16 +5,17 @@
 //! | `enqueue` e (not null) | e was put at the end | e may be put there | nothing |
 //! | `dequeue` | the value was at the front and was taken; null: the queue was empty | what is at the front, if anything, may be taken | nothing |
 //!
-//! The model `queue` also has a `drain`, which `drains` reduces to these.
+//! The model also has a `drain`, which the module `drains` reduces to dequeues.
 //!
-//! Unique elements are decided in O(n log n), as for an unordered queue with one more rule (`occupancy`). A weakened
-//! dequeue then takes its own element, at any moment or never: if it could take any, a counterexample would have to name a
-//! dequeue for every element in the queue.
+//! A history with unique elements is decided in O(n log n), by the rules of an unordered queue plus one for FIFO order
+//! (`occupancy`). To minimise a counterexample, the operations outside it are *weakened* (see
+//! `linearizability::modelled`). With unique elements, a weakened dequeue takes its own element, at any moment or
+//! never: if it could take any, a counterexample would have to name a dequeue for every element in the queue.
 //!
-//! Where elements repeat, the same rules refute what they can, and the rest is searched.
-//! A weakened dequeue may then take anything. So an optional enqueue of an element that no dequeue names can be
-//! left out (`tighten`): in a run that has it, only an optional dequeue can have taken the element, and both
-//! can be taken out. For the same reason, a proof omits the weakened operations on elements that no member names
+//! Where elements repeat, the same rules find some violations, and a search decides the rest. A weakened dequeue may
+//! then take any element. So `tighten` omits an optional enqueue of an element that no dequeue returned: in a
+//! linearization with that enqueue, only an optional dequeue can have taken the element, and both can be removed. For
+//! the same reason, a proof omits the weakened operations on elements that none of its own operations names
 //! (`can_help`).
 //!
 //! # Without an order
@@ -24,13 +25,15 @@
 //! was called. For example, if the enqueues of 1 and 2 overlap and that of 3 follows both, 1 or 2 may leave first, but not
 //! 3.
 //!
-//! *That is exact.* Every run of the queue is one of the bag. Conversely, let elements leave the bag in the
-//! order d1, d2, …. Let each enqueue take effect at the last call among those of d1, …, itself (and after the
-//! last moment before its own dequeue at which the queue was found empty), and those of elements that stay
-//! after all of them, likewise. Then elements enter in the order in which they leave, and each before it
-//! leaves. No enqueue comes too late: if that of x returned before that of some d was called, and d leaves
-//! first, x was in the bag at that time, and d could not be taken. Nor can x have returned before the queue
-//! was found empty and leave later: it would have been in the bag.
+//! *This is exact.* Every run of the queue is a run of the bag. Conversely, let elements leave the bag in the order d1,
+//! d2, …. Put the linearization point of the enqueue of dn at the latest invocation among the enqueues of d1, …, dn,
+//! and after the last moment before its dequeue at which the queue was found empty. Treat the elements that never leave
+//! in the same way, after all others. Then elements enter in the order in which they leave, and each enters before it
+//! leaves.
+//!
+//! No linearization point falls after its enqueue's response. If the enqueue of x returned before that of d was
+//! invoked, d cannot have left first, since x was in the bag. Nor can the enqueue of x have returned before the queue
+//! was found empty, if x left only later: the bag would not have been empty.
 //!
 //! A dequeue without a result never takes an element that another dequeue definitely returned.
 //!
@@ -175,6 +178,7 @@ impl Vocabulary for Queue {
     }
 }
 
+/// Whether a dequeue or drain saw the queue empty. A failure with the error `empty` counts too.
 fn finds_empty(read: &Operation<'_>) -> bool {
     let is_last = read.f() == "drain" || (read.f() == "dequeue" && read.result() == Some(&Value::Null));
     let is_refused = read.outcome() == Outcome::Fail
@@ -223,7 +227,7 @@ struct Element {
     enqueued: usize,
     /// Whether any dequeue, required or optional, names it.
     named: bool,
-    /// The first return of a dequeue that certainly got it.
+    /// The earliest response among the required dequeues that returned the element.
     taken: Option<Moment>,
 }
 
@@ -269,9 +273,9 @@ impl Narrowed {
 
 /// A queue from which any element that may be the oldest can be taken.
 struct Bag {
-    /// The calls and returns of the enqueues.
+    /// For each element, the invocation and the response of its enqueue.
     spans: HashMap<Symbol, (Moment, Moment)>,
-    /// The elements that a dequeue certainly got.
+    /// The elements that a required dequeue returned. A dequeue with an unknown result must not take them.
     named: HashSet<Symbol>,
 }
 

@@ -8,7 +8,8 @@
 //!
 //! A read that returns an element twice is impossible in every state.
 //!
-//! A set that only grows is decided without a search (`precedence`). With removes, `removals` refutes what it can first.
+//! A set that only grows is decided without a search (`precedence`). If there are removes, `removals` first looks for
+//! stale reads, and a search decides the rest.
 //!
 //! # Tightening
 //!
@@ -154,7 +155,8 @@ impl Vocabulary for Set {
         never.or_else(|| precedence.violation()).or_else(|| removals::stale_read(jobs))
     }
 
-    /// An add helps only if a read shows its element, and a remove only if the element must be both present and absent.
+    /// A weakened add can help only if a read shows its element. A weakened remove can help only if the `strong` calls
+    /// need the element to be present at one time and absent at another.
     fn can_help(&self, strong: &[&Self::Op]) -> impl Fn(&Self::Op) -> bool {
         let mut reads = 0;
         let mut shown_by: FxHashMap<Symbol, usize> = FxHashMap::default();
@@ -189,6 +191,7 @@ impl Vocabulary for Set {
     }
 
     fn tighten(&self, jobs: &mut Vec<Job<SetOp>>) {
+        // Narrow the interval of each add by the reads that show or lack its element.
         let mut known = elements(jobs);
         for job in jobs.iter_mut() {
             let SetOp::Add(element) = job.op else { continue };
@@ -211,6 +214,7 @@ impl Vocabulary for Set {
                 element.earliest = element.earliest.min(job.call);
             }
         }
+        // A read cannot take effect before every element that it shows can be present.
         for job in jobs.iter_mut().filter(|job| job.must) {
             match &job.op {
                 SetOp::Read { shown, .. } => {
@@ -230,7 +234,8 @@ impl Vocabulary for Set {
     }
 }
 
-/// Takes the elements that every read shows out of the problem. The reads already wait for their first adds.
+/// Drops the elements that are never removed and that no read lacks. Call it only after each read has been delayed
+/// until the first add of its elements, since that is the only constraint that these elements impose.
 fn drop_constants(jobs: &mut Vec<Job<SetOp>>, known: &[Element]) {
     let mut constants = Elements::default();
     for (symbol, element) in (0..).zip(known) {
@@ -257,7 +262,7 @@ struct Element {
     is_hidden: bool,
     /// The first return among the reads that show it.
     first_shown: Option<Moment>,
-    /// The last call among the reads that do not.
+    /// The last call among the reads that lack it.
     last_hidden: Moment,
     /// The earliest moment at which it can be present.
     earliest: Moment,

@@ -56,7 +56,7 @@ const ISOLATION: &[&str] = &{
     names
 };
 
-/// The level is one of [`ISOLATION`].
+/// The check for an isolation level, which must be one of [`ISOLATION`].
 fn isolation(objects: Objects, level: &str) -> Vec<Box<dyn Check>> {
     transactions::find(level).map_or_else(Vec::new, |level| one(Isolation::new(objects, level)))
 }

@@ -33,7 +33,7 @@ use crate::provenance::ObjectKind;
 use crate::specification::register::Symbol;
 pub use crate::specification::unordered_queue::{UnorderedQueue, UnorderedQueueOp};
 
-/// The part of a result that reports the queue empty. Its name is null, which no element has.
+/// The part of a result that reports the queue empty. It is the symbol of null, which is never an element.
 const NOTHING: Symbol = 0;
 
 pub(super) const DESCRIPTOR: Descriptor = Descriptor {
@@ -157,7 +157,8 @@ impl Vocabulary for UnorderedQueue {
         Occupancy::of(jobs).at_fault(kind, false)
     }
 
-    /// An element that no strong call names can be removed from any order, together with the dequeue that took it.
+    /// `strong` are the calls that are not weakened. An element that none of them names can be removed from any
+    /// linearization, together with the dequeue that took it, so the calls on that element cannot help.
     fn can_help(&self, strong: &[&UnorderedQueueOp]) -> impl Fn(&UnorderedQueueOp) -> bool {
         let named: FxHashSet<Symbol> =
             strong.iter().filter_map(|op| elements(op)).flatten().copied().collect();

@@ -27,7 +27,7 @@ pub enum MutexOp {
 /// The state of a lock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub struct Lock {
-    /// Whether it is held; under which token, if that is known.
+    /// `None` if the lock is free, `Some(None)` if it is held under an unknown token, or else the holder's token.
     pub holder: Option<Option<Symbol>>,
     /// The greatest number among the tokens so far.
     pub greatest: Option<i128>,
@@ -59,7 +59,7 @@ impl Model for Mutex {
             (MutexOp::Release(Some(token)), Some(Some(name))) if token.name == name => {
                 Some(Lock { holder: None, ..*state })
             }
-            // The token of the holder was not known until now.
+            // The release reveals the holder's unknown token, which must have exceeded all earlier ones.
             (MutexOp::Release(Some(token)), Some(None)) if later(token) => {
                 Some(Lock { holder: None, greatest: token.number.max(state.greatest) })
             }

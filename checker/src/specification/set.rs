@@ -32,7 +32,7 @@ impl Elements {
         if self.has(element) {
             self.0[element as usize / 64] &= !(1 << (element % 64));
         }
-        // Equal sets have equal words.
+        // Drop trailing zero words, so that equal sets compare and hash equal.
         while self.0.last() == Some(&0) {
             self.0.pop();
         }

@@ -15,7 +15,7 @@ use crate::history::{Event, History, Operation};
 use crate::verdict::Report;
 use crate::verdict::cases::{CaseFailure, CaseOutcome, CaseStatus, Cases};
 
-/// The error says why the history cannot be checked.
+/// Returns the report and the outcome of each case. An error says why the history cannot be checked.
 pub(super) fn check(history: &History<'_>, is_exact: bool) -> Result<(Report, Cases), String> {
     let mut summary = Summary::new(history, is_exact);
     let (ledger, manifest) = replay(history, &mut summary)?;
@@ -56,7 +56,7 @@ pub(super) fn check(history: &History<'_>, is_exact: bool) -> Result<(Report, Ca
     let cases = Cases {
         sweep_size: manifest.sweep_size,
         is_whole: manifest.due > 0,
-        // A crash that is blamed on a case explains the rest.
+        // If a case crashed the server, that explains why the remaining cases never began.
         unreached: if ledger.has_crashed() { 0 } else { manifest.due.saturating_sub(begun) },
         outcomes: outcomes.collect(),
         crash_suspects: ledger.crash_suspects().into_iter().map(str::to_owned).collect(),
@@ -108,13 +108,15 @@ fn replay(history: &History<'_>, summary: &mut Summary) -> Result<(Ledger, Manif
     Ok((ledger, manifest))
 }
 
+/// Whether an operation lies wholly before the first event of the nemesis or after its last, or there is no such event.
 fn is_calm(operation: &Operation<'_>, faults: Option<[u64; 2]>) -> bool {
     faults.is_none_or(|[first, last]| {
         operation.index > last || operation.completion.is_some_and(|end| end.index < first)
     })
 }
 
-/// Returns the example of the finding that counts each case.
+/// Reports each group of failed cases once. Returns, for each case in a group that is a violation, the failure that the
+/// group's finding shows as its example.
 fn report_failures<'a>(ledger: &'a Ledger, summary: &mut Summary) -> BTreeMap<&'a Text, &'a Failure> {
     let mut examples = BTreeMap::new();
     for group in group_cases(ledger) {
@@ -158,6 +160,7 @@ fn report_open_questions(ledger: &Ledger, summary: &mut Summary) {
     }
 }
 
+/// The finding for one failed case by itself, rather than for its group.
 fn own_finding(
     id: &Text,
     record: &CaseRecord,

@@ -25,10 +25,10 @@ const MODEL: &str = "api-concurrent";
 const AMBIGUOUS: &str = "the history is not linearizable, unless the server accepts updates that DynamoDB rejects; the workload \
                          api lists those";
 
-/// A step evaluates a request, which costs about as much as so many steps of a register.
+/// The cost of one search step, which evaluates a request, in steps of a register's search.
 const STEP_COST: u64 = 20;
 
-/// A typical item in memory.
+/// The size of a typical item in memory.
 const ITEM_BYTES: usize = 4096;
 
 pub(super) struct Concurrent;
@@ -50,7 +50,8 @@ impl Check for Concurrent {
         let budget = &Budget { steps: budget.steps / STEP_COST, ..*budget };
         let check = |is_lenient| Modelled::new(Items { schemas: &schemas, is_lenient });
         let mut report = check(false).examine(history, budget);
-        // Accepting an invalid request is no race, and only a warning in `api`.
+        // Check again, letting the server accept invalid writes. Accepting one is not a concurrency bug, and the model
+        // `api` only warns of it.
         if report.valid == Validity::Invalid {
             let lenient = check(true).examine_with(history, budget, interim);
             report = match lenient.valid {
@@ -66,7 +67,8 @@ impl Check for Concurrent {
     }
 }
 
-/// Rejected requests constrain nothing, so an operation that is never served was not tested. Returns each one's status.
+/// Reports the API operations that the server never served. Rejected requests constrain nothing, so such an operation
+/// was not tested. Returns the status of each operation.
 fn report_operations(history: &History<'_>, report: &mut Report) -> FeatureSupport {
     let mut features = FeatureSupport::new();
     let mut rejected = Vec::new();
@@ -76,7 +78,7 @@ fn report_operations(history: &History<'_>, report: &mut Report) -> FeatureSuppo
         match status {
             FeatureStatus::Supported => {}
             FeatureStatus::Missing => rejected.push(name),
-            // A rare operation may have had bad luck.
+            // There were too few attempts to conclude that the operation always fails.
             FeatureStatus::Undecided if attempts.rejected + attempts.failed < TRIES => continue,
             FeatureStatus::Undecided => failed.push(name),
         }
@@ -96,7 +98,8 @@ fn report_operations(history: &History<'_>, report: &mut Report) -> FeatureSuppo
     features
 }
 
-/// Races may make every request with some rare feature invalid, so only whole operations count.
+/// Counts the served, rejected and failed requests of each API operation. They are not counted by feature, since races
+/// may make every request with some rare feature invalid.
 fn attempts_by_operation(history: &History<'_>) -> BTreeMap<&'static str, Attempts> {
     let mut all = BTreeMap::<_, Attempts>::new();
     for operation in history.operations().iter().filter(|operation| operation.f() != "CreateTable") {
@@ -112,7 +115,7 @@ fn attempts_by_operation(history: &History<'_>) -> BTreeMap<&'static str, Attemp
     all
 }
 
-/// Whether the server said so with an error that DynamoDB does not have.
+/// Whether the server said that it does not support the request, with an error that DynamoDB does not have.
 fn is_unsupported(operation: &Operation<'_>) -> bool {
     let Some(error) = operation.error() else { return false };
     let name = error.get(0).unwrap_or(error).as_str().unwrap_or_default();
@@ -129,7 +132,8 @@ struct Items<'s> {
 #[derive(Clone, PartialEq, Eq, Hash)]
 enum State {
     Known(Option<Arc<Item>>),
-    /// From a write whose result is not specified until a request shows or replaces the whole item.
+    /// The item is unknown. This holds after a write whose result is unspecified, until a request returns or replaces
+    /// the whole item.
     Anything,
 }
 
@@ -140,7 +144,8 @@ struct Step {
     schema: Arc<Schema>,
     request: Arc<Request>,
     response: Option<Arc<Response>>,
-    /// A weakened write may leave anything. If it were only optional, each would double the states.
+    /// A weakened write may leave the item in any state. If weakening only made a write optional, each such write would
+    /// double the number of states.
     is_weakened: bool,
 }
 
@@ -190,7 +195,7 @@ impl Model for Items<'_> {
         .into_iter()
     }
 
-    /// A plain GetItem is not among these, since it resolves [`State::Anything`].
+    /// A plain GetItem does not count as a read, since it changes [`State::Anything`] to a known state.
     fn is_read(&self, step: &Step) -> bool {
         !step.may_write() && !step.request.is_plain_read()
     }

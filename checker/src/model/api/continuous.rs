@@ -1,7 +1,7 @@
 //! Checks a history without cases, as earlier releases and other clients write it: each client keeps its tables throughout.
 //!
-//! It may hold trials that shrank a mismatch. They are checked like other requests, and the last that shows the mismatch
-//! again is its counterexample.
+//! The history may hold *trials*: sequences of requests that a client sent to shrink a mismatch. Their requests are
+//! checked like any others. The last trial that reproduces the mismatch becomes its counterexample.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use crate::verdict::Report;
 /// The trial that a client is sending.
 struct OpenTrial {
     trial: Trial,
-    /// The items that earlier rounds left, as puts.
+    /// Puts that recreate the items which existed when the trial began.
     leftovers: Vec<Arc<Request>>,
     steps: Vec<(u64, Arc<Request>)>,
 }
@@ -28,7 +28,7 @@ struct OpenTrial {
 struct Client {
     database: Database,
     open: Option<OpenTrial>,
-    /// The index of the last completion.
+    /// The position at which the client's last request completed, or `usize::MAX` if it never did.
     free_since: Option<usize>,
 }
 
@@ -36,9 +36,9 @@ struct Replay {
     summary: Summary,
     /// The kind of each mismatch and its best counterexample, by the index of its operation.
     failures: BTreeMap<u64, (Kind, Failure)>,
-    /// The first valid request with these features that got a server error before any fault.
+    /// For each set of features, the first valid request that got a server error before any fault.
     errors: BTreeMap<Features, Failure>,
-    /// The tables and indexes whose last read lagged. No index means the stream.
+    /// Each `(table, index)` whose last read lagged. An entry without an index stands for the table's stream.
     lagging: BTreeSet<(Text, Option<Text>)>,
 }
 
@@ -75,6 +75,7 @@ pub(super) fn check(history: &History<'_>, is_exact: bool) -> Report {
 }
 
 impl Client {
+    /// Records a request as a step of the client's open trial, or closes the trial if the request is part of none.
     fn follow(&mut self, op: u64, Recorded { request, trial, .. }: &Recorded) {
         let Some(trial) = *trial else { return self.open = None };
         let same =
@@ -92,13 +93,14 @@ impl Client {
         self.open = Some(OpenTrial { trial, ..open });
     }
 
-    /// With the requests that the model suspects.
+    /// A failure whose counterexample is the sequence of requests that the reference model suspects.
     fn failure(&self, op: u64, mismatch: &Mismatch) -> Failure {
         let ops = mismatch.origin.into_iter().chain([op]).collect();
         Failure::new(&self.database, mismatch, mismatch.sequence.clone(), ops)
     }
 
-    /// With the requests of a trial. If they met a leftover item, its put only stands in for the real write.
+    /// A failure whose counterexample is the requests of a trial. If they touched an item from before the trial, a put
+    /// of that item is prepended. That put was never sent, so the failure then does not count as reproduced.
     fn failure_in(&self, open: &OpenTrial, mismatch: &Mismatch) -> Failure {
         let (ops, sent): (Vec<_>, Vec<_>) = open.steps.iter().cloned().unzip();
         let met = open.leftovers.iter().filter(|put| sent.iter().any(|request| self.meets(request, put)));
@@ -110,6 +112,7 @@ impl Client {
         }
     }
 
+    /// Whether `request` may read or write the item that `put` writes.
     fn meets(&self, request: &Request, put: &Request) -> bool {
         let Some(left) = put.writes().first() else { return false };
         let is_left = |table: &Text, key: &Item| {

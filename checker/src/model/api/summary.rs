@@ -47,7 +47,7 @@ impl Summary {
         }
     }
 
-    /// How an operation ended. A malformed response is undecided.
+    /// How an operation ended. A malformed response counts as indeterminate, and makes the result unknown.
     pub(super) fn outcome(&mut self, operation: &Operation<'_>) -> Outcome {
         outcome(operation.completion).unwrap_or_else(|error| {
             let reason =
@@ -75,7 +75,8 @@ impl Summary {
         !failure.is_overdue && (self.is_exact || failure.kind.is_violation())
     }
 
-    /// A fault may have changed the item, unless the rejected request did so again.
+    /// The kind under which a failure is reported. After a fault, `RejectedRequestApplied` becomes `WrongItem` unless
+    /// the failure was reproduced, since the fault may have changed the item instead of the rejected request.
     pub(super) fn certain_kind(&self, failure: &Failure) -> Kind {
         let is_doubtful =
             !failure.is_reproduced && failure.ops.last().is_some_and(|op| self.is_after_a_fault(*op));
@@ -106,7 +107,7 @@ impl Summary {
         Finding::new(kind.name(), key, failure.ops.clone(), facts)
     }
 
-    /// Reports a failure that stands for so many.
+    /// Reports a failure that represents `count` similar ones: as a finding if it is a violation, or else as a warning.
     pub(super) fn add(&mut self, failure: &Failure, count: u64, key: Option<&Key>, source: Option<Source>) {
         if self.is_violation(failure) {
             self.findings.list(Finding { count, ..self.finding(failure, key, source) });
@@ -159,7 +160,7 @@ fn expected_records(failure: &Failure) -> Option<Vec<ExpectedRecord>> {
     Some(fresh.table(&poll.table).filter(|_| is_specified)?.pending_records().cloned().collect())
 }
 
-/// The title of its list of warnings, and its entry there.
+/// For a failure that is only a warning: the title of the note that lists it, and its entry in that note.
 fn warning(failure: &Failure) -> (&'static str, String) {
     const OTHER_ERRORS: &str = "errors of another type than DynamoDB's";
     let actual = failure.difference.actual.as_str().unwrap_or("ignored");

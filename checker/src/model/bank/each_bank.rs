@@ -1,7 +1,7 @@
 //! A history of several banks: each key is one, and has accounts of its own.
 //!
-//! The checks of a single bank see them in turn, and their reports are added up. So an indeterminate transfer can hide a
-//! lost one only in its own bank.
+//! The checks of a single bank run on each bank in turn, and their reports are added up. So an indeterminate transfer
+//! can hide a lost one only in its own bank.
 //!
 //! Session order does not [compose](crate::transactions::composition) over banks, but real time does, and includes it. So
 //! under a session level, several banks pass only if each also has an order in real time.
@@ -55,7 +55,7 @@ enum Rule {
 }
 
 impl Rule {
-    /// Its check for a single bank, unless the consistency model lacks this rule.
+    /// The rule's check for a single bank, or `None` if the consistency model lacks this rule.
     fn check(self, promise: &str, initial: Option<Balances>) -> Option<Box<dyn Check>> {
         Some(match (self, initial) {
             (Self::Conservation, Some(initial)) => Box::new(Bank::new(initial)),
@@ -76,7 +76,9 @@ struct EachBank {
 }
 
 impl EachBank {
-    /// Calls `visit` with the check of a single bank and its history. Adds what concerns the openings to `findings`.
+    /// Calls `visit` with the check of a single bank and that bank's history, in which the openings are removed and the
+    /// early reads are filled in. Adds the findings about early reads to `findings`. An error says why the bank cannot
+    /// be checked.
     fn with_bank<T>(
         &self,
         history: &History<'_>,
@@ -104,7 +106,7 @@ impl EachBank {
         for operation in operations.iter().filter(|operation| operation.f() != OPEN_ACCOUNT) {
             let place = early_reads.binary_search_by_key(&operation.call, |early| early.read.call);
             match place.map(|place| &early_reads[place]) {
-                // It is reported as stale already.
+                // `judge` has already reported this read as stale, so it is dropped.
                 Ok(early) if self.rule == Rule::Transfers && subject.required_opening(early).is_some() => {}
                 Ok(early) => part.push(Operation { completion: Some(&early.completion), ..*operation }),
                 Err(_) => part.push(*operation),
@@ -138,7 +140,8 @@ impl EachBank {
         let mut left = budget.steps;
         let mut sum: Option<Report> = None;
         for operations in history.by_key().values() {
-            // A hard bank may use what is left, and the later ones still get their share.
+            // A bank that is hard to check may use all remaining steps. Each later bank still gets at least a share in
+            // proportion to its operations.
             let share = budget.steps / total * operations.len() as u64;
             let granted = Budget { steps: left.max(share), ..*budget };
             let report = self.examine_bank(history, operations, &granted, interim);
@@ -229,7 +232,8 @@ impl Check for EachBank {
     }
 }
 
-/// The banks of evenly spaced transfers, from the first to the last.
+/// Picks the banks in which to measure sensitivity: those of transfers that are evenly spaced over the history,
+/// including the first and the last transfer.
 fn sample<'b, 'h>(
     history: &History<'h>,
     banks: &'b BTreeMap<Option<&'h Key>, Vec<Operation<'h>>>,
@@ -250,8 +254,8 @@ fn sample<'b, 'h>(
 
 pub(super) const SAME_KEY: &str = "the same `key` on its transfers and its reads, since each key is a bank";
 
-/// An operation whose key seems to name something else than its bank: in a history with several keys, one that has none, or a
-/// transfer on a key that is neither opened nor read.
+/// The first operation whose key does not seem to name a bank. In a history with several keys, that is an operation
+/// without a key, or a transfer on a key that is neither opened nor read.
 pub(super) fn first_stray<'h>(history: &History<'h>) -> Option<Operation<'h>> {
     let operations = history.operations();
     let first_key = operations.first()?.key();

@@ -1,11 +1,12 @@
-//! Reads that lack accounts because they saw the bank before all its openings.
+//! *Early reads*: reads that lack accounts because they saw the bank before all its accounts were opened.
 //!
-//! No transfer has touched such an account in the read's view, so it counts as its opening balance. That is how the checks
-//! of a single bank get the read. The read's place among the openings is judged here: it is stale if the consistency model
-//! required it to see one.
+//! In such a read's view, no transfer has touched a missing account. So the account is filled in with its opening
+//! balance before the checks of a single bank see the read. This module checks the read's order against the openings:
+//! the read is stale if the consistency model required it to see an opening that it missed.
 //!
-//! Lag does not explain an absence if the other balances lack a transfer's other half, or if the read is settled. The read
-//! then stays as it is, and is a `nil-balance`.
+//! Lag does not explain a missing account if the other balances show only one half of a transfer, or if the read is
+//! settled: it is marked as final or late enough for the replicas to have converged, and no fault is active. The read
+//! is then left unchanged, and is reported as `nil-balance`.
 
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
@@ -30,11 +31,12 @@ type Shown = Map<String, Value>;
 
 pub(super) struct EarlyRead<'a, 'h> {
     pub(super) read: Operation<'h>,
-    /// With the opening balances of the accounts that it lacks.
+    /// The read's completion, with the missing accounts filled in with their opening balances.
     pub(super) completion: Event,
     missed: Vec<&'a Opening<'h>>,
     /// Whether later reads show that the absence did not last.
     is_repaired: bool,
+    /// Whether some balance in the read differs from its opening balance.
     shows_transfer: bool,
 }
 
@@ -50,17 +52,17 @@ fn has_all(read: &Operation<'_>, openings: &[&Opening<'_>]) -> bool {
     balances_of(read).is_some_and(|balances| openings.iter().all(|opening| !lacks(balances, opening)))
 }
 
-/// One bank.
+/// The bank whose early reads are checked.
 pub(super) struct Subject<'a, 'h> {
     pub(super) accounts: &'a Accounts<'h>,
     pub(super) operations: &'a [Operation<'h>],
-    /// Those of the whole history, for its faults.
+    /// The events of the whole history, which say when faults were active.
     pub(super) events: &'a [Event],
     pub(super) respects: Respects,
 }
 
 impl<'a, 'h> Subject<'a, 'h> {
-    /// In order of invocation.
+    /// The bank's early reads, in order of invocation.
     pub(super) fn early_reads(&self) -> Vec<EarlyRead<'a, 'h>> {
         let quiet = LazyCell::new(|| QuietPeriods::new(self.events, SETTLE));
         let written_ns = self.last_write_ns();
@@ -85,7 +87,7 @@ impl<'a, 'h> Subject<'a, 'h> {
         if repairs.peek().is_none() && self.must_be_current(read) {
             return None;
         }
-        // After the last write, another node's answer says nothing about this one.
+        // If the read began after the last write, only a later read from the same node shows that this node caught up.
         let is_last_round = read.start_ns() >= written_ns;
         let is_repaired = repairs.any(|later| !is_last_round || later.node() == read.node());
 
@@ -106,7 +108,8 @@ impl<'a, 'h> Subject<'a, 'h> {
         self.respects == Respects::RealTime && is_strong(read)
     }
 
-    /// An opening that a read had to see.
+    /// An opening that the read missed although the consistency model required it to be visible. If there is one, the
+    /// read is stale.
     pub(super) fn required_opening(&self, early: &EarlyRead<'a, 'h>) -> Option<&'a Opening<'h>> {
         let is_session_bound = self.respects == Respects::Sessions && is_strong(&early.read);
         early.missed.iter().copied().find(|opening| {
@@ -127,7 +130,8 @@ impl<'a, 'h> Subject<'a, 'h> {
         })
     }
 
-    /// Reports the stale reads, and what the early reads leave open.
+    /// Reports the early reads that are stale. Makes the result unknown if the other early snapshots may disagree on
+    /// the order of the writes.
     pub(super) fn judge(&self, early_reads: &[EarlyRead<'a, 'h>], findings: &mut Findings) {
         let mut snapshots = Vec::new();
         for early in early_reads {
@@ -160,7 +164,8 @@ fn stale_read(opening: &Opening<'_>, read: &Operation<'_>) -> Finding {
     Finding::new(STALE_READ, None, vec![open, read.index], facts).caused_by(open)
 }
 
-/// A snapshot that fits no order of the openings which comes before all transfers.
+/// Tests whether one order of the openings, all before any transfer, explains the snapshots: none may show a transfer,
+/// and their sets of missing accounts must be nested. Returns the first snapshot that breaks this.
 fn first_out_of_order<'e, 'a, 'h>(
     mut snapshots: Vec<&'e EarlyRead<'a, 'h>>,
 ) -> Option<&'e EarlyRead<'a, 'h>> {
@@ -177,7 +182,7 @@ fn first_out_of_order<'e, 'a, 'h>(
     None
 }
 
-/// Why a bank cannot pass if its reads end while they lack an account.
+/// The reason for an unknown result if no later read shows that a missing account appeared, so that it may be lost.
 pub(super) fn doubt_about_loss(early_reads: &[EarlyRead<'_, '_>]) -> Option<String> {
     let early = early_reads.iter().find(|early| !early.is_repaired)?;
     Some(format!(

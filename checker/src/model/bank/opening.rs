@@ -52,7 +52,7 @@ pub(super) fn uses_bank(operation: &Operation<'_>) -> bool {
 pub(super) struct Accounts<'h>(BTreeMap<String, Opening<'h>>);
 
 impl<'h> Accounts<'h> {
-    /// An error says why the bank cannot be checked.
+    /// Collects the openings among one bank's operations. An error says why the bank cannot be checked.
     pub(super) fn new(operations: &[Operation<'h>]) -> Result<Self, String> {
         let first_use = operations.iter().find(|operation| uses_bank(operation));
         let mut accounts = BTreeMap::new();
@@ -79,7 +79,7 @@ impl<'h> Accounts<'h> {
         self.0.values()
     }
 
-    /// None if the history does not open them.
+    /// The opening balances, or `None` if the history opens no account.
     pub(super) fn initial(&self) -> Option<Balances> {
         let balances = self.openings().map(|opening| (opening.account.clone(), opening.balance));
         (!self.0.is_empty()).then(|| balances.collect_tree())

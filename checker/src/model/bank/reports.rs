@@ -6,7 +6,7 @@ use crate::sensitivity::Sensitivity;
 use crate::verdict::collector::{KEPT, LISTED, REASONS};
 use crate::verdict::{Report, Usage};
 
-/// Every stat of a bank's checks is a count.
+/// Merges one bank's report into `sum`. The stats are added, since every stat of a bank's checks is a count.
 pub(super) fn add(sum: &mut Report, mut other: Report) {
     sum.valid = sum.valid.max(other.valid);
     for finding in other.findings.into_iter().chain(other.unlisted) {
@@ -41,7 +41,8 @@ fn count_like(findings: &[Finding], finding: &Finding) -> u64 {
     findings.iter().filter(|other| FindingClass::of(other) == class).count() as u64
 }
 
-/// The sensitivity of a history with `all` operations, of which the measured banks have `sampled`.
+/// Adds up the sensitivities of the measured banks, which have `sampled` of the history's `all` operations. The numbers
+/// of injection sites are scaled up to the whole history. `None` if nothing was measured.
 pub(super) fn add_sensitivities(measured: Vec<Sensitivity>, sampled: u64, all: u64) -> Option<Sensitivity> {
     let mut sum = measured.into_iter().reduce(add_tallies)?;
     for tally in sum.kinds.values_mut() {

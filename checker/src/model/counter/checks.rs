@@ -28,7 +28,7 @@ const STEPS_EACH: u64 = 150;
 /// The minimum budget in steps, for short histories.
 const LEAST_STEPS: u64 = 5_000_000;
 
-/// Linearizability. An undecided result also reports if the bounds hold.
+/// Linearizability. If the result is unknown but the weaker check `bounds` passes, the reason says so.
 pub(super) struct LinearizableCounter;
 
 impl Check for LinearizableCounter {
@@ -84,7 +84,7 @@ impl Check for Bounded {
     }
 }
 
-/// Checks one counter, and returns the number of responses that showed it.
+/// Checks the bounds of one counter, and returns the number of responses that reported its value.
 fn check_bounds(object: &Object<'_, CounterOp>, findings: &mut Findings) -> usize {
     let jobs = object.jobs();
     let (floor, ceiling) = (Floor::new(&jobs, 1), Floor::new(&jobs, -1));
@@ -169,8 +169,8 @@ impl Check for EventualCounter {
     }
 }
 
-/// The sum of the increments acknowledged before a position. With it, how many of each amount there are among the others
-/// that did not fail, and among both.
+/// Returns `(certain, [optional, all])`. `certain` is the sum of the increments acknowledged before the position
+/// `before`. `optional` counts the other increments that did not fail, by delta. `all` counts both groups, by delta.
 fn increments(operations: &[Operation<'_>], before: usize) -> (i128, [BTreeMap<i128, usize>; 2]) {
     let (mut certain, mut optional, mut all) = (0, BTreeMap::new(), BTreeMap::new());
     for add in operations.iter().filter(|add| add.f() == "add" && add.outcome() != Outcome::Fail) {
@@ -202,6 +202,7 @@ fn check_final(
     let (certain, [optional, all]) = increments(operations, first);
     let expected = possible_range(certain, &optional);
     let values: BTreeSet<i128> = reads.iter().copied().map(sum_of).collect();
+    // For each sum that was read, whether it is a possible final sum; `None` if there are too many sums to try.
     let verdicts: BTreeMap<i128, Option<bool>> =
         values.iter().map(|&sum| (sum, can_sum_to(sum - certain, &optional))).collect_tree();
     let right = reads.iter().find(|read| verdicts[&sum_of(read)] == Some(true));
@@ -238,6 +239,7 @@ fn check_final(
         ObjectFacts::WrongFinalSum { read, observed, expected, undecided: optional.values().sum(), cause }
     });
 
+    // Sums that are each possible must still agree with one another.
     let possible = reads.iter().copied().filter(|read| verdicts[&sum_of(read)] != Some(false));
     if let Some(pair) = disagreeing(possible.clone()) {
         let reversal = reversal(&possible.collect::<Vec<_>>(), optional.keys());
@@ -263,7 +265,8 @@ fn disagreeing<'o, 'h>(
     (sum_of(greatest) != sum_of(least)).then_some([greatest, least])
 }
 
-/// A read and a later one, between which no further increment of these amounts leads.
+/// Finds `[earlier, later]`: two reads between which the sum moved in a direction that none of the `amounts` has. An
+/// increment that arrives late cannot explain such a change.
 fn reversal<'o, 'h, 'a>(
     reads: &[&'o Operation<'h>],
     amounts: impl Iterator<Item = &'a i128>,
@@ -302,7 +305,8 @@ fn possible_range(certain: i128, optional: &BTreeMap<i128, usize>) -> (i128, i12
     (certain + decrease, certain + increase)
 }
 
-/// Why a final sum that is not known to be right proves no violation.
+/// For a final sum that is not known to be right: why it still proves no violation, or `None` if it proves one.
+/// `is_right` is `None` if there were too many sums to try.
 fn why_undecided(name: &str, sum: i128, is_right: Option<bool>, timing: Timing) -> Option<String> {
     match (is_right, timing) {
         (None, _) => Some(format!(

@@ -29,14 +29,14 @@ struct Bounds {
     high: i128,
 }
 
-/// A maximal interval in which some observation is open.
+/// A maximal interval in which some observation is in flight.
 #[derive(Debug)]
 struct Window {
     from: Moment,
     to: Moment,
     /// The least and the greatest sum observed in it.
     seen: Bounds,
-    /// The range of the total of the increments that are open in it.
+    /// The least and the greatest total that the increments which overlap the window can add.
     open: Bounds,
 }
 
@@ -45,15 +45,17 @@ pub(super) fn fold(jobs: &mut [Job<CounterOp>]) {
     let mut windows = windows(jobs);
     // The increments in the gap before each window.
     let mut gaps: Vec<Vec<usize>> = vec![Vec::new(); windows.len()];
+    // A difference array for `Window::open`: an increment enters at the first window that it overlaps (`opened`), and
+    // leaves after the last (`closed`).
     let mut opened: Vec<Bounds> = vec![Bounds { low: 0, high: 0 }; windows.len() + 1];
     let mut closed = opened.clone();
     for (at, job) in jobs.iter_mut().enumerate() {
-        // The first window that ends after it began, and the first that begins after it ended.
+        // The job overlaps the windows `first..after`. If there are none, it lies in the gap before `first`.
         let first = windows.partition_point(|window| window.to < job.call);
         let after = windows.partition_point(|window| window.from <= job.ret);
         let CounterOp::Add { delta, observed } = job.op else { continue };
         if job.ret < job.call {
-            // It cannot happen. The engine handles that.
+            // The job's interval is empty, so it cannot take effect. The search handles that.
             continue;
         }
         if first < after {
@@ -61,7 +63,7 @@ pub(super) fn fold(jobs: &mut [Job<CounterOp>]) {
             (opened[first].low, opened[first].high) = (opened[first].low + low, opened[first].high + high);
             (closed[after].low, closed[after].high) = (closed[after].low + low, closed[after].high + high);
             if observed.is_none() {
-                // Nothing observes it before then.
+                // Nothing can observe the increment before its first window, so it need not start earlier.
                 job.call = job.call.max(windows[first].from);
             }
         } else if let Some(gap) = gaps.get_mut(first) {
@@ -126,7 +128,8 @@ impl Window {
     }
 }
 
-/// Replaces the jobs of a gap by one.
+/// Replaces the jobs of a gap by one, unless they have too many sums. `entered` bounds the counter at the start of the
+/// gap, and `left` at its end.
 fn merge(gap: &[usize], jobs: &mut [Job<CounterOp>], entered: Bounds, left: Bounds) {
     let Some((&place, others)) = gap.split_first() else { return };
     let mut certain = 0;
@@ -148,12 +151,13 @@ fn merge(gap: &[usize], jobs: &mut [Job<CounterOp>], entered: Bounds, left: Boun
     jobs[place] = Job { op, call, ret, must: true };
 }
 
-/// The `useful` sums of `certain` and any subset of the increments in `kinds` (delta to count). None if their range is too
-/// large.
+/// All totals within `useful` that consist of `certain` plus a subset of the increments in `kinds`, which maps each
+/// delta to its count. The totals are ascending. `None` if their range is too large to enumerate.
 fn sums(certain: i128, kinds: &BTreeMap<i128, usize>, useful: Bounds) -> Option<Vec<i128>> {
     let unit = kinds.keys().fold(0, |unit, &delta| divisor(unit, delta.unsigned_abs()));
     let unit = i128::try_from(unit.max(1)).ok()?;
-    // From the least sum on, every kind only adds.
+    // Start from the least total, which includes all negative deltas. Omitting a negative delta then adds its absolute
+    // value, so all deltas can be treated as positive. Bit n stands for the total `least + n * unit`.
     let below = kinds.iter().filter(|&(&delta, _)| delta < 0).map(|(&delta, &count)| delta * count as i128);
     let least = certain + below.sum::<i128>();
     let reach = kinds.iter().map(|(&delta, &count)| delta.abs() / unit * count as i128).sum::<i128>();
@@ -198,7 +202,7 @@ fn divisor(a: u128, b: u128) -> u128 {
     if b == 0 { a } else { divisor(b, a % b) }
 }
 
-/// Adds to a set of numbers all of them plus `by`.
+/// Computes `bits |= bits << by`: for each number n in the bitset, inserts `n + by`.
 fn add_shifted(bits: &mut [u64], by: usize) {
     let (words, shift) = (by / 64, by % 64);
     for at in (words..bits.len()).rev() {

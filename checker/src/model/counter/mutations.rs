@@ -12,7 +12,7 @@ use crate::anomaly::{LOST_WRITE, STALE_READ};
 use crate::history::{Event, Operation, Outcome, Overlaps};
 use crate::linearizability::modelled::SingleFault;
 
-/// All faults that can be injected into a counter's history.
+/// All faults that can be injected into a counter's history. In each, `other` is the increment that is missed.
 pub(super) fn places(operations: &[Operation<'_>]) -> Vec<SingleFault> {
     let is_addition =
         |operation: &Operation<'_>| operation.f() == "add" && operation.outcome() != Outcome::Fail;

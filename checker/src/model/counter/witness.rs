@@ -1,4 +1,4 @@
-//! Looks for an order of a counter that only grows.
+//! Looks for a *witness*, a valid linearization, of a counter that only grows.
 //!
 //! Sorting the responses by their sums fixes their order, so it remains to fill each difference with increments. For
 //! example, if reads of 2 and 3 overlap a +1 and a +2, the order is +2, read 2, +1, read 3. A depth-first search tries the
@@ -19,7 +19,7 @@ use crate::specification::counter::CounterOp;
 /// The steps that the search may take for each operation.
 const STEPS_EACH: u64 = 60;
 
-/// Increments that differ only in their intervals, sorted by end time.
+/// A *lane*: increments that differ only in their intervals, sorted by end time.
 struct IncrementClass {
     delta: i128,
     must: bool,
@@ -30,24 +30,26 @@ struct IncrementClass {
     front: usize,
 }
 
-/// An order so far.
+/// A summary of the linearization built so far.
 #[derive(Clone, Copy, Default)]
 struct Prefix {
-    /// How many responses it explains.
+    /// How many of the sorted observations are placed.
     explained: usize,
     sum: i128,
+    /// The latest invocation among the placed operations. Nothing else can take effect before it.
     now: Moment,
-    /// A hash of the placed increments that have an end.
+    /// A hash of the set of placed increments, without the indeterminate ones.
     hash: u64,
 }
 
 /// A backtracking point.
 struct Frame {
     prefix: Prefix,
-    /// The increments left to try, the best last.
+    /// The increments left to try, as `(lane, job)`, the best last.
     choices: SmallVec<[(usize, usize); 2]>,
+    /// The job being tried, which must be unplaced on backtracking.
     tried: Option<usize>,
-    /// The length of [`Search::moved`].
+    /// The length of [`Search::moved`] when the frame was created. Backtracking undoes the later entries.
     moved: usize,
 }
 
@@ -64,7 +66,7 @@ struct Search<'j> {
     steps: u64,
 }
 
-/// Whether an order was found within `steps`, and the steps used.
+/// Returns whether a linearization was found within `steps`, and the steps used. `false` proves nothing.
 pub(super) fn find(jobs: &[Job<CounterOp>], steps: u64) -> (bool, u64) {
     let mut adds = Vec::new();
     for (at, job) in jobs.iter().enumerate() {
@@ -90,6 +92,7 @@ pub(super) fn find(jobs: &[Job<CounterOp>], steps: u64) -> (bool, u64) {
     (search.run(steps.min(STEPS_EACH * jobs.len() as u64)), search.steps)
 }
 
+/// Replaces each moment by the minimum of the suffix that starts at it.
 fn least_from(mut moments: Vec<Moment>) -> Vec<Moment> {
     for at in (1..moments.len()).rev() {
         moments[at - 1] = moments[at - 1].min(moments[at]);
@@ -129,6 +132,8 @@ impl Search<'_> {
     /// Places the responses that fit, and lists the increments that can follow. None if all responses are explained.
     fn frame(&mut self, mut prefix: Prefix) -> Option<Frame> {
         self.steps += 1 + self.lanes.len() as u64;
+        // Advance each lane past its placed and expired jobs. `due` is the first response among the required increments
+        // that remain.
         let mut due = END;
         for (at, lane) in self.lanes.iter_mut().enumerate() {
             let is_gone = |&&job: &&usize| self.is_placed[job] || self.jobs[job].ret < prefix.now;
@@ -141,7 +146,9 @@ impl Search<'_> {
                 due = due.min(self.jobs[job].ret);
             }
         }
-        // Nothing is placed later than the first end of what must still be placed.
+        // Place the observations that return the current sum. `room` is the difference to the next observed sum.
+        // `deadline` is the first response among the operations that must still be placed: an operation invoked after
+        // it cannot come next.
         let (room, deadline) = loop {
             let seen = self.observations.get(prefix.explained)?;
             let deadline = due.min(self.deadlines[prefix.explained]);
@@ -151,6 +158,7 @@ impl Search<'_> {
             prefix.explained += 1;
             (prefix.sum, prefix.now) = (prefix.sum + seen.delta, prefix.now.max(seen.call));
         };
+        // From each lane whose delta fits in `room`, offer the available job that ends first.
         let mut choices: SmallVec<[(usize, usize); 2]> = SmallVec::new();
         for (at, lane) in self.lanes.iter().enumerate().take_while(|(_, lane)| lane.delta <= room) {
             let mut open = (lane.front..lane.jobs.len()).take_while(|&at| lane.first_call[at] <= deadline);

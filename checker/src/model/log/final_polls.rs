@@ -1,7 +1,8 @@
 //! What each node finally holds of a log, by the rule of [`crate::convergence::final_reads`].
 //!
-//! A log is read in many polls. So a node's last read of an offset is its last final poll that spans it, or that found the
-//! end of the log before it.
+//! A log is read in many polls. An *end* is an empty final poll, which says that its node's log ends before the
+//! requested offset. A node's last read of an offset is its last final poll that spans the offset, or that is an end at
+//! or below it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,15 +14,16 @@ use crate::history::Operation;
 
 /// The last round of final polls.
 pub(super) struct FinalPolls<'l, 'h> {
-    /// The one that was invoked first.
+    /// The first poll of the round to be invoked.
     pub(super) first: Option<Cited<'h>>,
-    /// For each record, a node's last read of its offset that has it.
+    /// For each record, a poll that returned it and is some node's last read of its offset. `None` if no node finally
+    /// holds the record.
     pub(super) holders: Vec<Option<&'l Poll<'h>>>,
-    /// For each node, the poll that found its end.
+    /// For each node that reported an end, the end with the lowest offset.
     pub(super) node_ends: Vec<&'l Poll<'h>>,
     /// The event that began a fault during which a node reported its end.
     pub(super) fault: Option<u64>,
-    /// The offsets of all ends in ascending order, each with the latest end at or below it.
+    /// The offsets of all ends in ascending order, each with the last-invoked end at or below that offset.
     ends: Vec<(u64, &'l Poll<'h>)>,
 }
 
@@ -82,7 +84,7 @@ impl<'l, 'h> FinalPolls<'l, 'h> {
     }
 }
 
-/// The successful polls from a position on, in order of invocation.
+/// The successful polls invoked at or after the position `start`, by reader and in order of invocation.
 fn by_reader<'l, 'h>(log: &'l Log<'h>, start: usize) -> BTreeMap<Reader<'h>, Vec<&'l Poll<'h>>> {
     let mut readers: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for poll in log.polls.iter().filter(|poll| poll.op.call >= start) {
@@ -91,7 +93,8 @@ fn by_reader<'l, 'h>(log: &'l Log<'h>, start: usize) -> BTreeMap<Reader<'h>, Vec
     readers
 }
 
-/// One node's empty final polls, without those after whose invocation it returned a record beyond them.
+/// The ends among one node's polls that the node did not contradict. An end is contradicted if, after it was invoked,
+/// the node returned a record at or beyond its offset.
 fn standing_ends<'l, 'h>(log: &Log<'h>, polls: &[&'l Poll<'h>]) -> Vec<&'l Poll<'h>> {
     let mut responses: Vec<(usize, u64)> =
         polls.iter().filter_map(|poll| Some((end(poll.op), log.span(poll)?.1))).collect();

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use super::records::{Log, Poll};
 use crate::finding::cause::Persistence;
 
-/// The misses that are kept for each record. They tell a loss from one wrong poll, and the limit keeps the work near-linear
-/// when many polls miss many records.
+/// The most misses to keep for each record. That many suffice to tell a loss from one wrong poll, and the limit keeps
+/// the work near-linear when many polls miss many records.
 const KEPT: usize = Persistence::RESPONSES;
 
 /// For each record, the latest polls whose span includes its offset and that lack it, the latest first.

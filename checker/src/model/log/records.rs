@@ -35,11 +35,11 @@ pub(super) struct Appended<'h> {
     pub(super) append: Option<Cited<'h>>,
     /// Its first append that failed.
     pub(super) failed: Option<Cited<'h>>,
-    /// The poll with this value that completed first, and the record in it.
+    /// The first poll to complete with this value, and the index of the record that it returned.
     pub(super) first_poll: Option<(Cited<'h>, usize)>,
     /// The response with this value that completed last, and the offset in it.
     pub(super) last_seen: Option<(Cited<'h>, Option<u64>)>,
-    /// The first of its records.
+    /// The index of its first record. A value has one record for each offset at which it was seen.
     pub(super) record: Option<usize>,
     pub(super) has_several_offsets: bool,
 }
@@ -198,7 +198,8 @@ impl<'h> Log<'h> {
         value.append.filter(|_| !value.has_several_offsets).filter(is_earlier).unwrap_or(record.first_seen)
     }
 
-    /// The offsets about which a poll says everything: from the requested one to the highest that it returned.
+    /// The inclusive range of offsets in which a poll must have returned every record: from the requested offset, or
+    /// the lowest returned if that is unknown, to the highest returned. `None` if the range is empty.
     pub(super) fn span(&self, poll: &Poll<'_>) -> Option<(u64, u64)> {
         let offsets = || poll.records.iter().map(|&record| self.records[record].offset);
         let (from, to) = (poll.from.or_else(|| offsets().min())?, offsets().max()?);

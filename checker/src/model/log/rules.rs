@@ -35,6 +35,7 @@ pub(super) fn check<'h>(
 struct Rules<'l, 'h> {
     log: &'l Log<'h>,
     finals: &'l FinalPolls<'l, 'h>,
+    /// For each record, the latest polls that spanned its offset and did not return it.
     misses: Vec<Vec<&'l Poll<'h>>>,
     findings: &'l mut Findings,
 }
@@ -51,7 +52,8 @@ fn miss(log: &Log<'_>, poll: &Poll<'_>, offset: u64) -> Miss {
     }
 }
 
-/// What the polls show that missed a record after it was last seen. `is_held`: a node finally has it.
+/// The evidence from which `causes` decides whether a record is lost. `misses` are the polls that lacked the record
+/// after it was last seen. `is_held` is whether some node finally holds it.
 fn evidence(is_held: bool, misses: &[&Poll<'_>]) -> Evidence {
     let persistence = if is_held {
         Persistence::Temporary
@@ -61,7 +63,8 @@ fn evidence(is_held: bool, misses: &[&Poll<'_>]) -> Evidence {
         Persistence::without_recovery(misses.len(), false)
     };
 
-    // The record's offset was once empty. A log names that kind of lag `skipped-record`.
+    // A miss always shows an old state, since the record's offset was once empty. In a log, that kind of lag is
+    // reported as `skipped-record`.
     Evidence {
         is_old_state: true,
         persistence,
@@ -163,7 +166,7 @@ impl Rules<'_, '_> {
         }
     }
 
-    /// Returns for each record whether another has its offset.
+    /// Reports each offset with several values. Returns, for each record, whether another record has the same offset.
     fn offsets_have_one_value(&mut self) -> Vec<bool> {
         let log = self.log;
         let mut is_shared = vec![false; log.records.len()];
@@ -181,7 +184,7 @@ impl Rules<'_, '_> {
         is_shared
     }
 
-    /// Returns for each value whether it is lost.
+    /// Reports the lost values. Returns, for each value, whether it is lost.
     fn nothing_is_lost(&mut self, quiet: &QuietPeriods<'_>) -> Vec<bool> {
         let log = self.log;
         let mut is_held = vec![false; log.values.len()];
@@ -189,7 +192,8 @@ impl Rules<'_, '_> {
             is_held[record.value] |= holder.is_some();
         }
 
-        // An acknowledged value without an offset can only be where no poll looked.
+        // A value that was acknowledged without an offset, and never polled, can only be at an offset that no poll
+        // spanned. Assume the lowest such offset.
         let unread = first_unread(log, log.polls.iter());
         let mut is_lost = vec![false; log.values.len()];
         for (id, value) in log.values.iter().enumerate() {
@@ -237,7 +241,7 @@ impl Rules<'_, '_> {
         }
     }
 
-    /// Whether a record cannot have been appended after this final poll began.
+    /// Whether a record must have been appended before this final poll began, so that the poll's node should hold it.
     fn is_due(&self, record: usize, poll: &Poll<'_>, quiet: &QuietPeriods<'_>) -> bool {
         let Some(first) = self.finals.first else { return false };
         let record = &self.log.records[record];
@@ -249,7 +253,7 @@ impl Rules<'_, '_> {
             || timed_out.is_some_and(|append| !quiet.is_open(append, first, shown < poll.op.call))
     }
 
-    /// Leaves out the misses that another finding explains.
+    /// Reports each record that a poll skipped, unless another finding explains the miss.
     fn nothing_is_skipped(&mut self, is_lost: &[bool], is_shared: &[bool]) {
         let log = self.log;
         for (id, record) in log.records.iter().enumerate() {
@@ -268,13 +272,17 @@ impl Rules<'_, '_> {
         }
     }
 
-    /// Lost records are left out: a log that lost its end gives their offsets to later appends, which are in order.
+    /// Reports each append that got a lower offset than a record which was seen before the append began.
+    ///
+    /// Lost records do not count as such earlier records: a log that lost its tail gives their offsets to later
+    /// appends, which are not out of order.
     fn appends_go_to_the_end(&mut self, is_lost: &[bool]) {
         let log = self.log;
         let kept = log.records.iter().enumerate().filter(|(_, record)| !is_lost[record.value]);
         let mut highest: Vec<(usize, usize)> =
             kept.map(|(id, record)| (end(log.first_shown_by(record)), id)).collect();
         highest.sort_unstable();
+        // Turn the list into a running maximum: each entry gets the record with the highest offset seen by then.
         for at in 1..highest.len() {
             if log.records[highest[at - 1].1].offset > log.records[highest[at].1].offset {
                 highest[at].1 = highest[at - 1].1;

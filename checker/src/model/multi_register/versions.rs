@@ -1,4 +1,4 @@
-//! Decides registers whose read values were each written once.
+//! Decides linearizability of transactions on registers, if each value that was read was written only once.
 //!
 //! Every read then identifies its writer. A transaction can come next if its writers are placed and it overwrites no version
 //! that has readers left, so what can follow depends only on the set of placed transactions (Biswas and Enea, "On the
@@ -20,6 +20,7 @@ use crate::specification::register::{ABSENT, Symbol};
 /// The approximate size of one memoised dead end.
 const BYTES_EACH: u64 = 200;
 
+/// One value of one register.
 #[derive(Clone, Copy, Default)]
 struct Version {
     register: usize,
@@ -40,8 +41,10 @@ struct Transaction {
 
 /// A backtracking point.
 struct Frame {
-    /// The transactions that are invoked and not placed, by their ends. With `called`, it identifies the placed set.
+    /// The transactions that are invoked and not placed, sorted by response. Together with `called`, this identifies
+    /// the set of placed transactions.
     open: Vec<usize>,
+    /// How many transactions are invoked, whether placed or not.
     called: usize,
     choices: Vec<usize>,
     /// The transaction being tried, and the versions that it overwrote.
@@ -54,11 +57,12 @@ pub(super) struct Search {
     versions: Vec<Version>,
     /// The version of each register.
     current: Vec<usize>,
-    /// The ends of the writers of each register that are not placed.
+    /// For each register, its unplaced writers as `(response, transaction)`.
     writers: Vec<BTreeSet<(Moment, usize)>>,
 }
 
-/// A transaction's external reads and final writes. A transaction that contradicts itself has no footprint.
+/// `[reads, writes]` of a transaction, as `(register, value)`: its reads of registers that it had not yet written, and
+/// its last write of each register. A transaction that contradicts itself has no footprint.
 type Footprint = [SmallVec<[(Symbol, Symbol); 4]>; 2];
 
 fn footprint(txn: &Txn) -> Option<Footprint> {
@@ -82,7 +86,8 @@ fn footprint(txn: &Txn) -> Option<Footprint> {
 }
 
 impl Search {
-    /// None if a value that was read has several writers, or a transaction contradicts itself.
+    /// `None` if this search does not apply: a value that was read has several writers, a transaction contradicts
+    /// itself, or an optional transaction has reads.
     pub(super) fn new(jobs: &[Job<Txn>]) -> Option<Self> {
         let steps = jobs.iter().flat_map(|job| &job.op.0);
         let registers = steps.map(|(TxnStep::Read(at, _) | TxnStep::Write(at, _))| at + 1).max().unwrap_or(0);
@@ -98,6 +103,7 @@ impl Search {
                 versions.len() - 1
             })
         };
+        // Number the versions, and record the readers of each.
         let mut transactions = Vec::with_capacity(jobs.len());
         for job in jobs {
             let [reads, writes] = footprint(&job.op)?.map(|values| {
@@ -114,6 +120,8 @@ impl Search {
             }
             transactions.push(Transaction { call: job.call, ret: job.ret, reads, writes });
         }
+        // A transaction whose write was read must have taken effect, by the first response among those readers. The
+        // other optional transactions are dropped.
         let mut placed = Vec::new();
         for (job, mut txn) in jobs.iter().zip(transactions) {
             let mut must = job.must;
@@ -196,13 +204,16 @@ impl Search {
             && writes.iter().all(|&write| {
                 let Version { register, read, .. } = self.versions[write];
                 let old = self.current[register];
-                // The new version must last until its last reader is invoked.
+                // The new version must last until its last reader is invoked, so the `next` writer to return must not
+                // return before that.
                 let next = || self.writers[register].iter().find(|&&(_, writer)| writer != at);
+                // The overwritten version must have no unplaced reader but this transaction.
                 self.versions[old].readers == usize::from(reads.contains(&old))
                     && read.is_none_or(|(call, _)| next().is_none_or(|&(ret, _)| ret >= call))
             })
     }
 
+    /// Places a transaction. Returns the versions that it overwrote, which `undo` needs.
     fn place(&mut self, at: usize) -> SmallVec<[usize; 4]> {
         let Transaction { reads, writes, ret, .. } = &self.transactions[at];
         reads.iter().for_each(|&read| self.versions[read].readers -= 1);

@@ -4,9 +4,11 @@
 //! |---|---|---|---|
 //! | `drain` | these were dequeued in this order, and then the queue was empty | any number may be dequeued | nothing |
 //!
-//! A drain is its dequeues, each at a moment of its own. Without their order they are jobs of a plain [`Queue`], so whatever
-//! refutes those refutes the history, and so does a drain that returns two elements against the order of their enqueues. If
-//! one [schedule](SplitJobs::scheduled) of the dequeues is valid, so is the history. Else the search keeps drains in order.
+//! A drain is a sequence of dequeues, its *steps*, each with its own linearization point. The check has three stages.
+//! First, it ignores the order of the steps, which makes them jobs of a plain [`Queue`]: any violation among those jobs
+//! is a violation of the history. So is a drain that returns two elements against the order of their enqueues. Second,
+//! it tries one [schedule](SplitJobs::scheduled) of the steps; if that is valid, so is the history. Otherwise a search
+//! follows, which keeps the steps of each drain in order.
 //!
 //! A weakened drain takes its own elements, at any moment or never. A drain that is wrong about one element, or about the
 //! empty queue, is still trusted for the rest.
@@ -29,7 +31,7 @@ use crate::specification::Model;
 use crate::specification::queue::{Queue, QueueOp};
 use crate::specification::register::Symbol;
 
-/// The part of a drain's result that reports the queue empty. Its name is null, which no element has.
+/// The part of a drain's result that reports the queue empty. It is the symbol of null, which is never an element.
 const EMPTY: Symbol = 0;
 
 /// The model `queue`.
@@ -39,7 +41,8 @@ pub(super) struct DrainedQueue;
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) enum Call {
     Single(QueueOp),
-    /// It made these `steps` in order, and may have taken the `loose` elements at any moment.
+    /// A drain that made these `steps` in order. It may also have taken the `loose` elements at any moment: those are
+    /// the elements for which it was weakened.
     Drain {
         steps: Arc<[QueueOp]>,
         loose: Arc<[Symbol]>,
@@ -55,7 +58,7 @@ pub(super) enum Call {
 }
 
 impl Call {
-    /// The elements that it names.
+    /// The elements that the call enqueues or returns.
     fn elements(&self) -> impl Iterator<Item = Symbol> {
         let (steps, loose): (&[QueueOp], &[Symbol]) = match self {
             Self::Single(op) | Self::Step { op, .. } => (std::slice::from_ref(op), &[]),
@@ -70,7 +73,8 @@ impl Call {
     }
 }
 
-/// A queue, and how many steps each drain has made.
+/// A queue model that keeps the steps of each drain in order. Its state also has a pair `(drain, steps made)` for each
+/// drain that has begun.
 struct Ordered<M>(M);
 
 impl<M: Model<Op = QueueOp>> Model for Ordered<M> {
@@ -129,7 +133,7 @@ impl Vocabulary for DrainedQueue {
     }
 
     fn say<'h>(&self, operation: &Operation<'h>, names: &mut Names<'h>) -> Translated<Call> {
-        // An element has the same number as a value and as a part.
+        // Intern each element both as a value and as a part, so that it has the same symbol in both tables.
         let mut number = |element: &'h Value| {
             names.part(&Value::Null);
             names.part(element);
@@ -270,7 +274,7 @@ fn part(step: QueueOp) -> Symbol {
 /// Jobs with each drain split into its dequeues.
 struct SplitJobs {
     jobs: Vec<Job<QueueOp>>,
-    /// The job that each comes from, and its place in the order of a drain.
+    /// For each of `jobs`: the index of the original job and, for a step of a drain, its position in that drain.
     origins: Vec<(usize, Option<usize>)>,
 }
 
@@ -307,7 +311,7 @@ impl SplitJobs {
         plain
     }
 
-    /// The only enqueue of each element that has just one.
+    /// Maps the dequeue of each enqueued element to the job that enqueued it, or to `None` if several jobs did.
     fn enqueues(&self) -> FxHashMap<QueueOp, Option<usize>> {
         let mut enqueues = FxHashMap::default();
         for (at, job) in self.jobs.iter().enumerate() {
@@ -318,7 +322,8 @@ impl SplitJobs {
         enqueues
     }
 
-    /// The steps of drains, each with its own enqueue and the latest one among the drain's elements so far.
+    /// For each step of a drain: its job, the enqueue of its element, and the enqueue that was invoked last among the
+    /// drain's elements up to this step. Only elements with exactly one enqueue count.
     fn steps(&self) -> impl Iterator<Item = (usize, Option<usize>, Option<usize>)> {
         let (enqueues, mut latest) = (self.enqueues(), None);
         (0..self.jobs.len()).filter(|&at| self.origins[at].1.is_some()).map(move |at| {
@@ -340,8 +345,9 @@ impl SplitJobs {
         })
     }
 
-    /// The same jobs on a finer clock, with each step at a moment of its own. A drain runs just before the first drain
-    /// ends that overlaps its invocation. Drains that run together take their elements in the order of the enqueues.
+    /// The same jobs on a finer clock, with each step of a drain fixed at a moment of its own. A drain runs just before
+    /// the first response of any drain after its own invocation. Drains that thus run together take their elements in
+    /// the order of the enqueues.
     fn scheduled(&self) -> Vec<Job<QueueOp>> {
         let mut ends: Vec<Moment> = self.steps().map(|(step, ..)| self.jobs[step].ret).collect();
         ends.sort_unstable();

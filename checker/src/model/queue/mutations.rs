@@ -13,7 +13,8 @@ use crate::anomaly::LOST_ENQUEUE;
 use crate::history::{Event, EventType, Operation, Outcome, elements};
 use crate::linearizability::modelled::SingleFault;
 
-/// All faults that can be injected into a queue's history. Their other operation returned the element.
+/// All faults that can be injected into a queue's history. In each, `at` is the enqueue, and `other` is the dequeue or
+/// drain that returned its element.
 pub(in crate::model) fn places(operations: &[Operation<'_>]) -> Vec<SingleFault> {
     let acknowledged = || operations.iter().enumerate().filter(|(_, one)| one.outcome() == Outcome::Ok);
 

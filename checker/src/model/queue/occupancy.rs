@@ -1,7 +1,7 @@
 //! Computes when each element was in the queue, and when the queue can have been empty.
 //!
-//! **Taken too often.** For each element, the nth dequeue to end needs an nth enqueue that was called by then. Dequeues need
-//! nothing more, since enqueues can take effect as early as possible and dequeues as late as possible.
+//! **Taken too often.** For each element, the nth dequeue to return needs n enqueues that were invoked by then. That is
+//! all a dequeue needs, since enqueues can take effect as early as possible and dequeues as late as possible.
 //!
 //! **Never empty.** An element that is enqueued once *stays* from the return of its enqueue to the call of its dequeue. It
 //! need not be in the queue at any other moment: if the two overlap, it enters and leaves at once. All elements can have
@@ -16,9 +16,10 @@
 //! dequeue → null           |-|        possible?  no: always one of the two is inside
 //! ```
 //!
-//! Each indeterminate dequeue called by a moment may have removed one element that no dequeue returned. The queue can be
-//! empty then if those dequeues are at least as many as those elements. If that holds whenever it was found empty, one
-//! assignment serves all those moments, since an earlier one needs a subset of what a later one needs.
+//! Each indeterminate dequeue may have removed one element that no dequeue returned. So the queue can be empty at a
+//! moment only if, by then, at least as many indeterminate dequeues were invoked as such elements were enqueued. If
+//! that holds whenever the queue was found empty, one assignment of dequeues to elements serves all those moments,
+//! since an earlier moment needs a subset of what a later one needs.
 //!
 //! This is exact if no element is enqueued twice, or the queue was never found empty. Otherwise it is sound but incomplete,
 //! and the search gets the repeated elements and those that stay while the queue may have been found empty.
@@ -29,10 +30,10 @@
 //! An element overtakes if its enqueue was invoked while another element stayed in the queue, and its dequeue returned
 //! before that stay ended. Indeterminate dequeues may have removed elements that nobody returned, one each, oldest first.
 //!
-//! For unique elements there is no other way to be wrong (Henzinger, Sezgin and Vafeiadis, "Aspect-oriented
+//! For unique elements, these are the only possible violations (Henzinger, Sezgin and Vafeiadis, "Aspect-oriented
 //! linearizability proofs", 2013; Bouajjani, Emmi, Enea and Hamza, "On reducing linearizability to state reachability",
-//! 2015). Real time orders enqueues and dequeues as two interval orders, and their union has a cycle only if it has one of
-//! two elements.
+//! 2015). Real time orders enqueues and dequeues as two interval orders, and their union has a cycle only if it has a
+//! cycle of two elements.
 
 mod repeats;
 
@@ -49,7 +50,7 @@ type Job = general::Job<UnorderedQueueOp>;
 /// The number of elements that an indeterminate drain may have taken: in effect, all.
 const ALL: i64 = 1 << 32;
 
-/// An operation on an element.
+/// An enqueue or a dequeue of one element.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Mark {
     element: Symbol,
@@ -64,7 +65,9 @@ struct Stay {
     from: Moment,
     /// [`END`] if no dequeue returned it.
     to: Moment,
+    /// The job that enqueued the element.
     put: usize,
+    /// The job that dequeued the element, if any.
     taken: Option<usize>,
 }
 
@@ -115,7 +118,7 @@ impl<'j> Occupancy<'j> {
         known
     }
 
-    /// The enqueues and the dequeues of each element, in order of time.
+    /// For each element, its enqueues in order of invocation and its dequeues in order of response.
     fn elements(&self) -> impl Iterator<Item = (&[Mark], &[Mark])> {
         let (mut puts, mut takes) = (self.puts.as_slice(), self.takes.as_slice());
         std::iter::from_fn(move || {
@@ -125,7 +128,7 @@ impl<'j> Occupancy<'j> {
         })
     }
 
-    /// The first dequeue to end for which no enqueue of its element is left.
+    /// The first dequeue to return an element more often than it can have been enqueued by then.
     pub(crate) fn taken_too_often(&self) -> Option<Unexplained> {
         let too_much = |(puts, takes): (&'_ [Mark], &'_ [Mark])| {
             let is_explained = |nth: usize| puts.get(nth).is_some_and(|put| put.at <= takes[nth].at);
@@ -181,10 +184,11 @@ impl<'j> Occupancy<'j> {
         gaps.get(next).is_some_and(|&(first, _)| first <= ret)
     }
 
-    /// The first and the last moment of each time in which the queue can have been empty.
+    /// The *gaps*: the closed intervals in which the queue can have been empty, in order of time.
     fn gaps(&self, stays: &[Stay]) -> Vec<(Moment, Moment)> {
-        // The changes at each moment in two counts: elements that are dequeued later, and elements that are never returned
-        // minus those that indeterminate dequeues may have taken.
+        // Sweep over time with two counts. `inside` counts the staying elements that are dequeued later. `left` counts
+        // the elements that are never returned, minus the number that indeterminate dequeues may have taken. A change
+        // is a moment and the amounts that it adds to these two counts.
         let mut changes: Vec<(Moment, i64, i64)> = Vec::with_capacity(2 * stays.len() + self.takers.len());
         for stay in stays {
             match stay.taken {
@@ -244,9 +248,12 @@ impl<'j> Occupancy<'j> {
         Unexplained { job, others, fault: Some(fault) }
     }
 
-    /// Covers the interval of `look` with stays. At each moment it uses the element that is dequeued last or, if there is
-    /// none, one more of `left` than indeterminate dequeues can have taken. Returns the jobs of the former and the stays of
-    /// the latter; none if a moment is uncovered.
+    /// Proves that some element was in the queue at every moment of `look`, a job that found the queue empty. `taken`
+    /// are the stays of elements that are dequeued later, and `left` those of elements that are never dequeued.
+    ///
+    /// At each moment, the proof uses the staying element of `taken` that is dequeued last. If there is none, it uses
+    /// one more element of `left` than indeterminate dequeues can have removed. Returns the enqueues and dequeues of
+    /// the elements used from `taken`, and the stays used from `left`. Returns `None` if some moment is not covered.
     fn cover<'s>(
         &self,
         look: &Job,
@@ -282,6 +289,8 @@ impl<'j> Occupancy<'j> {
         let looks = || self.found_empty.iter().map(|&job| &self.jobs[job]);
         let first = looks().map(|job| job.call).min().unwrap_or_default();
         let last = looks().map(|job| job.ret).max().unwrap_or_default();
+        // Collect in `open` the elements that the search must place: the repeated ones, and those that stay while the
+        // queue may have been found empty. `kept` counts their enqueues.
         let mut open: Vec<Symbol> = Vec::new();
         let mut kept = 0;
         for (puts, takes) in self.elements() {
@@ -307,7 +316,7 @@ impl<'j> Occupancy<'j> {
         };
         let single = |job: &Job| -> Vec<Job> {
             let ops = match job.op {
-                // It can have taken at most `kept` elements.
+                // An indeterminate drain can have taken at most `kept` elements.
                 UnorderedQueueOp::TakeAny { several: true } => {
                     vec![UnorderedQueueOp::TakeAny { several: false }; kept]
                 }
@@ -319,7 +328,7 @@ impl<'j> Occupancy<'j> {
     }
 }
 
-/// Splits off the marks of an element, which are the first ones.
+/// Removes the marks of `element` from the front of the sorted `marks`, and returns them.
 fn own<'m>(marks: &mut &'m [Mark], element: Symbol) -> &'m [Mark] {
     let count = marks.iter().take_while(|mark| mark.element == element).count();
     let (own, rest) = marks.split_at(count);
@@ -334,6 +343,8 @@ impl Occupancy<'_> {
             self.stays().into_iter().partition(|stay| stay.taken.is_some());
         // Keeps the stays that end later than all before them.
         taken.dedup_by(|next, before| next.to <= before.to);
+        // An element overtakes if it passes one that is dequeued later (`passed`), or if it passes more elements that
+        // are never dequeued than indeterminate dequeues can have `removed`.
         let overtakes = self.elements().filter_map(|(puts, takes)| {
             let (&[put], &[take]) = (puts, takes) else { return None };
             let before = |stays: &[Stay]| stays.partition_point(|stay| stay.from < put.at);
@@ -345,7 +356,8 @@ impl Occupancy<'_> {
         let mut others = vec![put.job];
         let fault = if let Some(&Stay { put, taken: Some(late), .. }) = passed {
             others.extend([put, late]);
-            // A delayed element is overtaken by many, and is still one finding.
+            // Many elements may overtake one delayed element, which should be a single finding. So blame the late
+            // dequeue, unless the overtaking element also passed another one.
             let is_hasty = taken
                 .iter()
                 .any(|stay| stay.put != put && stay.from < self.jobs[others[0]].call && stay.to > take.at);

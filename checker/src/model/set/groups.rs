@@ -55,7 +55,8 @@ pub(super) struct Grouped {
     groups: Vec<(Symbol, u32)>,
     /// For each group, the groups that must be complete before it begins.
     before: Vec<Vec<usize>>,
-    /// The elements that reads show and that no operation adds or removes individually.
+    /// The elements that reads show and that no operation adds or removes individually. A read checks them only through
+    /// the counts of the groups.
     grouped: Elements,
 }
 

@@ -28,13 +28,14 @@ struct Element {
     /// The acknowledged add that returned first.
     acknowledged: Option<usize>,
     is_removed: bool,
-    /// The reads that show it, and those not yet placed that say nothing of it. It can appear when no others are left.
+    /// The number of reads that need not precede the element's appearance: those that show it, and the unplaced ones
+    /// that leave its presence unknown. The element can appear once only these reads are unplaced.
     spared: usize,
-    /// Its earliest moment, once every read that lacks it is placed.
+    /// The earliest moment at which the element can appear. Set once every read that lacks it is placed.
     appears: Option<Moment>,
-    /// The read that holds it back until then.
+    /// The read that delays the element until `appears`, if that is later than the invocation of its first add.
     cause: Option<usize>,
-    /// The reads that wait for it.
+    /// The reads that show the element and cannot be placed until it appears.
     waiting: Vec<usize>,
 }
 
@@ -43,10 +44,10 @@ struct Read<'j> {
     job: usize,
     shown: &'j Elements,
     open: &'j Elements,
-    /// The elements that it shows, without those that have appeared. It waits for the last.
+    /// The shown elements that `advance` has yet to process. The read waits for the last in this list to appear.
     awaited: Vec<Symbol>,
     earliest: Moment,
-    /// The element that holds it back until then.
+    /// The element that delays the read until `earliest`, if any.
     cause: Option<Symbol>,
     is_placed: bool,
 }
@@ -55,6 +56,7 @@ pub(super) struct Precedence<'j> {
     jobs: &'j [Job<SetOp>],
     elements: IdVec<Symbol, Element>,
     reads: Vec<Read<'j>>,
+    /// The unplaced reads whose elements have all appeared, the earliest first.
     ready: BinaryHeap<Reverse<(Moment, usize)>>,
 }
 
@@ -105,9 +107,9 @@ impl<'j> Precedence<'j> {
         })
     }
 
-    /// A cycle, or a path against real time.
+    /// Runs the topological sort. Returns a cycle, or a path that contradicts real time; `None` if there is neither.
     pub(super) fn violation(mut self) -> Option<Unexplained> {
-        // Elements by the number of reads that are left when they can appear.
+        // `due[n]` lists the elements that can appear once only n reads are unplaced.
         let mut due: Vec<Vec<Symbol>> = vec![Vec::new(); self.reads.len() + 1];
         for (symbol, element) in (0..).zip(self.elements.iter_mut()) {
             if element.is_removed {
@@ -118,6 +120,7 @@ impl<'j> Precedence<'j> {
         }
         (0..self.reads.len()).for_each(|read| self.advance(read));
         let mut last = None;
+        // Each round lets the due elements appear, and then places the earliest ready read.
         for left in (0..=self.reads.len()).rev() {
             for symbol in std::mem::take(&mut due[left]) {
                 let element = &self.elements[symbol];
@@ -139,7 +142,8 @@ impl<'j> Precedence<'j> {
         self.cycle()
     }
 
-    /// Places an element's appearance after the last read that lacks it. Returns false if that is too late.
+    /// Places an element's appearance after the read `after`, and wakes the reads that wait for the element. Returns
+    /// false if an add of the element was acknowledged before that moment, which is a violation.
     fn appear(&mut self, symbol: Symbol, after: Option<usize>) -> bool {
         let element = &mut self.elements[symbol];
         let call = element.first.map_or(END, |add| self.jobs[add].call);
@@ -168,7 +172,8 @@ impl<'j> Precedence<'j> {
         self.ready.push(Reverse((read.earliest, at)));
     }
 
-    /// The reads that hold an element back, the nearest first, and the add at which the path begins, if any.
+    /// The chain of jobs that delays an element's appearance: reads, the nearest first, and then the add at which the
+    /// chain begins, if any.
     fn path(&self, mut symbol: Option<Symbol>) -> Vec<usize> {
         let mut jobs = Vec::new();
         while let Some(element) = symbol.map(|symbol| &self.elements[symbol]) {
@@ -179,8 +184,8 @@ impl<'j> Precedence<'j> {
         jobs
     }
 
-    /// An acknowledged add cannot have taken effect before it returned.
-    /// The `others` begin with a read that lacks its element.
+    /// The violation in which an element cannot have appeared by the time its add was acknowledged. `others` must begin
+    /// with a read that lacks the element; that read is blamed.
     fn missed(&self, symbol: Symbol, mut others: Vec<usize>) -> Unexplained {
         let element = &self.elements[symbol];
         let add = element.acknowledged.expect("only an acknowledged add can be late");
@@ -198,7 +203,9 @@ impl<'j> Precedence<'j> {
         Unexplained { job, others, fault: Some(fault) }
     }
 
-    /// Reads of which each shows an element that the next one lacks; none if all are placed.
+    /// After the sort, finds a cycle of unplaced reads, in which each shows an element that the next one lacks. If it
+    /// meets a read that misses an acknowledged add on the way, it reports that instead. `None` if all reads are
+    /// placed.
     fn cycle(&self) -> Option<Unexplained> {
         let left = || self.reads.iter().filter(|read| !read.is_placed);
         let (mut read, mut jobs) = (left().next()?, Vec::new());

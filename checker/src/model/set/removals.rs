@@ -1,4 +1,5 @@
-//! A necessary condition for elements that are removed: each by itself behaves as a register of one bit.
+//! Finds stale reads of elements that are removed. Each such element by itself must behave as a one-bit register. This
+//! is necessary for linearizability, but not sufficient.
 
 use std::collections::BTreeMap;
 
@@ -13,9 +14,11 @@ use crate::specification::set::SetOp;
 /// The adds of one element, or its removes.
 #[derive(Default)]
 struct Changes {
-    /// The acknowledged ones that were invoked later than all that returned before them.
+    /// Acknowledged changes, thinned so that both responses and invocations ascend. The last entry that returned before
+    /// a moment is thus the latest to be invoked among all that did.
     ended: Vec<usize>,
-    /// Those that end later than all that were invoked before them.
+    /// Changes of any outcome, thinned in the same way. The last entry that was invoked before a moment is thus the
+    /// latest to end among all that were.
     begun: Vec<usize>,
 }
 
@@ -32,6 +35,7 @@ impl Changes {
 
 /// The first read that contradicts an add or remove which had returned, and which nothing can have undone.
 pub(super) fn stale_read(jobs: &[Job<SetOp>]) -> Option<Unexplained> {
+    // For each element that is ever removed: its removes, then its adds.
     let mut removed: BTreeMap<Symbol, [Vec<usize>; 2]> = BTreeMap::new();
     for (at, job) in jobs.iter().enumerate() {
         if let SetOp::Remove(element) = job.op {
@@ -55,6 +59,8 @@ pub(super) fn stale_read(jobs: &[Job<SetOp>]) -> Option<Unexplained> {
         removed.iter().filter(|(element, _)| !open.has(*element)).find_map(|(element, changes)| {
             let is_shown = shown.has(*element);
             let (same, opposite) = (&changes[usize::from(is_shown)], &changes[usize::from(!is_shown)]);
+            // The read contradicts `missed`. That is legal only if a change that agrees with the read can have taken
+            // effect between the two.
             let missed = last(&opposite.ended, |job| job.ret, read.call)?;
             let undone = last(&same.begun, |job| job.call, read.ret);
             if undone.is_some_and(|undone| jobs[undone].ret > jobs[missed].call) {

@@ -1,7 +1,8 @@
 //! Finds many violations of one kind in one pass.
 //!
-//! A broken queue has violations in proportion to its history, so a pass for each would take quadratic time. Each function
-//! here returns jobs to weaken. Each of them is still refuted when those before it are weakened.
+//! The number of violations in a broken queue grows with its history, so one pass per violation would take quadratic
+//! time. This module returns many jobs to weaken at once. Each of these jobs is still a violation after the jobs before
+//! it are weakened.
 
 use std::collections::BTreeSet;
 
@@ -39,13 +40,15 @@ impl Occupancy<'_> {
         again.flatten().map(|take| take.job).collect()
     }
 
-    /// The jobs that found the queue empty: those that the `taken` elements allow, and those that they refute.
+    /// Splits the jobs that found the queue empty into two lists: those that the stays in `taken` allow, and those that
+    /// the stays rule out.
     fn empties(&self, taken: &[Stay]) -> (Vec<usize>, Vec<usize>) {
         let gaps = self.gaps(taken);
         self.found_empty.iter().partition(|&&job| self.meets(job, &gaps))
     }
 
-    /// The enqueues and dequeues of the elements that overtake none of the `taken`, and the dequeues at fault for the rest.
+    /// Checks FIFO order against the stays in `taken`. Returns the enqueue and dequeue of each element that overtakes
+    /// none of them, and the dequeues to blame for the other elements.
     fn overtakers(&self, taken: &[Stay]) -> (Vec<(Mark, Mark)>, Vec<usize>) {
         let once = self.elements().filter_map(|marks| match marks {
             (&[put], &[take]) => Some((put, take)),
@@ -68,7 +71,7 @@ impl Occupancy<'_> {
             let mut passed = unended.iter().copied().take_while(|&stay| taken[stay].from < put.at);
             match (passed.next(), passed.next()) {
                 (None, _) => in_order.push((put, take)),
-                // A delayed element is overtaken by many, and is still one violation.
+                // Only one element was passed: blame its late dequeue once, however many overtake it.
                 (Some(delayed), None) => {
                     unended.remove(&delayed);
                     late.extend(taken[delayed].taken);
@@ -80,8 +83,12 @@ impl Occupancy<'_> {
         (in_order, at_fault)
     }
 
-    /// The enqueues of the `left` elements that indeterminate dequeues cannot excuse. A witness shows that whatever was in
-    /// the queue before its first moment was gone by its second.
+    /// The enqueues of the lost elements: those in `left`, which no dequeue returned, that indeterminate dequeues
+    /// cannot have removed in time.
+    ///
+    /// A *witness* is a pair of moments `(before, gone)`: every element that was in the queue before `before` had left
+    /// it by `gone`. A response that found the queue empty is a witness, and so is an in-order dequeue from a FIFO
+    /// queue.
     fn lost(&self, left: &[Stay], mut witnesses: Vec<(Moment, Moment)>) -> Vec<usize> {
         witnesses.sort_unstable_by_key(|&(_, gone)| gone);
         let (mut left, mut takers) = (left.iter().peekable(), self.takers.iter().peekable());
