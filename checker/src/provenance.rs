@@ -79,7 +79,7 @@ impl Provenance {
     }
 }
 
-/// The causes of the values without an origin in one object.
+/// Finds the values in one object's responses that no write explains, and groups them by cause.
 pub(crate) fn causes<'h>(kind: ObjectKind, operations: &[Operation<'h>]) -> Vec<Cause<'h>> {
     Provenance::new(kind).trace(operations).into_causes()
 }

@@ -140,7 +140,8 @@ impl Tally {
         if is_complete { [self.share(); 2] } else { self.wilson_interval() }
     }
 
-    /// The same, if the sites are themselves a sample of those that such a run could have had.
+    /// Wilson's interval, even if every site was tried. This treats the sites as a sample of those that such a run
+    /// could have had.
     fn wilson_interval(&self) -> [f64; 2] {
         if self.injected == 0 {
             return [0.0, 1.0];

@@ -132,7 +132,8 @@ impl Findings<'_> {
         answers
     }
 
-    /// The failed operations whose failure some finding excludes, each with its position and an indeterminate completion.
+    /// The failed operations whose failure some finding excludes. Maps each one's index to its position in `object` and
+    /// an indeterminate completion to replace the failure.
     fn failures(&self, dropped: &[&[Dropped]]) -> BTreeMap<u64, (usize, Event)> {
         let failure = |dropped: &Dropped| {
             let index = dropped.op.filter(|_| dropped.facet == Facet::Acknowledgements)?;
@@ -251,7 +252,8 @@ fn places(
     if places.is_empty() { Err(CertificateFault::Empty) } else { Ok(places) }
 }
 
-/// Verifies a certificate of a register. Returns the remaining steps and the result.
+/// Verifies a certificate of a register, and with `all_needed` also that it is minimal. Returns the remaining steps and
+/// the result.
 fn of_register(
     object: &[Operation<'_>],
     members: &[usize],

@@ -77,7 +77,8 @@ impl<'h> TransactionIndex<'_, 'h> {
             && levels::is_violated(self, kind, members)?)
     }
 
-    /// With `assumes`, a step may rely on a version order that no read shows.
+    /// Whether the anomaly's dependencies form a cycle in which every edge holds. With `assumes`, an edge may rely on a
+    /// version order that no read shows.
     fn is_circle(&self, found: &Anomaly, assumes: bool) -> Result<bool, CertificateFault> {
         let steps = &found.dependencies;
         for (step, next) in steps.iter().zip(steps.iter().cycle().skip(1)) {
@@ -90,6 +91,7 @@ impl<'h> TransactionIndex<'_, 'h> {
         Ok(steps.len() > 1)
     }
 
+    /// Whether the reads and writes in the history prove this edge.
     fn holds(&self, step: &Dependency) -> Result<bool, CertificateFault> {
         let (before, after) = (self.find(step.before)?, self.find(step.after)?);
         let key = step.key.as_ref().unwrap_or(&Value::Null);

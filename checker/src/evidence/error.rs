@@ -1,4 +1,4 @@
-//! Why a certificate is not confirmed, and whether that is growler's fault.
+//! Why a certificate is not confirmed, and whether that is a bug in growler.
 
 use crate::history::PairError;
 

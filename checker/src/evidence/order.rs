@@ -45,7 +45,7 @@ pub enum OrderFault {
     OutOfTime {
         /// The operation.
         name: u64,
-        /// One that comes before it, and was called after it had ended.
+        /// An operation that comes earlier in the order, although it was called after `name` had ended.
         after: u64,
     },
     /// It does not explain a response.

@@ -97,7 +97,8 @@ fn is_made_of(text: &str, puts: &[&str], appends: &HashSet<&str>) -> bool {
     ends[0] || puts.iter().any(|put| text.starts_with(put) && ends[put.len()])
 }
 
-/// The values that an operation writes, each with its part of the object. For a lock, null is an unknown token.
+/// The values that an operation writes, each with its register if the object has several. For a lock, null is an
+/// unknown token.
 fn brings<'h>(model: &str, operation: &Operation<'h>) -> Vec<(Option<&'h Value>, &'h Value)> {
     let argument = operation.argument();
     match (model, operation.f()) {
@@ -155,7 +156,8 @@ fn written<'h>(operation: &Operation<'h>) -> Option<&'h Value> {
     }
 }
 
-/// Whether one account in a read holds more than the total of a snapshot.
+/// Whether one account in a read holds more than the total of a snapshot. An error if the only member is not shown to
+/// be wrong: the verifier does not know the initial balances, so it cannot decide.
 fn has_too_much(object: &[Operation<'_>], members: &[&Operation<'_>]) -> Result<bool, CertificateFault> {
     let balances = |read: &Operation<'_>| -> Option<Vec<i128>> {
         ok_result(read)?.as_object()?.values().map(integer).collect()
@@ -164,7 +166,7 @@ fn has_too_much(object: &[Operation<'_>], members: &[&Operation<'_>]) -> Result<
         read.f() == "read" && read.via().is_none_or(|via| via == "txn") && !read.is_eventual()
     };
     let total = |read: &Operation<'_>| balances(read).map(|balances| balances.iter().sum::<i128>());
-    // The snapshot is one of two members; where there is only one member, any that the history has.
+    // With two members, one of them is the snapshot. With one member, any snapshot in the history may serve.
     let all: Vec<&Operation<'_>> = object.iter().collect();
     let sources = if members.len() > 1 { members } else { &all };
     let totals: Vec<i128> = sources.iter().copied().filter(is_whole).filter_map(total).collect();
@@ -209,7 +211,7 @@ fn versions(answer: &Operation<'_>) -> Option<Vec<Version>> {
     }
 }
 
-/// What a read returned, of a client or of a replica.
+/// The value that a successful `read` or `replica-read` returned; `None` for any other operation.
 fn read<'h>(answer: &Operation<'h>) -> Option<&'h Value> {
     ok_result(answer).filter(|_| matches!(answer.f(), "read" | "replica-read"))
 }

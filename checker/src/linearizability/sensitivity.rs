@@ -92,7 +92,7 @@ fn affordable(subjects: &[Subject<'_, '_>], plan: &SensitivityPlan<'_>) -> Vec<S
     picks(subjects, u64::try_from(fewer).unwrap_or(plan.injections).max(1), plan.seed)
 }
 
-/// `count` places of each kind, or all where there are not as many.
+/// Samples `count` positions for each kind of fault, or all positions if there are fewer.
 fn picks(subjects: &[Subject<'_, '_>], count: u64, seed: u64) -> Vec<SelectedFault> {
     let mut picks = Vec::new();
     for kind in FaultKind::all() {
@@ -113,7 +113,7 @@ fn picks(subjects: &[Subject<'_, '_>], count: u64, seed: u64) -> Vec<SelectedFau
 }
 
 impl<'o, 'h> Subject<'o, 'h> {
-    /// None where the key has no witness.
+    /// `None` if the engine finds no linearization of the key.
     fn new(object: &'o Object<'h>, engine: Engine, limits: Limits) -> Option<Self> {
         let whole = Problem::whole(object);
         let witness = Witness::new(&object.entries, whole.solve(engine, limits).order?);

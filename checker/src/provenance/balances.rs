@@ -67,7 +67,7 @@ pub(super) fn examine(operations: &[Operation<'_>], initial: Option<&Balances>) 
             };
             (name, None, (expected.0 - balance).max(balance - expected.1), facts)
         };
-        // Another check counts the reads of a cause that it knows.
+        // A known cause is reported once here, since another check counts the reads that it explains.
         let (name, cause) = match known.blame(operation, account, gap) {
             Some(blame) if !reported.insert(blame) => continue,
             Some(blame) => blame,

@@ -37,7 +37,7 @@ pub(crate) struct Cause<'h> {
     pub(crate) culprit: usize,
     /// The wrong responses. The facts are about the first.
     pub(crate) responses: Vec<usize>,
-    /// The operations that prove the first one wrong, together with it.
+    /// The operations that, together with the first response, prove that response wrong.
     pub(crate) proof: Vec<usize>,
     pub(crate) exclusions: Vec<Exclusion<'h>>,
     /// Whether the excluded responses might have shown another defect.
@@ -53,7 +53,8 @@ pub(crate) enum Exclusion<'h> {
     Part(usize, &'h Value),
     /// The operation's failure. It becomes indeterminate.
     Failure(usize),
-    /// The duplicates in a response, all of which are excluded. The operation gets this completion.
+    /// The duplicate elements in a response, once each of them is excluded. The operation's completion is replaced by
+    /// this event, which has no duplicates.
     Repetitions(usize, Box<Event>),
     /// The assumption that the operation was applied only once.
     Once(usize),
@@ -75,7 +76,7 @@ impl Cause<'_> {
         }
     }
 
-    /// Its finding, with this proof.
+    /// The finding for this cause. `proof` lists the operations of its counterexample, by invocation index.
     pub(crate) fn finding(&self, operations: &[Operation<'_>], proof: Vec<u64>) -> Finding {
         let (first, culprit) = (&operations[self.responses[0]], operations[self.culprit].index);
         let mut finding = Finding::new(self.name, first.key(), proof, self.facts.clone());
@@ -88,7 +89,7 @@ impl Cause<'_> {
     }
 }
 
-/// Causes in the order of their first appearance. Those with the same name and culprit are one.
+/// Causes in the order of their first appearance. Causes with the same name and culprit are merged.
 #[derive(Debug, Default)]
 pub(crate) struct Causes<'h> {
     all: Vec<Cause<'h>>,
@@ -112,7 +113,7 @@ impl<'h> Causes<'h> {
         }
     }
 
-    /// The causes, each of which lists a response once.
+    /// The causes, without duplicates in their lists of responses. Each cause's first response stays first.
     pub(crate) fn into_vec(mut self) -> Vec<Cause<'h>> {
         for cause in &mut self.all {
             let first = cause.responses[0];
@@ -156,7 +157,7 @@ fn strong_result<'h>(operation: &Operation<'h>, f: &str) -> Option<&'h Value> {
         .filter(|_| operation.f() == f && operation.outcome() == Outcome::Ok && !operation.is_eventual())
 }
 
-/// The operation that was invoked at this moment.
+/// The position of the operation that was invoked at this moment.
 pub(crate) fn invoked_at(operations: &[Operation<'_>], moment: Moment) -> usize {
     operations.partition_point(|operation| call(operation) < moment)
 }

@@ -1,4 +1,4 @@
-//! Collects the values without an origin, by cause.
+//! Collects the observed values that no write explains, grouped by cause.
 
 use rustc_hash::FxHashMap;
 use serde_json::Value;
@@ -68,7 +68,7 @@ impl<'o, 'h> Report<'o, 'h> {
         Op::from(&self.operations[place])
     }
 
-    /// A read that should return a list and does not.
+    /// Makes the check undecided, because a read that should return a list returned `found`.
     pub(super) fn no_list(&mut self, operation: &Operation<'_>, found: &Value) {
         let index = operation.index;
         let f = operation.f();
@@ -100,7 +100,8 @@ impl<'o, 'h> Report<'o, 'h> {
             Some(write) => (FUTURE_READ, ProvenanceFacts::LaterWrite { observation, write }),
             None => (PHANTOM_VALUE, ProvenanceFacts::NoWrite { observation }),
         };
-        // No response returned the value that a condition required: the condition was false, unless a failed write made it true.
+        // No response returned the value, which a condition only required. So the condition was false, unless a failed
+        // write made it true.
         let was_false = role == Role::Condition && (failed.is_none() || operation.observed().is_some());
         let name = if was_false { CONDITION_ACCEPTED } else { name };
         let first = || *self.phantoms.entry((operation.key(), shown.part, shown.value)).or_insert(place);
@@ -117,7 +118,8 @@ impl<'o, 'h> Report<'o, 'h> {
         self.add(cause);
     }
 
-    /// A string that no puts and appends make up. The read at `first` showed its beginning.
+    /// Reports a string that no puts and appends can produce. `first` is the earliest read of the same phantom, whose
+    /// string is a prefix of this one.
     pub(super) fn unwritten_string(&mut self, place: usize, first: usize) {
         let facts = ProvenanceFacts::NoWritesOfString { read: self.cite(place) };
         let cause = Cause::new(PHANTOM_VALUE, facts, first, place);

@@ -74,7 +74,8 @@ impl<'h> ReportedVersion<'h> {
         }
     }
 
-    /// The marks; none if there is no version information. An empty list means that there are no versions.
+    /// The marks; `None` if there is no usable version information. An empty list means that the store reported no
+    /// versions.
     fn marks(&self) -> Option<Vec<VersionId<'_>>> {
         match self.text() {
             Some("") => Some(Vec::new()),
@@ -131,11 +132,11 @@ pub(super) struct WrongVersion<'h> {
     pub(super) against: Option<OpId>,
 }
 
-/// What the operations of a history say of versions.
+/// The versions that the responses of a history report, with the writes and reads to check them against.
 pub(super) struct Versions<'h> {
     /// The version in each response.
     told: IdVec<OpId, ReportedVersion<'h>>,
-    /// What was written, or may have been, and by whom.
+    /// Each value that was or may have been written, with its write.
     writes: Vec<(Item<'h>, OpId)>,
     /// The reads that remain to be checked.
     claims: Vec<VersionedRead<'h>>,
@@ -162,7 +163,8 @@ impl<'h> Versions<'h> {
         }
     }
 
-    /// Queues a read for checking, unless it has no version or, like nearly all reads, that of the value's first write.
+    /// Queues a read for checking, unless it reports no version or, like nearly all reads, the version of `source`, the
+    /// value's first write.
     pub(super) fn look(&mut self, item: Item<'h>, place: OpId, source: Option<OpId>) {
         let beside = &self.told[place];
         let own = source.map_or(&ReportedVersion::Nothing, |source| &self.told[source]);
@@ -207,7 +209,7 @@ struct Owner {
 struct Writers {
     /// For each kind of mark, the first call among the writes whose version is unknown.
     nameless: [Moment; SORTS],
-    /// How many there are that did not certainly fail.
+    /// The number of writes that did not definitely fail.
     count: u32,
 }
 
@@ -215,7 +217,7 @@ struct Writers {
 #[derive(Default)]
 struct Known<'h> {
     owners: FxHashMap<(ObjectId, VersionId<'h>), Owner>,
-    /// The first call of the writes that made a version with this value.
+    /// For each value and mark, the earliest invocation of a write of the value that created that version.
     named: FxHashMap<(Item<'h>, VersionId<'h>), Moment>,
     writers: FxHashMap<Item<'h>, Writers>,
     /// The registers that may have been deleted.

@@ -1,4 +1,4 @@
-//! The end of a run is measured by itself, because a run can go blind.
+//! Measures the sensitivity at the end of a run separately, because a run can *go blind*: it stops detecting faults.
 //!
 //! An indeterminate operation may explain a wrong response at any later time. With enough of them nothing is detected any
 //! more, although the average over the run may still be high. So the last tenth of each kind's sites gets a tally of its
@@ -8,10 +8,11 @@ use std::collections::BTreeMap;
 
 use super::{AT_END, LEAST, Sensitivity, Tally, is_judged};
 
-/// The end is one in this many of the sampled sites.
+/// The end of a run is the last `1 / ONE_IN` of the sampled sites.
 const ONE_IN: usize = 10;
 
-/// How many of a kind's last sampled sites make up its end. None if they are too few to have one.
+/// How many of a kind's last sampled sites make up the end of the run. `None` if the kind gets no such tally, because
+/// it has too few sites or does not count towards the run's sensitivity.
 pub(super) fn sites_at_end(kind: &str, sampled: usize) -> Option<usize> {
     let count = (sampled / ONE_IN).max(usize::try_from(LEAST).ok()?);
     (is_judged(kind) && sampled >= 2 * count).then_some(count)
@@ -23,7 +24,8 @@ pub fn without_end(kind: &str) -> &str {
     kind.strip_suffix(AT_END).unwrap_or(kind)
 }
 
-/// For a measurement of one of several parts of a run. The last part is the run's end, and the others have none.
+/// Adjusts the `-at-end` tallies of one of several parts of a run. Earlier parts lose theirs. In the last part, a kind
+/// without one gets a copy of its whole tally, if enough faults were tried.
 pub(crate) fn place_in_run(part: &mut Sensitivity, is_last: bool) {
     if !is_last {
         part.kinds.retain(|kind, _| !kind.ends_with(AT_END));
@@ -37,7 +39,8 @@ pub(crate) fn place_in_run(part: &mut Sensitivity, is_last: bool) {
     }
 }
 
-/// Keeps the tallies of a run's end only for the kinds to which it has gone blind. `floor` is the required sensitivity.
+/// Removes the `-at-end` tallies, except for the kinds to which the run has gone blind. `floor` is the required
+/// sensitivity.
 pub fn keep_blind_ends(by_check: &mut BTreeMap<String, Sensitivity>, floor: f64) {
     let kinds = by_check.values().flat_map(|sensitivity| sensitivity.kinds.keys());
     let sharp: Vec<String> =
@@ -48,14 +51,15 @@ pub fn keep_blind_ends(by_check: &mut BTreeMap<String, Sensitivity>, floor: f64)
     }
 }
 
-/// Whether every check's end is clearly worse than the whole run, and below the floor or half of the whole.
+/// Whether, in every check, the confidence interval of the tally named `end` lies below a limit. The limit is the
+/// greater of `floor` and half of the best sensitivity over the whole run, but at most that best sensitivity.
 fn is_blind(by_check: &BTreeMap<String, Sensitivity>, end: &str, floor: f64) -> bool {
     let whole = without_end(end);
     let best_share =
         by_check.values().filter_map(|own| own.kinds.get(whole)).map(Tally::share).fold(0.0, f64::max);
     let limit = floor.max(best_share / 2.0).min(best_share);
 
-    // A check with too few sites for an end is as sharp there as elsewhere.
+    // If a check has too few sites for an `-at-end` tally, its tally of the whole run is used.
     let mut ends = by_check.values().filter_map(|own| own.kinds.get(end).or(own.kinds.get(whole)));
     ends.all(|tally| tally.wilson_interval()[1] < limit)
 }

@@ -41,7 +41,7 @@ struct Series {
     name: String,
     places: u64,
     kind: usize,
-    /// Places among the kind's sampled sites, in the order in which they are tried.
+    /// Indexes into the kind's sampled sites, in the order in which they are tried.
     sites: Vec<usize>,
 }
 
@@ -64,7 +64,7 @@ pub(crate) fn tallies<T: Send + Sync>(
     take_turns(series, plan, &|kind, site| *known[kind][site].get_or_init(|| outcome(&sites[kind][site])))
 }
 
-/// The series of a kind's sampled sites, and that of the last of them.
+/// The series of all sampled sites of a kind, and the `-at-end` series if the kind has one.
 fn series_of(kind: usize, name: &str, places: u64, sampled: usize, seed: u64) -> Vec<Series> {
     let mut sites: Vec<usize> = (0..sampled).collect();
     Rng::new(seed, SHUFFLES + kind as u64).shuffle(&mut sites);
@@ -78,7 +78,8 @@ fn series_of(kind: usize, name: &str, places: u64, sampled: usize, seed: u64) ->
     std::iter::once(Series { name: name.to_owned(), places, kind, sites }).chain(end).collect()
 }
 
-/// Counts each turn in the tally of its series. It is not generic, so that it is compiled only once.
+/// Tries one site of each series in turn, and tallies the outcomes. `outcome` takes a kind and a site. It is `dyn`, so
+/// that this function is compiled only once.
 fn take_turns(
     series: Vec<Series>,
     plan: &SensitivityPlan<'_>,

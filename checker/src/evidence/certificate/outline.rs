@@ -19,6 +19,8 @@
 //! Example: members name 1 and 9, and non-members perform `cas` 1→2, 2→3, …, 8→9. The values 2 to 8 are one tree with root 2
 //! and foot 1, so the chain becomes two edges: from 1 to the tree, and from the tree to 9.
 //!
+//! A *place* is a node of this graph: a kept value, a tree or a pool.
+//!
 //! With unique values, an outline has a few places per member however long the history is. Only the lists of timed writes
 //! are long, and they are sorted for fast lookup.
 
@@ -73,9 +75,9 @@ pub(super) struct WriteGroup {
 pub(super) struct Timed {
     pub(super) call: usize,
     pub(super) ret: usize,
-    /// What it uses up: itself, or its tree.
+    /// The id of the resource that taking this write uses up: the write itself or, if it leaves a pool, its tree.
     pub(super) unit: u32,
-    /// Whether no other timed write uses up the same.
+    /// Whether no other write of its group has the same `unit`.
     pub(super) is_alone: bool,
     /// The member whose weak form it is.
     pub(super) member: Option<usize>,
@@ -114,7 +116,7 @@ struct Write {
 }
 
 impl Outline {
-    /// The outline of the operations of one key around `members` (places in `operations`, each once).
+    /// The outline of one key's operations around `members`, which are distinct indexes into `operations`.
     pub(super) fn new(operations: &[Operation<'_>], members: &[usize]) -> Self {
         let mut symbols = Symbols::with_room(operations.len());
         let members: FxHashMap<usize, usize> = members.iter().copied().zip(0..).collect();
@@ -135,7 +137,7 @@ impl Outline {
                 let set = symbols.of(new);
                 writers.resize(writers.len().max(set as usize + 1), 0);
                 writers[set as usize] += 1;
-                // A weak write that changes nothing is of no use, unless it may have to be strong.
+                // A weak write that changes nothing is useless, so it is kept only for a member.
                 if member.is_some() || need != Some(set) {
                     writes.push(Write { need, set, call, ret, member });
                 }
@@ -176,11 +178,11 @@ fn numbered<'h>(need: Need<&'h Value>, symbols: &mut Symbols<'h>) -> Need<Symbol
 /// The trees of plain values.
 struct Forest {
     kept: Vec<bool>,
-    /// What the one write of each plain value needs.
+    /// For each plain value, the value that its only write requires; `None` for a blind write.
     parent: Vec<Option<Symbol>>,
     /// The root of each plain value; [`Forest::NEVER`] for those that can never be written.
     root: Vec<Symbol>,
-    /// Which roots lead to a kept value other than [`ABSENT`].
+    /// For each root, whether its tree leads to a kept value other than [`ABSENT`].
     leads: Vec<bool>,
 }
 
@@ -360,7 +362,8 @@ impl<'w> OutlineBuilder<'w> {
 }
 
 impl WriteGroup {
-    /// Sorts the writes, and leaves out those of a tree that has one with a wider interval.
+    /// Sorts the writes by their ends. Drops a write if another with the same `unit` has an interval that contains its
+    /// own.
     fn settle(&mut self) {
         let writes = &mut self.writes;
         writes.sort_by_key(|write| (write.unit, write.call, std::cmp::Reverse(write.ret)));

@@ -141,7 +141,7 @@ impl Search<'_> {
         }
     }
 
-    /// The reachable states with any place except this value.
+    /// The states that weak writes can reach in which the register does not hold `value`.
     fn ways_away(&mut self, value: Symbol, journey: &mut PathSearch<'_>) -> Result<Vec<State>, Exhausted> {
         let mut ways = Vec::new();
         if journey.here.place != Node::Value(value) {
@@ -156,7 +156,7 @@ impl Search<'_> {
         Ok(ways)
     }
 
-    /// The reachable states with the place `goal`.
+    /// The states that weak writes can reach in which the register is at `goal`.
     fn ways(&mut self, goal: Node, journey: &mut PathSearch<'_>) -> Result<Vec<State>, Exhausted> {
         if goal == journey.here.place
             || (journey.through.is_empty() && self.has_spare_write(goal, journey))
@@ -210,7 +210,7 @@ impl Search<'_> {
         }
     }
 
-    /// Adds a state to `ways` for each timed write of the family that is worth trying.
+    /// Adds a state to `ways` for each timed write of the group `family` that is worth trying.
     fn timed(
         &mut self,
         family: &WriteGroup,

@@ -27,7 +27,7 @@ impl<'h> Symbols<'h> {
         *self.named.entry(value.as_i64().ok_or(value)).or_insert(fresh)
     }
 
-    /// How many there are.
+    /// The number of distinct values, including null.
     pub(super) fn count(&self) -> usize {
         self.named.len()
     }

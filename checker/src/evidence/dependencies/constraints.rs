@@ -2,7 +2,7 @@
 
 use crate::evidence::error::CertificateFault;
 
-/// An event and a later one.
+/// An ordered pair of events: the first comes before the second.
 pub(super) type Before = (usize, usize);
 
 /// A transitively closed relation, as a bit matrix.
@@ -41,6 +41,7 @@ impl Closure {
         let mut steps = 50_000_000_usize;
         let mut open = vec![(self, choices)];
         while let Some((mut order, mut choices)) = open.pop() {
+            // Propagate: if one pair of a choice contradicts the order, the other pair must hold.
             let mut count = usize::MAX;
             while choices.len() < count {
                 count = choices.len();
@@ -58,6 +59,7 @@ impl Closure {
             if order.is_cyclic {
                 continue;
             }
+            // Branch on both orders of an undecided pair.
             let Some(&[(earlier, later), _]) = choices.first() else { return Ok(true) };
             for pair in [(earlier, later), (later, earlier)] {
                 let mut branch = order.clone();

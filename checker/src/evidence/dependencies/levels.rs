@@ -11,7 +11,7 @@ use crate::anomaly;
 use crate::evidence::error::CertificateFault;
 use crate::history::{Operation, Outcome};
 
-/// The constraints are quadratic in the number of transactions.
+/// The most transactions to verify, since the number of constraints is quadratic in it.
 const MOST: usize = 1_000;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -22,7 +22,8 @@ enum Model {
     Serial,
 }
 
-/// The model that an anomaly rules out, and the order that it needs: none, sessions, real time per key, or real time.
+/// The model that an anomaly rules out, and the order that the model must respect: 0 for none, 1 for sessions, 2 for
+/// real time per key, and 3 for real time.
 fn level(kind: &str) -> Option<(Model, usize)> {
     let family = |names: [&str; 4], model| Some((model, names.iter().position(|name| *name == kind)?));
     match kind {
@@ -45,6 +46,7 @@ pub(super) fn is_violated<'h>(
     if count > MOST {
         return Err(CertificateFault::SPENT);
     }
+    // Only snapshot isolation has separate start events. In the other models a transaction is a single event.
     let start = if model == Model::Snapshots { count } else { 0 };
     let mut execution =
         Execution { told, members, start, order: Closure::new(count + start), choices: Vec::new() };
@@ -57,6 +59,7 @@ pub(super) fn is_violated<'h>(
     for (one, other) in pairs() {
         execution.pair(one, other, within);
     }
+    // Order each reader after the writes that it saw. For registers, collect which member each read came from.
     let mut sources = Vec::new();
     for (reader, member) in members.iter().enumerate() {
         for (key, seen, own) in answers(member) {
@@ -69,6 +72,7 @@ pub(super) fn is_violated<'h>(
             }
         }
     }
+    // Any other writer of the key must commit before the read's source, or after the reader starts.
     let causes = execution.order.clone();
     for &(reader, key, source) in &sources {
         let is_rival = |&other: &usize| {

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::transactions::{TransactionIndex, is_read, part, precedes, reads, steps, writes};
 use crate::history::{Operation, Outcome};
 
-/// Whether one of these transactions lost a write, and the others show it.
+/// Whether a write of one of these transactions was lost, and the others prove it.
 pub(super) fn is_shown<'h>(told: &TransactionIndex<'_, 'h>, members: &[&Operation<'h>]) -> bool {
     let committed = || members.iter().copied().filter(|member| member.outcome() != Outcome::Fail);
     committed().any(|writer| {
@@ -26,7 +26,8 @@ struct Write<'w, 'a, 'h> {
 }
 
 impl<'h> Write<'_, '_, 'h> {
-    /// Its position in a response that has it.
+    /// The index of the written value in the list `seen`, or 0 for a register that holds it. `None` if `seen` does not
+    /// show it.
     fn position(&self, seen: &Value) -> Option<usize> {
         if !self.is_append {
             return (seen == self.value).then_some(0);
@@ -35,7 +36,8 @@ impl<'h> Write<'_, '_, 'h> {
         Some(skipped + shown.iter().position(|element| element == self.value)?)
     }
 
-    /// Its position in another transaction's read.
+    /// The position at which `reader` saw the written value. `None` if it did not, was not acknowledged, or is the
+    /// writer itself.
     fn seen_by(&self, reader: &Operation<'h>) -> Option<usize> {
         let is_other = reader.outcome() == Outcome::Ok && reader.index != self.writer.index;
         is_other.then(|| reads(reader, self.key).into_iter().filter_map(|seen| self.position(seen)).max())?
@@ -58,7 +60,7 @@ impl<'h> Write<'_, '_, 'h> {
             && reads(reader, self.key).into_iter().any(lacks)
     }
 
-    /// Whether a register had this value before the write.
+    /// Whether the register held `seen` before this write.
     fn is_newer_than(&self, seen: &Value) -> bool {
         let had_before = |member: &&Operation<'h>| {
             let has_read = member.outcome() == Outcome::Ok && reads(member, self.key).contains(&seen);
@@ -70,7 +72,7 @@ impl<'h> Write<'_, '_, 'h> {
         reads(self.writer, self.key).contains(&seen) || self.members.iter().any(had_before)
     }
 
-    /// Whether every read that returned it had completed before this transaction began.
+    /// Whether every other transaction that read the written value had completed before `reader` began.
     fn is_gone_before(&self, reader: &Operation<'h>) -> bool {
         self.told.operations.iter().all(|other| precedes(other, reader) || self.seen_by(other).is_none())
     }

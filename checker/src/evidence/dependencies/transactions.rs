@@ -31,9 +31,9 @@ struct ListPositions<'h> {
     known: BTreeMap<usize, &'h Value>,
     /// The positions at which reads show different elements, as they do after a loss.
     disputed: HashSet<usize>,
-    /// What reads show directly before an element at a position. None if they disagree.
+    /// For a position and an element, the element that reads show directly before it. `None` if they disagree.
     previous: HashMap<(usize, &'h Value), Option<&'h Value>>,
-    /// When the first read completed whose tail begins with an element at a position.
+    /// For a position and an element, when the first read whose tail begins with them completed.
     returned: HashMap<(usize, &'h Value), usize>,
     length: usize,
 }
@@ -58,8 +58,11 @@ impl<'h> ListPositions<'h> {
         }
     }
 
-    /// Whether the list with this tail may have `value`, which other reads show at `place` and whose append began at the
-    /// event `began`. Overlapping reads lead back through that list. Where they end, it has no append that began later.
+    /// Whether the list that ends with `shown` may have `value` at `place`, where other reads show it. `began` is the
+    /// event at which its append was invoked.
+    ///
+    /// The list is reconstructed backwards from overlapping reads. Where no read reaches further back, the value may be
+    /// there only if its append began before the first read of that tail completed.
     fn may_have(
         &self,
         (skipped, shown): (usize, &[Value]),
@@ -155,7 +158,8 @@ impl<'a, 'h> TransactionIndex<'a, 'h> {
         found.ok_or(CertificateFault::Stranger { index })
     }
 
-    /// The transactions that tried to write a value. Absence has no failed writer, since no read can identify one.
+    /// The positions in `operations` of the transactions that tried to write `value` to `key`. Failed deletes are left
+    /// out, since a read of null cannot identify its writer.
     pub(super) fn writers<'s>(&'s self, key: &'s Value, value: &'s Value) -> &'s [usize] {
         let writers = self.writers.get_or_init(|| {
             let mut writers: HashMap<_, Vec<usize>> = HashMap::new();
@@ -212,7 +216,8 @@ impl<'a, 'h> TransactionIndex<'a, 'h> {
         places.get(key)
     }
 
-    /// Where other reads show an element, unless the list with this tail has another one there.
+    /// The position at which any read shows `value`, for a read that omits the first `skipped` elements. `None` if it
+    /// omits nothing, if no read shows the value, or if this read's list has another element there.
     fn elsewhere(&self, key: &Value, skipped: usize, shown: &[Value], value: &Value) -> Option<usize> {
         let places = self.places(key).filter(|_| skipped > 0)?;
         let place = *places.of.get(value)?;
@@ -223,7 +228,8 @@ impl<'a, 'h> TransactionIndex<'a, 'h> {
         places.may_have((skipped, shown), value, place, began).then_some(place)
     }
 
-    /// Whether a list has an element, or a register that value. None if the reads do not determine it.
+    /// Whether the list `seen` has the element `value`, or the register `seen` equals it. `None` if the reads do not
+    /// determine that.
     pub(super) fn includes(&self, key: &Value, seen: &Value, value: &Value) -> Option<bool> {
         let Some((skipped, shown)) = part(seen) else { return Some(seen == value) };
         if shown.contains(value) || skipped == 0 {
@@ -251,7 +257,8 @@ impl<'a, 'h> TransactionIndex<'a, 'h> {
         here.into_iter().chain(self.elsewhere(key, skipped, shown, value)).min()
     }
 
-    /// Whether `one` comes before `other` in the list. `other` may be missing.
+    /// Whether `one` comes before `other` in the list `seen`. Also true if `one` is in the list and `other` is known
+    /// not to come earlier, because it is missing.
     pub(super) fn stand_so(&self, key: &Value, seen: &Value, one: &Value, other: &Value) -> bool {
         let is_whole = part(seen).is_some_and(|(skipped, _)| skipped == 0);
         self.place(key, seen, one).is_some_and(|one| match self.place(key, seen, other) {

@@ -42,7 +42,7 @@ const NEAREST: usize = 12;
 /// The minimum budget for finding a smaller certificate, in steps.
 const LEAST_EXTRA: u64 = 200_000;
 
-/// Finds a certificate for a violation that was detected `at` this moment. Also returns the steps used.
+/// Finds a certificate for a violation that was detected at the moment `at`. Also returns the steps used.
 pub(crate) fn find(
     history: &mut Weakening<'_, '_>,
     at: Moment,
@@ -102,7 +102,8 @@ impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Search<'_, '_, P> {
         best
     }
 
-    /// A certificate of one or two nearby operations, if that is fewer than `others`.
+    /// A certificate of one or two nearby operations. Pairs are tried only if `others`, the size of the best
+    /// certificate so far, is more than two.
     fn one_or_two(&mut self, at: Moment, enough: &[usize], others: usize) -> Option<Core> {
         let mut near = self.nearest(at, NEAREST);
         near.extend(enough.iter().copied().take(NEAREST));

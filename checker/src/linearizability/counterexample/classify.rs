@@ -1,7 +1,13 @@
 //! Names the anomaly that a certificate shows.
 //!
-//! A certificate proves a violation but not its cause. The first rule that matches gives the name. Each rule can be verified
-//! in the history, and `tests/items/names.rs` restates them independently:
+//! A certificate (a minimal counterexample) proves a violation but not its cause. Its operations are its *members*. A
+//! *cure* is an observation of a member, given as an entry and a facet, without which the members can be ordered. A
+//! finding *denies* one observation: it calls that observation wrong, and excludes it from the rest of the check.
+//! Operations are identified by their index in `Object::entries`. Fields named `op`, and values described as "operation
+//! (not entry)", are indexes into `Object::ops` instead.
+//!
+//! The first rule that matches gives the name. Each rule can be verified in the history, and `tests/items/names.rs`
+//! restates them independently:
 //!
 //! 1. A response contradicts itself: a rejected condition observed the value that it required
 //!    (`condition-failed-though-it-held`), or an applied one replaced another value (`condition-held-though-it-failed`).
@@ -168,8 +174,8 @@ pub(crate) struct Classified {
     pub(crate) is_local: bool,
 }
 
-/// Builds the finding for a certificate. It denies one of `all_cures` if there are any, preferably of the facet `sort`.
-/// `recorded` is the object before any exclusion. `lags` is true if stale reads explain the whole object.
+/// Builds the finding for a certificate. It denies one of `all_cures` if there are any, preferably one whose facet is
+/// `sort`. `recorded` is the object before any exclusion. `lags` is true if stale reads explain the whole object.
 pub(crate) fn finding(
     recorded: &Object<'_>,
     history: &Weakening<'_, '_>,
@@ -182,12 +188,14 @@ pub(crate) fn finding(
     let case = Case { recorded, object, writers: &history.writers, members };
     let of_sort: Vec<_> = all_cures.iter().copied().filter(|&(_, facet)| facet == sort).collect();
     let cures = if of_sort.is_empty() { all_cures } else { &of_sort };
+    // Choose the shape and the observation to deny.
     let shape = case.shape_with(cures);
     let denied = case.denied(&shape, cures);
     let stale = lags.then(|| case.as_stale_read(&shape, denied, all_cures)).flatten();
     let (shape, denied, fitting) = stale.unwrap_or((shape, denied, Vec::new()));
     let context = case.helpful(&shape);
     let (others, count) = if denied == case.named(&shape) { case.explained(&shape) } else { (Vec::new(), 1) };
+    // Name the anomaly, and list the other causes that fit.
     let (name, shape) = case.name(shape, denied);
     let ops = members.iter().map(|&entry| object.operation(entry).index).collect();
     let is_undiagnosed = !certificate.irreducible && shape == Shape::Other && !lags;
@@ -210,6 +218,7 @@ pub(crate) fn finding(
     if members.len() <= COMPARED {
         finding.anomaly.cycle = cycle::find(object, &history.writers, members);
     }
+    // Record what the rest of the check must ignore.
     let excluded: Vec<Denied> =
         [denied].into_iter().chain(others.into_iter().filter(|&other| other != denied)).collect();
     let dropped = |one: &Denied| Dropped::whole(Some(object.ops[one.op].index), one.facet);
@@ -231,6 +240,7 @@ pub(crate) fn finding(
 /// The largest certificate whose members are compared pairwise. Larger ones take minutes and are unreadable anyway.
 const COMPARED: usize = 24;
 
+/// A certificate, with the history in which it is classified.
 struct Case<'c, 'h> {
     /// The object with all its observations.
     recorded: &'c Object<'h>,
@@ -262,8 +272,9 @@ impl Case<'_, '_> {
         }
     }
 
-    /// The shape of the certificate, which is linearizable without any one of the `cures`. If a read is among them, and a
-    /// stale read explains what the shape blames on a write or on later reads, the result describes that read.
+    /// The shape of the certificate, revised if the cure to deny is a read. The first rule that matches may blame a
+    /// write or later reads. If that one read being stale explains the certificate too, the result describes the stale
+    /// read.
     fn shape_with(&self, cures: &[(usize, Facet)]) -> Shape {
         let shape = self.shape();
         let denied = self.denied(&shape, cures);
@@ -295,6 +306,7 @@ impl Case<'_, '_> {
         of_the_read.or_else(instead).unwrap_or(shape)
     }
 
+    /// The shape that the first matching rule in the module's header gives.
     fn shape(&self) -> Shape {
         self.contradiction()
             .or_else(|| self.met_itself())
@@ -305,8 +317,8 @@ impl Case<'_, '_> {
             .unwrap_or(Shape::Other)
     }
 
-    /// The name, and the shape that the facts describe. If the given shape is about another operation than the denied one,
-    /// the name is about the latter, and no shape describes it.
+    /// The anomaly's name, and the shape to report. If `shape` blames another operation than the denied one, the result
+    /// is the generic name for the denied observation, with `Shape::Other`.
     fn name(&self, shape: Shape, denied: Denied) -> (&'static str, Shape) {
         let was_refused = self.object.ops[denied.op].outcome() == Outcome::Fail;
         let is_about_it = match &shape {
@@ -339,8 +351,9 @@ impl Case<'_, '_> {
         }
     }
 
-    /// Where stale reads explain the whole object: the shape that blames a read, that read, and all causes that fit. None if
-    /// no read is among the `cures`.
+    /// Reclassifies the certificate when stale reads explain the whole object. Returns the shape that blames a read,
+    /// that read, and the names of all causes that fit. `None` if the name is not yet `stale-read` and no read is a
+    /// cure.
     fn as_stale_read(
         &self,
         shape: &Shape,
@@ -419,7 +432,8 @@ impl Case<'_, '_> {
         chain
     }
 
-    /// The value that a write definitely replaced: the one it required, or its old image if it is in the certificate.
+    /// The value that a write definitely replaced: the one that its condition required, or its old image if the write
+    /// is a member.
     fn below(&self, writer: usize) -> Option<Symbol> {
         match self.entry(writer).action {
             Action::Cas { old, .. } => Some(old),

@@ -59,7 +59,8 @@ pub(crate) fn find(object: &Object<'_>, writers: &Buckets, members: &[usize]) ->
     two_cycle.into_iter().map(|(ended, began)| blocks.precedence(ended, began)).collect()
 }
 
-/// The pairs of members along a cycle of two blocks, if there is one.
+/// The two edges of a cycle of two blocks, each as a member that ended and a member that began later. Empty if none is
+/// found.
 fn two_cycle(graph: &DiGraph<(), (usize, usize)>) -> Vec<(usize, usize)> {
     let component = tarjan_scc(graph).into_iter().find(|component| component.len() > 1);
     let component = component.unwrap_or_default();
@@ -141,7 +142,7 @@ impl<'b, 'h> Blocks<'b, 'h> {
         value != ABSENT && self.writers.of(value).len() == 1
     }
 
-    /// The value that the only writer of this one required.
+    /// The value that the only writer of `value` required, if that value has a single writer too.
     fn below(&self, value: Symbol) -> Option<Symbol> {
         let &writer = self.writers.of(value).first()?;
         match self.object.entries[writer].action {

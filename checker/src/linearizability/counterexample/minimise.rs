@@ -26,8 +26,8 @@ pub(crate) struct Minimiser<P> {
     prove: P,
     limits: Limits,
     steps: u64,
-    /// The results of the attempts with few members, which come up again and again. An undecided one is not repeated
-    /// either, since it would get fewer steps.
+    /// Caches the results for small sets of members, which are tried repeatedly. An undecided attempt is cached too,
+    /// since a retry would get fewer steps.
     known: BTreeMap<Vec<usize>, Option<bool>>,
 }
 
@@ -126,7 +126,8 @@ impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Minimiser<P> {
         Core { members, irreducible: false }
     }
 
-    /// Adds to `needed` what a proof needs of `entries`, given `others`. `grown`: `others` grew since the last attempt.
+    /// One step of the bisection: adds to `needed` the `entries` that a proof needs if it also has `others`. `grown` is
+    /// false if `others` is unchanged since the last attempt, and so need not be tried alone.
     fn explain(&mut self, others: &mut Vec<usize>, grown: bool, entries: &[usize], needed: &mut Vec<usize>) {
         if entries.is_empty() || (grown && self.proves(others)) {
             return;
@@ -152,7 +153,7 @@ impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Minimiser<P> {
             let mut rest = members.clone();
             rest.remove(at);
             match self.attempt(&rest) {
-                // One that was kept because an attempt ended undecided.
+                // The member is not needed. It was kept only because an earlier attempt was undecided.
                 Some(true) => members = rest,
                 Some(false) => {}
                 None => irreducible = false,

@@ -28,13 +28,14 @@ const ROUNDS: usize = 3;
 /// Responses that can be wrong in the same way.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind<'h> {
-    /// It shows a value of which no write had begun, and of which one may have failed or may begin later.
+    /// It shows a value although no write of that value had begun, apart from failed ones. The flags say whether such a
+    /// write had failed, and whether one begins later.
     Unwritten { has_failed: bool, is_written_later: bool, api: Option<&'h str> },
     /// It contradicts itself.
     Contradictory,
     /// A rejected condition.
     Rejected,
-    /// A read by this API call that some acknowledged write follows, so that it cannot prove a loss.
+    /// A read, made with this API call, that ended before some acknowledged write began. It cannot prove a loss.
     EarlyRead(Option<&'h str>),
     /// Any other condition or old image.
     Plain,
@@ -96,7 +97,7 @@ impl<'o, 'h> ValueFacts<'o, 'h> {
                 is_written_later: self.writes[value as usize].1 > 0,
                 api: self.object.ops[entry.op].api(),
             }),
-            // It is the first proof that a write took effect, which other anomalies may need.
+            // This read is the first proof that a write took effect, which other anomalies may need.
             (Facet::Reads, Action::Read(value)) if entry.ret == Some(self.known[value as usize]) => None,
             (Facet::Reads, _) => {
                 (entry.ret < self.last_write).then(|| Kind::EarlyRead(self.object.ops[entry.op].api()))
@@ -112,7 +113,8 @@ pub(crate) struct Remainder<'o, 'h> {
     pub(crate) left: Cow<'o, Object<'h>>,
     /// The findings, each with its [`Classified::rollback`].
     findings: Vec<(Finding, Option<usize>)>,
-    /// The observation that each search denied, and whether it was itself the wrong response.
+    /// The observation that each search denied, and whether that is the wrong response. False for a rollback, where
+    /// later responses are the wrong ones.
     denied: Vec<(Denied, bool)>,
     /// Whether reads are excluded that no finding lists yet.
     has_fewer_reads: bool,
@@ -142,6 +144,8 @@ impl<'o, 'h> Remainder<'o, 'h> {
         let Classified { mut finding, denied, excluded, rollback, is_local, .. } = classified;
         self.left.to_mut().set_aside(excluded.iter().map(|one| (one.op, one.facet)));
         self.denied.push((denied, rollback.is_none()));
+        // Look for an earlier finding with the same cause. Merge with it only if that leaves the proofs of all findings
+        // in between unchanged.
         let is_same = |(earlier, its): &(Finding, Option<usize>)| {
             let is_explained = finding.name() == earlier.name()
                 || finding.also_fits.iter().any(|name| name == earlier.name());
@@ -165,7 +169,7 @@ impl<'o, 'h> Remainder<'o, 'h> {
                 if rollback.is_some() && its.is_some() {
                     finding.count = finding.count.saturating_sub(earlier.count);
                 }
-                // A read that was certainly stale rules out the loss that fitted the others.
+                // Keep only the other causes that fit both findings: one certainly stale read rules out a loss.
                 if finding.name() == STALE_READ && earlier.name() == STALE_READ {
                     earlier.also_fits.retain(|name| finding.also_fits.contains(name));
                 }
@@ -203,13 +207,14 @@ impl<'o, 'h> Remainder<'o, 'h> {
             self.left = Cow::Owned(self.left.without_all(&[facet]));
             return;
         }
-        // If a value has several writes, any read of it may be the only proof of one.
+        // If a value has several writes, any read of it may be the only proof that one of them was applied.
         let is_repeated = |value| value != ABSENT && kinds.writes[value as usize].1 > 1;
         if facet == Facet::Reads && alike.iter().any(|entry| entry.saw().is_some_and(is_repeated)) {
             self.unchecked = self.unchecked.or(Some(facet));
         }
         let alike: Vec<usize> = alike.into_iter().map(|entry| entry.op).collect();
-        // A read outside a proof does not affect it, so these need no list, and are recorded at the end.
+        // A read outside a certificate does not affect its proof. So excluded reads are not listed one by one, and
+        // `finish` records them as a whole.
         if facet == Facet::Reads {
             self.has_fewer_reads |= !alike.is_empty();
         } else {

@@ -14,8 +14,9 @@
 //!   chains join is kept. For example, if read 3 is the only member, write 1, cas 1→2 and cas 2→3 become one write of 3.
 //! - *The window.* Timed writes matter only while members are open (see below). Earlier ones only affect the initial value,
 //!   and later ones affect nothing. So a problem's size depends on the window, not on the whole history.
-//! - *Opaque members* (the value was not e) are satisfied by any write in between. One untimed blind write each, of a value
-//!   that nothing else needs, is as good as all writes. If there are too few of those, every value matters.
+//! - *Opaque members* are rejected conditions without an old image: they show only that the value was not the required
+//!   one. Any write in between satisfies them. So each gets one untimed blind write, of a value that nothing else
+//!   needs, which is as good as all writes. If there are too few such writes, every value matters.
 //!
 //! # Timed writes
 //!
@@ -56,9 +57,9 @@ pub(crate) struct Weakening<'o, 'h> {
     strong: Vec<u32>,
     /// Each problem is built in a new round, which invalidates the marks of earlier ones.
     round: u32,
-    /// The values in the problem, indexed by their names in it.
+    /// The values in the problem. They are renumbered from 0, and a value's index here is its *name* in the problem.
     named: Vec<Symbol>,
-    /// The named values that some job needs.
+    /// The named values that some job needs. Only writes of these *wanted* values are added to the problem.
     wanted: Vec<Symbol>,
     /// The timed writes in the window, by what they write.
     window: Vec<(Symbol, usize)>,
@@ -76,7 +77,7 @@ struct ValueState {
     name: Option<Symbol>,
     /// Whether some job needs it.
     wanted: bool,
-    /// Whether a chain has been followed through it to the bottom.
+    /// Whether `pass` has already followed the chain of conditional writes through this value.
     followed: bool,
 }
 
@@ -130,6 +131,7 @@ impl<'o, 'h> Weakening<'o, 'h> {
             self.strong[at] = self.round;
         }
         self.open(window, members.len() + 1);
+        // Name the members' values, and mark those that they need as wanted.
         for &at in members {
             let RegisterOp { need, set } = self.member(at).op;
             match need {
@@ -139,17 +141,20 @@ impl<'o, 'h> Weakening<'o, 'h> {
             }
             set.into_iter().for_each(|value| self.name(value));
         }
+        // Follow the conditions of weakened writes backwards, to find the other values that matter.
         let traced = self.trace(0);
         if !self.want_spare_writes(members) {
             (0..symbol(self.object.values.len())).for_each(|value| self.want(value));
             self.trace(traced);
         }
+        // Build the jobs: the members as recorded, and the weakened writes of the wanted values.
         let mut jobs: Vec<Job<RegisterOp>> = members.iter().map(|&at| self.member(at)).collect();
         self.bring(&mut jobs);
         for job in &mut jobs {
             job.op = self.renamed(job.op);
         }
         jobs.sort_by_key(|job| job.call);
+        // Timed writes before the window are omitted. The values that they can leave become possible initial values.
         let settled = |&&value: &&Symbol| value != ABSENT && self.timed.is_settled_at(value, window.0);
         let settled = self.wanted.iter().filter(settled).filter_map(|&value| self.marks[value as usize].name);
         let initial = std::iter::once(ABSENT).chain(settled).collect();
@@ -164,7 +169,8 @@ impl<'o, 'h> Weakening<'o, 'h> {
         as_recorded(&untold.and_then(|(_, facet)| without(entry, facet)).unwrap_or(entry))
     }
 
-    /// Lists the weakened timed writes in a window, keeping `plenty` of each group of equal indeterminate ones.
+    /// Fills `self.window` with the weakened timed writes that overlap `window`. Of equal indeterminate writes that
+    /// began before it, at most `plenty` are kept.
     ///
     /// Between two members a minimal order visits no value twice, since the loop could be cut out. So it uses no more equal
     /// writes than there are members. With one more than that, the engine knows that it need not count them.
@@ -216,7 +222,7 @@ impl<'o, 'h> Weakening<'o, 'h> {
         self.is_marked(value) && self.marks[value as usize].name.is_some()
     }
 
-    /// Whether it has a name, or a chain passes through it.
+    /// Whether the value has a name in this round, or a chain passes through it.
     fn is_marked(&self, value: Symbol) -> bool {
         self.marks[value as usize].round == self.round
     }
@@ -225,8 +231,8 @@ impl<'o, 'h> Weakening<'o, 'h> {
         self.strong[at] == self.round
     }
 
-    /// The precondition of a value's only write, if that is weakened and untimed. None if it has no write, has timed ones,
-    /// or a member writes it.
+    /// The precondition of a value's only write, if that write is weakened and untimed. `None` if the value has no
+    /// write, if its writes are timed, or if a member writes it.
     fn source(&self, value: Symbol) -> Option<Need> {
         match self.writers.of(value) {
             &[at] if value != ABSENT && !self.is_strong(at) => {
@@ -236,7 +242,7 @@ impl<'o, 'h> Weakening<'o, 'h> {
         }
     }
 
-    /// Marks all that the wanted values from index `next` on depend on. Returns the index at which to resume.
+    /// Marks every value on which the values in `wanted[next..]` depend. Returns the index at which to resume.
     fn trace(&mut self, mut next: usize) -> usize {
         // By index: the list grows.
         while let Some(&value) = self.wanted.get(next) {
@@ -275,8 +281,8 @@ impl<'o, 'h> Weakening<'o, 'h> {
         }
     }
 
-    /// For each opaque member, wants the value of an untimed blind write that is otherwise unused. False if there are too
-    /// few.
+    /// For each opaque member, marks as wanted the value of one untimed blind write that is otherwise unused. Returns
+    /// false if there are too few such writes.
     fn want_spare_writes(&mut self, members: &[usize]) -> bool {
         let entries = &self.object.entries;
         let opaque = |at: &&usize| matches!(self.member(**at).op.need, Need::Not(_));
@@ -332,17 +338,18 @@ fn in_time(entry: &Entry) -> Option<Job<RegisterOp>> {
     Some(Job { op: bare(entry)?, call, ret, must: false })
 }
 
+/// An index of the timed writes: deletes, and writes of values that have several writers.
 #[derive(Debug)]
 struct Timed {
-    /// Those that ended, in order of their calls.
+    /// The entries of the timed writes that completed, in order of invocation.
     ended: Vec<usize>,
     /// The running maximum of the end times in `ended`.
     last_end: Vec<Moment>,
-    /// Those that never ended, in order of their calls.
+    /// The entries of the indeterminate timed writes, in order of invocation.
     endless: Vec<usize>,
     /// For each value, the first end of a timed write of it.
     first_end: Vec<Moment>,
-    /// For each value, a moment after which writes that have all ended can have left it.
+    /// For each value, a moment after which it can be the result of timed writes that have all ended.
     settled: Vec<Moment>,
 }
 
@@ -382,8 +389,8 @@ impl Timed {
         timed
     }
 
-    /// Finds the earliest path of writes to each value (Dijkstra 1959, with moments as distances), and when all its writes
-    /// have ended.
+    /// Computes `settled`. For each value, finds the sequence of timed writes that can store it earliest (Dijkstra
+    /// 1959, with moments as distances), and records when the last of those writes ends.
     fn settle(&mut self, object: &Object<'_>) {
         let needs = |&at: &usize| bare(&object.entries[at]).map(|op| op.need);
         let of_need = |at: &usize| match needs(at) {

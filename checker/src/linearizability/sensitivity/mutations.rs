@@ -223,7 +223,8 @@ fn stale(entry: &Entry, witness: &Witness, behind: usize) -> Option<Action> {
     }
 }
 
-/// The state before the last write, if evaluating the operation against it would visibly overwrite that write.
+/// The value before the preceding write, if evaluating the operation against it gives a visible lost update: a
+/// different old image, or a rejected condition that now holds.
 fn on_older(entry: &Entry, witness: &Witness, place: usize) -> Option<Symbol> {
     let older = witness.before_last_write(place)?;
     match entry.action {

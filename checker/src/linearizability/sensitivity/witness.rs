@@ -1,4 +1,4 @@
-//! The witness: an order that makes a history valid, with a moment for each operation.
+//! The witness: a linearization of a valid history, with a linearization point (a *moment*) for each operation.
 //!
 //! Each operation is placed midway between the latest call so far and the earliest return from there on. Both bounds grow
 //! along the order, so the midpoints do too. For example, operations in `[2, 10]` and `[4, 8]`, in that order, get the

@@ -1,9 +1,12 @@
-//! The causes in a counter.
+//! Traces the wrong sums of a counter to their causes.
 //!
 //! A sweep compares each response with the [`bounds`] that the earlier ones give. If the later responses do not recover from
 //! a violation, the counter has changed permanently (a *jump*), and the sweep continues from the new sum. So each fault is
 //! found once, and is then matched with increments of the right size ([`culprits`]). For example, if +5 and +3 are
 //! acknowledged and several later reads all return 3, there is one cause: the +5 was lost.
+//!
+//! Lower and upper bounds share their code. A `side` is 0 for the lower bound and 1 for the upper bound, and indexes
+//! the pairs in this module. `bounds` defines the *excess* of a response over a bound.
 
 pub(crate) mod bounds;
 mod culprits;
@@ -27,10 +30,11 @@ use crate::history::{Moment, Operation, Outcome};
 use crate::specification::Job;
 use crate::specification::counter::CounterOp;
 
-/// Violations of one fault that get a proof, which may have all increments. Only the first few are listed.
+/// How many violations of each kind of fault get a proof. A proof may hold every increment, and only the first few
+/// findings are listed.
 const MOST_PROOFS: usize = 128;
 
-/// Later responses among which one must agree with the old sum, for a wrong sum to have been temporary.
+/// How many later responses are searched for a sign that a wrong sum was temporary.
 const LOOKAHEAD: usize = 64;
 
 /// An integer. A counter that does not exist is 0.
@@ -55,7 +59,8 @@ fn jobs(operations: &[Operation<'_>]) -> Vec<Job<CounterOp>> {
     operations.iter().map(job).collect()
 }
 
-/// The sums that the counter can have had, each with the first moment at which it can.
+/// The sums that the counter can have had, as disjoint ranges. Maps the least sum of each range to its greatest sum and
+/// the first moment at which the counter can have been in it.
 struct PossibleSums(BTreeMap<i128, (i128, Moment)>);
 
 impl PossibleSums {
@@ -78,7 +83,7 @@ impl PossibleSums {
                         ranges.insert(low, (to, job.call));
                     }
                 }
-                // Long ranges are mostly known; only their ends can be new.
+                // If many known ranges lie ahead, skip to the last of them instead of filling every gap.
                 let last = ranges.range(..=high).next_back().map_or(low, |(&from, _)| from);
                 if ranges.range(low..last.max(low)).nth(MOST_RANGES).is_some() {
                     low = last;
@@ -98,7 +103,7 @@ impl PossibleSums {
 struct EarlierSum {
     place: usize,
     sum: i128,
-    /// What it lacks to be within its bounds.
+    /// What must be added to `sum` to bring it within its bounds; 0 if the read is correct.
     difference: i128,
 }
 
@@ -124,17 +129,17 @@ fn earlier_sums(operations: &[Operation<'_>]) -> Option<Vec<EarlierSum>> {
     Some(reads)
 }
 
-/// Known ranges that [`PossibleSums`] walks through to find the gaps between them.
+/// The most known ranges that [`PossibleSums`] walks through to find the gaps between them.
 const MOST_RANGES: usize = 8;
 
-/// What the responses from each one on say about the excess over a [`Floor`].
+/// For each index into the observations, a summary of the excess over a [`Floor`] in the responses from that index on.
 struct LaterResponses(Vec<ExcessRange>);
 
 #[derive(Clone, Copy)]
 struct ExcessRange {
-    /// The least of their upper limits.
+    /// The least `most_excess` of these responses.
     lowest: i128,
-    /// The greatest of their lower limits, and the upper limit of that response.
+    /// The greatest `least_excess` of these responses, and the `most_excess` of the same response.
     highest: (i128, i128),
 }
 
@@ -159,10 +164,10 @@ struct Violation {
     shortfall: Shortfall,
 }
 
-/// A violation from which the counter did not recover.
+/// A jump: a violation from which the counter did not recover.
 struct LastingViolation {
     first: Violation,
-    /// The excess on both sides that the responses before it proved.
+    /// For each side, the excess that the responses before the jump proved.
     before: [Option<i128>; 2],
     /// The least and the greatest size that fits the responses until the next jump.
     size: (i128, i128),
@@ -172,13 +177,13 @@ struct LastingViolation {
 struct Scan<'o, 'h> {
     operations: &'o [Operation<'h>],
     observations: Vec<Span>,
-    /// The last response among the observations up to each.
+    /// The running maximum of the end times in `observations`.
     ends: Vec<Moment>,
     floors: [Floor; 2],
     futures: [LaterResponses; 2],
     past: PossibleSums,
     increments: Increments<'o, 'h>,
-    /// The violations so far, by fault.
+    /// The number of violations so far for each kind of fault, to enforce `MOST_PROOFS`.
     proofs: [Cell<usize>; CounterFault::LostIncrement as usize + 1],
 }
 
@@ -212,7 +217,8 @@ pub(super) fn scan<'h>(operations: &[Operation<'h>]) -> Vec<Cause<'h>> {
             break;
         }
     }
-    // Sums that are too high are wrong by themselves, and would be all that the other proofs need.
+    // Order the causes by fault. A sum that is too high is wrong by itself, so unless it is excluded first, it would be
+    // the whole proof of every other cause.
     causes.index_sort_by_key(|cause| match &cause.facts {
         Facts::Object(ObjectFacts::CounterOutOfBounds { cause: own, .. }) => {
             Some((cause.hides_rest, own.fault))
@@ -223,6 +229,7 @@ pub(super) fn scan<'h>(operations: &[Operation<'h>]) -> Vec<Cause<'h>> {
 }
 
 impl<'h> Scan<'_, 'h> {
+    /// Checks each response against its bounds. Returns the causes that concern single responses, and the jumps.
     fn sweep(&self) -> (Causes<'h>, Vec<LastingViolation>) {
         let (mut transient, mut jumps) = (Causes::default(), Vec::<LastingViolation>::new());
         let mut sweeps = [Sweep::new(&self.floors[0]), Sweep::new(&self.floors[1])];
@@ -234,6 +241,7 @@ impl<'h> Scan<'_, 'h> {
             let last = jumps.last().map(|jump| jump.first.seen);
             // A response that overlaps a jump may show either sum.
             let is_after = |span: &Span| last.is_none_or(|last| span.job == last.job || span.call > last.ret);
+            // Correct responses that ended before this one began tighten the bounds.
             while let Some(earlier) = ended.next_if(|earlier| earlier.ret < seen.call) {
                 if is_after(&earlier) && !wrong.contains(&earlier.job) {
                     sweeps.iter_mut().for_each(|sweep| sweep.believe(earlier));
@@ -246,6 +254,7 @@ impl<'h> Scan<'_, 'h> {
             };
             let violation = Violation { seen, side, shortfall };
             let before = [sweeps[0].excess(), sweeps[1].excess()];
+            // Either this response alone is wrong, or the counter jumped and the earlier bounds are void.
             if let Some(faults) = self.transient(at, violation, before, &jumps, has_lagged) {
                 has_lagged |= faults[0] == CounterFault::StaleRead;
                 wrong.insert(seen.job);
@@ -272,7 +281,8 @@ impl<'h> Scan<'_, 'h> {
         (transient, jumps)
     }
 
-    /// Narrows a jump's size with a response that agrees with the new sum.
+    /// Narrows a jump's size with a response that agrees with the new sum, and adds the response to the jump if it
+    /// contradicts the old sum. `is_after` is false if the response overlaps the jump.
     fn follow(&self, jump: &mut LastingViolation, seen: &Span, is_after: bool) {
         let [own, other] = [jump.first.side, 1 - jump.first.side]
             .map(|side| jump.before[side].map(|before| before - self.floors[side].most_excess(seen)));
@@ -283,12 +293,13 @@ impl<'h> Scan<'_, 'h> {
         jump.size.1 = jump.size.1.min(other.filter(|_| is_after).map_or(i128::MAX, |other| -other));
     }
 
-    /// The first observation that was invoked after the one at this place had ended.
+    /// The index of the first observation that was invoked after observation `at` had ended.
     fn after(&self, at: usize) -> usize {
         at + self.observations[at..].partition_point(|later| later.call < self.observations[at].ret)
     }
 
-    /// Whether later responses are as wrong as the one at this place. `bound` is the excess that earlier ones proved.
+    /// Whether later responses stay as wrong as observation `at`, or recover. `bound` is the excess that earlier
+    /// responses proved.
     fn persistence(
         &self,
         at: usize,
@@ -306,14 +317,16 @@ impl<'h> Scan<'_, 'h> {
         Persistence::without_recovery(1 + usize::from(has_second), false)
     }
 
-    /// Whether one of the next responses is further on from the one at this place than the increments between them allow.
+    /// Whether one of the next responses has moved from observation `at` towards the correct sum by more than the
+    /// increments between them allow, as when a lagging replica catches up.
     fn is_overtaken(&self, at: usize, side: usize) -> bool {
         let opposite = &self.floors[1 - side];
         let excess = opposite.least_excess(&self.observations[at]);
         self.observations[at + 1..].iter().take(LOOKAHEAD).any(|later| opposite.most_excess(later) < excess)
     }
 
-    /// Whether the next response to reach the sum that this one missed is further off. That jump may hide a recovery.
+    /// Whether the next response to reach the sum that observation `at` missed is itself further outside its bound.
+    /// That is a jump, which may hide a recovery.
     fn precedes_jump(&self, at: usize, Violation { seen, side, shortfall }: Violation) -> bool {
         let floor = &self.floors[side];
         let mut next = self.observations[self.after(at)..].iter().take(LOOKAHEAD);
@@ -321,11 +334,13 @@ impl<'h> Scan<'_, 'h> {
         reaching.is_some_and(|later| floor.most_excess(later) < floor.least_excess(&seen))
     }
 
-    /// Whether a plain read returned a sum that the counter can have had. `is_selection`: some increments have that sum.
+    /// Whether a plain read returned an earlier sum of the counter, so that it may be only stale. `is_selection` is
+    /// true if some subset of the increments may add up to that sum.
     fn is_old_state(&self, violation: Violation, is_selection: bool, jumps: &[LastingViolation]) -> bool {
         let Violation { seen, side, shortfall } = violation;
         let is_too_low = side == 0;
-        // After a jump the earlier sums are not known. Only a rise can give one that the increments cannot.
+        // After a jump the earlier sums are not known. Only an upward jump can explain a sum that no subset of the
+        // increments has.
         let once_existed = if is_selection {
             !jumps.is_empty() || self.past.had(&seen)
         } else {
@@ -335,7 +350,8 @@ impl<'h> Scan<'_, 'h> {
         seen.delta == 0 && once_existed && has_moved_on
     }
 
-    /// Whether responses follow the one at this place, and none of the next agrees with those `before` it.
+    /// Whether responses follow observation `at`, and each of the next ones contradicts `before`, the excess that
+    /// earlier responses proved.
     fn stays_wrong(&self, at: usize, before: [Option<i128>; 2]) -> bool {
         let later = &self.observations[self.after(at)..];
         let mut next = later.iter().take(LOOKAHEAD);
@@ -343,7 +359,8 @@ impl<'h> Scan<'_, 'h> {
             && next.all(|later| (0..2).any(|side| Some(self.floors[side].most_excess(later)) < before[side]))
     }
 
-    /// The faults that fit a violation, if it can be blamed on that one response. The one that names it comes first.
+    /// The faults that fit a violation, if only this one response is wrong. The first fault names the anomaly. `None`
+    /// if the counter has jumped. `has_lagged` is true if an earlier read was found stale.
     fn transient(
         &self,
         at: usize,
@@ -373,7 +390,8 @@ impl<'h> Scan<'_, 'h> {
         let mut faults =
             fitting_faults(&matched, self.is_old_state(violation, origin.is_none(), jumps), persistence);
 
-        // A sum without an origin is wrong by itself, and has the name that provenance gives it.
+        // A sum that no subset of the increments has is wrong by itself, and gets the name that the provenance check
+        // gives it.
         let own = match (faults[0], origin) {
             (CounterFault::StaleRead, _) | (CounterFault::Unknown, None) => return Some(faults),
             (_, Some(CounterFault::FutureRead)) => CounterFault::FutureRead,
@@ -428,6 +446,7 @@ impl<'h> Scan<'_, 'h> {
         Cause { proof, ..culprits.cause(facts, seen.job) }
     }
 
+    /// The cause of a jump. If no increments match its size, all responses from the jump on are excluded.
     fn permanent(&self, jump: LastingViolation) -> Cause<'h> {
         let LastingViolation { first, size, responses, .. } = jump;
         let (gap, seen) = (self.gap(first, size), first.seen);

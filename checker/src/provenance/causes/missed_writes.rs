@@ -1,7 +1,7 @@
 //! The evidence about reads that miss a write of a set, a string or a register of a transaction.
 //!
-//! The reads of one write fall into two parts. Those before the write was last seen were wrong only for a while. The
-//! others are its *last misses*, and share one cause.
+//! The reads that miss one write fall into two groups. Those that began before the write was last seen were wrong only
+//! temporarily. The others are the write's *last misses*, and share one cause.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,17 +21,19 @@ pub(super) const MOST_MISSES: usize = 2_000_000;
 #[derive(Debug, Clone)]
 pub(super) struct Read {
     pub(super) place: usize,
-    /// The earlier read that showed the write, if its acknowledgement is no proof.
+    /// An earlier read that showed the write, if the write's acknowledgement does not prove that it came first.
     pub(super) witness: Option<usize>,
-    /// The write whose effect it shows instead.
+    /// The older write whose effect this read shows instead.
     pub(super) older: Option<usize>,
     /// Whether that write was observed before the missed one.
     pub(super) older_was_seen: bool,
     /// Further operations that the proof may need.
     pub(super) proof: Vec<usize>,
-    /// False if it shows a write that began after the missed one had taken effect.
+    /// Whether the read may show a state that once existed. False if it also shows a write that began after the missed
+    /// one had taken effect.
     pub(super) once_existed: bool,
-    /// Where writes replace each other, the earliest that it misses, if a later read shows that one or a successor.
+    /// For writes that replace each other: the earliest write that this read misses, provided that a later read shows
+    /// that write or a successor. The lag is measured from it.
     pub(super) lags_since: Option<usize>,
 }
 
@@ -50,16 +52,18 @@ pub(super) struct Missed<'h> {
     pub(super) overwritten_by: Option<usize>,
     /// Whether the history ends with reads that miss it, some of which are listed under a later write.
     pub(super) is_gone: bool,
-    /// The earliest of the writes that are gone and that this one stands for, and whether a read had shown any of them.
+    /// Set if this write is gone and is reported in place of earlier ones: the earliest write that is gone, and whether
+    /// a read had shown any of the writes that are gone.
     pub(super) gone_before: Option<(usize, bool)>,
     /// A failed write that would have undone it.
     pub(super) failed: Option<usize>,
-    /// If the write is lost and these operations are weakened, the reads are right.
+    /// The operations to weaken if the write was lost, which makes the reads correct. If `None`, the reads are excluded
+    /// instead.
     pub(super) loss: Option<Vec<usize>>,
 }
 
 impl<'h> Missed<'h> {
-    /// The reads before the write was last seen, and its last misses.
+    /// Splits the reads into those that began before the write was last seen, and the last misses.
     fn split(&self, operations: &[Operation<'_>]) -> (&[Read], &[Read]) {
         let Some(seen) = self.last_seen.map(|read| &operations[read]) else { return (&[], &self.reads) };
         let mut at = self.reads.partition_point(|read| call(&operations[read.place]) < end(seen));
@@ -106,7 +110,7 @@ impl<'h> Missed<'h> {
         self.part.map_or(Exclusion::Whole(read.place), |part| Exclusion::Part(read.place, part))
     }
 
-    /// The cause of one read. `reads` is the number of all that share it.
+    /// The cause of one read's miss. `reads` is the number of reads that share the cause.
     fn cause(
         &self,
         operations: &[Operation<'_>],
@@ -164,7 +168,7 @@ impl<'h> Missed<'h> {
         }
     }
 
-    /// The cause of the last misses of a write that was undone. `first` proves it.
+    /// The cause of the last misses of a write that was undone. `first` is the read to use in the proof.
     fn undone(&self, operations: &[Operation<'_>], last: &[Read], first: &Read) -> Cause<'h> {
         let mut cause = self.cause(operations, first, last.len(), Persistence::Permanent);
         cause.responses.extend(last.iter().map(|read| read.place));
@@ -205,8 +209,8 @@ struct PassingMiss<'m, 'h> {
     persistence: Persistence,
 }
 
-/// The cause of a read that misses these writes for a while. It is counted under the first, unless another shows that its
-/// value never existed.
+/// The cause of one read that temporarily misses several writes. It is reported as a miss of the first write, unless
+/// another of the `misses` shows that the read's state never existed.
 fn passing_cause<'h>(operations: &[Operation<'_>], misses: &[PassingMiss<'_, 'h>]) -> Cause<'h> {
     let telling = misses.iter().find(|miss| !miss.read.once_existed).unwrap_or(&misses[0]);
     let cause = telling.missed.cause(operations, telling.read, 1, telling.persistence);
@@ -241,6 +245,7 @@ pub(super) fn causes<'h>(operations: &[Operation<'h>], mut all: Vec<Missed<'h>>)
         }
     }
 
+    // Report the temporary misses first, and then the undone writes.
     let mut first_stage = Causes::default();
     for misses in passing.values() {
         first_stage.add(passing_cause(operations, misses));

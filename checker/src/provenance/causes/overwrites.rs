@@ -1,7 +1,8 @@
-//! The causes in a string that is put and appended to, and in registers that transactions share.
+//! Traces wrong reads to their causes, for strings with puts and appends, and for the registers of `multi-register`.
 //!
-//! A read shows the last write that replaced the value, and the appends since. Only values that were written once are traced
-//! to their writes.
+//! A read shows the last write that replaced the value (a *put*, also for a register), and the appends since. Only
+//! values that were written once are traced to their writes. A write is *gone* if the history ends with reads that all
+//! miss it.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +17,7 @@ use crate::finding::cause::Persistence;
 use crate::finding::facts::object::ObjectFacts;
 use crate::history::{Moment, Operation, Outcome};
 
-/// A write that did not fail, and whose value no other has.
+/// A write that did not fail, and whose value no other such write has.
 struct Write<'h> {
     place: usize,
     value: &'h Value,
@@ -40,9 +41,9 @@ struct Cell<'h> {
 /// What a read shows of one string or register.
 struct Response {
     place: usize,
-    /// The write that last replaced the value, unless that is the initial one.
+    /// The write that last replaced the value, as an index into `Cell::writes`; `None` for the initial value.
     base: Option<usize>,
-    /// That write and the appends since, sorted.
+    /// The base and the appends since, as sorted indexes into `Cell::writes`.
     shown: Vec<usize>,
     /// The latest invocation among the writes that its whole response shows.
     newest: Moment,
@@ -95,8 +96,8 @@ impl<'h> Cell<'h> {
         self.reads.push(Response { place, base, shown, newest });
     }
 
-    /// The writes that took effect after a read's value began and before the read, and that it does not show. The latest
-    /// comes first.
+    /// The writes that a read misses, as indexes into `writes`, the latest first. They began after the read's base had
+    /// taken effect, and took effect before the read began.
     fn missed_by(
         &self,
         operations: &[Operation<'_>],
@@ -127,7 +128,7 @@ impl<'h> Cell<'h> {
     /// For each write, the last read that shows it, or shows a write that replaced it.
     fn last_kept(&self, operations: &[Operation<'_>]) -> Vec<Option<usize>> {
         let mut kept = vec![None; self.writes.len()];
-        // The last read of any replacing write from each place on.
+        // For each index, the last read that shows a put at that index or a later one.
         let mut of_puts = vec![None; self.writes.len() + 1];
         for (at, write) in self.writes.iter().enumerate().rev() {
             let own = write.last_read(operations);
@@ -172,7 +173,7 @@ impl<'h> Cell<'h> {
         }
     }
 
-    /// The writes that reads miss. None if there are too many misses to keep.
+    /// The writes that reads miss. Empty if there are too many misses to keep.
     fn missed(&self, operations: &[Operation<'h>]) -> Vec<Missed<'h>> {
         let gone = self.gone(operations);
         let last_gone = gone.iter().copied().max();
@@ -208,7 +209,8 @@ impl<'h> Cell<'h> {
                 let write = &self.writes[at];
                 misses.entry(at).or_default().push(Read { lags_since, ..self.miss(operations, read, write) });
 
-                // A write that replaces the value stands for those before it that have the same fate.
+                // A put is reported in place of the earlier writes that the read misses too. After a put that is gone,
+                // the earlier writes that are not gone are still reported.
                 if write.replaces(operations) {
                     stands_for_earlier.extend(missed.peek().map(|_| at));
                     if !is_for_good {
@@ -219,7 +221,8 @@ impl<'h> Cell<'h> {
             }
         }
 
-        // Excluding a read of several appends would also exclude what it shows of the others.
+        // Excluding a read of several appends would also exclude what it shows of the others. So if there are appends,
+        // the lost write is weakened instead, where possible.
         let has_appends = self.writes.iter().any(|write| !write.replaces(operations));
         let first_gone = gone.iter().min().map(|&at| self.writes[at].place);
         let was_gone_seen = gone.iter().any(|&at| !self.writes[at].seen_by.is_empty());

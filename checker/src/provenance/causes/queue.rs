@@ -1,4 +1,4 @@
-//! The causes in a queue: elements that were enqueued once and dequeued more often.
+//! Traces one kind of anomaly in a queue to its cause: elements that were enqueued once and dequeued more often.
 //!
 //! The other anomalies of a queue concern several elements, and are left to its check.
 

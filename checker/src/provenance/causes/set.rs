@@ -1,4 +1,5 @@
-//! The causes in a set. Each element is a register of one bit, which every read shows.
+//! Traces the wrong reads of a set to their causes. Each element is treated as a one-bit register that every read
+//! returns.
 
 use std::collections::BTreeMap;
 
@@ -17,12 +18,14 @@ use crate::specification::set::Elements;
 /// The adds of one element, or its removes.
 #[derive(Default)]
 struct Writes {
-    /// Those that did not fail, by invocation.
+    /// The writes that did not fail, in order of invocation.
     all: Vec<usize>,
     failed: Vec<usize>,
-    /// Of `all`, those that end later than all before them.
+    /// The writes in `all` that end later than every earlier one. A binary search here finds, of the writes invoked
+    /// before some moment, the one that ends last.
     begun: Vec<usize>,
-    /// The acknowledged ones by response, without those invoked earlier than one before them.
+    /// The acknowledged writes in order of completion, without those that were invoked before an earlier one in the
+    /// list. A binary search here finds, of the writes completed before some moment, the one invoked last.
     ended: Vec<usize>,
 }
 
@@ -38,7 +41,7 @@ impl Writes {
 
 struct Element<'h> {
     value: &'h Value,
-    /// The removes and the adds.
+    /// The removes at index 0, and the adds at index 1.
     writes: [Writes; 2],
     /// The reads that return it more than once.
     repeated_in: Vec<usize>,
@@ -49,7 +52,7 @@ struct Response {
     call: Moment,
     ret: Moment,
     shown: Elements,
-    /// The latest invocation that one of its elements needs.
+    /// The latest invocation among the writes that this read shows to have taken effect.
     newest: Moment,
 }
 
@@ -57,7 +60,7 @@ struct Scan<'o, 'h> {
     operations: &'o [Operation<'h>],
     elements: Vec<Element<'h>>,
     reads: Vec<Response>,
-    /// The numbers of the reads, by response.
+    /// Indexes into `reads`, in order of completion.
     ended: Vec<usize>,
 }
 
@@ -111,7 +114,7 @@ impl<'o, 'h> Scan<'o, 'h> {
                 let added = element.writes[1].all.first().map(|&add| call(&operations[add]));
                 newest = added.filter(|&added| added < end(read)).map_or(newest, |added| newest.max(added));
             }
-            // The absence of an element that was there by then needs its remove.
+            // If an element had been added by then and is absent, the read also shows its remove.
             for &symbol in removed.iter().filter(|&&symbol| !shown.has(symbol)) {
                 let [removes, adds] = &elements[symbol as usize].writes;
                 let (remove, add) = (&operations[removes.all[0]], &operations[adds.ended[0]]);
@@ -131,13 +134,14 @@ impl<'o, 'h> Scan<'o, 'h> {
         all[..all.partition_point(|&at| moment(&self.operations[at]) < before)].last().copied()
     }
 
-    /// The reads that contradict an earlier write or read of the element, which nothing can have undone.
+    /// Finds the reads that miss an add or a remove of this element, grouped by that write. A read misses it if it
+    /// contradicts an earlier write or read, and no write in between can have changed the element back.
     fn missed(&self, symbol: Symbol, element: &Element<'h>) -> Vec<Missed<'h>> {
         let operations = self.operations;
         let mut found: BTreeMap<usize, Vec<Read>> = BTreeMap::new();
         let (mut ended, mut wrong) =
             (self.ended.iter().map(|&at| &self.reads[at]).peekable(), FxHashSet::default());
-        // The latest correct read without the element, and with it.
+        // The latest correct read that lacks the element (index 0), and the latest that has it (index 1).
         let mut witnesses = [None::<&Response>; 2];
         for read in &self.reads {
             while let Some(earlier) = ended.next_if(|earlier| earlier.ret < read.call) {
@@ -149,10 +153,12 @@ impl<'o, 'h> Scan<'o, 'h> {
             let state = usize::from(read.shown.has(symbol));
             let (same, opposite) = (&element.writes[state], &element.writes[1 - state]);
             let older = self.last(&same.begun, call, read.ret);
+            // An element that was never added is left to the provenance check.
             if state == 1 && older.is_none() {
                 wrong.insert(read.place);
                 continue;
             }
+            // The read is wrong if the opposite state was written or read after every write of its own state had ended.
             let undone = older.map_or(Moment::START, |older| end(&operations[older]));
             let acknowledged =
                 self.last(&opposite.ended, end, read.call).filter(|&at| call(&operations[at]) > undone);
@@ -196,7 +202,8 @@ impl<'o, 'h> Scan<'o, 'h> {
         let last_seen = later.filter(|read| read.shown.has(symbol) == is_add).last().map(|read| read.place);
         let failed = self.last(&element.writes[usize::from(!is_add)].failed, call, end(last));
         let failed = failed.filter(|&at| end(&operations[at]) > call(&operations[write]));
-        // It must precede the first read after which the write is not seen again.
+        // The failed write counts only if it began before the end of the first miss after which the write is not seen
+        // again.
         let gone = reads.iter().map(|read| &operations[read.place]);
         let gone = { gone }
             .find(|read| last_seen.is_none_or(|seen| end(&operations[seen]) < call(read)))

@@ -37,7 +37,7 @@ impl<'h> Pieces<'h> {
         }
     }
 
-    /// The invocation that writes a known piece.
+    /// The moment at which the write of a known piece was invoked.
     fn writer(&self, piece: &[u8], end: Moment, by: By) -> Moment {
         let (call, failed) = self.known[piece];
         if by == By::Attempt && call >= end { failed } else { call }

@@ -39,7 +39,7 @@ impl Sums {
         begun.checked_sub(1).map_or(Reach::NOTHING, |last| self.0[last])
     }
 
-    /// The least and the greatest sum of those invoked before a moment.
+    /// The least and the greatest sum of a subset of the increments invoked before `end`.
     pub(crate) fn bounds(&self, end: Moment) -> (i128, i128) {
         let reach = self.reach(end);
         (reach.low, reach.high)

@@ -35,7 +35,7 @@ use crate::specification::{END, Job};
 /// What an operation did to the sum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(in super::super) struct Count {
-    /// What it found, where that is known.
+    /// The sum that it observed before adding, if any.
     pub(in super::super) found: Option<i128>,
     pub(in super::super) adds: i128,
 }
@@ -217,8 +217,8 @@ impl Gap {
         (0..=self.open.len()).map(rest).collect()
     }
 
-    /// Finds subsets of the open increments whose remainder `may` can supply. It selects no more optional increments than
-    /// needed, since an unused one can still apply later.
+    /// Adds to `found` the subsets of the open increments, from group `from` on, that add up to `sum` together with
+    /// some of `may`. It selects no more optional increments than needed, since an unused one can still apply later.
     fn select(
         &self,
         from: usize,
@@ -250,9 +250,9 @@ impl Gap {
 /// All increments: first those that end, then those that never do, each in call order.
 struct Additions<'a> {
     all: Vec<&'a Job<Count>>,
-    /// How many of them end.
+    /// How many increments in `all` have an end.
     ending: usize,
-    /// The running maximum of the ends of those that end.
+    /// The running maximum of the end times in `all[..ending]`.
     last_end: Vec<Moment>,
 }
 

@@ -43,7 +43,7 @@ use crate::specification::queue::QueueOp;
 /// What an operation did to a queue.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in super::super) enum QueueEffect {
-    /// These steps in this order, and perhaps it took the other elements at any moment.
+    /// The first list is performed in order. The elements of the second may be dequeued at any moment, or not at all.
     Steps(Vec<QueueOp>, Vec<Symbol>),
     /// Any number of dequeues.
     AnyNumber,
@@ -116,8 +116,9 @@ pub(in super::super) fn are_unique(operations: &[Operation<'_>]) -> bool {
     enqueues.all(|put| elements.insert(put.argument()))
 }
 
-/// The operations that can affect the members at these positions, in a queue of either kind whose weakened dequeues remove
-/// their own elements: the members, those on an element that a member names, and indeterminate dequeues and drains.
+/// The operations that can affect the `members`: the members themselves, operations on an element that a member names,
+/// and indeterminate dequeues and drains. This is valid for both kinds of queue, but only if a weakened dequeue removes
+/// its own element.
 pub(in super::super) fn relevant<'h>(operations: &[Operation<'h>], members: &[usize]) -> Vec<Operation<'h>> {
     let elements = |operation: &Operation<'h>| match (operation.f(), operation.outcome(), operation.result())
     {
@@ -142,7 +143,7 @@ pub(in super::super) fn can_be_ordered(
     weak: &[&Job<QueueEffect>],
     steps: &mut u64,
 ) -> Result<bool, Exhausted> {
-    // Each step, and whether it follows the one before it.
+    // Each step, and whether it must follow the previous step of the same operation.
     let mut all: Vec<(Job<QueueOp>, bool)> = Vec::new();
     for &&Job { ref op, call, ret, must } in strong.iter().chain(weak) {
         match op {
@@ -178,7 +179,7 @@ struct Search<'a> {
     entering: Vec<&'a Job<QueueOp>>,
     /// The required dequeues, including those that found the queue empty, in call order.
     leaving: Vec<&'a Job<QueueOp>>,
-    /// Whether each of these must come after the one before it, as in a drain.
+    /// For each dequeue in `leaving`, whether it must come after the previous one, as in a drain.
     follows: Vec<bool>,
     /// The optional operations, grouped by effect.
     sorts: HashMap<QueueOp, EquivalenceClass>,
@@ -186,7 +187,7 @@ struct Search<'a> {
     maybes: Vec<&'a Job<QueueOp>>,
 }
 
-/// The elements that have passed so far.
+/// The search state after some elements have passed through the queue.
 #[derive(Debug, Clone, Default)]
 struct Configuration {
     entered: Placed,

@@ -119,9 +119,9 @@ fn can_be_ordered_as_to(
 /// What is known of an element.
 #[derive(Debug, Default, PartialEq, Eq, Hash)]
 struct Element {
-    /// The weak operations on it: what they do, and when.
+    /// The weak operations on it, each as whether it adds, its call and its return.
     weak: Vec<(bool, Moment, Moment)>,
-    /// The reads that return it, and those for which it is excluded.
+    /// The reads that return it. `untold` has the reads from which it is excluded.
     shown: Vec<usize>,
     untold: Vec<usize>,
 }

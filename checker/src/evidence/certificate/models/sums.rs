@@ -35,7 +35,8 @@ impl Sums {
         smallest_first.sort_by_key(|(number, _)| number.abs());
         for (number, times) in smallest_first {
             let number = number / unit;
-            // Any count up to `times` is a selection of 1, 2, 4, … and what is left.
+            // Split the count into batches of 1, 2, 4, … and the remainder. Every count up to `times` is a sum of
+            // batches.
             let (mut left, mut some) = (times, 1);
             while left > 0 {
                 let more = number * some.min(left);

@@ -1,4 +1,4 @@
-//! The visited states of a search.
+//! Remembers the states that a search has visited, so that it can prune those that are no better.
 
 use std::collections::HashMap;
 use std::hash::Hash;

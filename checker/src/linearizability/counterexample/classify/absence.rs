@@ -7,10 +7,12 @@ use crate::finding::absence::{Absence, Course};
 use crate::linearizability::register::object::{Action, Entry, Object};
 use crate::specification::register::{ABSENT, Symbol};
 
-/// This many writes after the one that a read shows are searched for one that it misses.
+/// How many of the writes that follow a read's value are searched for a write that the read misses.
 const SUCCESSORS: usize = 16;
 
 impl Case<'_, '_> {
+    /// How the missed write was absent from the responses. `None` if the shape is neither a pure stale read nor a
+    /// reversion.
     pub(super) fn absence(&self, shape: &Shape) -> Option<Absence> {
         match shape {
             Shape::Stale(stale) if stale.also.is_empty() => self.temporary_absence(&stale.back),
@@ -52,8 +54,8 @@ impl Case<'_, '_> {
     }
 }
 
-/// The longest time for which a read missed a write, although a later read shows that write or a later one. Only values
-/// with a single writer count.
+/// The longest time for which a read missed a write that was not lost: a later read returns that write or a later one.
+/// Only values with a single writer count. `None` if no read lagged in this way.
 fn longest_lag_ns(object: &Object<'_>) -> Option<u64> {
     let writes: Vec<&Entry> = object.entries.iter().filter(|entry| entry.action.wrote().is_some()).collect();
     let mut writers: FxHashMap<Symbol, Vec<&Entry>> = FxHashMap::default();

@@ -48,8 +48,8 @@ impl Case<'_, '_> {
         causes
     }
 
-    /// Of writes that replaced the same value, the lost one: the first whose value nothing replaced, or else the first that
-    /// is not denied.
+    /// Chooses which of the competing writes was lost: the first whose value was never replaced, or else the first that
+    /// is not the denied one.
     fn abandoned(&self, rivals: &CompetingWrites, denied: Denied) -> Option<&Entry> {
         let mut heirs = rivals.heirs.iter().map(|&at| self.entry(at));
         let believed = heirs.clone().find(|heir| heir.op != denied.op);
@@ -66,12 +66,12 @@ impl Case<'_, '_> {
         let mut writes = self.object.entries.iter().filter(|entry| entry.action.wrote().is_some());
         let was_replaced = writes.clone().any(|other| other.saw() == write.action.wrote());
 
-        // Without a later one, it may simply be the key's last write.
+        // If no later write shows what it replaced, this write may simply be the key's last.
         !was_replaced && writes.any(|other| other.saw().is_some() && write.precedes(other))
     }
 
-    /// The observations that are excluded together with the denied one, since the same cause explains them, and the number
-    /// of wrong responses.
+    /// Returns the observations to exclude together with the denied one, because the same cause explains them, and the
+    /// number of wrong responses.
     pub(super) fn explained(&self, shape: &Shape) -> (Vec<Denied>, usize) {
         let each = |entries: &[usize], facet| -> Vec<Denied> {
             entries.iter().map(|&at| Denied { op: self.entry(at).op, facet }).collect()

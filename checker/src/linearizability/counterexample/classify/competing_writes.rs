@@ -29,7 +29,7 @@ pub(crate) struct CompetingWrites {
     pub(crate) value: Symbol,
     /// The entries that replaced it, in order of invocation.
     pub(crate) heirs: Vec<usize>,
-    /// The lifetimes that they can have ended: one fewer.
+    /// The lifetimes that the heirs can have ended. There is one fewer than there are heirs.
     pub(crate) spells: Vec<ValueLifetime>,
     /// If the value's write was indeterminate or retried: an entry that saw the first heir's value before the second began.
     pub(crate) between: Option<usize>,
@@ -75,6 +75,7 @@ impl Case<'_, '_> {
         heirs
     }
 
+    /// The first two heirs of a value that only `writer` stored. `None` if there are fewer than two.
     fn of_one_spell(
         &self,
         value: Symbol,
@@ -96,6 +97,8 @@ impl Case<'_, '_> {
         })
     }
 
+    /// Matches the heirs of a value that may have been stored several times with its lifetimes. `None` if each heir can
+    /// have a lifetime of its own, or if there are too many heirs.
     fn of_several_spells(&self, value: Symbol, heirs: &BTreeMap<usize, Moment>) -> Option<CompetingWrites> {
         if heirs.len() < 2 {
             return None;
@@ -116,8 +119,9 @@ impl Case<'_, '_> {
         Some(CompetingWrites { value, heirs, spells, between: None })
     }
 
-    /// The lifetimes that each heir can have ended, including the further heirs that the writes of those lifetimes depend
-    /// on. None if there are too many.
+    /// Builds the graph for the matching: the lifetimes that each heir can have ended. `over` gives the moment by which
+    /// each lifetime in `all` had ended. If the write that began a lifetime depends on a further heir, that heir is
+    /// added too. `None` if there are more than `MOST` heirs.
     fn open(
         &self,
         value: Symbol,
@@ -141,7 +145,8 @@ impl Case<'_, '_> {
                 continue;
             }
             next.extend(spells.iter().filter_map(|&at| Some((brought_by[at]?, Some(at)))));
-            // An indeterminate heir may not have happened. Then neither did the lifetime that depends on it.
+            // An indeterminate heir may not have been applied. Then the lifetime that depends on it never began, so the
+            // heir may be matched with that lifetime.
             let may_not_have = !heirs.contains_key(&heir) && self.entry(heir).ret.is_none();
             spells.extend(spell.filter(|_| may_not_have));
             if open.len() == MOST {
@@ -160,8 +165,9 @@ impl Case<'_, '_> {
         })
     }
 
-    /// The intervals of members that wrote or saw another value. A lifetime that began before one of them is over when that
-    /// ends. The heirs and the values written over theirs do not count, since they are what is being checked.
+    /// The intervals of the members that wrote or saw a value other than `value`. A lifetime that began before such a
+    /// member is over when the member ends. The heirs, and values written on top of theirs, do not count, since they
+    /// are what is being checked.
     fn others(&self, value: Symbol, heirs: &BTreeMap<usize, Moment>) -> Vec<(Moment, Moment)> {
         let is_heirs = |other: Symbol| {
             let mut writers = self.chain(other).into_iter().filter_map(|other| self.only_writer(other));
@@ -188,7 +194,8 @@ fn left_over(open: &Open) -> Option<(BTreeSet<usize>, BTreeSet<usize>)> {
     None
 }
 
-/// Matches an heir along an augmenting path.
+/// Matches an heir along an augmenting path, and returns false if there is none. `taken` maps each lifetime to its
+/// heir, and `seen` collects the lifetimes that the search visited.
 fn place(heir: usize, open: &Open, taken: &mut BTreeMap<usize, usize>, seen: &mut BTreeSet<usize>) -> bool {
     for &spell in &open[&heir] {
         if !seen.insert(spell) {

@@ -37,9 +37,11 @@ fn sight(entry: &Entry) -> Option<Facet> {
 }
 
 impl Case<'_, '_> {
-    /// The observation to deny. `cures` are the observations whose removal makes the certificate linearizable. The shape's
-    /// own observation is chosen if it is a cure, and otherwise the cure that ended last. Exception: if the shape blames a
-    /// write's outcome and all cures are reads, the reads only revealed the fault, so the outcome is denied.
+    /// Chooses the observation to deny. `cures` are the observations whose removal makes the certificate linearizable.
+    ///
+    /// The observation that the shape blames is chosen if it is a cure, and otherwise the cure that ended last.
+    /// Exception: if the shape blames a write's acknowledgement or failure and all cures are reads, the reads only
+    /// revealed the fault, so the shape's choice stands.
     pub(super) fn denied(&self, shape: &Shape, cures: &[(usize, Facet)]) -> Denied {
         let named = self.named(shape);
         let cures = || cures.iter().map(|&(at, facet)| (self.entry(at), facet));

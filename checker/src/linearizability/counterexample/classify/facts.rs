@@ -109,7 +109,7 @@ impl Case<'_, '_> {
 
     fn missed(&self, back: Reappearance) -> Missed {
         let Reappearance { seer, newer, old, new, past } = back;
-        // An entry shows up to two values. The one in question is preferred.
+        // An entry can both see and write a value. Report `value` if it is either of the two.
         let shown_by = |at: usize, value: Symbol| {
             let (wrote, saw) = (self.entry(at).action.wrote(), self.entry(at).saw());
             self.value(if [wrote, saw].contains(&Some(value)) { Some(value) } else { wrote.or(saw) })

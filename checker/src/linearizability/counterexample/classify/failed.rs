@@ -7,8 +7,9 @@ use crate::linearizability::register::object::{Action, Entry};
 use crate::specification::register::{ABSENT, Symbol};
 
 impl Case<'_, '_> {
-    /// A failed write (operation, not entry) of the old value that would explain its return at `first`, had it been applied
-    /// before it completed. A rejected condition does not count, since a loss explains the rejection too.
+    /// Finds a failed write (operation, not entry) of the old value that would explain why the entry `first` saw that
+    /// value again, had the write been applied before it completed. A write whose condition was rejected does not
+    /// count, since a lost write explains the rejection too.
     pub(super) fn failed_rewrite(&self, back: &Reappearance, first: usize) -> Option<usize> {
         let first = self.entry(first);
         let is_newer = |&at: &usize| {
@@ -27,7 +28,8 @@ impl Case<'_, '_> {
         self.object.failed.iter().rfind(fits).map(|failed| failed.op)
     }
 
-    /// Whether a failed write (operation, not entry) can be taken as applied, without causing another violation.
+    /// Whether a failed write (operation, not entry) of `value` can be treated as applied without causing another
+    /// violation.
     pub(super) fn may_be_applied(&self, failed: usize, value: Symbol) -> bool {
         let Some(failed) = self.object.failed.iter().find(|entry| entry.op == failed) else { return false };
         let required = failed.action.saw();
@@ -42,7 +44,8 @@ impl Case<'_, '_> {
             && !self.is_rolled_back(value, &seers, first)
     }
 
-    /// Whether the value that a failed write required was definitely not there to replace before `read` ended.
+    /// Whether the condition of a failed write was definitely false: `old`, which it required, was not there to replace
+    /// before `read` ended.
     fn cannot_have_held(&self, failed: &Entry, old: Symbol, read: usize) -> bool {
         let replaces =
             |entry: &Entry| entry.saw() == Some(old) && entry.action.wrote().is_some_and(|new| new != old);
@@ -56,7 +59,8 @@ impl Case<'_, '_> {
             || newer.is_some_and(|newer| self.not_brought_back((old, read), newer).is_some())
     }
 
-    /// Whether a response that follows one of the `reads` of a value, with no write in between, shows the earlier state.
+    /// Whether `value` was rolled back: a response that follows one of its `reads`, with no write in between, shows the
+    /// earlier state. `first` is the read that ended first.
     fn is_rolled_back(&self, value: Symbol, reads: &[usize], first: usize) -> bool {
         let later = self.places().filter(|&at| {
             let entry = self.entry(at);

@@ -1,4 +1,8 @@
-//! The evidence about a register's response that missed a write: who else missed it, and what came after.
+//! Collects the evidence about a register's response that missed a write: which other responses missed it, and what
+//! came after.
+//!
+//! Most functions take a `Reappearance` named `back`: the entry `back.seer` saw the *old value*, although `back.newer`
+//! had already written or seen the *newer value*.
 //!
 //! The old value was temporary if something newer was observed after it. It is permanent if a write acted on it, or if the
 //! history ends with reads that miss the write. Each query takes a few passes over the key's entries.
@@ -14,10 +18,10 @@ use crate::linearizability::register::object::{Action, Entry};
 use crate::linearizability::register::stale_reads::closing_reads;
 use crate::specification::register::{ABSENT, Symbol};
 
-/// How many responses are examined individually after the first that a repeated write of their value may explain.
+/// How many responses are examined one by one, from the first that another write of their value may explain.
 pub(super) const DOUBTFUL: usize = 8;
 
-/// A response that is, or may be, only stale.
+/// A response that a stale read explains, without proof that a write was lost.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Stale {
     pub(super) back: Reappearance,
@@ -37,11 +41,11 @@ pub(crate) struct Reversion {
     pub(super) back: Reappearance,
     /// Another operation (not entry) that missed the write.
     pub(super) again: usize,
-    /// An entry that saw the old value before, if its write was indeterminate or retried.
+    /// If the old value's write was indeterminate or retried: an entry that saw the old value before the newer one.
     pub(super) before: Option<usize>,
     /// The entries that saw the old value again.
     pub(super) missed: Vec<usize>,
-    /// The acknowledged writes that were undone: all deletes, or none.
+    /// The acknowledged writes that were undone. Either all of them are deletes, or none is.
     pub(super) writes: Vec<usize>,
     /// The reads that had seen these writes.
     pub(super) reads: Vec<usize>,
@@ -65,9 +69,9 @@ pub(super) fn undone(new: Symbol, is_resent: bool) -> Evidence {
 pub(super) struct Aftermath<'c> {
     /// The responses that saw something newer, in order of invocation.
     pub(super) newer: Vec<&'c Entry>,
-    /// The entries that saw the old value before the last of those began.
+    /// The entries that saw the old value and ended before the last response in `newer` began.
     pub(super) temporary: Vec<usize>,
-    /// The other entries that saw it.
+    /// The other entries that saw the old value.
     pub(super) lasting: Vec<usize>,
     /// An operation (not entry) that confirms the loss of the newer value.
     confirmation: Option<usize>,
@@ -131,7 +135,7 @@ impl<'c> Case<'c, '_> {
             return Persistence::Permanent;
         }
 
-        // The reads become one finding, and a loss does not explain one that was certainly stale.
+        // These reads become one finding. If one of them was certainly stale, a lost write cannot explain them all.
         let has_stale_read =
             self.is_read(back.seer) && aftermath.temporary.iter().any(|&at| self.is_read(at));
         if has_stale_read { Persistence::Temporary } else { Persistence::Unknown }
@@ -163,9 +167,12 @@ impl<'c> Case<'c, '_> {
         }
     }
 
+    /// Splits the responses that saw the old value into temporary and lasting ones, and looks for a confirmation that
+    /// the newer value was lost.
     pub(super) fn aftermath(&self, back: &Reappearance) -> Aftermath<'c> {
         let missed = self.missed_by(back);
-        // A write that acts on the old value is no stale read, so what is newer is not judged by what follows it.
+        // A write that acts on the old value cannot be a stale read, so only the reads before it determine which values
+        // count as newer.
         let reads = missed.iter().filter(|&&at| at >= back.seer).take_while(|&&at| self.is_read(at));
         let newer = self.newer_responses(back, *reads.last().unwrap_or(&back.seer));
         let newer_began = newer.last().map(|entry| entry.call);
@@ -178,13 +185,15 @@ impl<'c> Case<'c, '_> {
         let mut others = tail.iter().copied().filter(|&at| at != back.seer);
         let mut aftermath = Aftermath { newer, temporary, lasting, confirmation: None, overwritten: None };
 
-        // An old image or a condition is confirmed by any other response.
+        // If the old value showed in an old image or a condition, any other response that sees it confirms the loss.
         if !self.is_read(back.seer) {
             aftermath.confirmation =
                 others.next().filter(|_| tail.contains(&back.seer)).map(|at| self.entry(at).op);
             return aftermath;
         }
 
+        // A single read may come from a lagging replica. It is confirmed by a write that acted on the old value, or by
+        // further reads.
         let write_on_old =
             others.clone().find(|&at| !self.is_read(at)).or_else(|| self.acted_on_old(back, newer_ended));
         let last_misses =
@@ -199,8 +208,9 @@ impl<'c> Case<'c, '_> {
         aftermath
     }
 
-    /// One of the reads (operation, not entry) that end the history, if all of them miss the newer value and began after
-    /// `since`. They may return different old values, and an earlier finding may have excluded them.
+    /// Confirms a loss by the reads that end the history. If all of them miss the newer value and began after `since`,
+    /// returns one (operation, not entry) other than `back.seer`. They may return different old values, and an earlier
+    /// finding may have excluded them.
     fn closing_miss(&self, back: &Reappearance, since: Option<Moment>) -> Option<usize> {
         let closing = closing_reads(
             self.recorded
@@ -215,7 +225,7 @@ impl<'c> Case<'c, '_> {
         let is_indeterminate = self.entry(own).ret.is_none();
         let write = self.entry(overwrites.filter(|_| is_indeterminate).fold(own, usize::max));
 
-        // If a write that began after the response was read, the rollback came only after that.
+        // If a write that began after `back.seer` was observed, the closing reads show a later rollback, not this one.
         let seer = self.entry(back.seer);
         let mut read_writes = self.object.entries.iter().filter_map(|entry| self.only_writer(entry.saw()?));
         if read_writes.any(|writer| seer.precedes(self.entry(writer))) {
@@ -242,8 +252,8 @@ impl<'c> Case<'c, '_> {
         are_writes_over || (was_seen && self.only_writer(value).is_some())
     }
 
-    /// `back.seer`, and the other entries that saw the old value after a newer one although it was not written again, until
-    /// a write replaced it.
+    /// The entries that missed the newer value, in order of invocation: `back.seer`, and the others that saw the old
+    /// value after a newer one although it was not written again. The list ends where a write acts on the old value.
     pub(super) fn missed_by(&self, back: &Reappearance) -> Vec<usize> {
         let mut missed = self.other_observers(back);
         if self.only_writer(back.old).is_none() {
@@ -280,13 +290,14 @@ impl<'c> Case<'c, '_> {
 
     /// Keeps the observers of the old value that no further write of it explains.
     fn retain_unexplained(&self, back: &Reappearance, observers: &mut Vec<usize>) {
-        // The later a read ends, the more writes may explain it, so bisection finds the last that none does.
+        // The later a read ends, the more writes may explain it. So bisection finds the last read that no write
+        // explains.
         observers.index_sort_by_key(|&at| self.entry(at).ret);
         let reads: Vec<usize> = observers.iter().copied().filter(|&at| self.is_read(at)).collect();
         let unexplained = reads.partition_point(|&at| self.lacks_rewrite(back, at));
         let until = reads[..unexplained].last().and_then(|&at| self.entry(at).ret);
 
-        // A later observer may be such a write itself.
+        // An observer that ends later may itself write the old value, so these are tested one by one.
         let certain = observers.partition_point(|&at| self.entry(at).ret <= until);
         let doubtful = observers.split_off(certain);
         observers.extend(doubtful.into_iter().take(DOUBTFUL).filter(|&at| self.lacks_rewrite(back, at)));
@@ -317,8 +328,8 @@ impl<'c> Case<'c, '_> {
         }
     }
 
-    /// Values that are certainly newer than the old one, and were stored before `last` saw that again, or over
-    /// such a value.
+    /// The values that are certainly newer than the old one: those stored before the entry `last` saw the old value
+    /// again, and those written on top of them.
     fn newer_values(&self, back: &Reappearance, last: usize) -> FxHashSet<Symbol> {
         let old_by = self.old_by(back);
         let older = self.replaced_for(back.old, back.seer);
@@ -344,14 +355,16 @@ impl<'c> Case<'c, '_> {
         newer
     }
 
-    /// The value that an entry wrote or saw. One that was observed before any write of it began proves nothing.
+    /// The value that an entry wrote or saw. `None` if no write of it had begun by the entry's end, since such an
+    /// observation proves nothing.
     fn credible_value(&self, at: usize) -> Option<Symbol> {
         let value = self.in_force_after(at)?;
         let first_write = self.entry(self.writers(value).next()?);
         (Some(first_write.call) < self.entry(at).ret).then_some(value)
     }
 
-    /// Which value replaced which, among those other than `old` that were written once.
+    /// Maps each value to the value that replaced it. Only values that were written once, other than `old`, are
+    /// included.
     fn successors_without(&self, old: Symbol) -> FxHashMap<Symbol, Symbol> {
         let steps = self.object.entries.iter().filter_map(|entry| entry.saw().zip(entry.action.wrote()));
         steps
@@ -364,8 +377,9 @@ impl<'c> Case<'c, '_> {
         value != ABSENT && self.writers.of(value).len() == 1
     }
 
-    /// The responses that saw a newer value, in order of invocation, unless it may have been written again since `last`
-    /// began. Excluded ones count too, so that no finding denies what another one quotes.
+    /// The responses that saw a newer value, in order of invocation. A response does not count if its value may have
+    /// been written again since `last` began. Excluded responses do count, so that no finding denies what another one
+    /// cites.
     fn newer_responses(&self, back: &Reappearance, last: usize) -> Vec<&'c Entry> {
         let (seer, start) = (self.entry(back.seer), self.entry(last).call);
         let rewritten_from = |value: Symbol| {
@@ -408,8 +422,10 @@ impl<'c> Case<'c, '_> {
         })
     }
 
-    /// An acknowledged write that may have overwritten the newer value, or a response that saw an indeterminate one. It does
-    /// not count if two reads missed it as well: `twice` is the last but one.
+    /// Finds a sign that the newer value may have been overwritten, in which case its absence proves no loss: an
+    /// acknowledged write, or a response that saw an indeterminate write. `twice` is the second to last read that
+    /// missed the newer value. A write that ended before it began does not count, since two reads missed that write as
+    /// well.
     fn overwritten(&self, back: &Reappearance, twice: usize) -> Option<usize> {
         let newer = self.entry(back.newer);
         let is_another = |entry: &Entry| match entry.action {
@@ -447,8 +463,8 @@ impl<'c> Case<'c, '_> {
         self.was_unanswered(back.old).then(|| self.places().find(saw_it)).flatten()
     }
 
-    /// The acknowledged writes that `last` missed, and the reads of their values. Deletes and other writes are kept apart,
-    /// since undoing them has different names.
+    /// Returns the acknowledged writes that the entry `last` missed, and the reads of their values. The writes are
+    /// deletes if the newer value is absence, and otherwise none is, since an undone delete is a different anomaly.
     fn undone(&self, back: &Reappearance, last: usize) -> (Vec<usize>, Vec<usize>) {
         let (old_by, last, writer) = (self.old_by(back), self.entry(last), self.only_writer(back.new));
         let is_undone = |&at: &usize| {

@@ -69,7 +69,7 @@ impl WriteGraph {
         reach(self.free.iter().copied().chain([ABSENT]), self.steps.iter().copied())
     }
 
-    /// The values from which conditional writes lead to this one, and itself.
+    /// `value`, and the values from which conditional writes lead to it.
     fn leading_to(&self, value: Symbol) -> Values {
         reach([value], self.steps.iter().map(|&(old, new)| (new, old)))
     }
@@ -130,7 +130,7 @@ impl Case<'_, '_> {
         writes.any(|write| matches!(write.action, Action::Write { .. }) && write.call < before)
     }
 
-    /// The first write invoked after `ret` of the value, or else of one of its `sources`.
+    /// The first write of `value` that was invoked after `ret`, or else the first such write of one of its `sources`.
     fn future_writer(&self, value: Symbol, ret: Moment, sources: &Values) -> Option<usize> {
         let indirect = self
             .places()

@@ -25,16 +25,16 @@ use crate::specification::register::{ABSENT, Symbol};
 /// Why the old value was gone when the newer one was current.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Supersession {
-    /// It had been replaced on the way to the newer one.
+    /// Conditional writes or old images lead from the old value to the newer one.
     Replaced,
-    /// `shown` wrote or saw it, and had ended before `then` began, which wrote or saw the newer one.
+    /// The entry `shown` wrote or saw the old value. It ended before `then` began, which wrote or saw the newer one.
     Shown { shown: usize, then: usize },
-    /// The last write of it that counts, or the member that showed an indeterminate one, had ended
-    /// before the newer one was seen or written.
+    /// The entry `last` had ended before the newer value was seen or written. It is the last write of the old value
+    /// that can have been seen or, for an indeterminate write, the member that showed its effect.
     Written { last: usize },
-    /// It is the initial absence, and no delete had been attempted.
+    /// The old value is the initial absence, and no delete had been attempted.
     Initial,
-    /// No write that may have taken effect in between leads back to it.
+    /// No write that may have taken effect in between leads back to the old value.
     NoWay,
 }
 
@@ -50,8 +50,8 @@ pub(crate) struct Reappearance {
     pub(crate) past: Supersession,
 }
 
-/// An indeterminate write that had been applied: `shown` saw its value after `after` wrote or saw another, and no other write
-/// explains that.
+/// An indeterminate write that is known to have been applied. The entry `shown` saw its value after the entry `after`
+/// wrote or saw a different one, and no other write explains that.
 pub(super) struct AppliedWrite {
     write: usize,
     pub(super) after: usize,
@@ -87,7 +87,8 @@ impl Case<'_, '_> {
         self.writers(seer.saw().filter(|&value| value != ABSENT)?).filter(in_time).last()
     }
 
-    /// One of the `seers` that saw an old value after one of `newer` had written or seen a newer one.
+    /// Finds an entry in `seers` that saw an old value after an entry in `newer` had written or seen a newer one. Of
+    /// several pairs, returns the one that ended last.
     pub(super) fn return_after(&self, seers: &[usize], newer: &[usize]) -> Option<Reappearance> {
         let blocks = Blocks::new(self.object, self.writers, self.members);
         let mut found: Option<Reappearance> = None;
@@ -147,7 +148,8 @@ impl Case<'_, '_> {
         self.members.iter().copied().filter(shows).min_by_key(|&at| self.entry(at).ret)
     }
 
-    /// The values from which conditional writes and members' old images lead to this one, ignoring the write of `seer`.
+    /// The values that were replaced on the way to `value`, as conditions and the members' old images show. The write
+    /// of `seer` is ignored.
     pub(super) fn replaced_for(&self, value: Symbol, seer: usize) -> FxHashSet<Symbol> {
         let mut passed = FxHashSet::default();
         let mut at = value;
@@ -183,7 +185,7 @@ impl Case<'_, '_> {
 
         let mut last = None;
         for write in self.writers(old).filter(|&at| self.is_other_source(at, seer, newer)) {
-            // It was in time, so only its condition rules it out.
+            // The write may have come after `newer`, so only its condition rules it out.
             if self.may_follow(write, newer, &spent) {
                 return Some(Supersession::NoWay);
             }
@@ -200,7 +202,8 @@ impl Case<'_, '_> {
         })
     }
 
-    /// Whether `seer` can have seen this write instead of `newer`. Its own write follows its observation.
+    /// Whether `seer` can have seen `write` instead of `newer`. It cannot have seen its own write, which follows its
+    /// observation.
     fn is_other_source(&self, write: usize, seer: usize, newer: usize) -> bool {
         write != seer && write != newer && Some(self.entry(write).call) < self.entry(seer).ret
     }
@@ -211,7 +214,8 @@ impl Case<'_, '_> {
         applied_by != newer && self.entry(applied_by).ret.is_none_or(|ret| ret > self.entry(newer).call)
     }
 
-    /// The indeterminate writes of a value that members had shown before `newer` took effect, in that order.
+    /// The indeterminate writes of `value` whose effect a member saw before `newer` took effect. These are *spent*: a
+    /// write applies only once, so they cannot restore the value later.
     pub(super) fn spent(&self, value: Symbol, newer: usize) -> Vec<AppliedWrite> {
         let mut spent = Vec::new();
         if self.members.len() > COMPARED || self.only_writer(value).is_some() {
@@ -253,8 +257,9 @@ impl Case<'_, '_> {
         false
     }
 
-    /// If a read saw an item that was later correctly absent, that read is the stale one, provided that the item's only
-    /// write, a delete and the read followed each other in real time.
+    /// Handles write, delete, read of the item, read of absence, where the first three follow each other in real time.
+    /// The absence looks like an old value but is correct, so the result blames the read of the item. `None` for any
+    /// other pattern.
     pub(super) fn deleted_before(&self, back: &Reappearance) -> Option<Reappearance> {
         let Reappearance { newer, old, new, .. } = *back;
         let is_read = self.entry(newer).action.wrote().is_none();

@@ -1,4 +1,9 @@
-//! Blames the reads that made a later response look old, where these can have been stale themselves.
+//! Blames stale reads for making a later, correct response look old.
+//!
+//! Example: in the sequence write 1, write 2, read 1, read 2, the last read seems to return an old value, because 1 was
+//! seen after 2 was written. But it is the read of 1 that is stale.
+//!
+//! Here, the *chain* is the supposedly old value, with the values that were replaced on the way to it.
 
 use rustc_hash::FxHashSet;
 
@@ -46,7 +51,8 @@ impl Case<'_, '_> {
         Some(Stale { back: missed, later, overwritten: None, reads, also })
     }
 
-    /// Two entries that showed the chain before `back.newer`: the one from which it counts, and the one to cite.
+    /// Finds entries that wrote or saw a value of the chain before `back.newer` began. Returns the entry from which on
+    /// the chain is known to be current, and the entry to cite as the missed write.
     fn witnesses_of_chain(&self, back: &Reappearance, chain: &FxHashSet<Symbol>) -> Option<(usize, usize)> {
         let Some(writer) = self.only_writer(back.old) else {
             let last =
@@ -100,7 +106,8 @@ impl Case<'_, '_> {
         })
     }
 
-    /// The old value, and those from which conditions and old images lead to it without passing the newer value.
+    /// The chain: the old value, and the values from which conditions and old images lead to it without passing the
+    /// newer value.
     fn unbroken(&self, back: &Reappearance) -> FxHashSet<Symbol> {
         let mut chain: FxHashSet<Symbol> = [back.old].into_iter().collect();
         let mut at = back.old;

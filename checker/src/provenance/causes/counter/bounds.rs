@@ -4,6 +4,11 @@
 //! These are the bounds of Jepsen's counter check: with +2 acknowledged and +3 concurrent, a read must be in 2..=5. The same
 //! holds for the difference between two successive responses, which is tighter after indeterminate increments, and gives a
 //! counterexample of a few operations however long the history is.
+//!
+//! The *excess* of a response is how far its sum lies above the lower bound, for example because indeterminate
+//! increments were applied. Concurrent increments make it a range. A correct counter keeps its excess: if +3 is
+//! indeterminate and a read returns 3, then after an acknowledged +2 the next read must return 5, although its own
+//! bounds allow 2.
 
 use std::cmp::Reverse;
 use std::iter::Peekable;
@@ -95,12 +100,13 @@ impl Floor {
         self.raised[1].before(seen.call) + self.lowered[0].before(seen.ret) - (self.sign * seen.delta).min(0)
     }
 
-    /// The most by which the counter can have exceeded its bound at this response.
+    /// The greatest excess that fits this response: the distance of its sum from the bound. Negative if it violates the
+    /// bound.
     pub(super) fn most_excess(&self, seen: &Span) -> i128 {
         self.sign * seen.value - self.since_start(seen)
     }
 
-    /// The least by which it did. Without a fault, the excess never shrinks.
+    /// The least excess that fits this response. Without a fault, no later response has a smaller `most_excess`.
     pub(super) fn least_excess(&self, seen: &Span) -> i128 {
         let before = self.raised[0].before(seen.ret) + self.lowered[1].before(seen.call);
         self.sign * seen.value + (self.sign * seen.delta).max(0) - before
@@ -111,7 +117,8 @@ impl Floor {
         self.raised[1].before(seen.call) > 0
     }
 
-    /// The earlier response, and the fewest increments since then that keep the bound above `seen`.
+    /// The proof of a shortfall, as positions of jobs: the earlier response, and the fewest acknowledged increments
+    /// since then that still put the bound above `seen`.
     pub(crate) fn needed(&self, seen: &Span, Shortfall { earlier, mut amount }: Shortfall) -> Vec<usize> {
         let from = earlier.map_or(Moment::START, |earlier| earlier.ret);
         let since = &self.raises[self.raises.partition_point(|add| add.call <= from)..];
@@ -128,7 +135,7 @@ impl Floor {
 /// By how much a response is below a bound.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Shortfall {
-    /// The response from which the bound follows; none for the start.
+    /// The earlier response from which the bound follows; `None` if it follows from the initial 0.
     pub(crate) earlier: Option<Span>,
     pub(crate) amount: i128,
 }
@@ -137,9 +144,10 @@ pub(crate) struct Shortfall {
 pub(crate) struct Sweep<'f> {
     pub(crate) floor: &'f Floor,
     raises: Peekable<slice::Iter<'f, Span>>,
-    /// The raises that were open at the last invocation.
+    /// The increments from `raises` that were still in progress when the last checked response was invoked.
     open: Vec<Span>,
-    /// The latest response, the greatest, and the one with the greatest excess.
+    /// Three correct responses that give bounds: the latest, the one with the greatest sum, and the one with the
+    /// greatest excess.
     earlier: [Option<Span>; 3],
     /// Whether the counter is still known to have started at 0.
     from_start: bool,
@@ -177,7 +185,7 @@ impl<'f> Sweep<'f> {
         earlier.max(self.from_start.then_some(0))
     }
 
-    /// The first bound that the next response violates.
+    /// The first bound that `seen` violates, if any. The caller must pass the responses in order of invocation.
     pub(crate) fn shortfall(&mut self, seen: &Span) -> Option<Shortfall> {
         let Self { floor, raises, open, earlier, from_start } = self;
         open.extend(std::iter::from_fn(|| raises.next_if(|add| add.call < seen.call).copied()));

@@ -1,4 +1,8 @@
 //! Matches a wrong sum with the increments that can explain it.
+//!
+//! The *gap* is the amount by which the sum is wrong, and a *selection* is a subset of the increments. For example, a
+//! sum that is 5 too high matches a failed +5 that was applied, an acknowledged +5 that was applied twice, or a lost
+//! -5.
 
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,14 +16,16 @@ use crate::finding::cause::{self, Evidence, MissedWrite, Persistence, Repetition
 use crate::finding::facts::object::{CounterCause, CounterFault, ObjectFacts, number};
 use crate::history::{Moment, Operation, Outcome};
 
-/// Increments that are tried in all combinations, and the sums that this may keep.
+/// The most increments that are tried in all combinations.
 const COMBINED: usize = 64;
+/// Limits the partial sums that a subset search keeps, and the candidates that it examines.
 const SUMS: usize = 1024;
 
-/// Increments that the facts of a finding list.
+/// The most increments that the facts of a finding list.
 const LISTED: usize = 8;
 
-/// By how much a response is wrong. `least` is not positive if the sum is between two possible ones.
+/// The range of amounts by which a response is wrong. `least` is not positive if the sum is within its bounds, but
+/// between two possible sums.
 pub(super) struct Gap {
     pub(super) seen: Span,
     /// Until this moment the counter was right.
@@ -40,7 +46,7 @@ pub(super) fn gap(seen: Span, (low, high): (i128, i128)) -> Gap {
     Gap { seen, since: Moment::START, sign, least, most, may_be_loss: true }
 }
 
-/// The faults that explain a wrong sum, and increments that fit the first.
+/// The faults that explain a wrong sum, and the positions of increments that fit the first fault.
 #[derive(Debug, Clone)]
 pub(super) struct Culprits {
     pub(super) faults: Vec<CounterFault>,
@@ -73,7 +79,8 @@ impl Culprits {
     }
 }
 
-/// The faults that fit a wrong sum, the one that names it first. Increments of the right size exist for the `matched` ones.
+/// The faults that fit a wrong sum. The first names the anomaly. `matched` are the faults for which increments of the
+/// right size exist.
 pub(super) fn fitting_faults(
     matched: &[CounterFault],
     is_old_state: bool,
@@ -100,14 +107,15 @@ fn is_sent_increment(operation: &Operation<'_>) -> bool {
     operation.f() == "add" && !operation.was_never_sent()
 }
 
-/// An increment's place and size.
+/// An increment's position among the operations, and its absolute amount.
 type Increment = (usize, i128);
 
 /// The increments of one counter, in order of invocation.
 #[derive(Default)]
 pub(super) struct Increments<'o, 'h> {
     operations: &'o [Operation<'h>],
-    /// Acknowledged, indeterminate and failed; of each, those that lower the sum and those that raise it.
+    /// Indexed by outcome (0 acknowledged, 1 indeterminate, 2 failed), which is the `list` argument of the methods, and
+    /// then by sign (0 negative, 1 positive).
     by_outcome: [[Vec<Increment>; 2]; 3],
     applied: Sums,
     failed: Sums,
@@ -131,13 +139,14 @@ impl<'o, 'h> Increments<'o, 'h> {
         all
     }
 
-    /// The least and the greatest sum of some increments invoked before a moment.
+    /// The least and the greatest sum of a selection of the increments that were invoked before `end` and did not fail.
     pub(super) fn range(&self, end: Moment) -> (i128, i128) {
         self.applied.bounds(end)
     }
 
-    /// The fault of a sum that no selection of the increments invoked by then can have. Failed or later increments are
-    /// blamed only if their amounts close the gap. If they explain just a part of it, the fault is unknown.
+    /// The fault behind a sum that no selection of the increments invoked by then can have; `None` if a selection may
+    /// have it. Failed or later increments are blamed only if their amounts close the gap. If they explain just a part
+    /// of it, the fault is unknown.
     pub(super) fn origin(&self, gap: &Gap) -> Option<Culprits> {
         let (seen, none) = (gap.seen, Sums::default());
         if self.applied.explain(&none, seen.ret, seen.value) {
@@ -158,7 +167,7 @@ impl<'o, 'h> Increments<'o, 'h> {
         }))
     }
 
-    /// Whether a response needs a later increment, whichever of the earlier ones it lacks.
+    /// Whether a response includes an increment that was invoked after it, whichever earlier increments it may lack.
     pub(super) fn is_from_future(&self, seen: Span) -> bool {
         let origin = self.origin(&gap(seen, self.range(seen.ret)));
         origin.is_some_and(|origin| origin.faults[0] == CounterFault::FutureRead)
@@ -210,9 +219,12 @@ impl<'o, 'h> Increments<'o, 'h> {
         invoked.iter().rev().copied().filter(move |&(add, _)| add != seen.job)
     }
 
-    /// The faults that would permanently change the counter by this much.
+    /// The faults that would permanently change the counter by the gap: failed increments that were applied, lost
+    /// increments, or repeated ones. `None` if no increments match.
     pub(super) fn permanent(&self, gap: &Gap) -> Option<Culprits> {
         let &Gap { seen, since, sign, .. } = gap;
+        // Finds increments with one outcome and sign that add up to the gap. Those that ended after the counter was
+        // last right are `recent`, and are preferred.
         let select = |list: usize, sign: i128, is_loss: bool| {
             let ended = move |&(add, _): &Increment| end(&self.operations[add]);
             let all =
@@ -235,7 +247,8 @@ impl<'o, 'h> Increments<'o, 'h> {
             };
             let several =
                 || if is_loss { selection(all(), gap) } else { selection(recent.iter().copied(), gap) };
-            // One late effect is likelier than several faults, except for a loss, which takes the latest increments.
+            // One older increment is likelier than several recent ones. A loss is the exception, since it takes the
+            // latest increments.
             match one(recent.clone()) {
                 None if is_loss => several().or_else(|| one(older.clone())),
                 None => one(older.clone()).or_else(several),
@@ -267,17 +280,20 @@ impl<'o, 'h> Increments<'o, 'h> {
         Some(Culprits { faults, increments })
     }
 
-    /// Orders matches: those since the counter was last right come first, and then those of a single increment.
+    /// A key that ranks matches, the best first. A match is better if all its increments ended after `since`, when the
+    /// counter was last right, and then if it is a single increment.
     fn distance(&self, adds: &[usize], since: Moment) -> impl Ord + use<> {
         let has_older = adds.iter().any(|&add| end(&self.operations[add]) <= since);
         (has_older, adds.len() > 1)
     }
 }
 
-/// A subset of these increments, preferring the first, whose sizes add up to the gap.
+/// The positions of a subset of `increments` whose sizes add up to the gap, preferring those that come first. `None` if
+/// the bounded search finds none.
 fn selection(increments: impl Iterator<Item = Increment> + Clone, gap: &Gap) -> Option<Vec<usize>> {
     let largest = increments.clone().map(|(_, size)| size).max()?;
     let (mut increments, mut chosen, mut total) = (increments, Vec::new(), 0);
+    // Take increments greedily while much of the gap is left, then solve the rest as a subset-sum problem.
     while gap.least - total > 8 * largest {
         let (add, size) = increments.next()?;
         chosen.push(add);

@@ -41,7 +41,8 @@ pub(crate) fn with_absences<'h>(operations: &[Operation<'_>], mut causes: Vec<Ca
     causes
 }
 
-/// The least that the last reads miss if they lag. Indeterminate or overlapping increments can hide how much more they do.
+/// A lower bound on the lag of the last reads, assuming that they lag: they miss at least the last increment that was
+/// acknowledged before the final read. Indeterminate or overlapping increments can hide how much more they miss.
 pub(crate) fn absence_of_last_increment(operations: &[Operation<'_>]) -> Option<Absence> {
     let reads = || operations.iter().filter(|operation| strong_result(operation, "read").is_some());
     let last_read = reads().next_back()?;
@@ -54,7 +55,7 @@ fn is_due_before(operation: &Operation<'_>, read: &Operation<'_>) -> bool {
     operation.f() == "add" && operation.outcome() == Outcome::Ok && operation.ret < Some(read.call)
 }
 
-/// What the closing reads lack, if all of them lack something.
+/// The absence of the increment that the history's last reads miss. `None` unless each of them misses one.
 fn lasting_absence(reads: &[EarlierSum], operations: &[Operation<'_>]) -> Option<Absence> {
     let closing = reads.iter().rev().take(Persistence::RESPONSES);
     let missed_by_each: Option<Vec<_>> =
@@ -71,7 +72,8 @@ fn lasting_absence(reads: &[EarlierSum], operations: &[Operation<'_>]) -> Option
     let was_seen = later.iter().any(|read| shows_more(read) && precedes_miss(read));
     let absence = Absence::lasting(Course::lasting(true, was_seen), &missed, misses)?;
 
-    // After a lost increment, each sum is exceeded by the next. That shows lag only if the sum went back, or the gap shrank.
+    // Sums keep rising after a lost increment too, so a later, greater sum is no proof of lag. It counts only if the
+    // sum went back, or if the difference shrank.
     let candidates = if last_seen.is_some() { reads } else { later };
     let has_lagged =
         |read: &&EarlierSum| last_seen.is_some() || read.difference.abs() > newest.difference.abs();
@@ -80,7 +82,7 @@ fn lasting_absence(reads: &[EarlierSum], operations: &[Operation<'_>]) -> Option
     Some(Absence { lag_ns, ..absence })
 }
 
-/// The wrong reads after which another has some of what they lack. The last comes first.
+/// The wrong reads for which a later read's sum has moved in the direction of what they lack, the last one first.
 fn exceeded_reads(reads: &[EarlierSum]) -> impl Iterator<Item = &EarlierSum> {
     let (mut least, mut greatest) = (i128::MAX, i128::MIN);
     reads.iter().rev().filter(move |read| {
@@ -91,7 +93,8 @@ fn exceeded_reads(reads: &[EarlierSum]) -> impl Iterator<Item = &EarlierSum> {
     })
 }
 
-/// The increment from which the latest ones before a read make up what it lacks.
+/// Walks back through the increments acknowledged before a read until they add up to what the read lacks, and returns
+/// the last one visited. `None` if the read lacks nothing, or more than all of them.
 fn oldest_missed_increment<'h>(earlier: &EarlierSum, operations: &[Operation<'h>]) -> Option<Operation<'h>> {
     let EarlierSum { place, difference, .. } = *earlier;
     if difference == 0 {
@@ -108,7 +111,8 @@ fn oldest_missed_increment<'h>(earlier: &EarlierSum, operations: &[Operation<'h>
     None
 }
 
-/// The lag that both the first and the last of the wrong reads show. Each loss would widen the difference.
+/// The lag that both the earliest and the latest wrong reads show: the smaller of the two. Lost increments accumulate,
+/// so they would inflate only the later one.
 fn steady_lag_ns(reads: &[EarlierSum], operations: &[Operation<'_>]) -> Option<u64> {
     let behind = &reads[reads.iter().position(|read| read.difference != 0)?..];
 

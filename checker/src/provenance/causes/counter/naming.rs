@@ -1,4 +1,5 @@
-//! Names the wrong sums that the weaker checks of a counter find, as the scan of its strong responses does.
+//! Names the wrong sums that a counter's weaker checks find. It reuses the scan of the strongly consistent responses,
+//! so that one fault has the same name in every check.
 
 use rustc_hash::FxHashMap;
 
@@ -25,8 +26,8 @@ pub(crate) struct WrongSum {
 pub(crate) enum Rule {
     /// It includes the increments acknowledged before it, and none invoked after it.
     Bounds,
-    /// It shows the final sum. It `is_selection` if some increments may have its sum. `rival` is a final read that may
-    /// have the increments that it lacks.
+    /// It shows the final sum. `is_selection` is true if some subset of the increments may add up to the response's
+    /// sum. `rival` is another final read, which may include the increments that this one lacks.
     Final { is_selection: bool, rival: Option<usize> },
     /// It is the sum of some increments.
     Origin,
@@ -54,7 +55,7 @@ struct Known {
 }
 
 impl WrongSum {
-    /// Whether it would be within its bounds, had the counter not been off by this much.
+    /// Whether the sum is within its bounds once it is corrected by `size`: upwards if `is_minimum`, else downwards.
     fn is_explained_by(&self, size: i128, is_minimum: bool) -> bool {
         let sum = if is_minimum { self.sum + size } else { self.sum - size };
         (self.expected.0..=self.expected.1).contains(&sum)
@@ -67,7 +68,8 @@ impl Known {
     }
 }
 
-/// The permanent causes in one direction, each with the total size of those so far.
+/// The permanent causes that moved the counter in one direction. Each is the running total of their sizes, and an index
+/// into `Namer::known`.
 type Shifts = Vec<(i128, usize)>;
 
 pub(crate) struct Namer<'o, 'h> {
@@ -75,9 +77,9 @@ pub(crate) struct Namer<'o, 'h> {
     increments: Increments<'o, 'h>,
     known: Vec<Known>,
     by_response: FxHashMap<usize, usize>,
-    /// For sums that are too high, and too low.
+    /// Index 0 is for sums that are too high, and 1 for sums that are too low.
     shifts: [Shifts; 2],
-    /// The first response with each sum that no increment is to blame for.
+    /// For each sum, the first response that returned it. That response is the culprit if no increment is to blame.
     firsts: FxHashMap<i128, usize>,
 }
 
@@ -146,8 +148,8 @@ impl<'o, 'h> Namer<'o, 'h> {
             let known = own.into_iter().chain(others).find(is_exact).cloned();
             return known.unwrap_or_else(|| self.by_itself(wrong, 0));
         }
-        // Otherwise, the first permanent cause that is large enough together with those before it. Only a read that may
-        // lag can show less than their total.
+        // Take the scan's cause for this response, or else the first permanent cause whose running total covers the
+        // distance. Only a read that may lag can be off by less than that total.
         let shifts = &self.shifts[usize::from(is_minimum)];
         let shift =
             shifts.get(shifts.partition_point(|&(total, _)| total < distance)).filter(|&&(total, _)| {
@@ -166,8 +168,8 @@ impl<'o, 'h> Namer<'o, 'h> {
         known
     }
 
-    /// The cause of a response that the scan does not explain, such as an eventually consistent read. Known causes have
-    /// `explained` a part of its distance from the bounds.
+    /// The cause of a response that the scan does not explain, such as an eventually consistent read. `explained` is
+    /// the part of its distance from the bounds that known causes account for.
     fn by_itself(&mut self, wrong: WrongSum, explained: i128) -> Known {
         let WrongSum { place, sum, expected, rule } = wrong;
         let response = &self.operations[place];
@@ -197,8 +199,8 @@ impl<'o, 'h> Namer<'o, 'h> {
         Known { is_minimum: sum < expected.0, cause, also_fits, culprit }
     }
 
-    /// The increments that a sum lacks although it includes failed ones, and the first of those. The check of provenance
-    /// reports the failed ones.
+    /// Explains a sum by two faults: it includes failed increments, and lacks acknowledged ones. Returns the lost
+    /// increments, and the position of the first failed one. The provenance check reports the failed ones.
     fn loss_beside_failure(&self, seen: Span, expected: (i128, i128)) -> Option<(Culprits, usize)> {
         let failed = self.increments.origin(&gap(seen, self.increments.range(seen.ret)))?.increments;
         let &first = failed.first()?;
