@@ -33,7 +33,7 @@ use indexes::Indexes;
 pub const NOT_APPLICABLE: &str = "not applicable: the checks of responses, pagination, indexes, streams and TTL, \
                                   because this history does not record API calls";
 
-/// Adds the checks that a history has the data for, whatever its model.
+/// Adds each check for which the history has data, such as API calls, pages or index reads, whatever the model.
 pub fn add_checks(checks: &mut Vec<Box<dyn Check>>, history: &History<'_>, strict_indexes: bool) {
     let any = |wanted: fn(&Operation<'_>) -> bool| history.operations().iter().any(wanted);
     if has_calls(history) {

@@ -1,4 +1,4 @@
-//! The tables of one client, which sends one request at a time.
+//! The model of one client's tables. The client sends one request at a time, so each response can be predicted.
 
 mod damage;
 mod reads;
@@ -24,9 +24,11 @@ pub enum Verdict {
     Unchecked,
     /// Nothing is wrong so far, but the index or stream has not caught up.
     Lagging,
-    /// A read differs from its global index. Only [`CONFIRMATIONS`](super::search::CONFIRMATIONS) rounds can rule out lag.
+    /// A read of a global index differs from the Scans around it. Lag is ruled out only after
+    /// [`CONFIRMATIONS`](super::search::CONFIRMATIONS) rounds.
     Suspect,
-    /// The index or stream still lacks this at a deadline that is no bound.
+    /// The index or stream was still behind when the run stopped waiting. No bound on lag applied, so it may only be
+    /// late.
     Overdue(Box<Mismatch>),
     Mismatch(Box<Mismatch>),
 }
@@ -35,7 +37,7 @@ pub enum Verdict {
 pub struct Database {
     tables: BTreeMap<Text, Table>,
     tokens: tokens::Tokens,
-    /// By table, until the next write or plain Scan.
+    /// Each table's last write, if it was invalid and accepted. It is kept until the next write or plain Scan.
     invalid_writes: BTreeMap<Text, damage::InvalidWrite>,
 }
 
@@ -102,7 +104,7 @@ impl Database {
         Some(Arc::new(Call::Write(Write::put(self.schema(table)?, item)).into()))
     }
 
-    /// Puts that restore the certain items that a request can see.
+    /// Puts that would recreate, on empty tables, the items that `request` can see. Uncertain items are left out.
     #[must_use]
     pub fn restoration(&self, request: &Request) -> Vec<Arc<Request>> {
         let written = request.writes().iter().map(|write| (&write.table, &write.key));
@@ -155,7 +157,8 @@ impl Database {
     }
 }
 
-/// Checks whether a request was accepted or rejected as its validation says. `may_be_invalid`: for a reason that the items give.
+/// Checks that a request was accepted or rejected as its validation requires. With `may_be_invalid`, the stored items
+/// may make the request invalid, so a `ValidationException` is allowed too.
 fn check_validity(validation: &Validation, error: Option<&str>, may_be_invalid: bool) -> Option<Defect> {
     let mut allowed: Vec<&str> = validation.invalid.iter().map(|reason| reason.error()).collect();
     let reason = validation.invalid.first().copied();

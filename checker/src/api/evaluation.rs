@@ -61,7 +61,7 @@ fn required(operand: &Operand, item: &Item) -> Result<AttributeValue, Obstacle> 
 
 fn size(value: &AttributeValue) -> Option<usize> {
     match value {
-        // DynamoDB counts UTF-16 units. That is asserted only where these are the characters.
+        // DynamoDB counts UTF-16 units. The model asserts a size only if each character is one unit.
         S(text) => text.chars().all(|one| one.len_utf16() == 1).then(|| text.chars().count()),
         B(binary) => Some(binary.0.len()),
         L(list) => Some(list.len()),
@@ -128,7 +128,7 @@ pub(super) fn holds(condition: &Condition, item: &Item, syntax: Syntax) -> Optio
     })
 }
 
-/// The same for the legacy `Expected`, where `NOT_CONTAINS` is false for a missing attribute.
+/// Like `holds`, for the legacy `Expected`, where `NOT_CONTAINS` is false for a missing attribute.
 pub(super) fn holds_as_expected(condition: &Condition, item: &Item) -> Option<bool> {
     let parts: Vec<bool> =
         condition.parts().iter().map(|part| holds_as_expected(part, item)).collect::<Option<_>>()?;
@@ -146,7 +146,7 @@ fn is_container(value: &AttributeValue) -> bool {
     matches!(value, S(_) | B(_) | L(_)) || value.kind().is_set()
 }
 
-/// `begins_with` or `contains`.
+/// Evaluates `begins_with` if `is_prefix`, or else `contains`. None if the result is unspecified.
 fn includes(whole: &AttributeValue, part: &AttributeValue, is_prefix: bool) -> Option<bool> {
     match (whole.bytes().zip(part.bytes()).filter(|_| whole.kind() == part.kind()), whole) {
         (Some((_, [])), _) => None,
@@ -163,7 +163,8 @@ fn includes(whole: &AttributeValue, part: &AttributeValue, is_prefix: bool) -> O
     }
 }
 
-/// Whether all operands exist and have types that fit. Otherwise PartiQL's `NOT` may be false too.
+/// Whether all operands exist and have types that fit. If not, PartiQL may evaluate both the condition and its `NOT` as
+/// false.
 fn is_comparable(condition: &Condition, item: &Item) -> bool {
     let kind = |operand: &Operand| value(operand, item).ok().flatten().map(|value| value.kind());
     let kinds: Vec<_> = condition.operands().into_iter().map(kind).collect();
@@ -236,7 +237,7 @@ fn reads(operand: &Operand, name: &str) -> bool {
         || operand.arguments().iter().any(|one| reads(one, name))
 }
 
-/// What an action leaves at its path.
+/// The value that an action leaves at its path. `Ok(None)` means that the path ends up absent.
 fn result(action: &Action, old: &Item, syntax: Syntax) -> Result<Option<AttributeValue>, Obstacle> {
     let path = action.path();
     if let [parent @ .., last] = &path.0[..]

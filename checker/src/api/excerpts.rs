@@ -6,18 +6,18 @@ use super::mismatch::{Aspect, Difference};
 
 const CHARS_MAX: usize = 300;
 
-/// Long results begin about so far before their first difference.
+/// The excerpt of a long result starts at least this many characters before the first difference, if there is room.
 const CONTEXT_CHARS: usize = 60;
 
 #[derive(Debug)]
 pub struct Excerpts {
-    /// All the right results.
+    /// Every allowed result, joined by "or".
     pub expected: String,
     pub actual: String,
 }
 
 impl Excerpts {
-    /// `notation` writes a whole result.
+    /// Cuts both sides of a difference. `notation` formats a whole result as text.
     #[must_use]
     pub fn of(difference: &Difference, notation: fn(&Value) -> String) -> Self {
         let actual = notation(&difference.actual);
@@ -30,7 +30,8 @@ impl Excerpts {
     }
 }
 
-/// How much of their common beginning the results lose, so that clipping does not hide their difference.
+/// The number of characters to drop from the common start of the results, so that clipping does not hide their
+/// difference.
 fn skipped_chars(expected: &[String], actual: &str) -> usize {
     let actual: Vec<char> = actual.chars().collect();
     let longest = expected.iter().map(|result| result.chars().count()).fold(actual.len(), usize::max);

@@ -37,7 +37,8 @@ impl Path {
         self.0.iter().any(|segment| matches!(segment, Segment::Index(_)))
     }
 
-    /// Whether one contains the other, or they take the same value for both a map and a list.
+    /// Whether one path is a prefix of the other, or they treat the same value as a map and as a list (`a.b` and
+    /// `a[0]`).
     #[must_use]
     pub fn overlaps(&self, other: &Self) -> bool {
         let fork = self.0.iter().zip(&other.0).find(|(a, b)| a != b);

@@ -135,7 +135,8 @@ impl Features {
         Self(self.0 & Self::OPERATIONS)
     }
 
-    /// A poll consists of several requests, and the history does not say which one was rejected.
+    /// Names the request with these features in a message about its rejection. A poll consists of several requests and
+    /// the history does not say which was rejected, so all are named.
     pub(crate) fn rejected_request(self) -> String {
         let others = if self.has(Feature::GetRecords) { "DescribeStream, GetShardIterator or " } else { "" };
         format!("{others}{self}")
@@ -305,7 +306,7 @@ impl Features {
                 members.values().for_each(|member| self.value(member));
             }
             AttributeValue::Ss(_) | AttributeValue::Ns(_) | AttributeValue::Bs(_) => {
-                // One defect of sets is one cause, whatever their type.
+                // Ignore the type of the elements, so that one defect in sets is not split into three causes.
                 let mut inner = Self::NONE;
                 value.elements().iter().for_each(|element| inner.value(element));
                 self.0 |= inner.0 & !(1 << Feature::Number as u32 | 1 << Feature::Binary as u32);
@@ -327,7 +328,7 @@ impl From<Features> for Vec<Feature> {
     }
 }
 
-/// `UpdateItem with REMOVE, list index`.
+/// Formats as, for example, `UpdateItem with REMOVE, list index`.
 impl fmt::Display for Features {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (at, feature) in self.iter().enumerate() {

@@ -14,7 +14,7 @@ const LEVELS_MAX: usize = 32;
 const NUMBER_BYTES_MIN: usize = 1;
 const NUMBER_BYTES_MAX: usize = 22;
 
-/// What a list or map takes beside its elements, which take one more byte each.
+/// The overhead of a list or map in bytes. Each element adds one more byte to its own size.
 const DOCUMENT_BYTES: usize = 3;
 
 fn item_bytes(item: &Item, number_bytes: usize) -> usize {

@@ -14,7 +14,7 @@ use super::request::Request;
 use super::validation::Invalid;
 use crate::anomaly::dynamodb as names;
 
-/// What a request was, instead of an error's type.
+/// Stands in for the error type in the outcome of a request that succeeded.
 pub(super) const SUCCESS: &str = "success";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -22,7 +22,8 @@ pub(super) const SUCCESS: &str = "success";
 pub enum Kind {
     WrongItem,
     RejectedRequestApplied,
-    /// A write that is invalid for this reason was accepted, and data that it did not give up is gone.
+    /// A write that is invalid for this reason was accepted, and destroyed data that it did not ask to replace or
+    /// remove.
     InvalidWriteDestroyedData(Invalid),
     WrongConditionResult,
     WrongWriteResult,
@@ -32,9 +33,10 @@ pub enum Kind {
     MissingTable,
     ServerCrash,
     InvalidRequestAccepted(Invalid),
-    /// Also an option that was ignored without returning wrong data.
+    /// A valid request was rejected, or one of its options was ignored without returning wrong data.
     ValidRequestRejected,
-    /// The request had to fail: for this reason, or else by its condition.
+    /// The request failed with the wrong error. It had to fail for this reason or, with `None`, because of its
+    /// condition.
     WrongErrorType(Option<Invalid>),
     /// The data is right, but an empty map stands for an absent one or the reverse, a page ends elsewhere, or a
     /// cancellation has no reason.
@@ -157,24 +159,25 @@ fn json(value: impl Serialize) -> Value {
     serde_json::to_value(value).unwrap_or_default()
 }
 
-/// A mismatch before it has a context.
+/// The kind and difference of a mismatch, without the requests that led to it.
 pub(super) type Defect = (Kind, Difference);
 
 #[derive(Debug, Clone)]
 pub struct Mismatch {
     pub kind: Kind,
     pub difference: Difference,
-    /// The earlier write whose result is wrong, if the mismatch is not in the request's own.
+    /// The index of the earlier write that is to blame. None if the request itself is.
     pub origin: Option<u64>,
     /// The features of the request that is suspected.
     pub features: Features,
-    /// Requests that should show it on empty tables: puts of the items, the origin, and the request itself.
+    /// Requests that should reproduce the mismatch on empty tables: puts of the items, the origin, and the request
+    /// itself.
     pub sequence: Vec<Arc<Request>>,
 }
 
 impl Mismatch {
-    /// Whether this, in a trial that began with operation `start`, shows a mismatch of the `original` kind again. A wrong
-    /// item may show in several ways.
+    /// Whether this mismatch reproduces one of the kind `original`, in a trial that began with operation `start`. A
+    /// wrongly stored item reproduces any violation, since it can show in several ways.
     #[must_use]
     pub fn reproduces(&self, original: Kind, start: u64) -> bool {
         let is_stored = matches!(self.kind, Kind::WrongItem | Kind::RejectedRequestApplied);
@@ -183,11 +186,11 @@ impl Mismatch {
     }
 }
 
-/// A write request, as the suspect of a later mismatch.
+/// A write request that may be blamed for a later mismatch.
 #[derive(Debug)]
 pub(super) struct Origin {
     pub(super) op: u64,
     pub(super) request: Arc<Request>,
-    /// What each of its members met.
+    /// For each of its writes, the item before the write. None if the item was absent or uncertain.
     pub(super) before: Vec<Option<Arc<super::value::Item>>>,
 }

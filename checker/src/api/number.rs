@@ -27,7 +27,7 @@ impl Number {
         if whole.is_empty() && fraction.is_empty() {
             return None;
         }
-        // Zeros wait for another digit, since trailing ones may not fit.
+        // Count zeros, and multiply them in only when another digit follows. Trailing zeros could overflow `digits`.
         let (mut digits, mut zeros) = (0_i128, 0_u32);
         for byte in whole.bytes().chain(fraction.bytes()) {
             match byte {
@@ -74,7 +74,7 @@ impl Number {
             return Some(if self.digits == 0 { other } else { self });
         }
         let (high, low) = if self.exponent >= other.exponent { (self, other) } else { (other, self) };
-        // Unsigned, there is room for 3.4 × 10^38. What overflows that leaves more than 38 digits in the sum.
+        // A `u128` holds 3.4 × 10^38. If aligning or adding overflows it, the sum has more than 38 digits anyway.
         let scale = 10_u128.checked_pow(u32::try_from(high.exponent - low.exponent).ok()?)?;
         let (large, small) = (high.digits.unsigned_abs().checked_mul(scale)?, low.digits.unsigned_abs());
         let (mut sum, sign) = if high.digits.signum() == low.digits.signum() {

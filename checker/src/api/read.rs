@@ -13,7 +13,8 @@ use super::value::{Item, Text, canonical, sorted};
 
 type Tables = BTreeMap<Text, Table>;
 
-/// What a read of one key may return. None if anything.
+/// The results that a read of one key may return, where an inner `None` is no item. None if the model does not know the
+/// item.
 fn allowed(tables: &Tables, get: &Get, projection: &[Path]) -> Option<Vec<Option<Item>>> {
     let versions = tables.get(&get.table)?.content(&canonical(&get.key)).versions()?;
     let projected = versions.iter().map(|item| item.as_ref().map(|item| project(item, projection)));
@@ -86,8 +87,9 @@ fn check_table(tables: &Tables, request: &Request, response: &Response, table: &
     Difference::between(Aspect::Items, &sorted(expected), &sorted(actual))
 }
 
-/// Checks the empty maps in a response whose data is right. An absent item has none. An item of which nothing is projected
-/// has one in GetItem, and no source settles that for the other reads.
+/// Checks the number of empty maps in a response whose data is right. An absent item must not be returned as an empty
+/// map. GetItem must return an empty map for an item that has none of the projected attributes; no source settles that
+/// for the other reads.
 pub(super) fn check_shape(tables: &Tables, request: &Request, response: &Response) -> Option<Difference> {
     let mut expected = 0;
 

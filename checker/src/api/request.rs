@@ -143,13 +143,13 @@ pub struct Recorded {
     pub role: Option<Role>,
 }
 
-/// In a history without cases: the place of a request in an attempt to reproduce a mismatch.
+/// Marks a request as a step of an attempt to reproduce a mismatch. Only histories without cases have trials.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Trial {
     /// The index of the operation that had the mismatch.
     pub of: u64,
     pub number: u32,
-    /// A read that waits for an index or stream repeats its step.
+    /// The step of the trial. A read that is repeated while it waits for an index or stream keeps its step.
     pub step: usize,
 }
 
@@ -270,7 +270,8 @@ pub struct Search {
     /// `TotalSegments`. Each segment is read in turn.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub segments: Option<u32>,
-    /// It reads a global index so many times, between unpaged Scans of that index. With 0, the read is strongly consistent.
+    /// How many times to read a global index, each time between unpaged Scans of that index. With 0, the read is
+    /// strongly consistent.
     #[serde(skip_serializing_if = "is_default")]
     pub rounds: u32,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -287,7 +288,7 @@ pub enum Select { AllAttributes, AllProjectedAttributes, SpecificAttributes, Cou
 #[serde(default)]
 pub struct Poll {
     pub table: Text,
-    /// It first replaces its iterators, from the last record that it read in each shard.
+    /// If set, the poll first gets new iterators of this type, relative to the last record that it read in each shard.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub iterator: Option<IteratorType>,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -17,9 +17,9 @@ pub(super) const CANCELED: &str = "TransactionCanceledException";
 /// How a request ended.
 #[derive(Debug, Clone)]
 pub enum Outcome {
-    /// The server executed it, or rejected it for what it says.
+    /// The server executed the request, or rejected it because of its content.
     Response(Box<Response>),
-    /// It had no effect, for a reason that passes, such as throttling.
+    /// The request had no effect, for a transient reason such as throttling.
     Failed,
     /// It may take effect, now or later.
     Indeterminate,
@@ -40,7 +40,7 @@ pub struct Response {
     pub(super) unprocessed_keys: BTreeMap<Text, Keys>,
     /// The distinct results of a Query or Scan.
     pub(super) reads: Vec<Read>,
-    /// The distinct contents of a global index, from the unpaged Scans around those.
+    /// The distinct contents of a global index, from the unpaged Scans before and after `reads`.
     pub(super) snapshots: Vec<Vec<Item>>,
     pub(super) records: Vec<Delivery>,
     /// The poll failed after these records.
@@ -106,7 +106,8 @@ impl Reason {
         self.error().is_none() && self.code.as_deref().is_some_and(|code| code != "None")
     }
 
-    /// Whether a cancellation says nothing about the request, like a conflict or throttling. Another code would come again.
+    /// Whether the reason is transient, like a conflict or throttling, and so says nothing about the request. Any other
+    /// code would recur on a retry.
     pub(super) fn is_transient(&self) -> bool {
         const PASSING: [&str; 8] =
             ["Abort", "InProgress", "Conflict", "Throttl", "Exceeded", "Internal", "Unavailable", "Timeout"];
@@ -147,7 +148,7 @@ pub(super) struct Read {
     pub(super) pages: Vec<Page>,
     /// The client stopped before the last page.
     pub(super) unfinished: bool,
-    /// It did so because the last page and its cursor had come before.
+    /// The client stopped because it got the same page and cursor a second time.
     pub(super) repeats: bool,
 }
 
@@ -179,7 +180,8 @@ pub(super) struct Delivery {
     pub(super) new_image: Option<Item>,
 }
 
-/// The data in a returned item, in canonical form. An empty map has none: whether it belongs there is a matter of shape.
+/// A returned item in canonical form. An empty map counts as no item; the checks of a response's shape decide whether
+/// it should be there.
 pub(super) fn returned(item: Option<&Item>) -> Option<Item> {
     item.filter(|item| !item.is_empty()).map(canonical)
 }

@@ -10,7 +10,7 @@ use super::value::Text;
 /// The start of the id of each random case.
 pub const RANDOM: &str = "random/";
 
-/// The same for the cases of the sweep that were once drawn at random.
+/// The start of the id of each case of the sweep that was originally drawn at random.
 pub const GENERATED: &str = "generated/";
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -22,11 +22,12 @@ pub enum Role {
     Step { attempt: Arc<Attempt>, step: usize },
     /// A Scan before this step, which shows the model the result of a write that it could not predict.
     Resync { attempt: Arc<Attempt>, step: usize },
-    /// It creates, empties or probes a table between two cases, and is not checked. A poll serves the cases that wait.
+    /// A request that creates, empties or probes a table between two cases. It is not checked, but the records of such
+    /// a poll go to the attempts that wait for them.
     Upkeep,
     /// A CreateTable, after which the client deletes these tables.
     Replace(Vec<Text>),
-    /// It repeats a GetItem of a case that passed.
+    /// A repeat of a GetItem from a case that passed, which checks that the item has not changed.
     FinalRead,
 }
 
@@ -35,7 +36,7 @@ pub enum Role {
 #[serde(default)]
 pub struct Manifest {
     pub sweep_size: usize,
-    /// The number of its cases that the run must reach. 0 if a time or a cap may end it before.
+    /// The number of the sweep's cases that the run must reach. 0 if a time limit or a cap may end the run earlier.
     pub due: usize,
     pub skipped: Vec<Text>,
     pub unsupported: Vec<Text>,
@@ -50,13 +51,14 @@ pub struct Attempt {
     pub number: u64,
     pub steps: usize,
     pub purpose: Purpose,
-    /// The start of its partition keys. Without one, its tables were verified to be empty.
+    /// The prefix of the attempt's partition keys. Without a prefix, its tables were verified to be empty.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub prefix: Option<Text>,
     /// No other request is in flight meanwhile.
     #[serde(skip_serializing_if = "Not::not")]
     pub is_alone: bool,
-    /// A baseline says that the server loses index entries or stream records, so one that is missing is no open question.
+    /// A baseline says that the server loses index entries or stream records. A missing one is then a warning, and does
+    /// not leave the result undecided.
     #[serde(skip_serializing_if = "Not::not")]
     pub expects_loss: bool,
     /// If its last step finds the stream behind, it gives up its table. Later polls of that table then decide the step.
@@ -67,14 +69,14 @@ pub struct Attempt {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Purpose {
-    /// It decides the case's outcome.
+    /// Runs the case itself, and decides its outcome.
     #[default]
     Test,
-    /// It tries simpler requests, perhaps on keys that were used before.
+    /// Tries simpler requests to shrink a failure, perhaps on keys that were used before.
     Trial,
-    /// It shows a failure again, on keys that were never used.
+    /// Reproduces a failure on keys that were never used.
     Confirmation,
-    /// The same, with requests of which none can be left out.
+    /// Like `Confirmation`, with requests of which none can be left out.
     Minimal,
 }
 

@@ -1,8 +1,11 @@
 //! Checks a Query or Scan with all its pages. Scan order and the order of ties are free, and a page may end early.
 //!
-//! A global index may lag, and its replicas may differ. So a read of one is compared with the unpaged Scans around it, and
-//! those with every entry that the index ever had to hold. A stale replica cannot tell the two kinds of read apart. If the
-//! Scans agree [`CONFIRMATIONS`] times, and the read differs from them every time, lag is not the cause.
+//! A global index may lag, and its replicas may differ, so a read of it cannot be compared with the table. Instead, the
+//! read is compared with unpaged Scans of the index (*snapshots*) taken before and after it. The snapshots may show any
+//! entry that the index ever had to hold.
+//!
+//! The read and the snapshots are equally likely to reach a stale replica. So if the snapshots agree for
+//! [`CONFIRMATIONS`] rounds, and the read differs from them every time, lag is not the cause.
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,8 +20,10 @@ use super::value::{AttributeValue, Item, canonical, sorted};
 use crate::collections::collect_tree::CollectTree;
 use crate::collections::index_sort::IndexSort;
 
-/// Each round has at least as many Scans as the read has pages. If so many requests meet a stale replica with probability q,
-/// chance gives the pattern with probability (q (1 − q))^n ≤ 4^−n.
+/// The number of rounds after which a read that keeps differing from the snapshots is reported.
+///
+/// Each round has at least as many Scans as the read has pages. Suppose that this many requests reach a stale replica
+/// with probability q. Then n rounds show the pattern by chance with probability (q (1 − q))^n ≤ 4^−n.
 pub const CONFIRMATIONS: u32 = 12;
 
 /// What a read must return.
@@ -26,9 +31,9 @@ pub const CONFIRMATIONS: u32 = 12;
 pub(super) struct Expectation {
     /// The items that match, each with its sort key.
     items: Vec<(Vec<AttributeValue>, Item)>,
-    /// Items that may come as well.
+    /// Items that the read may return or leave out.
     optional: Vec<Item>,
-    /// The keys of items that may be anything.
+    /// The keys of items whose content the model does not know.
     unknown: Vec<Item>,
     /// The sizes of the items in the key range, if that is certain.
     scanned: Vec<usize>,
@@ -103,7 +108,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// An item that may be anything, unless its key rules it out.
+    /// Allows any content for the item with this key, unless the key puts it outside the read's range.
     fn add_unknown(&mut self, key: &Item) {
         if self.index.is_some() || !self.table.is_valid_key(key) || self.is_in_range(key) {
             // It may move between two pages, and be read twice.
@@ -189,11 +194,12 @@ impl Expectation {
         Difference::between(Aspect::EmptyMaps, &expected, &actual).or_else(|| self.check_cursor(search, read))
     }
 
-    /// DynamoDB does not look beyond `Limit`, so a full page is never the last.
+    /// Reports a last page that is full. DynamoDB does not look beyond `Limit`, so it returns a cursor with a full
+    /// page.
     fn check_cursor(&self, search: &Search, read: &Read) -> Option<Difference> {
         let is_full = read.pages.last()?.scanned_count? == search.limit? as usize;
 
-        // Which segment has an item depends on its key, so the outcome would vary from run to run.
+        // Skip parallel Scans: an item's segment depends on its key, so the outcome would vary from run to run.
         (is_full && self.is_open_ended && search.segments.is_none())
             .then(|| Difference::new(Aspect::Cursor, [true], false))
     }

@@ -1,7 +1,11 @@
-//! The records that a table's stream still owes.
+//! The records that a table's stream has yet to deliver.
 //!
-//! Only the records of one item are ordered. A record is missing once a later one of its item has arrived. Some are optional,
-//! such as that of an indeterminate write, so each item has a set of positions that its stream may have reached.
+//! Only the records of one item are ordered. A record is missing once a later record of its item has arrived. Some
+//! records are optional, such as that of an indeterminate write. A delivered record can then match several expected
+//! ones, so the model keeps for each item a set of positions that the stream may have reached.
+//!
+//! Example: the expected records are an optional A, an optional B, and A again. After A arrives, the stream is either
+//! past the first A or past all three, so B may follow but nothing has to.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -52,7 +56,7 @@ impl Record {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExpectedRecord {
-    /// None: any record of the item.
+    /// The expected record. None accepts any record of the item.
     pub record: Option<Record>,
     pub is_optional: bool,
 }
@@ -65,7 +69,8 @@ struct ItemLog {
 }
 
 impl ItemLog {
-    /// The offsets of the records that may come next, and the end if no more need to.
+    /// The offsets in `pending` of the records that may come next. Includes `pending.len()` if no more records have to
+    /// come.
     fn reachable(&self) -> Vec<usize> {
         let mut reachable = vec![0];
         for at in 1..=self.pending.len() {
@@ -83,7 +88,8 @@ impl ItemLog {
         self.pending.iter().skip(self.ahead.last().copied().unwrap_or(0)).find(|(one, _)| !one.is_optional)
     }
 
-    /// Consumes a record. Returns the write that it belongs to, or else the difference and the write that was due.
+    /// Consumes a record. If the record was expected, returns no difference and the write that it belongs to. Otherwise
+    /// returns the difference and the write whose record was due.
     fn deliver(&mut self, record: &Record) -> (Option<Difference>, Option<Arc<Origin>>) {
         let matches = |at: &usize| {
             self.pending.get(*at).is_some_and(|(one, _)| one.record.as_ref().is_none_or(|one| one == record))
@@ -130,7 +136,7 @@ struct Checkpoint {
 pub(super) struct Stream {
     items: BTreeMap<Item, ItemLog>,
     checkpoints: BTreeMap<Text, Checkpoint>,
-    /// The record of a known write had an empty map in place of no image.
+    /// Whether a record of a known write had an empty map where the image should be absent.
     pub(super) has_empty_image: bool,
 }
 
@@ -146,7 +152,7 @@ impl Stream {
         }
     }
 
-    /// No pending record has to arrive any more.
+    /// Makes all pending records optional.
     pub(super) fn forgive(&mut self) {
         let pending = self.items.values_mut().flat_map(|log| &mut log.pending);
         pending.for_each(|(expected, _)| expected.is_optional = true);
@@ -156,14 +162,15 @@ impl Stream {
         self.items.values().flat_map(|log| &log.pending).map(|(expected, _)| expected)
     }
 
-    /// A record that must still arrive.
+    /// A record that must still arrive, as the difference to report if it never does.
     pub(super) fn owed(&self) -> Option<WrongRecord> {
         let (key, (expected, origin)) = self.items.iter().find_map(|(key, log)| Some((key, log.owed()?)))?;
         let difference = Difference::new(Aspect::Record, [&expected.record], ());
         Some(WrongRecord { difference, origin: origin.clone(), key: key.clone(), iterator: None })
     }
 
-    /// Consumes a poll's records, except those of keys that are not `tracked`. Returns the wrong one about the latest write.
+    /// Consumes a poll's records, ignoring the content of those whose key is not `tracked`. If some are wrong, returns
+    /// the one that concerns the latest write, and makes all pending records optional.
     pub(super) fn deliver(
         &mut self,
         records: &[Delivery],

@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-/// A spelling that does not change a request's meaning. In a syntax that it says nothing about, it is the plain one.
+/// A spelling that does not change a request's meaning. In a syntax to which a style does not apply, it acts as
+/// `Plain`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Style {

@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 
 use super::feature::{Feature, Features};
 
-/// Failures after which a feature that was never served counts as unsupported.
+/// The number of failures after which a feature that was never served counts as unsupported.
 const FAILURES: u64 = 3;
 
 #[derive(Debug, Default)]
 pub struct Support {
-    /// The requests that were served, and those that failed, by operation and feature. The operation is a feature too.
+    /// The numbers of served and of failed requests, by operation and feature. The key `(operation, operation)` counts
+    /// all requests of an operation.
     counts: BTreeMap<(Feature, Feature), [u64; 2]>,
 }
 
@@ -39,7 +40,8 @@ impl Support {
         all
     }
 
-    /// The operations that only ever failed, and the features that did so in an operation that works. Each has its count.
+    /// The operations that always failed, and the features that always failed in an operation that otherwise works.
+    /// Each comes with its number of failures.
     pub fn failing(&self) -> impl Iterator<Item = (Features, u64)> {
         let works = |operation: Feature| self.counts[&(operation, operation)][0] > 0;
         let failing = self.counts.iter().filter(move |((operation, feature), [served, failed])| {

@@ -23,7 +23,7 @@ pub(super) enum Content {
 }
 
 impl Content {
-    /// None if it may be anything.
+    /// The versions that the item may have. None if the item is unknown.
     pub(super) fn versions(&self) -> Option<&[Version]> {
         match self {
             Self::Certain(version) => Some(std::slice::from_ref(version)),
@@ -44,7 +44,8 @@ impl Content {
 #[derive(Debug, Clone)]
 pub(super) struct Cell {
     pub(super) content: Content,
-    /// It had an indeterminate write, or its key is invalid. Further writes make it unknown.
+    /// The item had an indeterminate write, which may still take effect, or its key is invalid. Any further write makes
+    /// its content unknown.
     pub(super) is_frozen: bool,
     /// The last write that was applied, or may be.
     pub(super) written: Option<Arc<Origin>>,
@@ -74,7 +75,8 @@ pub struct Table {
     pub(super) entries: HashSet<u64>,
 
     pub(super) stream: Stream,
-    /// A write had an unknown result, such as an invalid one that was accepted.
+    /// A write had an unknown result, such as an invalid write that was accepted. So the table may hold items with
+    /// invalid keys.
     pub(super) may_have_invalid_keys: bool,
 }
 
@@ -138,7 +140,8 @@ impl Table {
         Validation::of_item(key, &self.schema).invalid.is_empty()
     }
 
-    /// Records a write. `after` is none if its result is unknown.
+    /// Records a write, and the stream record that it must produce. `after` is `None` if the result is unknown, and
+    /// `Some(None)` if the item ends up absent. `is_certain` is false for an indeterminate write.
     pub(super) fn write(
         &mut self,
         key: &Item,
@@ -186,7 +189,8 @@ impl Table {
         (cell.written, cell.is_verified, cell.rejected) = (Some(Arc::clone(origin)), false, None);
     }
 
-    /// A read showed this item, which its content admits.
+    /// Records that a read returned `item`, which the caller has checked against the model. Reading the result of an
+    /// indeterminate write makes that result certain.
     pub(super) fn verify(&mut self, key: &Item, item: Option<&Item>) {
         let Some(cell) = self.cells.get_mut(key) else { return };
         if let Content::Either([_, after]) = &cell.content
@@ -241,8 +245,8 @@ fn hash(index: &Index, entry: &Item) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one((&index.name, entry))
 }
 
-/// Whether a write that changes nothing must have no stream record. That is recorded neither for PartiQL, nor for all the
-/// ways in which equal lists and sets may be stored differently.
+/// Whether a write that changes nothing must produce no stream record. No source shows that for PartiQL, or for items
+/// with lists or sets, whose equal values may be stored differently.
 fn is_silent(request: &Request, item: Option<&Item>) -> bool {
     request.syntax != Syntax::Partiql && item.is_some_and(|item| item.values().all(is_scalar_or_map))
 }

@@ -17,7 +17,7 @@ const SORT_KEY_BYTES: usize = 1024;
 const BATCH_WRITES_MAX: usize = 25;
 const MEMBERS_MAX: usize = 100;
 
-/// AWS documents so many operands of IN, but only one fewer is recorded to work.
+/// The most operands of IN, as AWS documents it. Test suites have only recorded that one fewer works.
 const IN_OPERANDS_MAX: usize = 100;
 
 macro_rules! reasons {
@@ -93,7 +93,7 @@ impl Invalid {
 /// What is known of a request before any item is read.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Validation {
-    /// Every reason to reject it. The error may be that of any.
+    /// Every reason to reject the request. The server may return the error of any of them.
     pub(super) invalid: Vec<Invalid>,
     /// No source says whether it is valid. If it is accepted, its meaning is clear.
     pub(super) is_doubtful: bool,
@@ -121,12 +121,12 @@ impl Validation {
         all
     }
 
-    /// Of what concerns a request as a whole.
+    /// Validates only the top-level parameters of a request.
     pub(super) fn of_parameters(request: &Request) -> Self {
         Self { invalid: Vec::from_iter(request.mistake.map(|_| Invalid::Parameter)), is_doubtful: false }
     }
 
-    /// Of a stored item: one that a lenient server accepted may be invalid.
+    /// Validates a stored item, which can be invalid if a lenient server accepted it.
     pub(super) fn of_item(item: &Item, schema: &Schema) -> Self {
         let mut all = Self::default();
         all.write(&Write::put(schema, item), Syntax::Expression, Some(schema));
@@ -139,7 +139,8 @@ impl Validation {
         }
     }
 
-    /// Applies rules that are recorded only for expressions and legacy parameters. In PartiQL they raise a doubt.
+    /// Applies rules that are known to hold only for expressions and legacy parameters. In PartiQL, breaking one makes
+    /// the request doubtful instead of invalid.
     fn outside_partiql(&mut self, syntax: Syntax, rules: impl FnOnce(&mut Self)) {
         let before = self.invalid.len();
         rules(self);
@@ -394,7 +395,8 @@ impl Validation {
         }
     }
 
-    /// The parts must be on the first key attributes, one on each. Only the last may be a range, and only in the sort key.
+    /// Validates a key condition. Its parts must be on the leading key attributes, one on each. Only the last part may
+    /// be a range, and only on the sort key.
     fn key_condition(&mut self, parts: &[Condition], keys: &KeySchema) {
         let partition_count = keys.partition_attributes().count();
         self.reject_if(

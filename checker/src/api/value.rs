@@ -43,7 +43,7 @@ impl Type {
     pub const ALL: [Self; 10] =
         [Self::S, Self::N, Self::B, Self::Bool, Self::Null, Self::L, Self::M, Self::Ss, Self::Ns, Self::Bs];
 
-    /// As `attribute_type` takes it.
+    /// The type's name, as `attribute_type` takes it.
     #[must_use]
     pub fn name(self) -> &'static str {
         ["S", "N", "B", "BOOL", "NULL", "L", "M", "SS", "NS", "BS"][self as usize]
@@ -97,7 +97,7 @@ impl AttributeValue {
         }
     }
 
-    /// With plainly spelled numbers and sorted sets. Invalid parts, such as duplicates, are kept.
+    /// The value with normalised numbers and sorted sets. Invalid parts, such as duplicates, are kept.
     #[must_use]
     pub fn canonical(&self) -> Self {
         match self {
@@ -152,7 +152,7 @@ impl AttributeValue {
         }
     }
 
-    /// The set of the `kind` that holds those of the elements that fit it.
+    /// Builds a set of type `kind`, skipping elements of other types.
     #[must_use]
     pub fn set_of(kind: Type, elements: impl IntoIterator<Item = Self>) -> Self {
         let mut set = match kind {

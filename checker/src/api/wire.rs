@@ -1,6 +1,7 @@
 //! The JSON that is sent for a request.
 //!
-//! It is that of the first HTTP request. A client adds cursors, segment numbers, and a fresh idempotency token if there is none.
+//! This is the body of the first HTTP request. The client adds cursors, segment numbers, and a fresh idempotency token
+//! if there is none.
 
 mod expression;
 mod legacy;
@@ -60,7 +61,8 @@ impl Request {
         body
     }
 
-    /// The `ClientRequestToken` that it shares with others. It depends on the first item, so fresh keys give a fresh token.
+    /// The `ClientRequestToken` of a transaction that has a `token`. It is a hash of that number and the first write's
+    /// table and key, so fresh keys give a fresh token.
     pub(super) fn client_token(&self) -> Option<String> {
         let Call::TransactWrite(writes) = &self.call else { return None };
         let first = writes.first()?;
@@ -71,7 +73,8 @@ impl Request {
         Some(format!("{:08x}-0000-4000-8000-{:012x}", hash >> 32, hash & 0xffff_ffff))
     }
 
-    /// Optional parameters, with the values that they have if they are omitted. `ReturnConsumedCapacity` is left to the caps.
+    /// Optional parameters with their default values. `ReturnConsumedCapacity` is left out, because the client sets it
+    /// to enforce a run's caps.
     fn defaults(&self) -> Vec<(&'static str, Value)> {
         let mut defaults = Vec::new();
 

@@ -10,7 +10,8 @@ use super::validation::{Invalid, Validation, has_bad_index_key};
 use super::value::{AttributeValue, Item, canonical};
 use crate::collections::collect_tree::CollectTree;
 
-/// Updates that copy values can double an item again and again. The model stops following one of so many values.
+/// Updates that copy values can double an item repeatedly. The model treats an item with more values than this as
+/// unknown.
 const VALUES_MAX: usize = 1000;
 
 /// What a server said about one write.
@@ -37,7 +38,7 @@ pub(super) struct Prediction<'a> {
     write: &'a Write,
     syntax: Syntax,
     pub(super) validation: Validation,
-    /// The item before, if it is known.
+    /// The item before the write: `None` if unknown, and `Some(None)` if absent.
     pub(super) before: Option<Option<&'a Item>>,
     /// Whether its condition holds, if that is specified.
     pub(super) holds: Option<bool>,
@@ -131,7 +132,8 @@ impl<'a> Prediction<'a> {
         actual?.is_empty().then(|| (Kind::WrongResponseShape, Difference::new(Aspect::EmptyMaps, [0], 1)))
     }
 
-    /// What `UPDATED_OLD` or `UPDATED_NEW` may return of an image. None if anything.
+    /// The results that `UPDATED_OLD` or `UPDATED_NEW` may return for this old or new item. None if any result is
+    /// allowed.
     fn updated(&self, image: Option<&Item>, actions: &[Action]) -> Option<Vec<Option<Item>>> {
         let mut paths: Vec<&Path> = actions.iter().map(Action::path).collect();
         let mut allowed = vec![part_of(image, &paths)];
@@ -151,7 +153,8 @@ impl<'a> Prediction<'a> {
     fn check_failed_item(&self, actual: Option<&Item>) -> Option<Defect> {
         let expected = self.before?.filter(|_| self.write.returns_on_failure).cloned();
         let actual = returned(actual);
-        // A server from before this option ignores it, and returns nothing wrong.
+        // A server that predates `ReturnValuesOnConditionCheckFailure` returns no item. That is not wrong data, so it
+        // is only a warning.
         let kind = if actual.is_none() { Kind::ValidRequestRejected } else { Kind::WrongWriteResult };
         Some((kind, Difference::between(Aspect::Item, &expected, &actual)?))
     }
@@ -233,7 +236,7 @@ fn effect(
 /// What a request does to an item.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Transition {
-    /// The item cannot have given this response.
+    /// The response contradicts the item's state.
     Impossible,
     Unchanged,
     Changed(Option<Item>),
@@ -243,8 +246,11 @@ pub enum Transition {
     Invalid,
 }
 
-/// One step of a single item under a Get or Write. `before` is none if it may be anything, and `response` if there was none.
-/// A write without a response is taken to apply if it can. Any other rejection than a failed condition says nothing about the item.
+/// The effect of a Get or Write on a single item. `before` is `None` if the item's state is unknown, and `response` is
+/// `None` if there was no response.
+///
+/// A write without a response is assumed to apply if it can. A rejection other than a failed condition says nothing
+/// about the item.
 #[must_use]
 pub fn transition(
     schema: &Schema,

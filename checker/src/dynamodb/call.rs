@@ -85,12 +85,13 @@ impl Call {
         self.request["IndexName"].as_str()
     }
 
-    /// Whether it is a Query or Scan that returned a page.
+    /// Whether the call is a Query or Scan that returned a page.
     pub(super) fn is_page(&self) -> bool {
         matches!(self.api.as_str(), "Query" | "Scan") && self.error.is_none()
     }
 
-    /// The LastEvaluatedKey of a page of an index, if it has the table's key and lacks that of the index.
+    /// The `LastEvaluatedKey` of an index page, if it is a "short cursor": it has the table's key but lacks the index
+    /// key.
     pub(super) fn short_cursor(&self) -> Option<Item<'_>> {
         let cursor = Item(self.response.get("LastEvaluatedKey").filter(|_| self.index().is_some())?);
         (matches!(cursor.key(), (Some(_), Some(_))) && cursor.text(INDEX_KEY).is_none()).then_some(cursor)

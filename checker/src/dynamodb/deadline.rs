@@ -1,7 +1,8 @@
 //! The last read of a stream or global index that has not caught up.
 //!
-//! DynamoDB bounds neither lag, but a run may. The history records which: with a bound, this read is not marked
-//! eventual, and what it lacks is a violation. Without one it is eventual, and what it lacks is undecided.
+//! DynamoDB does not bound the lag of either, but a run can (`--max-lag`). With a bound, the last read is not marked
+//! eventual, and any data missing from it is a violation. Without a bound, the read is marked eventual, and missing
+//! data leaves the result undecided.
 //!
 //! The invocation of that eventual read has the value `["deadline"]`.
 
@@ -11,8 +12,8 @@ use crate::history::Operation;
 
 const DEADLINE: &str = "deadline";
 
-/// The argument of a `poll` or `index-read` that is sent because the time to catch up is over. It is a list, since only a
-/// list may be completed with another value.
+/// The argument of a `poll` or `index-read` that is sent because the time to catch up is over. It is a list, because an
+/// operation may complete with a different value only if it was invoked with a list.
 #[must_use]
 pub fn argument() -> Value {
     json!([DEADLINE])
@@ -29,7 +30,7 @@ pub(super) fn is_unbounded(read: &Operation<'_>) -> bool {
     read.is_eventual() && is_argument(read.argument())
 }
 
-/// The sentence that `subject` had not caught up in this read.
+/// The message that `subject`, a stream or an index, had not caught up by this read. `lacking` says what was missing.
 pub(super) fn missed(subject: &str, read: &Operation<'_>, lacking: &str) -> String {
     let when = crate::finding::wording::when(read, true);
     format!(

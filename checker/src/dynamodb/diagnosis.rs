@@ -1,8 +1,8 @@
 //! Names a finding of the general engines after its cause, where the API calls show it.
 //!
-//! This runs after verification and changes only the name and the diagnosis, never the verdict or the proof. The general
-//! name is kept ([`CheckResult::names`]), so `--allow` and `--expect` match both. A loss is only listed among the other causes
-//! where a stale response explains the finding too.
+//! This runs after verification and changes only the name and the diagnosis, never the verdict or the proof. The
+//! general name is kept ([`CheckResult::names`]), so `--allow` and `--expect` match both. If a stale response explains
+//! the finding as well as lost data does, the finding keeps its name, and the loss is only listed in `also_fits`.
 //!
 //! The rule that tells a loss from a stale response also applies to `lost-batch-write`, `early-expiry`, `lost-increment`
 //! and `partial-transaction`. If a `stale-read` or `stale-image` lists a loss in `also_fits`, an audit counts it as that
@@ -32,7 +32,7 @@ struct Case<'a, 'h> {
     culprit: Option<&'a Operation<'h>>,
     /// The operations of its proof.
     proof: Vec<&'a Operation<'h>>,
-    /// All operations on its key, or all transactions.
+    /// All operations on the finding's key, or all transactions if the finding is about transactions.
     related: &'a [Operation<'h>],
     /// An operation outside the proof that the diagnosis names.
     cited: Cell<Option<u64>>,
@@ -59,8 +59,9 @@ impl Case<'_, '_> {
         Severity::of(&self.anomaly.kind) == Severity::Stale || self.is(STALE_IMAGE)
     }
 
-    /// Whether a diagnosis can be true of all reads that were merged into the finding. One that blames an API call says
-    /// nothing about the others, so allowing its name must not allow them.
+    /// Whether a diagnosis can be true of every read that was merged into the finding. A diagnosis that blames one kind
+    /// of API call, such as a Scan, does not explain wrong reads of another kind. Renaming the finding would then let
+    /// `--allow` of the new name hide those reads.
     fn is_covered_by(&self, diagnosis: &DiagnosisFacts) -> bool {
         let fits: fn(&Operation<'_>) -> bool = match diagnosis {
             DiagnosisFacts::SkippedItem { .. } => is_paged,
@@ -103,7 +104,7 @@ fn omission(read: &Operation<'_>, key: Value) -> DiagnosisFacts {
     }
 }
 
-/// Whether a finding may get this name only after the check of the whole history.
+/// Whether a diagnosis can give a finding this name. Diagnosis runs only after the whole history is checked.
 #[must_use]
 pub fn may_rename_to(name: &str) -> bool {
     [

@@ -71,7 +71,8 @@ pub fn is_cancelled_as_invalid(details: &str) -> bool {
     details.contains("ValidationError")
 }
 
-/// Whether an error is about what was requested. Others have such words too: "address family not supported".
+/// Whether an error is the server's judgement of the request itself. Other errors can also say "not supported", such as
+/// the network's "address family not supported".
 fn concerns_request(name: &str) -> bool {
     let is_from_api =
         name.starts_with(char::is_uppercase) || name.starts_with("http-4") || name == "http-500";
@@ -107,7 +108,7 @@ fn denies_support(text: &str) -> bool {
 /// Why a user's client gave no usable response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ClientFailure {
-    /// It was silent.
+    /// The client did not respond in time.
     Timeout,
     /// Its process ended.
     Exit,
@@ -121,7 +122,7 @@ pub enum ClientFailure {
     NotRunning,
     /// It cannot serve this run.
     Incompatible,
-    /// All clients of the node had a request open.
+    /// Every client of the node was still waiting for an earlier request.
     Busy,
 }
 

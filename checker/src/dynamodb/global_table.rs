@@ -42,7 +42,7 @@ pub(crate) use outline::Outline;
 /// The name of the model and of its check.
 pub const NAME: &str = "global-table";
 
-/// One key may use up this fraction of the budget, so that a hard one leaves enough for the others.
+/// One key may use the budget divided by this number, so that a hard key leaves enough for the others.
 const BUDGET_SHARES: u64 = 50;
 
 #[derive(Default)]

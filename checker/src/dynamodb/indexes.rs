@@ -105,7 +105,8 @@ fn report(findings: &mut Findings, read: &IndexRead<'_>, key: &str, rule: IndexR
 }
 
 impl Indexes {
-    /// `strict`: an item that vanishes from a single page while its index key changes is a violation, not a warning.
+    /// Creates the check. With `strict`, an item that vanishes from a single page while its index key changes is a
+    /// violation, not a warning.
     #[must_use]
     pub fn new(strict: bool) -> Self {
         Self { strict }
@@ -200,8 +201,9 @@ fn describe_lag(history: &History<'_>, read: &IndexRead<'_>, differences: &[(&st
     format!("Differing entries ({}): {}. {first}", names.len(), listed(&names))
 }
 
-/// Checks that each global index matches the table after the last write. The read at a bounded deadline is not marked eventual.
-/// Returns those reads that lack an entry.
+/// Checks that each global index matches the table after the last write. A difference is a violation only in a read
+/// that is not marked eventual, which is the read at a bounded deadline. Returns the reads of that kind that lack an
+/// entry.
 fn check_convergence<'h>(history: &History<'h>, table: &Table<'h>, findings: &mut Findings) -> Vec<Skip<'h>> {
     let (operations, mut skipping) = (history.operations(), Vec::new());
     let writes = operations.iter().filter(|operation| operation.f() == "write");

@@ -132,8 +132,8 @@ pub(super) fn padding(value: i64) -> usize {
     if value <= LARGE { 300_000 } else { [0, 20, 1000, 200][(value.unsigned_abs() % 4) as usize] }
 }
 
-/// The index key of the item with this key and value. Items with an even sort key keep theirs. The others move with each
-/// value, and one value in five takes them out of the indexes.
+/// The index key of the item with this key and value, or None if the item is in no index. An item with an even sort key
+/// always has the same index key. For the other items it depends on the value, and one value in five gives none.
 #[must_use]
 pub fn index_key(key: &str, value: i64) -> Option<&'static str> {
     let position: u64 = key.rsplit('/').next().and_then(|sort| sort.parse().ok()).unwrap_or_default();
@@ -159,7 +159,7 @@ pub(super) fn integer(attribute: &Value) -> Option<i64> {
 pub fn shorten(value: &mut Value) {
     match value {
         Value::String(text) if text.len() > TEXT_BYTES_MAX => {
-            // The same on every platform and in every release, since stored histories are compared with it.
+            // Stored histories contain this hash, so it must be the same on every platform and in every release.
             let hash = text.bytes().fold(0_u32, |hash, byte| hash.wrapping_mul(31).wrapping_add(byte.into()));
             *text = format!("{}… ({} bytes, {hash:08x})", &text[..text.floor_char_boundary(16)], text.len());
         }

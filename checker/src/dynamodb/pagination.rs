@@ -134,8 +134,8 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) {
     blame_short_cursor(inspection);
 }
 
-/// A cursor without the index key is enough for a server that looks the item up. So it is a violation only if the page that
-/// continues from it is wrong.
+/// Reports an index cursor that lacks the index key, but only if the page that continues from it is rejected or repeats
+/// an item. Otherwise the cursor is harmless, since a server can look up the index key from the item.
 fn blame_short_cursor(inspection: &mut Inspection<'_>) {
     let calls = inspection.calls;
     let wrong = inspection.violations.iter().filter_map(|violation| match &violation.rule {
@@ -221,7 +221,7 @@ fn order(inspection: &mut Inspection<'_>, call: &Call, items: &[(usize, Item<'_>
     }
 }
 
-/// `fresh` is the number of items that are not repeats.
+/// Checks a page's `Count`, `ScannedCount`, `Limit` and size. `fresh` is the number of items that are not repeats.
 fn counts(inspection: &mut Inspection<'_>, call: &Call, fresh: usize) {
     let items = call.items().count();
     let number = |value: &Value| usize::try_from(value.as_u64()?).ok();

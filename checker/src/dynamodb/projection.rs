@@ -80,8 +80,8 @@ impl Reads {
     }
 }
 
-/// Whether a retry with the same ClientRequestToken decides the transaction's outcome instead of the earlier request. The
-/// transaction committed if any request succeeded, and failed only if all did.
+/// Whether the outcome of a retry with the same ClientRequestToken replaces the outcome of the earlier request. The
+/// transaction committed if any request succeeded, and failed only if all failed.
 #[must_use]
 pub fn retry_decides(earlier: EventType, retry: EventType) -> bool {
     matches!(

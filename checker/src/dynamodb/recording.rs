@@ -26,8 +26,10 @@ use crate::history::Observation;
 /// Well below the longest line that readers of histories accept.
 const CALLS_BYTES_MAX: usize = 2 << 20;
 
-/// What to record of these calls of one operation; none if there are none. `truncated`: some responses were discarded for
-/// their size. `note` gets each harmless deviation with the position of its call.
+/// What the history should record of one operation's calls. None if there are no calls.
+///
+/// `truncated` says that some responses were discarded for their size. `note` is called for each harmless deviation
+/// from DynamoDB, with the position of its call.
 pub fn observe(
     table: &Schema,
     mut list: Vec<Call>,
@@ -67,7 +69,8 @@ pub fn note_descriptions(calls: &[Call], mut note: impl FnMut(usize, &'static st
     description::oddities(calls).into_iter().for_each(|(call, what)| note(call, what));
 }
 
-/// Whether correct responses have information that the operation's events lack.
+/// Whether the calls must be recorded even if they break no rule, because they hold information that the operation's
+/// events lack.
 fn say_more(calls: &Calls) -> bool {
     calls.list.iter().any(|call| match call.api.as_str() {
         // The value of an index read lists its pages, but not their cursors.

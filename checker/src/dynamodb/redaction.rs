@@ -11,7 +11,8 @@ const SIGNATURE_CHARS: std::ops::RangeInclusive<usize> = 64..=68;
 /// Returns `text` without `secrets` and without anything that has the form of a signature.
 #[must_use]
 pub fn redact(text: &str, secrets: &[String]) -> String {
-    // JSON, HTML and URLs each escape a token's punctuation differently, but none escapes what is between.
+    // JSON, HTML and URLs each escape a secret's punctuation differently, but none escapes letters and digits. So also
+    // redact the parts between the punctuation.
     let parts = secrets.iter().flat_map(|secret| secret.split(|c: char| !c.is_ascii_alphanumeric()));
     let secrets = secrets.iter().map(String::as_str).chain(parts).filter(|s| s.len() >= SECRET_CHARS_MIN);
     let text = secrets.fold(text.to_owned(), |text, secret| text.replace(secret, REDACTED));

@@ -163,8 +163,9 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) {
     });
 }
 
-/// Whether the operation's next call finds no item after this update. Two earlier calls must show that the table exists, that
-/// the server accepts the update, and that reads work.
+/// Whether `update` failed to create an item: the operation's next call, a strong read of that key, finds none. The two
+/// calls before `update` must be a control: the same update succeeded, and a read then found its item. That shows that
+/// the table exists, that the server accepts the update, and that reads work.
 fn leaves_item_absent(inspection: &Inspection<'_>, update: &Call) -> bool {
     let ([.., control, control_read], Some(read)) =
         (inspection.earlier(), inspection.calls.get(inspection.current + 1))
@@ -188,7 +189,7 @@ fn leaves_item_absent(inspection: &Inspection<'_>, update: &Call) -> bool {
         && (finds_item(control_read, control), finds_item(read, update)) == (Some(true), Some(false))
 }
 
-/// The attribute that the operation's previous call removed from the item that this one returns.
+/// The attribute that the operation's previous call removed, if `update` returns that same item with `ALL_NEW`.
 fn removed_before<'c>(inspection: &Inspection<'c>, update: &Call) -> Option<&'c str> {
     let removal = inspection.earlier().last()?;
     let is_acknowledged = removal.error.is_none() && !removal.response.is_null();

@@ -42,7 +42,7 @@ pub const NAME: &str = "restore";
 
 pub(crate) struct Restores;
 
-/// The instants that a restore may show, and the operation that took its backup.
+/// The window of a restore, and the operation that took its backup, if it restores a backup.
 fn window<'h>(request: &Request, history: &History<'h>) -> Result<(Window, Option<Operation<'h>>), String> {
     let (from, to, backup) = match request.source {
         Source::Time(time) => (time, time, None),

@@ -37,7 +37,8 @@ pub(crate) struct Stream;
 struct Log<'h> {
     items: BTreeMap<Key, Writes<'h>>,
     deliveries: Vec<(Key, Delivery<'h>)>,
-    /// The polls that had to drain the stream, or that ended the wait for it.
+    /// The polls at a deadline. With a bound on lag they must return all remaining records; without one they only end
+    /// the wait.
     final_polls: Vec<Operation<'h>>,
 }
 

@@ -17,7 +17,7 @@ pub struct Exchange<'a> {
     pub outcome: &'a Outcome,
     /// The history's name for its error, if it got no response.
     pub error: Option<&'a str>,
-    /// It came before the first fault, or after the last.
+    /// Whether the request came before the first fault, or after the last.
     pub is_calm: bool,
 }
 
@@ -39,7 +39,7 @@ impl Exchange<'_> {
             || self.unprocessed() >= members.max(1)
     }
 
-    /// Whether a write of it may still be applied.
+    /// Whether one of the request's writes may still be applied.
     #[must_use]
     pub fn is_indeterminate(&self) -> bool {
         matches!(self.outcome, Outcome::Indeterminate) || self.has_undecided_statement()
@@ -51,7 +51,7 @@ impl Exchange<'_> {
         members.iter().filter_map(|member| member.error.as_ref()).any(Reason::is_unexplained)
     }
 
-    /// The number of a batch's members that the server left out.
+    /// The number of a batch's members that the server returned as unprocessed.
     #[must_use]
     pub fn unprocessed(&self) -> usize {
         let Outcome::Response(response) = self.outcome else { return 0 };
@@ -89,7 +89,7 @@ impl Exchange<'_> {
         matches!(self.outcome, Outcome::Response(_))
     }
 
-    /// Whether it got a response, and a poll got one from every shard.
+    /// Whether the request got a response. A poll must have got one from every shard.
     #[must_use]
     pub fn is_finished(&self) -> bool {
         matches!(self.outcome, Outcome::Response(response) if !response.unfinished)

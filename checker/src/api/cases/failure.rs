@@ -23,14 +23,14 @@ const RESULT_MAX: usize = 100;
 
 #[derive(Debug, Clone)]
 pub struct Failure {
-    /// The step that got the response, from 0.
+    /// The step that got the wrong response, counted from 0.
     pub step: usize,
     pub kind: Kind,
     pub difference: Difference,
-    /// Those of the request at fault.
+    /// The features of the request at fault.
     pub features: Features,
     pub tables: Vec<Arc<Schema>>,
-    /// The last one got the response.
+    /// The requests that led to the failure. The last one got the wrong response.
     pub requests: Vec<Arc<Request>>,
     /// The positions of the earlier requests that did not end as on DynamoDB.
     pub irregular: Vec<(usize, Irregularity)>,
@@ -40,15 +40,16 @@ pub struct Failure {
     pub(crate) steps_without_result: BTreeSet<usize>,
     pub ops: Vec<u64>,
     pub prefix: Option<Text>,
-    /// An index or stream lacked something at a deadline that is no bound.
+    /// An index or stream was still behind when the run stopped waiting. No bound on lag applied, so it may only be
+    /// late.
     pub is_overdue: bool,
-    /// Its read got a page again with the same cursor.
+    /// The failing read got the same page twice, with the same cursor.
     pub has_repeated_page: bool,
-    /// It is a violation, and a step before it was not judged.
+    /// The failure is a violation, and an earlier step had no result or only server errors.
     pub(crate) follows_undecided_step: bool,
-    /// These requests showed it again on fresh keys.
+    /// `requests` reproduced the failure on fresh keys.
     pub is_reproduced: bool,
-    /// None of them can be left out.
+    /// None of `requests` can be left out.
     pub is_minimal: bool,
 }
 
@@ -105,7 +106,8 @@ impl Failure {
         }
     }
 
-    /// Whether it shows the `original` one again. A wrong item may show in several ways.
+    /// Whether this failure reproduces `original`. The kinds may differ, because a wrongly stored item can first show
+    /// as a wrong condition, result, index entry or stream record.
     #[must_use]
     pub fn reproduces(&self, original: &Self) -> bool {
         let is_stored = matches!(self.kind, Kind::WrongItem | Kind::RejectedRequestApplied);
@@ -122,7 +124,7 @@ impl Failure {
         !self.is_overdue && !has_new_error && (self.kind == original.kind || (is_stored && is_symptom))
     }
 
-    /// Whether it is wrong in the same way as the `original` one, as far as that is independent of keys and values.
+    /// Whether this failure reproduces `original` with the same kind and the same symptom, ignoring keys and values.
     #[must_use]
     pub fn has_symptom_of(&self, original: &Self) -> bool {
         self.reproduces(original)
@@ -143,7 +145,8 @@ impl Failure {
         StepResult { name: self.kind.name().to_owned(), result: self.result(), step: self.step + 1 }
     }
 
-    /// A violation lists the results before it, where its attempt ends. A first warning lists those after it.
+    /// Sets `other_steps` from the wrong steps in `results`. A violation ends its attempt, so it lists the earlier
+    /// steps. A warning is the attempt's first, so it lists the later ones.
     pub(super) fn list_other_steps<'a>(&mut self, results: impl Iterator<Item = &'a StepResult>) {
         let own = self.step + 1;
         let side = if self.kind.is_violation() { Ordering::Less } else { Ordering::Greater };
@@ -154,13 +157,14 @@ impl Failure {
         self.irregular.iter().any(|(_, irregularity)| *irregularity == Irregularity::ServerError)
     }
 
-    /// Whether it showed only when the wait for an index or stream ended.
+    /// Whether the failure appeared in the last read of a wait for an index or stream.
     #[must_use]
     pub fn is_at_deadline(&self) -> bool {
         self.requests.last().is_some_and(|request| request.deadline().is_some())
     }
 
-    /// The item is right without the last write, so that did the damage, whichever key it names.
+    /// Blames a wrong item on the last write, whichever key that write names. Call this only on a minimal failure:
+    /// there the item is right without the last write, so that write did the damage.
     pub(super) fn blame_last_write(&mut self) {
         let last_write = self.requests.iter().rfind(|request| !request.writes().is_empty());
         if let Some(request) = last_write.filter(|_| self.kind == Kind::WrongItem) {
@@ -184,7 +188,8 @@ impl Failure {
         abridged(format!("{}{member}: {value}", aspect.as_str().unwrap_or_default()))
     }
 
-    /// The right results, cut to where the actual one differs. None if they depend on where the server placed the items.
+    /// The expected results, cut to the part in which the actual result differs. None if they depend on where the
+    /// server placed the items.
     #[must_use]
     pub fn expected_result(&self) -> Option<String> {
         if self.depends_on_placement() {
@@ -204,7 +209,8 @@ impl Failure {
         self.requests.iter().map(|request| self.without_prefix(request.summary()))
     }
 
-    /// Which items a broken page or segment holds depends on the order of a Scan, or of equal index keys.
+    /// Whether the wrong result can vary between runs. Which items a wrong page or segment holds depends on the order
+    /// of a Scan, or of equal index keys, and the server chooses that order.
     fn depends_on_placement(&self) -> bool {
         let Some(Call::Search(search)) = self.requests.last().map(|request| &request.call) else {
             return false;
@@ -221,7 +227,8 @@ impl Failure {
         }
     }
 
-    /// A key that the server has encoded wrongly still holds the prefix, in a form that cannot be removed.
+    /// Whether a stream record has a wrongly encoded key. Such a key still holds the attempt's prefix, but in a form
+    /// that `without_prefix` cannot remove, so it would differ between runs.
     fn has_mangled_key(&self) -> bool {
         let record = self.difference.actual.to_string();
         let is_record = self.difference.aspect == Aspect::Record && !self.difference.actual.is_null();

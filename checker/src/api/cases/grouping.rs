@@ -1,7 +1,8 @@
 //! Groups failures for the reader, so that one defect is one finding. No verdict depends on it.
 //!
-//! The sweep's failures are grouped by the [rules](super::rules) that tell them from its passing cases. A random case has no
-//! neighbours, so it joins the group with the most similar failure.
+//! The sweep's failures are grouped by the [rules](super::rules) that distinguish them from its passing cases. A random
+//! case has no neighbours (cases whose id differs in one part) to compare with, so it joins the group with the most
+//! similar failure.
 
 use super::failure::Failure;
 use super::ledger::Ledger;
@@ -20,11 +21,11 @@ pub struct Group<'a> {
     pub example: &'a Failure,
     /// The ids of its cases, that of the example first.
     pub cases: Vec<&'a Text>,
-    /// What tells them from the passing cases.
+    /// The traits that distinguish these cases from the passing ones.
     pub traits: Vec<String>,
     /// A passing case whose id differs from the example's in one part.
     pub neighbour: Option<&'a Text>,
-    /// That of the example's case, before shrinking.
+    /// The failure of the example's case, before shrinking.
     pub failure: &'a Failure,
 }
 
@@ -37,13 +38,14 @@ struct Member<'a> {
 }
 
 impl Member<'_> {
-    /// The less, the better it is as an example. Wrong items come first, because they explain wrong responses.
+    /// The sort key for choosing a group's example; lower is better. Among kinds, wrong items come first, because they
+    /// explain wrong responses.
     fn rank(&self) -> impl Ord + use<> {
         let Failure { is_reproduced, is_minimal, kind, features, requests, irregular, .. } = self.example;
         (!is_reproduced, !is_minimal, irregular.len(), *kind, features.iter().count(), requests.len())
     }
 
-    /// Whether its kind says all that is known of its cause.
+    /// Whether the kind of the failure is all that is known of its cause, so that traits cannot help to group it.
     fn is_grouped_by_kind(&self) -> bool {
         self.record.is_transient
             || matches!(
@@ -142,7 +144,7 @@ impl<'a> Cluster<'a> {
             && Traits::of_failure(own) == Traits::of_failure(other)
     }
 
-    /// Whether each case of the other has a neighbour here that fails in the same way.
+    /// Whether each case of `other` has a neighbour in this cluster that fails with the same symptom.
     fn borders_on(&self, other: &Self) -> bool {
         other.members.iter().all(|outer| {
             self.members.iter().any(|own| {
@@ -151,7 +153,7 @@ impl<'a> Cluster<'a> {
         })
     }
 
-    /// How well a random case fits in, if it does.
+    /// How well a random case fits this cluster; higher is better. None if it does not fit.
     fn similarity(&self, random: &Member<'_>) -> Option<usize> {
         let Traits { keys, tested, stored } = Traits::of_failure(random.example);
         let has_trait = |one: &Trait<'_>| match one {
@@ -184,7 +186,8 @@ impl<'a> Cluster<'a> {
     }
 }
 
-/// The details that two failures share. None if the random one was shrunk, and most of its details are its own.
+/// The number of details that two failures share. None if the random failure is minimal and the two are still unlike:
+/// they share fewer than half of the details of either or, if it has no details, use different operations.
 fn overlap(known: &Failure, random: &Failure) -> Option<usize> {
     let [known_details, own_details] = [known, random].map(|failure| details(failure.features));
     let shared = own_details.iter().filter(|feature| known_details.contains(feature)).count();
@@ -196,7 +199,8 @@ fn overlap(known: &Failure, random: &Failure) -> Option<usize> {
     (is_alike || !random.is_minimal).then_some(shared)
 }
 
-/// The features of a request beside its operation and the place of its condition.
+/// The features of a request, without those too common to identify a defect: operations, and the mere presence of a
+/// condition, a filter or a number.
 fn details(features: Features) -> Vec<Feature> {
     let details = features.without_operations().iter();
     details
@@ -204,7 +208,8 @@ fn details(features: Features) -> Vec<Feature> {
         .collect()
 }
 
-/// The simplest of the failures that have all of its features, and their number. It serves where there are no cases.
+/// Groups the failures of a history without cases, by their kinds and features. Returns the simplest failure of each
+/// group, with the size of the group.
 #[must_use]
 pub fn group_by_features<'a>(failures: impl Iterator<Item = &'a Failure>) -> Vec<(&'a Failure, u64)> {
     let mut failures: Vec<_> = failures.collect();

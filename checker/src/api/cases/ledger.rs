@@ -1,4 +1,7 @@
 //! Follows the attempts of a run, and keeps the record of each case.
+//!
+//! An attempt has its tables to itself while it sends requests. If its last step waits for stream records, it may give
+//! up the table and become a *listener*: later polls of that table, whoever sends them, then decide the step.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,9 +21,9 @@ use crate::api::response::Outcome;
 use crate::api::role::{Attempt, Purpose, Role};
 use crate::api::value::{Item, Text};
 
-/// The attempts in which a server error must recur to be the failure of its case.
+/// The number of attempts in which a server error must occur to count as the failure of its case.
 const ERROR_REPEATS: u32 = 3;
-/// The same on a server whose errors also come and go.
+/// Replaces `ERROR_REPEATS` on a flaky server, whose errors also come and go.
 const ERROR_REPEATS_IF_FLAKY: u32 = 8;
 /// A server is flaky once an error went away in this many attempts, and in one of every `FLAKY_ONE_IN`. Rarer errors hardly
 /// ever recur by chance, and the further repeats would exceed the headroom that a baseline leaves in a cap.
@@ -30,14 +33,14 @@ const FLAKY_ONE_IN: u64 = 50;
 #[derive(Debug, Default)]
 pub struct Ledger {
     tables: BTreeMap<Text, Past>,
-    /// By the number of their attempt.
+    /// The attempts that have not ended, by attempt number.
     open: BTreeMap<u64, Replay>,
     cases: BTreeMap<Text, CaseRecord>,
-    /// The final reads that showed another item than their case had read.
+    /// The final reads that returned a different item than their case had read.
     changed_items: Vec<Failure>,
     outage: Outage,
     attempts: u64,
-    /// The attempts in which a server error went away.
+    /// The number of attempts in which a server error turned out to be transient.
     passing_errors: u64,
     is_flaky: bool,
     has_crashed: bool,
@@ -48,7 +51,8 @@ impl Ledger {
         self.tables.insert(schema.name.clone(), Past::new(schema));
     }
 
-    /// Checks a request. Those on one table must come in their order.
+    /// Checks a request and its outcome. The caller must pass the requests on each table in the order in which they
+    /// were sent.
     pub fn observe(&mut self, exchange: &Exchange<'_>) -> Verdict {
         self.hand_over(exchange);
         let verdict = match exchange.role {
@@ -72,7 +76,8 @@ impl Ledger {
         self.has_crashed = true;
     }
 
-    /// An attempt has ended once another request uses one of its tables, unless it listens to the stream.
+    /// Gives the request's tables to its attempt. The previous attempt on each table ends, unless it listens to the
+    /// stream.
     fn hand_over(&mut self, exchange: &Exchange<'_>) {
         let number = exchange.role.attempt().map(|attempt| attempt.number);
         for name in exchange.request.tables() {
@@ -93,7 +98,8 @@ impl Ledger {
     /// Shows a poll or a write to the attempts that listen to the stream of its table.
     fn inform_listeners(&mut self, exchange: &Exchange<'_>) {
         for write in exchange.request.writes() {
-            // The record of another's write would be taken for its own, so it ends undecided.
+            // A write to a listener's partition produces a record that the listener would take for its own. So the
+            // listener ends undecided.
             if let Some(number) = self.listening_owner(write) {
                 self.close(number);
             }
@@ -114,7 +120,11 @@ impl Ledger {
         listeners.find(|number| self.open.get(number).is_some_and(|replay| replay.owns(write, past)))
     }
 
-    /// Judges a listener on a poll of another. New iterators and unread responses may skip its records, so it then ends undecided.
+    /// Checks the last step of listener `number` against a poll that someone else sent. Returns whether it still
+    /// listens.
+    ///
+    /// A poll with new iterators, or one whose response was lost, may skip the listener's records. The listener then
+    /// ends undecided.
     fn keeps_listening(&mut self, number: u64, exchange: &Exchange<'_>, poll: &Poll) -> bool {
         let Some(replay) = self.open.get_mut(&number) else { return false };
         let Some(step) = replay.listening_step else { return false };
@@ -182,7 +192,8 @@ impl Ledger {
         }
     }
 
-    /// Ends an attempt. None if it has sent nothing, or has ended before.
+    /// Ends an attempt and adds its result to the record of its case. None if the attempt has sent nothing, or has
+    /// already ended.
     pub fn close(&mut self, number: u64) -> Option<Ending> {
         let replay = self.open.remove(&number)?;
         let attempt = Arc::clone(&replay.attempt);
@@ -223,13 +234,14 @@ impl Ledger {
         self.open.get(&number).map(|replay| &replay.database)
     }
 
-    /// Whether a request has named the partition of this write.
+    /// Whether any earlier write, applied or not, named the same partition as `write`.
     #[must_use]
     pub fn has_written(&self, table: &str, write: &Write) -> bool {
         self.tables.get(table).is_some_and(|past| past.partitions.contains(&past.partition(&write.key)))
     }
 
-    /// The GetItem that showed an item, if nothing has written it since.
+    /// The GetItem with which a passing case read this item, for a final read to repeat. None if the item was written
+    /// since.
     #[must_use]
     pub fn final_read(&self, table: &str, key: &Item) -> Option<Arc<Request>> {
         Some(Arc::clone(&self.tables.get(table)?.resting.get(key)?.read))
@@ -251,7 +263,7 @@ impl Ledger {
         self.cases.get(case).map_or(Standing::Undecided(None), |record| record.standing(self.error_repeats()))
     }
 
-    /// The features that a case has, and that a passing one lacks whose id differs in only one part.
+    /// The features of case `id` that some passing neighbour lacks. A neighbour's id differs in only one part.
     #[must_use]
     pub fn distinguishing_features(&self, id: &str) -> Features {
         let Some(own) = self.cases.get(id) else { return Features::NONE };
@@ -265,7 +277,7 @@ impl Ledger {
         features
     }
 
-    /// Sorted by id.
+    /// All cases with their records and standings, sorted by id.
     pub fn cases(&self) -> impl Iterator<Item = (&Text, &CaseRecord, Standing<'_>)> {
         self.cases.iter().map(|(id, record)| (id, record, record.standing(self.error_repeats())))
     }

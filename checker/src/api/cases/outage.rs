@@ -1,4 +1,4 @@
-//! Tells a crash of the server from a connection that merely broke.
+//! Distinguishes a crash of the server from a connection that merely broke.
 //!
 //! Only a case that runs alone is blamed for a `server-crash`. If the server goes away during other cases, someone may
 //! have stopped it. The run then does not pass, and names the cases in flight.
@@ -9,10 +9,11 @@ use super::exchange::Exchange;
 use super::failure::Failure;
 use crate::api::role::{Attempt, Role};
 
-/// Behind a port forwarder, a dead server does not refuse connections, but loses them. So many probes show that.
+/// The number of probes that must lose their connection before the server counts as gone. Behind a port forwarder,
+/// connections to a dead server are not refused but dropped.
 const LOST_PROBES: u32 = 3;
 
-/// An attempt that lost its connection without a fault.
+/// An attempt that lost its connection while no fault was injected, and so may have crashed the server.
 #[derive(Debug)]
 pub(super) struct Suspect {
     pub(super) attempt: Arc<Attempt>,
@@ -20,7 +21,8 @@ pub(super) struct Suspect {
 }
 
 impl Suspect {
-    /// A request on another table may have been served just before the crash, so it proves nothing.
+    /// Whether the response to `answered` proves that the server survived this attempt. A concurrent request on another
+    /// table may have been served just before the crash, so it proves nothing.
     fn is_cleared_by(&self, answered: &Exchange<'_>) -> bool {
         let mut tables = answered.request.tables();
         let shares_table = tables.any(|name| self.failure.tables.iter().any(|own| own.name == *name));

@@ -1,4 +1,4 @@
-//! What earlier cases have left in a table. No later case may be judged on it.
+//! What earlier cases have left in a table. These leftovers must not make a later case fail.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
@@ -15,9 +15,9 @@ pub(super) struct Past {
     pub(super) entries: HashSet<u64>,
     /// By key, the items that a passing case has read, and that nothing has written since.
     pub(super) resting: BTreeMap<Item, Resting>,
-    /// The number of the last attempt that used it.
+    /// The number of the attempt that sent the last request on the table, if an attempt did.
     pub(super) occupant: Option<u64>,
-    /// The numbers of the attempts that have given it up, and wait for their stream records.
+    /// The numbers of the attempts that have given up the table, and still wait for their stream records.
     pub(super) listeners: Vec<u64>,
 }
 
@@ -41,7 +41,7 @@ impl Past {
         }
     }
 
-    /// None if an invalid key lacks it.
+    /// The partition key of `key`, in canonical form. None if the key is invalid and has none.
     pub(super) fn partition(&self, key: &Item) -> Option<AttributeValue> {
         key.get(&self.schema.key.partition.name).map(AttributeValue::canonical)
     }

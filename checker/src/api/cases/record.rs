@@ -1,8 +1,11 @@
 //! The outcome of a case, from all attempts at it.
 //!
 //! The outcome of a failing case is its first violation, or else its first warning: the step, the name and the wrong
-//! result. It also lists the warnings of other steps. A violation after an undecided step is reported, but a baseline
-//! records the case only once a repeat has decided that step and shown the same violation, an earlier one or none.
+//! result. It also lists the warnings of other steps.
+//!
+//! A violation after an undecided step is *partial*; any other is *whole*. A partial violation is reported, but a
+//! baseline records the case only once a repeat has decided that step and shown the same violation, an earlier one or
+//! none.
 //!
 //! A server error is a warning if the same step gets it in three attempts, at least one of them without a fault. On a
 //! server whose errors also come and go, in one attempt of 50, it takes eight attempts, four of them without a fault.
@@ -24,19 +27,19 @@ const NO_RESULT_REPEATS: u32 = 6;
 
 #[derive(Debug, Default)]
 pub struct CaseRecord {
-    /// Those of its requests, as far as they were sent.
+    /// The traits of the requests that its last test attempt sent.
     pub(super) traits: Traits,
     pub expects_loss: bool,
     /// Whether its requests passed when they were sent again.
     pub(super) is_transient: bool,
-    /// Its most severe failure. Of several it is the first, unless that was partial.
+    /// Its most severe failure. Among equally severe failures the first is kept, unless it was partial.
     failure: Option<Failure>,
     /// Whether all steps of one attempt were judged.
     is_complete: bool,
     error: Option<RecurringError>,
     /// The violations that followed an undecided step.
     partial_violations: BTreeMap<FailureSignature, Recurrence>,
-    /// The last requests that showed its failure again.
+    /// The latest reproduction of its failure on fresh keys.
     confirmed: Option<Failure>,
     /// The wrong steps that an earlier revision of the rules judged differently.
     pub(crate) revised: BTreeMap<StepResult, RuleChange>,
@@ -50,11 +53,11 @@ struct RecurringError {
     recurrence: Recurrence,
 }
 
-/// The attempts that ended alike.
+/// Counts the attempts that ended in the same way.
 #[derive(Debug, Default)]
 struct Recurrence {
     count: u32,
-    /// Those that were free of faults.
+    /// The number of those attempts that were free of faults.
     calm: u32,
 }
 
@@ -64,7 +67,7 @@ impl Recurrence {
         self.calm += u32::from(is_calm);
     }
 
-    /// Whether there are so many, about half of them without a fault.
+    /// Whether there were at least `repeats` attempts, and at least `repeats / 2` without a fault.
     fn reaches(&self, repeats: u32) -> bool {
         self.count >= repeats && self.calm >= repeats / 2
     }
@@ -73,7 +76,7 @@ impl Recurrence {
 #[derive(Debug, Clone, Copy)]
 pub enum Standing<'a> {
     Passed,
-    /// With the warning that it has got so far.
+    /// No attempt has decided all steps. Holds the case's warning so far, if any.
     Undecided(Option<&'a Failure>),
     Failed(&'a Failure),
 }
@@ -98,7 +101,7 @@ impl CaseRecord {
         self.expects_loss = attempt.expects_loss;
         self.revised.extend(ending.revised.clone());
         self.is_complete |= ending.is_complete;
-        // The warning of an unfinished attempt lacks the later steps.
+        // A warning from an incomplete attempt does not list the later steps, so a complete attempt replaces it.
         if ending.is_complete && ending.failure.is_some() {
             self.failure.take_if(|earlier| earlier.severity() == Severity::Warning);
         }
@@ -127,7 +130,8 @@ impl CaseRecord {
         }
     }
 
-    /// A partial violation yields only to the same one, or to a whole one at an earlier step. Any other may be another defect.
+    /// Updates a partial violation from the violation of a repeat. Only the same violation, or a whole one at an
+    /// earlier step, replaces it. Any other may be a different defect.
     fn complete_partial(&mut self, repeat: &Failure, repeats: u32) {
         let is_whole = self.is_whole(repeat, repeats);
         let Some(partial) = self.failure.as_mut().filter(|failure| failure.follows_undecided_step) else {
@@ -146,7 +150,8 @@ impl CaseRecord {
         }
     }
 
-    /// A partial violation stands although a complete repeat has none. That repeat decides the steps before it.
+    /// Handles a complete repeat without a violation. A partial violation still stands, and becomes whole: the repeat
+    /// supplies the results of the steps before it.
     fn complete_transient(&mut self, warning: Option<&Failure>) {
         let Some(partial) = self.failure.as_mut().filter(|failure| failure.follows_undecided_step) else {
             return;
@@ -157,6 +162,7 @@ impl CaseRecord {
         partial.follows_undecided_step = false;
     }
 
+    /// Adds an attempt that tried to shrink or confirm the case's failure.
     fn add_trial(&mut self, purpose: Purpose, ending: &Ending) {
         self.is_transient |= purpose.needs_fresh_keys()
             && self.confirmed.is_none()
@@ -202,13 +208,14 @@ impl CaseRecord {
         self.is_complete && self.error.is_some()
     }
 
-    /// A server error is the case's failure once it recurs.
+    /// The case's server error, if it has recurred often enough to count as a failure.
     fn recurring_error(&self, repeats: u32) -> Option<&Failure> {
         let error = self.error.as_ref().filter(|error| error.recurrence.reaches(repeats))?;
         Some(&error.failure)
     }
 
-    /// A server error or a timeout before a violation is a part of the outcome once it recurs.
+    /// Whether the failure is whole: no step before it was undecided, or the same server errors and timeouts preceded
+    /// it often enough to count as part of the outcome.
     fn is_whole(&self, failure: &Failure, repeats: u32) -> bool {
         if !failure.follows_undecided_step {
             return true;
@@ -235,7 +242,8 @@ impl CaseRecord {
         }
     }
 
-    /// The best counterexample for the failure in its standing.
+    /// The best counterexample for `failure`, which comes from the case's standing: a confirmed reproduction if there
+    /// is one, or else `failure` itself.
     #[must_use]
     pub fn example<'a>(&'a self, failure: &'a Failure) -> &'a Failure {
         self.confirmed.as_ref().filter(|confirmed| confirmed.reproduces(failure)).unwrap_or(failure)

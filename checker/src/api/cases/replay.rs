@@ -27,13 +27,14 @@ pub struct Ending {
     pub may_have_done_damage: bool,
     /// The first step that got only server errors. It is a failure if it recurs.
     pub error: Option<Failure>,
-    /// The item that it read last, if it passed on keys of its own.
+    /// The item that the attempt read last, if the attempt passed and had its own key prefix. A final read can check it
+    /// again.
     pub resting: Option<Item>,
     /// Whether every step was judged.
     pub is_complete: bool,
     /// Whether it was free of faults.
     pub is_calm: bool,
-    /// Whether a step stayed unjudged for a reason that passes, such as a timeout or lag.
+    /// Whether a step stayed undecided for a transient reason, such as a timeout or lag.
     pub is_disturbed: bool,
     /// The wrong steps that an earlier revision of the rules judged differently.
     pub(super) revised: BTreeMap<StepResult, RuleChange>,
@@ -60,13 +61,13 @@ pub(super) struct Replay {
     steps: BTreeMap<usize, StepState>,
     /// The warning of each step that had one.
     warnings: BTreeMap<usize, StepResult>,
-    /// By position in `sent`.
+    /// The requests that did not end as on DynamoDB, by position in `sent`.
     irregular: BTreeMap<usize, Irregularity>,
     failure: Option<Failure>,
     revised: BTreeMap<StepResult, RuleChange>,
     may_have_done_damage: bool,
     is_calm: bool,
-    /// Its last step, while that waits for stream records which any poll may bring.
+    /// The attempt's last step, while that step waits for stream records. Any poll of the table may deliver them.
     pub(super) listening_step: Option<usize>,
     /// Whether other attempts have used its table since.
     has_left_table: bool,
@@ -136,7 +137,8 @@ impl Replay {
         verdict
     }
 
-    /// Gives back what later attempts need to know of its table, and goes on listening.
+    /// Gives up the table while the attempt still listens to its stream. Later attempts need the known index entries,
+    /// so those go back to `past`.
     pub(super) fn leave(&mut self, past: &mut Past) {
         if let Some(table) = self.database.table_mut(&past.schema.name) {
             past.entries = std::mem::take(&mut table.entries);
@@ -148,7 +150,7 @@ impl Replay {
         self.partitions.contains(&past.partition(&write.key))
     }
 
-    /// Adds the tables and partitions of a request to its own.
+    /// Adds the request's tables to the attempt's model, and marks the partitions that it writes as the attempt's own.
     fn claim(&mut self, request: &Request, tables: &mut BTreeMap<Text, Past>) {
         for name in request.tables() {
             if let Some(past) = tables.get_mut(name).filter(|_| self.database.table(name).is_none()) {
@@ -187,7 +189,7 @@ impl Replay {
         Cow::Owned(Outcome::Response(response))
     }
 
-    /// A step that was repeated is listed once.
+    /// Adds a request to `sent`. A repeat of a step replaces the earlier request, so each step is listed once.
     fn note_request(&mut self, exchange: &Exchange<'_>) {
         let mut request = Arc::clone(exchange.request);
         let is_repeat = matches!(exchange.role, Role::Step { step, .. } if self.steps.contains_key(step));
@@ -216,7 +218,7 @@ impl Replay {
         }
     }
 
-    /// The failure of a request whose error is its own doing.
+    /// The failure to report if the request itself caused its server error.
     pub(super) fn error_of(&self, exchange: &Exchange<'_>, step: usize) -> Failure {
         let (kind, expected) = match self.database.invalidity(exchange.request) {
             Some(reason) => (Kind::WrongErrorType(Some(reason)), reason.error()),
@@ -256,7 +258,8 @@ impl Replay {
                 if !self.has_left_table {
                     past.entries = table.entries;
                 }
-                // What went wrong may have damaged other items too, and has been reported.
+                // The failure may have damaged other items too. It is already reported, so no final read should find it
+                // again.
                 if may_have_done_damage {
                     past.resting.clear();
                 }

@@ -23,7 +23,7 @@ pub enum RuleChange {
 }
 
 impl RuleChange {
-    /// For a response with this mismatch.
+    /// The change of the rules that affects this mismatch. None if all revisions give the same result.
     pub(super) fn of(mismatch: &Mismatch, exchange: &Exchange<'_>) -> Option<Self> {
         match mismatch.difference.aspect {
             Aspect::Reasons | Aspect::RepeatedPage => Some(Self::Added(2)),

@@ -1,8 +1,13 @@
-//! Finds the traits that tell failing cases from passing ones.
+//! Finds the traits that distinguish failing cases from passing ones.
 //!
-//! A rule is a few traits. Its cost is the number of bits that state it, and that say which of the cases with those traits
-//! fail. The rule with the least cost for each failure takes its failures, until none is left: a greedy set cover by
-//! minimum description length (Quinlan, "MDL and categorical theories", 1995).
+//! A rule is a conjunction of a few traits. Its cost is the number of bits needed to state the rule, plus the bits
+//! needed to say which of the matching cases fail. The rule with the lowest cost per failure takes its failures, and
+//! the search repeats until none is left: a greedy set cover by minimum description length (Quinlan, "MDL and
+//! categorical theories", 1995).
+//!
+//! Example: 20 cases fail, all with `REMOVE` and a list index, and no passing case has both. That rule costs 24 bits
+//! and 4 for each trait, or 1.6 bits per failure. `REMOVE` alone is shorter, but if 60 passing cases have it too,
+//! picking out the 20 failures costs 65 more bits.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,13 +16,14 @@ use super::traits::{Symptom, Trait};
 const TRAITS_MAX: usize = 3;
 const RULE_BITS: f64 = 24.0;
 const TRAIT_BITS: f64 = 4.0;
-/// Among the rules that need no more bits than this for each failure, the widest wins.
+/// Among the rules that cost at most this many bits per failure, the one with the most failures wins.
 const GOOD_BITS: f64 = 3.0;
-/// The passing cases that a rule may have for each failing one. Many cases cannot show a defect that they meet.
+/// The most passing cases that a rule may match per failing case. It is generous, because many cases trigger a defect
+/// without being able to observe it.
 const PASSES_MAX: f64 = 4.0;
-/// The same for a rule whose failures show in several ways.
+/// Replaces `PASSES_MAX` for a rule whose failures have different symptoms.
 const MIXED_PASSES_MAX: f64 = 0.5;
-/// The failures whose traits are tried for each rule.
+/// The most failures that serve as seeds in the search for one rule. Candidate rules are subsets of a seed's traits.
 const SEEDS: usize = 32;
 /// More rules would only describe chance. The remaining failures are grouped by their symptom.
 const RULES_MAX: usize = 80;
@@ -62,7 +68,7 @@ impl BitSet {
     }
 }
 
-/// The cases that have some traits.
+/// The failing and the passing cases that have all traits of a given set.
 #[derive(Clone, Default)]
 struct Extent {
     failing: BitSet,
@@ -72,12 +78,12 @@ struct Extent {
 struct Candidate<'a> {
     traits: Vec<Trait<'a>>,
     members: BitSet,
-    /// For each failure.
+    /// The cost per failure.
     bits: f64,
 }
 
 impl Candidate<'_> {
-    /// The less, the better.
+    /// The sort key of a candidate; lower is better.
     fn rank(&self) -> [f64; 3] {
         [self.bits.max(GOOD_BITS), -self.members.count(), self.bits]
     }
@@ -92,7 +98,7 @@ struct Search<'s, 'a> {
     best: Candidate<'a>,
 }
 
-/// Each failure is a member of exactly one rule.
+/// Finds rules that cover the failures, so that each failure is a member of exactly one rule.
 pub(super) fn cover<'a>(
     failing: &[Failing<'a>],
     passing: impl Iterator<Item = BTreeSet<Trait<'a>>>,
@@ -134,11 +140,13 @@ pub(super) fn cover<'a>(
 }
 
 impl<'a> Search<'_, 'a> {
-    /// Tries each of these traits in addition to the chosen ones, which have this extent.
+    /// Tries adding each of `traits` to the chosen ones, recursively. `extent` has the cases that match the chosen
+    /// traits.
     fn narrow(&mut self, extent: &Extent, traits: &[Trait<'a>]) {
         let fixed_bits = RULE_BITS + TRAIT_BITS * (self.chosen.len() + 1) as f64;
         for (at, next) in traits.iter().enumerate() {
             let failing = extent.failing.intersection(&self.extents[next].failing);
+            // Prune if the rule could not beat the best one even without any passing case.
             let least_bits = fixed_bits / failing.count();
             if [least_bits.max(GOOD_BITS), -failing.count(), least_bits] >= self.best.rank() {
                 continue;

@@ -92,7 +92,7 @@ impl FailureSignature {
         self.violation_step().is_none_or(|last| step <= last)
     }
 
-    /// Whether nothing is wrong in the `other` failure that is not wrong in this one, in the same way.
+    /// Whether every wrong step of `other` is also wrong in this failure, with the same name and result.
     #[must_use]
     pub fn covers(&self, other: &Self) -> bool {
         other.steps_not_in(self).is_empty()

@@ -14,9 +14,9 @@ use crate::api::value::Text;
 /// The cases that a counterexample stands for.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Source {
-    /// Their ids. It comes from the first.
+    /// The ids of the cases. The counterexample comes from the first.
     pub cases: Vec<Text>,
-    /// What tells them from the passing cases.
+    /// The traits that distinguish these cases from the passing ones.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub traits: Vec<String>,
     /// A case that passed, and whose id differs from the first in one part.
@@ -25,10 +25,10 @@ pub struct Source {
     /// The other steps of the first case that were wrong too.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub other_steps: Vec<StepResult>,
-    /// Its steps that had no result.
+    /// The steps of the first case that had no result.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub steps_without_result: BTreeSet<usize>,
-    /// Its wrong step, if the counterexample was shrunk to other requests.
+    /// The wrong step of the first case, if the counterexample was shrunk to other requests.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub original: Option<Box<OriginalStep>>,
 }
@@ -36,9 +36,9 @@ pub struct Source {
 /// The wrong step of a case, as it was sent.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct OriginalStep {
-    /// From 1.
+    /// The number of the step, counted from 1.
     pub step: usize,
-    /// The write that is blamed, if the step only read its result; and then the step.
+    /// The step's request. If the step only read the wrong result of a write, that write comes first.
     pub requests: Vec<Arc<Request>>,
     pub difference: Difference,
 }
@@ -55,7 +55,7 @@ impl OriginalStep {
 }
 
 impl Source {
-    /// `failure` is that of the first case, and `example` what it was shrunk to.
+    /// `failure` is the failure of the first case, and `example` is what it was shrunk to.
     pub(crate) fn new(cases: Vec<Text>, failure: &Failure, example: &Failure) -> Self {
         Self {
             cases,
@@ -67,7 +67,8 @@ impl Source {
         }
     }
 
-    /// A counterexample shows one wrong step, but a baseline compares these too.
+    /// Describes the case's other wrong or undecided steps, if any. A counterexample shows only one step, but a
+    /// baseline compares these too.
     pub(crate) fn other_steps_sentence(&self) -> Option<String> {
         let steps = step_list(&self.other_steps, &self.steps_without_result);
         (!steps.is_empty()).then(|| format!("The failing case also has {steps}."))

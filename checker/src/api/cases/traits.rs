@@ -13,12 +13,12 @@ use crate::api::role::{GENERATED, RANDOM};
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Traits {
     pub(super) keys: Features,
-    /// Those of the requests that do more than store or read back an item.
+    /// The features of the requests that do more than store or read back an item.
     pub(super) tested: Features,
     pub(super) stored: Features,
 }
 
-/// Of two that fit equally well, the earlier one describes a group.
+/// One property of a case. If two traits fit a group equally well, the earlier variant describes it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Trait<'a> {
     Key(Feature),
@@ -74,7 +74,8 @@ impl Traits {
     }
 }
 
-/// Whether two ids are in the same area, and differ in one part. The ids of drawn cases say nothing of their requests.
+/// Whether two ids are in the same area and differ in exactly one part. Randomly drawn cases have no neighbours,
+/// because their ids say nothing about their requests.
 pub(super) fn are_neighbours(one: &str, other: &str) -> bool {
     let pairs = || one.split('/').zip(other.split('/'));
     !one.starts_with(RANDOM)
@@ -100,7 +101,7 @@ impl fmt::Display for Trait<'_> {
 pub(super) enum Symptom<'a> {
     /// A condition or a filter was decided wrongly.
     Decision,
-    /// A read returned the right items, but this is wrong.
+    /// The data is right, but this aspect of the response is wrong, such as its order or a count.
     Paging(Aspect),
     Error(&'a str),
     Other(Kind),

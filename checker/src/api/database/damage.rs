@@ -86,7 +86,8 @@ fn elements_survive(
     })
 }
 
-/// Whether a value whose path has `depth` segments has lost only what the actions on it, or inside it, give up.
+/// Whether `new` keeps all of `old`, except what the actions on that value, or inside it, ask to change. `depth` is the
+/// number of segments in the value's path.
 fn survives(old: &AttributeValue, new: Option<&AttributeValue>, actions: &[&Action], depth: usize) -> bool {
     let mut own = actions.iter().filter(|action| action.path().0.len() == depth);
 

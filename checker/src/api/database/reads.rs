@@ -1,4 +1,6 @@
-//! Checks reads of items, indexes and streams, and finds the write that a wrong one points to.
+//! Checks reads of items, indexes and streams, and finds the write to blame for a wrong read.
+//!
+//! A *plain* read is a GetItem or Scan without options, which shows the stored items as they are.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,7 +19,8 @@ use crate::api::value::{AttributeValue, Item, Text, canonical, sorted};
 use crate::collections::collect_tree::CollectTree;
 
 impl Database {
-    /// The verdict on a read that was rejected or is invalid.
+    /// The verdict on a read that was rejected or is invalid. None if it was rightly accepted, so the caller must check
+    /// its data.
     fn check_rejection(&self, request: &Arc<Request>, response: &Response) -> Option<Verdict> {
         let validation = self.validate(request);
         let is_cancelled = response.error() == Some(CANCELED);
@@ -166,7 +169,8 @@ impl Database {
             Some((_, _, Some(written))) => (written, Kind::WrongItem),
             _ => return self.mismatch(&read, (Kind::WrongItem, difference)),
         };
-        // An update that wrongly creates an item says nothing about its actions on one that exists, and must not hide them.
+        // If an update wrongly created the item, blame only the operation. Its actions are not at fault, and listing
+        // them would hide their defects on items that exist.
         let was_created = kind == Kind::WrongItem
             && matches!(origin.request.writes(), [Write { change: Change::Update(_), .. }])
             && difference.expected == [serde_json::Value::Null];
@@ -205,7 +209,7 @@ impl Database {
         }
     }
 
-    /// A plain Scan, which also brings the model up to date.
+    /// Checks a complete plain Scan, and then replaces the model's items with the ones that the Scan returned.
     fn scan(&mut self, request: &Arc<Request>, name: &Text, read: &Read) -> Verdict {
         let Some(table) = self.table(name) else { return Verdict::Unchecked };
         let items: BTreeMap<Item, Item> =
@@ -237,7 +241,8 @@ impl Database {
         self.check_damaged_table(request, name, &items).map_or(verdict, Verdict::Mismatch)
     }
 
-    /// Ends a mismatch's sequence with a read of the whole table, and so begins it with the other items.
+    /// Replaces the last request of a mismatch's sequence with `read`, which covers the whole table. Prepends puts of
+    /// the table's other items, so that the sequence still gives the same result.
     fn widen(&self, mismatch: &mut Mismatch, read: &Arc<Request>, difference: Difference) {
         mismatch.sequence.pop();
         let written: Vec<_> = mismatch.sequence.iter().flat_map(|one| one.writes()).map(place).collect();
@@ -248,6 +253,7 @@ impl Database {
         (mismatch.sequence, mismatch.difference) = (others, difference);
     }
 
+    /// Checks a read of a global index, and the unpaged Scans (snapshots) around it. None if it cannot be checked.
     fn search_global(&self, request: &Arc<Request>, search: &Search, response: &Response) -> Option<Verdict> {
         let table = self.table(&search.table)?;
         let index = table.schema.index(search.index.as_ref()?)?;
@@ -266,9 +272,11 @@ impl Database {
             }
             mismatch
         };
+        // No lag explains an entry that the index never had to hold.
         if let Some(mismatch) = snapshots.iter().find_map(|one| Some(wrong_entry(one, one.wrong.as_ref()?))) {
             return Some(Verdict::Mismatch(mismatch));
         }
+        // Compare the reads with the last snapshot. `differences` is `Some` only if every read differs from it.
         let last = snapshots.pop()?;
         let expectation = Expectation::of_entries(table, search, request.syntax, &last.entries);
         let check = |read| expectation.check(search, request.syntax, read);
@@ -294,7 +302,8 @@ impl Database {
         else {
             return Verdict::Unchecked;
         };
-        // The records of a response that was not understood are gone too.
+        // Pending records may never arrive: a `LATEST` iterator skips them, and a lost or garbled response may have
+        // held them.
         if poll.iterator == Some(IteratorType::Latest) || matches!(outcome, Outcome::Indeterminate) {
             table.stream.forgive();
         }
@@ -304,7 +313,8 @@ impl Database {
         let is_tracked = |key: &Item| table.is_valid_key(key) || !table.may_have_invalid_keys;
         let wrong = stream.deliver(&response.records, is_tracked);
         let owed = stream.owed();
-        // Waiting for all records makes the outcome independent of the stream's lag.
+        // Report an empty image only once all records have arrived, so that the outcome does not depend on the stream's
+        // lag.
         let has_empty_image = owed.is_none() && std::mem::take(&mut stream.has_empty_image);
         table.stream = stream;
         if let Some(error) = response.error().filter(|_| wrong.is_none()) {
@@ -327,10 +337,11 @@ impl Database {
         let read = |iterator| {
             Arc::new(Call::Poll(Poll { table: poll.table.clone(), iterator, deadline: None }).into())
         };
-        // Its record shows that those before it are not merely late.
+        // The reproduction adds a later write. Once its record arrives, an earlier record that is missing cannot merely
+        // be late.
         let later = Change::Put([("later".into(), AttributeValue::Bool(true))].into());
         let later = Arc::new(Call::Write(Write::new(&poll.table, wrong.key.clone(), later)).into());
-        // If the item is wrong too, the stream is not at fault.
+        // The reproduction also reads the item: if the item is wrong too, the stream is not at fault.
         let get = Arc::new(Call::Get(Get::new(&poll.table, wrong.key)).into());
         let then = match wrong.iterator {
             Some(_) => vec![read(None), read(wrong.iterator), later, read(None)],

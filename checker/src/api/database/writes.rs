@@ -15,7 +15,7 @@ use crate::api::table::Content;
 use crate::api::value::Item;
 use crate::api::write::{Prediction, Reply};
 
-/// What became of one member.
+/// What became of one write of a request. The writes of a batch or transaction are its "members".
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Fate {
     Applied,
@@ -103,7 +103,7 @@ impl Database {
         verdict
     }
 
-    /// Applies a request as a correct server would. False if its result is unspecified.
+    /// Applies a request as a correct server would. Returns false, and changes nothing, if its result is unspecified.
     pub fn assume(&mut self, request: &Arc<Request>) -> bool {
         if let Some(Precedent::Committed(_)) = self.tokens.precedent(request) {
             return true;
@@ -150,7 +150,8 @@ impl Database {
         request.writes().iter().zip(keys).map(predict).collect()
     }
 
-    /// `results` has each member's item afterwards, if that is known, and its fate.
+    /// Updates the tables. `results` has each member's new item and its fate. The item is `None` if unknown, and
+    /// `Some(None)` if absent.
     fn apply(
         &mut self,
         op: u64,
@@ -170,7 +171,8 @@ impl Database {
                 (Fate::Rejected, _) | (Fate::Applied, Change::Check) => {
                     table.cell(key).rejected = Some(Arc::clone(&origin));
                 }
-                // A late transaction must meet the items that it was predicted for.
+                // The transaction may still commit later. Freeze the item, so that the condition then sees the state
+                // that the prediction used.
                 (Fate::Indeterminate, Change::Check) => table.cell(key).is_frozen = true,
                 _ => table.write(key, after, &origin, fate == Fate::Applied),
             }
@@ -224,7 +226,8 @@ impl Database {
         let must_fail = predictions.iter().any(|one| one.holds == Some(false));
         let may_fail = predictions.iter().any(|one| one.outcomes() != [SUCCESS]);
         match response.error() {
-            // Some checks come before the transaction starts, and some are reasons to cancel it.
+            // DynamoDB rejects some invalid transactions up front and cancels others, so a cancellation is accepted
+            // too.
             Some(CANCELED) if !validation.invalid.is_empty() || reasons.iter().any(Reason::is_transient) => {
                 None
             }
@@ -265,7 +268,7 @@ fn is_statement_batch(request: &Request) -> bool {
 
 fn member_reply<'a>(prediction: &Prediction<'_>, reason: &'a Reason) -> Option<Reply<'a>> {
     let error = reason.error()?;
-    // The code of an INSERT that meets an item differs between batches and transactions.
+    // An INSERT of an existing item has different error codes in batches and in transactions.
     let is_duplicate = prediction.outcomes().contains(&DUPLICATE_ITEM);
     Some(Reply { error: Some(if is_duplicate { DUPLICATE_ITEM } else { error }), item: reason.item.as_ref() })
 }

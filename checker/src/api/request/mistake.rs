@@ -26,7 +26,7 @@ macro_rules! mistakes {
                 match self { $(Self::$mistake => $parameter),+ }
             }
 
-            /// Null if the parameter is left out.
+            /// The wrong value. Null if the mistake is to leave the parameter out.
             #[must_use]
             pub fn value(self) -> Value {
                 match self { $(Self::$mistake => json!($value)),+ }
@@ -95,7 +95,7 @@ impl Mistake {
         };
     }
 
-    /// `with Select: "ALL"`.
+    /// Describes the mistake, for example `with Select: "ALL"`.
     pub(in crate::api) fn summary(self) -> String {
         match self.value() {
             Value::Null => format!("without {}", self.parameter()),

@@ -12,7 +12,7 @@ pub(super) trait Language {
     fn name(&mut self, name: &Text) -> String;
     fn literal(&mut self, value: &AttributeValue) -> String;
     fn exists(&mut self, path: &Path, exists: bool) -> String;
-    /// Around the list of IN.
+    /// The brackets around the list of IN.
     const BRACKETS: [char; 2];
 
     fn keyword(&self, word: &str) -> String {
@@ -27,7 +27,7 @@ pub(super) trait Language {
         name.to_owned()
     }
 
-    /// What stands before a clause, an AND or an OR.
+    /// The whitespace before a clause, an AND or an OR.
     fn gap(&self) -> &'static str {
         if self.style() == Style::Multiline { "\n    " } else { " " }
     }
@@ -124,12 +124,13 @@ pub(super) trait Language {
         }
     }
 
-    /// A part of `parent`, in parentheses if it binds less tightly.
+    /// Writes an operand of AND, OR or NOT. `parent` is that operator's precedence, which in most styles decides on
+    /// parentheses.
     fn part(&mut self, part: &Condition, parent: u8) -> String {
         let text = self.condition(part);
         let has_parentheses = match self.style() {
             Style::Parenthesized | Style::Go => true,
-            // Its connectives have their own, and DynamoDB rejects a second pair.
+            // boto3 already wraps each AND, OR and NOT in parentheses, and DynamoDB rejects a redundant pair.
             Style::Boto3 => false,
             _ => precedence(part) <= parent,
         };

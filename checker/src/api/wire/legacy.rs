@@ -1,6 +1,7 @@
 //! Writes syntax trees as the parameters from before expressions.
 //!
-//! They hold one comparison with literals for each top-level attribute. The generator draws nothing else for them.
+//! These parameters can hold only one comparison with literals for each top-level attribute. The generator produces
+//! nothing else for them.
 
 use serde_json::{Map, Value, json};
 

@@ -35,7 +35,7 @@ impl Language for Statement {
         self.style
     }
 
-    /// `a-1` and `a--1` would need a source.
+    /// Always a space, because no source says how DynamoDB parses `a-1` or `a--1`.
     fn space(&self) -> &'static str {
         " "
     }
@@ -97,7 +97,7 @@ fn inline(value: &AttributeValue, style: Style) -> Option<String> {
     })
 }
 
-/// Whether a number has a form that is recorded in statements: no plus sign, leading zero or trailing point.
+/// Whether a number has a form that is known to work in statements: no plus sign, leading zero or trailing point.
 fn is_literal_number(text: &str) -> bool {
     let unsigned = text.strip_prefix('-').unwrap_or(text);
     let is_decimal = text.parse::<f64>().is_ok()

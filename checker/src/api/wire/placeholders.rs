@@ -82,7 +82,8 @@ impl Placeholders {
         self.list(&paths)
     }
 
-    /// A condition with the flaw. Without it, that would be true whenever the given one is.
+    /// Returns `condition` with the flaw added. The added clause is meant to be true, so a server that overlooks the
+    /// flaw gets the same result as for `condition`.
     pub(super) fn spoil(
         &mut self,
         condition: Option<String>,

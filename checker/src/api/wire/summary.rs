@@ -134,7 +134,7 @@ pub fn result_summary(result: &Value) -> String {
 }
 
 impl Request {
-    /// Such as `UpdateItem {pk: "a"} REMOVE l[0] if n > 1`. It omits table names and spelling.
+    /// The request in one line, such as `UpdateItem {pk: "a"} REMOVE l[0] if n > 1`. It omits table names and spelling.
     #[must_use]
     pub fn summary(&self) -> String {
         let is_member = self.syntax == Syntax::Partiql || !matches!(self.call, Call::Write(_));
@@ -155,7 +155,7 @@ impl Request {
         words([Some(self.operation().to_owned()), Some(details), legacy, token, arn, mistake])
     }
 
-    /// The same, cut if it is long.
+    /// The summary, cut if it is long.
     #[must_use]
     pub fn short_summary(&self) -> String {
         excerpt(&self.summary(), 0)

@@ -1,4 +1,7 @@
 //! Causes of findings about single items.
+//!
+//! Each function that `diagnose` lists tests for one cause, and the first that fits wins. An "old image" is the
+//! previous state of the item, as a write returns it.
 
 use serde_json::Value;
 
@@ -38,6 +41,7 @@ fn saw_absence(operation: &Operation<'_>) -> bool {
     seen(operation).is_some_and(Value::is_null)
 }
 
+/// A write that returned its own new value as the old image.
 fn new_image(case: &Case<'_, '_>) -> Diagnosis {
     let returns_itself =
         |op: &&&Operation<'_>| op.written().is_some_and(|new| !new.is_null() && op.observed() == Some(new));
@@ -49,6 +53,7 @@ fn new_image(case: &Case<'_, '_>) -> Diagnosis {
     })
 }
 
+/// A read of a torn item, whose attributes disagree, or a paged read that returned an item more than once.
 fn malformed_read(case: &Case<'_, '_>) -> Diagnosis {
     let is_register = case.is(PHANTOM_VALUE) && case.related.iter().any(|op| op.f() == "write");
     // A finding covers every response with its value, and only pages can repeat an item.
@@ -77,6 +82,7 @@ fn rejection(write: &Operation<'_>) -> Option<Rejection> {
     }
 }
 
+/// A write that took effect although it was throttled, cancelled or reported as unprocessed.
 fn failed_write(case: &Case<'_, '_>) -> Diagnosis {
     if !case.is(ABORTED_READ) {
         return None;
@@ -111,6 +117,7 @@ fn alike<'a, 'h>(writes: impl Iterator<Item = &'a Operation<'h>>) -> Option<&'a 
     writes.last().copied().filter(|last| writes.iter().all(|write| rejection(write) == rejection(last)))
 }
 
+/// An acknowledged write of a BatchWriteItem that a later read misses, and that no response shows.
 fn lost_batch_write(case: &Case<'_, '_>) -> Diagnosis {
     let is_batched = |op: &&&Operation<'_>| op.api() == Some("BatchWriteItem") && op.outcome() == Outcome::Ok;
     let write = case.proof.iter().rfind(is_batched)?;
@@ -171,6 +178,7 @@ fn omitted_account(case: &Case<'_, '_>) -> Diagnosis {
     Some(DiagnosisFacts::SkippedAccount { read: (*read).into(), account: account.clone() })
 }
 
+/// A Query, Scan or BatchGetItem that left out an item which exists.
 fn omitted(case: &Case<'_, '_>) -> Diagnosis {
     let read = case.proof.iter().rfind(|op| is_bulk(op) && saw_absence(op))?;
     // The write that created the item was right to find it absent.
@@ -190,6 +198,7 @@ fn omitted(case: &Case<'_, '_>) -> Diagnosis {
     Some(omission(read, case.key()))
 }
 
+/// An item with an expiry time that was wrongly absent, and was not seen again.
 fn early_expiry(case: &Case<'_, '_>) -> Diagnosis {
     let read = case.proof.iter().rfind(|op| saw_absence(op))?;
     case.proof.iter().find_map(|op| Expiry::of(op)).or_else(|| Expiry::of(case.related.first()?))?;
@@ -233,7 +242,8 @@ fn sum_of_increments(case: &Case<'_, '_>, counts: impl Fn(&Operation<'_>) -> boo
     case.related.iter().filter(|add| counts(add)).filter_map(increment).fold(0, i64::saturating_add)
 }
 
-/// What the last strong response lacks, if the counter only grows.
+/// The counter's last strongly consistent value, if it is below the sum of the increments acknowledged before it. None
+/// also if an increment is not positive, because the sum is then no lower bound.
 fn final_shortfall(case: &Case<'_, '_>) -> Option<Shortfall> {
     if case.related.iter().filter_map(increment).any(|amount| amount <= 0) {
         return None;
@@ -251,6 +261,7 @@ fn is_too_high(case: &Case<'_, '_>, read: &Operation<'_>) -> bool {
     observed > sum_of_increments(case, |add| add.outcome() != Outcome::Fail && Some(add.call) < read.ret)
 }
 
+/// A lock that was granted again, although no release can have freed the previous grant.
 fn two_holders(case: &Case<'_, '_>) -> Diagnosis {
     for second in case.proof.iter().copied().filter(|op| is_grant(op)) {
         let earlier = case.related.iter().filter(|op| is_grant(op) && is_granted_before(op, second));

@@ -61,6 +61,7 @@ fn single_item(case: &Case<'_, '_>) -> Diagnosis {
     })
 }
 
+/// A TransactWriteItems that took effect twice: reads show an element that it appended at two positions of a list.
 fn applied_twice(case: &Case<'_, '_>) -> Diagnosis {
     // Each element that the proof read, with its list and position. A read of a ring shows only the end of its list.
     let mut found = Vec::new();
@@ -133,7 +134,8 @@ fn unapplied_write(case: &Case<'_, '_>) -> Diagnosis {
     })
 }
 
-/// Whether a read that began after `write` returned a state from before its `step`, which no response shows.
+/// Whether `read` began after `write` completed, and still returned the state from before `step`. The caller must pass
+/// a step of `write` whose value no response shows.
 fn misses(case: &Case<'_, '_>, read: &Operation<'_>, write: &Operation<'_>, step: &Value) -> bool {
     let key = &step[1];
     let Some(value) = read_of(read, key).filter(|_| write.ret < Some(read.call)) else { return false };

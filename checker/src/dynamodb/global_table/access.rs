@@ -26,7 +26,7 @@ pub fn region<'h>(operation: &Operation<'h>) -> Option<&'h str> {
     events.find_map(|event| event.extra().region.as_deref()).or_else(|| operation.via())
 }
 
-/// The end of a write that may take effect at any later time, or never.
+/// The completion position of an indeterminate write, which may take effect at any later time, or never.
 pub(super) const OPEN: usize = usize::MAX;
 
 #[derive(Debug, Clone, Copy)]
@@ -42,7 +42,8 @@ pub(super) struct Access<'h> {
 }
 
 impl<'h> Access<'h> {
-    /// In order of invocation. None if an operation is malformed, or a value is written twice.
+    /// The writes and successful reads among the operations, in order of invocation. None if an operation is malformed,
+    /// or a value is written twice.
     pub(super) fn all(operations: &[Operation<'h>]) -> Option<Vec<Self>> {
         let (mut all, mut values) = (Vec::new(), BTreeSet::new());
         for &operation in operations {

@@ -57,7 +57,7 @@ fn may_show_late_write(read: &Access<'_>, deadline: usize, accesses: &[Access<'_
     let mut alike = accesses.iter().filter(|access| access.value == read.value);
     let mut earlier_reads = alike.clone().filter(|access| !access.is_write && access.ret < deadline);
 
-    // Absence during the load may have another source.
+    // A read of absence before the final reads may show another delete or the initial state, so it does not count.
     let was_shown = earlier_reads.any(|earlier| earlier.is_final() || !earlier.value.is_null());
     !was_shown && alike.any(|access| access.is_write && access.ret == OPEN)
 }
@@ -93,8 +93,9 @@ fn divergence(key: &Key, reads: &[&Access<'_>], accesses: &[Access<'_>]) -> Find
     finding.with_context(sources.map(|write| write.index()))
 }
 
-/// If only one region writes, no conflict explains why another lacks the last write. Returns that write, the final
-/// read of its region, and the reads that lack it.
+/// Finds a write that was not replicated. This needs all writes to come from one region, since a conflict could
+/// otherwise explain the difference. Returns the write that this region ended with, the region's final read, and the
+/// final reads that show an older state.
 fn unreplicated<'a, 'h>(
     reads: &[&'a Access<'h>],
     writes: &[&'a Access<'h>],

@@ -151,7 +151,8 @@ fn longest_by_period(puts: &[(u64, u64)], start_ns: u64, period_ns: u64) -> Vec<
     longest
 }
 
-/// A write of another region that began before this one completed, and that a later read shows in its place.
+/// The write that won a conflict against `loser`: it comes from another region, began before `loser` completed, and a
+/// later read in the loser's region shows it.
 fn winner_over<'a, 'h>(loser: &Access<'h>, accesses: &'a [Access<'h>]) -> Option<&'a Access<'h>> {
     for read in accesses.iter().filter(|read| !read.is_write && precedes_in_region(loser, read)) {
         let sources =

@@ -43,7 +43,8 @@ impl Search<'_, '_> {
             return Ok(None);
         }
 
-        // A read has to wait if it follows an operation of its region that needs a newer write.
+        // Place the reads of this value, except those that began after another remaining operation of their region
+        // completed. That operation needs a newer write, so those reads do too.
         let value = write.map_or(&Value::Null, |write| write.value);
         let since = write.map_or(0, |write| write.call);
         let limits = first_completions(others.filter(|other| !shows(other, value, since)));
@@ -61,6 +62,7 @@ impl Search<'_, '_> {
         rest.iter().copied().filter(|&at| is_wanted(&self.accesses[at])).collect()
     }
 
+    /// Places puts greedily until no more can come next, and returns the remaining operations.
     fn place_puts(&mut self, mut rest: Rest) -> Result<Rest, OutOfSteps> {
         loop {
             let before = rest.len();
@@ -79,7 +81,7 @@ impl Search<'_, '_> {
         let mut seen = FxHashSet::default();
         while let Some(rest) = stack.pop() {
             let rest = self.place_puts(rest)?;
-            // Writes alone can always follow in the order of their invocations.
+            // If only writes remain, they can always be placed in the order of their invocations.
             if rest.iter().all(|&at| self.accesses[at].is_write) {
                 return Ok(true);
             }
@@ -125,8 +127,8 @@ fn has_order(accesses: &[Access<'_>], steps: &mut u64) -> Result<bool, OutOfStep
     Search { accesses, steps }.has_order()
 }
 
-/// The first read that no order explains, and the operations that rule it out. Every value that was read must have its
-/// write among the accesses.
+/// The first read that no order explains, and the operations that prove it. None if an order exists. The caller must
+/// include the write of every value that was read.
 pub(super) fn contradiction<'h>(
     accesses: &[Access<'h>],
     steps: &mut u64,
@@ -139,7 +141,8 @@ pub(super) fn contradiction<'h>(
     let culprit = first_unexplained_read(accesses, steps);
     let mut proof = prefix(accesses, culprit.ret);
 
-    // Reads go first, since a put must stay while a read shows it.
+    // Shrink the proof by dropping one operation at a time. Try reads first, since a put must stay while a read shows
+    // it.
     let mut candidates = proof.clone();
     candidates.index_sort_by_key(|access| access.is_write);
     for candidate in &candidates {
@@ -160,7 +163,8 @@ fn is_refuted(accesses: &[Access<'_>], steps: &mut u64) -> bool {
     matches!(has_order(accesses, steps), Ok(false))
 }
 
-/// Bisects accesses that have no order for the read that ends their shortest such prefix.
+/// Finds by bisection the read that ends the shortest prefix without a valid order. `accesses` as a whole must have no
+/// valid order.
 fn first_unexplained_read<'h>(accesses: &[Access<'h>], steps: &mut u64) -> Access<'h> {
     let mut reads: Vec<_> = accesses.iter().filter(|access| !access.is_write).collect();
     reads.index_sort_by_key(|read| read.ret);
@@ -196,7 +200,8 @@ fn is_observed_put(access: &Access<'_>, accesses: &[Access<'_>]) -> bool {
 fn without<'h>(accesses: &[Access<'h>], removed: &Access<'h>) -> Vec<Access<'h>> {
     let mut rest = accesses.to_vec();
     rest.retain(|access| access.call != removed.call);
-    // Without a delete, absence would be harder to explain. So it stays, as an optional write.
+    // Dropping a delete could make a correct read of absence look wrong. So the delete stays, as an indeterminate
+    // write.
     if removed.is_write && removed.value.is_null() {
         rest.push(Access { ret: OPEN, ..*removed });
     }

@@ -1,4 +1,7 @@
-//! Reports each read in which a region regressed, and checks the key again without the reads that have the same cause.
+//! Reports reversals: reads in which a region went back to an older value.
+//!
+//! After each reversal, the wrong read and its repeats are removed and the key is checked again, so one cause gives one
+//! finding.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +17,7 @@ use crate::finding::facts::copies::CopyFacts;
 use crate::history::Key;
 use crate::verdict::collector::Findings;
 
-/// `failed` has the writes that failed, and `all` the other operations.
+/// Reports every reversal of one key. `failed` has the writes that failed, and `all` the other operations.
 pub(super) fn check<'h>(
     key: &Key,
     all: &[Access<'h>],
@@ -71,6 +74,7 @@ impl<'a, 'h> Reversal<'a, 'h> {
         Self { read, proof, all, failed, until }
     }
 
+    /// Whether `other` is the wrong read, or a repeat of it in the same region before that region moved on.
     fn explains(&self, other: &Access<'_>) -> bool {
         let read = &self.read;
         let repeats = other.is_read_in(read.region) && other.value == read.value;
@@ -86,13 +90,13 @@ impl<'a, 'h> Reversal<'a, 'h> {
         self.proof.iter().filter(|other| other.value != self.read.value)
     }
 
-    /// The last of those, preferably in the read's region.
+    /// The operation whose value the read missed: the last of `newer`, preferably in the read's region.
     fn missed(&self) -> &Access<'h> {
         let in_region = self.newer().rfind(|other| other.region == self.read.region);
         in_region.or_else(|| self.newer().next_back()).unwrap_or(&self.read)
     }
 
-    /// The put of an operation's value.
+    /// The put that wrote the value of `access`. None for absence.
     fn source(&self, access: &Access<'_>) -> Option<&'a Access<'h>> {
         self.all.iter().find(|write| write.is_write && !write.is_delete() && write.value == access.value)
     }
@@ -172,7 +176,8 @@ impl<'a, 'h> Reversal<'a, 'h> {
         }
     }
 
-    /// None if a final read shows the old value, because the regions had time to converge before it.
+    /// How long the missed value stayed invisible. If the region did not recover and a final read shows the old value,
+    /// this is None, because the regions had time to converge before that read.
     fn absence(&self) -> Option<Absence> {
         let missed = &self.missed().operation;
         if self.persistence() == Persistence::Temporary {
@@ -211,7 +216,8 @@ impl<'a, 'h> Reversal<'a, 'h> {
             self.absence().filter(|absence| absence.course == Course::Recovered || causes.main != Cause::Lag);
 
         for other in causes.also_fits {
-            // The loss says only that the region went back for good, which is true whatever brought the value back.
+            // "Lost write" and "undone delete" say only that the region went back for good. That is true whatever
+            // brought the old value back, so they are more general names of the main cause, not alternatives to it.
             let is_implied =
                 causes.main != Cause::Lag && matches!(other, Cause::LostWrite | Cause::UndoneDelete);
             let names = if is_implied { &mut finding.general_names } else { &mut finding.also_fits };

@@ -57,7 +57,7 @@ fn status<'h>(request: &Operation<'h>) -> Option<&'h Value> {
 /// The server has served the request once it shows the index, however long the backfill takes.
 fn attempts(requests: &[&Operation<'_>]) -> Attempts {
     let mut attempts = Attempts::default();
-    // From then on, a rejection may only mean that the index exists.
+    // Set once a request may have added the index. After that, a rejection may only mean that the index exists.
     let mut may_be_added = false;
     for request in requests {
         match status(request) {

@@ -1,4 +1,7 @@
-//! Blames missing entries on cursors that lack the index key, if the index has those entries and no other read misses any.
+//! Blames missing index entries on short cursors, that is, on a `LastEvaluatedKey` without the index key.
+//!
+//! The cursor is blamed only if every read that lacks entries had a short cursor, and another read shows that the index
+//! did hold a missing entry.
 
 use super::entries::{IndexRead, is_successful};
 use crate::anomaly::dynamodb::WRONG_CURSOR;
@@ -13,7 +16,7 @@ use crate::history::{History, Operation};
 /// A read of an index that lacks entries.
 pub(super) struct Skip<'h> {
     read: Operation<'h>,
-    /// The key and value of each.
+    /// The key and value of each missing entry.
     entries: Vec<(String, i64)>,
 }
 
@@ -40,8 +43,8 @@ impl<'h> Skip<'h> {
     }
 }
 
-/// The finding for the first of these reads that skipped an entry which another read showed. None unless each has such a
-/// cursor.
+/// A `wrong-cursor` finding for the first read in `skips` that lacks an entry which another read showed. None unless
+/// every read in `skips` had a short cursor.
 pub(super) fn blame(history: &History<'_>, skips: &[Skip<'_>]) -> Option<Finding> {
     if skips.is_empty() || skips.iter().any(|skip| short_cursor(&skip.read).is_none()) {
         return None;

@@ -14,7 +14,7 @@ use crate::history::{INDEX_READ, Operation, Outcome, elements};
 pub(super) struct IndexRead<'h> {
     pub(super) operation: Operation<'h>,
     pub(super) index: &'h str,
-    /// The table's partition keys that it covers. If empty, it covers all.
+    /// The table's partition keys that the read covers. If empty, the read covers all.
     pub(super) partitions: &'h [Value],
     pub(super) pages: usize,
     /// The values of each item's entries.
@@ -128,7 +128,8 @@ impl Comparison<'_, '_> {
         let write = state(key, &settled.write);
         match visible.iter().find(|(_, other)| may_move && *other != position) {
             None => Some(Rule::MissingEntry { write }),
-            // It may have moved behind the cursor between two pages.
+            // A concurrent write changes the item's index key, so the entry may have moved behind the cursor between
+            // two pages.
             Some(_) if read.pages > 1 => None,
             Some((mover, _)) => Some(Rule::VanishedEntry { write, concurrent: state(key, &mover.write) }),
         }

@@ -47,7 +47,7 @@ impl<C: Check> Check for WithIndexEntries<C> {
     }
 }
 
-/// The projected events, and the operation that each comes from. None if no index was read.
+/// The projected events, and for each the index of its original operation. None if no index was read.
 fn project(history: &History<'_>) -> Option<(Vec<Event>, Vec<u64>)> {
     let operations = history.operations();
     operations.iter().find(|operation| operation.f() == INDEX_READ)?;
@@ -58,7 +58,7 @@ fn project(history: &History<'_>) -> Option<(Vec<Event>, Vec<u64>)> {
             operation.ret.zip(operation.completion).map(|(ret, end)| (ret, operation.index, end.clone())),
         );
     }
-    // Counted down from the top, so that no client has the same number.
+    // Each projected read gets its own process. The numbers count down from the top, so that no real client has them.
     let mut process = u64::MAX;
     let reads = operations.iter().filter(is_successful).filter(|read| read.is_eventual());
     for IndexRead { operation, entries, .. } in reads.filter_map(IndexRead::new) {

@@ -9,7 +9,8 @@ use crate::finding::facts::dynamodb::index::IndexRule;
 use crate::finding::wording::seconds;
 use crate::history::{History, INDEX_READ, Operation};
 
-/// The sentences for the difference that most writes have overtaken. None if no write has overtaken any.
+/// Describes the oldest write that the index has not applied. None unless the index shows a write that began after that
+/// write completed.
 pub(super) fn describe<'a, 'h: 'a>(
     history: &History<'h>,
     versions: impl Fn(&str) -> Option<&'a Versions<'h>>,

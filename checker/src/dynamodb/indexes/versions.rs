@@ -29,7 +29,7 @@ pub(super) struct Version<'h> {
     /// `None` for a delete.
     pub(super) value: Option<i64>,
     pub(super) acknowledged: usize,
-    /// For each requirement, when it became obsolete, and the operation that shows a later version.
+    /// Indexed by `Requirement`: when this version became obsolete, and the operation that shows a later version.
     obsolete: [Option<(usize, Operation<'h>)>; 2],
 }
 
@@ -52,7 +52,7 @@ impl<'h> Version<'h> {
     }
 }
 
-/// An operation during which the item had a value.
+/// A successful write or strong read, which proves that the item had `value` at some moment during the operation.
 struct Sighting<'h> {
     operation: Operation<'h>,
     value: Option<i64>,
@@ -76,7 +76,8 @@ fn end(operation: &Operation<'_>) -> usize {
 }
 
 impl<'h> Versions<'h> {
-    /// Indexes the operations on one key. The error is a write that neither deletes nor writes a new integer.
+    /// Builds the versions from the operations on one key. The error is the index of a write that neither deletes nor
+    /// writes a new integer.
     pub(super) fn new(operations: &[Operation<'h>]) -> Result<Self, u64> {
         let mut versions = Self { created: [NEVER; 2], ..Self::default() };
         let writes =
@@ -131,7 +132,10 @@ impl<'h> Versions<'h> {
             .collect()
     }
 
+    /// Works out when each version, and the initial absence, became obsolete.
     fn order(&mut self, sightings: &[Sighting<'h>]) {
+        // Find the time by which each version was certainly applied. A version that a write returns as its old image is
+        // superseded by that write.
         let mut applied: Vec<usize> = self.all.iter().map(|version| version.acknowledged).collect();
         for sighting in sightings {
             if let Some(&at) = sighting.value.and_then(|value| self.by_value.get(&value)) {
@@ -145,6 +149,7 @@ impl<'h> Versions<'h> {
                 self.all[at].supersede(sighting);
             }
         }
+        // A version is also superseded by the writes, and the reads of other values, that began after it was applied.
         for (version, applied) in self.all.iter_mut().zip(applied) {
             let mut overwritten = NEVER;
             for later in &sightings[sightings.partition_point(|one| one.operation.call <= applied)..] {
@@ -172,7 +177,7 @@ impl<'h> Versions<'h> {
         self.all[..*self.by_value.get(&value)?].last()
     }
 
-    /// Whether a write is unacknowledged at some time during `read`. An indeterminate write stays so.
+    /// Whether some write is in flight during `read`. An indeterminate write stays in flight forever.
     pub(super) fn is_written_during(&self, read: &Operation<'_>) -> bool {
         let invoked = self.all.partition_point(|version| version.write.call < end(read));
         self.acknowledged[..invoked].last().is_some_and(|all| *all > read.call)

@@ -24,7 +24,7 @@ pub(super) fn inspect_requested(inspection: &mut Inspection<'_>, request: &Value
         return inspect(inspection, request, item);
     }
     inspection.violation(WRONG_KEY, Some(wanted), Rule::WrongKey { observed: inspection.key(item) });
-    // The wrong key explains a missing key attribute, and nothing about the others.
+    // A missing key attribute is already reported as the wrong key. Fill it in, and check the other attributes.
     let mut attributes = item.expand(inspection.table.layout);
     if attributes.keys().any(|name| name != "pk" && name != "sk") {
         for name in ["pk", "sk"].into_iter().filter(|name| item.text(name).is_none()) {

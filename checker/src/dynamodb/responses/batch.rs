@@ -13,7 +13,8 @@ use crate::dynamodb::rule::Inspection;
 use crate::finding::facts::dynamodb::response::ResponseRule as Rule;
 use crate::history::elements;
 
-/// For each table in a member of the response: its part of the request, and its part of that member.
+/// For each table listed in the response's field `member`, returns what was requested and what was returned. Reports
+/// and skips a table that was not requested.
 fn tables<'c>(inspection: &mut Inspection<'_>, call: &'c Call, member: &str) -> Vec<(&'c Value, &'c Value)> {
     let requested = |(table, returned): (&String, &'c Value)| {
         let request = call.request["RequestItems"].get(table);

@@ -1,6 +1,7 @@
 //! How backups and restores appear in a history.
 //!
-//! A restore's argument and result are lists of one object, since only a list may be completed with another value.
+//! A restore's argument and result are lists of one object, because an operation may complete with a different value
+//! only if it was invoked with a list.
 //!
 //! The table starts empty, and the functions are:
 //!
@@ -43,7 +44,7 @@ pub enum Source {
 pub struct Request {
     /// The state to restore.
     pub source: Source,
-    /// How much older or newer an item may be.
+    /// How far the state of a restored item may lie before or after the requested state, in nanoseconds.
     pub tolerance_ns: u64,
     /// Whether the store declares that a restore holds whole transactions.
     pub transactions: bool,

@@ -22,7 +22,7 @@ const LISTED: usize = 50;
 pub(super) struct Restored<'a, 'h> {
     pub(super) restore: Restore,
     pub(super) window: Window,
-    /// When its scans were complete.
+    /// The time at which the restore completed, including the scans of the restored table.
     pub(super) ended: u64,
     pub(super) writes: &'a Writes<'h>,
     /// One finding for each cause, with the number of items.
@@ -64,7 +64,8 @@ impl<'a, 'h> Restored<'a, 'h> {
             sources.insert(key, self.check_absence(key, is_too_new));
         }
         if self.found.iter().any(|finding| finding.name() != RESTORE_PHANTOM) {
-            // This restore violates its window, so an absence may show any delete.
+            // The restore is already known to violate its window. So for the check of transactions, an absent item may
+            // come from any delete or from the initial state.
             for (key, own) in
                 sources.iter_mut().filter(|(key, own)| !items.contains_key(**key) && !own.is_empty())
             {
@@ -88,8 +89,8 @@ impl<'a, 'h> Restored<'a, 'h> {
         self.found
     }
 
-    /// Reports a wrong item, with the causes that fit. A further item with the same name only raises the count, except
-    /// that each kind of phantom is its own finding.
+    /// Reports a wrong item. `causes` are the anomaly names that fit. If a finding with the first name exists, only its
+    /// count grows, except that each kind of phantom is its own finding.
     fn report(&mut self, causes: &[&str], key: &str, cited: &[&Write<'_>], facts: CopyFacts) {
         let has_rule = |found: &&mut Finding| {
             let is_same_rule =
@@ -113,7 +114,8 @@ impl<'a, 'h> Restored<'a, 'h> {
         write.start > self.window.to.min(self.ended)
     }
 
-    /// Of the writes that were acknowledged before the window, the last to begin. It replaced all that had ended by then.
+    /// Of the writes that were acknowledged before the window, the last to begin. It overwrote every write that
+    /// completed before it began, so the restore must show none of those.
     fn settled(&self, key: &str) -> Option<&'a Write<'h>> {
         self.writes_of(key)
             .iter()
@@ -175,7 +177,11 @@ impl<'a, 'h> Restored<'a, 'h> {
         Some(write)
     }
 
-    /// A wrong absence is a missing put or a future delete. The latter is assumed if the restore `is_too_new` elsewhere.
+    /// Checks an item that the restored table lacks. Returns the states that explain its absence, or an empty list if
+    /// the absence is wrong.
+    ///
+    /// A wrong absence is either a missing put or a delete from after the window. The delete is assumed if
+    /// `is_too_new`, which says that another item shows a write from after the window.
     fn check_absence(&mut self, key: &str, is_too_new: bool) -> Sources<'a, 'h> {
         let mut sources = self.possible(key);
         sources.retain(|source| source.is_none_or(|write| write.value.is_null()));
@@ -219,7 +225,8 @@ impl<'a, 'h> Restored<'a, 'h> {
                     || changes(&other.operation).is_some_and(|changes| changes.contains_key(key));
                 other.operation.index == transaction.index || (other.end >= write.start && !overwrites())
             };
-            // If the item is older than the window, another that was deleted since is correctly absent.
+            // If this item is older than the window, another item of the transaction may have been deleted since, and
+            // then it is correctly absent.
             let is_too_old = self.settled(key).is_some_and(|settled| write.end < settled.start);
             let lacking = changes(transaction).unwrap_or_default().into_keys().find_map(|other| {
                 let found = sources.get(other.as_str())?;

@@ -21,7 +21,7 @@ pub(super) struct Write<'h> {
     /// Null for a delete.
     pub(super) value: &'h Value,
     pub(super) start: u64,
-    /// The time of its acknowledgement. Without one it may take effect at any later time.
+    /// The time of its acknowledgement, or `u64::MAX` if there was none.
     pub(super) end: u64,
 }
 
@@ -76,7 +76,8 @@ impl<'h> Writes<'h> {
         Ok(Self(by_key))
     }
 
-    /// Whether writes surround the window, so that the restore could have been both too old and too new. It `ended` then.
+    /// Whether one write was acknowledged before the window, and another began between the window and `ended`, the time
+    /// at which the restore completed. Only then could both a too old and a too new restore have been detected.
     pub(super) fn surround(&self, window: Window, ended: u64) -> bool {
         let all = || self.0.values().flatten().filter(|write| !write.failed());
         all().any(|write| write.end < window.from)

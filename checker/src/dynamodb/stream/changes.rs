@@ -106,6 +106,8 @@ impl<'h> Writes<'h> {
         let needed: BTreeMap<Change, usize> =
             gaps.iter().rev().filter_map(|(at, _, change)| Some(((*change)?, *at))).collect_tree();
         let moved = self.check_order(&matched, &needed, findings);
+        // An undelivered change is lost if a later change has arrived or a bounded deadline has passed. Otherwise it
+        // may still arrive.
         let (mut pending, mut lost) = (Vec::new(), BTreeSet::new());
         for (change, write) in &self.by_change {
             if write.outcome() != Outcome::Fail && !delivered.contains(change) {
@@ -119,7 +121,7 @@ impl<'h> Writes<'h> {
                 }
             }
         }
-        // The other anomalies also break the chain of images, next to a misplaced or missing record.
+        // Report the gaps in the chain of images as wrong old images, unless a misplaced or lost record explains them.
         let misplaced = moved.iter().map(|at| matched[*at].delivery).chain(phantoms);
         let left: BTreeSet<_> = misplaced.clone().map(|one| one.record.new.to_string()).collect_tree();
         for (at, previous, _) in gaps {
@@ -166,7 +168,8 @@ impl<'h> Writes<'h> {
         })
     }
 
-    /// Returns the first record of each change, the phantoms and the duplicates.
+    /// Pairs records with their writes, and reports phantoms and duplicates. Returns the first record of each change,
+    /// the phantoms and the duplicates.
     fn match_writes<'a>(
         &'a self,
         records: &[&'a Delivery<'h>],
@@ -206,7 +209,9 @@ impl<'h> Writes<'h> {
         (matched, phantoms, duplicates)
     }
 
-    /// Returns the places in `matched` of the records that are out of order. A record that overtakes many is one finding.
+    /// Reports the records that are out of order, and returns their positions in `matched`. A record that overtakes
+    /// many is one finding. `needed` maps a change to the position of a record whose old image requires that change to
+    /// come first.
     fn check_order(
         &self,
         matched: &[Matched<'_, 'h>],
@@ -240,7 +245,8 @@ impl<'h> Writes<'h> {
         moved
     }
 
-    /// Reports an undelivered change if it can no longer arrive in order.
+    /// Reports an undelivered change as lost if its `successor` has arrived, or if `last_poll` had to return it.
+    /// Returns whether the change was reported.
     fn report_lost(
         &self,
         change: Change,

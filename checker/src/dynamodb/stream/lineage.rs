@@ -25,7 +25,7 @@ impl<'a> Lineage<'a> {
 
     /// Whether all ancestors of `shard` are known, and `other` is none of them.
     fn excludes(&self, mut shard: &'a str, other: &str) -> bool {
-        // The bound ends a cycle.
+        // The loop is bounded in case the parents form a cycle.
         for _ in 0..self.0.len() {
             match self.0.get(shard) {
                 Some(None) => return true,
@@ -38,7 +38,8 @@ impl<'a> Lineage<'a> {
     }
 }
 
-/// The `misplaced` records have findings of their own.
+/// Reports consecutive records of an item that come from unrelated shards. Skips the `misplaced` records, which have
+/// findings of their own.
 pub(super) fn check(
     deliveries: &[(Key, Delivery<'_>)],
     misplaced: &BTreeSet<(&Key, usize)>,

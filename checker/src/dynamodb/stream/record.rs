@@ -77,7 +77,7 @@ impl StreamRecord {
         };
         let change = &record["dynamodb"];
         let image = |name: &str| match &change[name] {
-            // It holds no value. The check `responses` notes that it should be absent.
+            // An empty image counts as absent. The check `responses` notes the deviation.
             Value::Object(image) if image.is_empty() => Value::Null,
             image => integer(&image["v"]).map_or_else(|| bounded(image), Value::from),
         };
