@@ -88,7 +88,8 @@ impl Bank {
         Ledger { books, source, transfers, open }
     }
 
-    /// The snapshots whose total is wrong. Other checks report what follows from that under the same name and cause.
+    /// Finds the snapshots whose total is wrong, so that other checks can report the consequences under the same
+    /// anomaly name and cause.
     pub(crate) fn wrong_totals(initial: Option<&Balances>, operations: &[Operation<'_>]) -> WrongTotals {
         Self { initial: initial.cloned() }.ledger(operations).audit_all(operations).wrong_totals
     }
@@ -114,13 +115,15 @@ pub(crate) struct Transfer<'h> {
     pub(crate) from: String,
     pub(crate) to: String,
     pub(crate) amount: i128,
-    /// Whether it stands for a fault of its operation, such as a second application. It then counts as indeterminate.
+    /// Whether this transfer is not in the history, but models the effect of a fault of `operation`, such as being
+    /// applied twice. An assumed transfer counts as indeterminate.
     pub(super) is_assumed: bool,
-    /// Whether it changes only the account `to`. Only an assumed one may.
+    /// Whether it changes only the account `to`. Only an assumed transfer can be half of one.
     pub(super) is_half: bool,
 }
 
 impl<'h> Transfer<'h> {
+    /// Parses a transfer. `None` if the operation is not a transfer, or definitely failed.
     pub(crate) fn of(operation: &Operation<'h>) -> Option<Self> {
         Self::attempted(operation).filter(|_| operation.outcome() != Outcome::Fail)
     }
@@ -161,7 +164,8 @@ impl<'h> Transfer<'h> {
     }
 }
 
-/// The first operation that is neither a read nor a well-formed transfer. One that failed has no effect, whatever it was.
+/// The first operation that is neither a read nor a well-formed transfer. Failed operations are ignored, because they
+/// have no effect.
 pub(crate) fn malformed<'o, 'h>(operations: &'o [Operation<'h>]) -> Option<&'o Operation<'h>> {
     operations.iter().find(|op| {
         op.outcome() != Outcome::Fail
@@ -235,7 +239,7 @@ impl Check for Bank {
     }
 }
 
-/// The name and cause under which a finding is reported.
+/// The anomaly name under which a finding is reported, and the index of the operation that is its cause.
 pub(crate) type Blame = (&'static str, u64);
 
 /// The snapshots whose total is wrong.
@@ -248,7 +252,7 @@ pub(crate) struct WrongTotals {
 /// A wrong total that several snapshots in a row show, or the last one: the stored balances may be wrong from then on.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct PersistentError {
-    /// The invocation of the last right snapshot before it.
+    /// The invocation of the last snapshot with the correct total before the error. `None` if there was none.
     pub(super) since: Option<usize>,
     /// The completion of the first wrong snapshot.
     pub(super) until: Option<usize>,
@@ -258,11 +262,14 @@ pub(super) struct PersistentError {
     pub(super) remains: bool,
     /// The finding of the last wrong snapshot.
     blame: Blame,
+    /// Whether a wrong snapshot shares its finding, other than a torn read, with another snapshot. A repeated error is
+    /// kept even if a later snapshot is correct.
     is_repeated: bool,
 }
 
 impl WrongTotals {
-    /// The finding that covers a read: its own, or the last one if the stored balances may have been wrong by then.
+    /// The finding that accounts for a read: the read's own if its total is wrong, or else that of the persistent error
+    /// if the stored balances may have been wrong by then. `None` if neither applies.
     pub(crate) fn blame(&self, read: &Operation<'_>) -> Option<Blame> {
         let lasting =
             self.lasting.filter(|lasting| read.ret > lasting.since && Some(read.call) != lasting.since);
@@ -273,6 +280,7 @@ impl WrongTotals {
         self.by_read.is_empty()
     }
 
+    /// Records a snapshot whose total is off by `gap`. `since` is the invocation of the last correct snapshot.
     fn add(&mut self, read: &Operation<'_>, blame: Blame, gap: i128, since: Option<usize>) {
         self.by_read.insert(read.index, blame);
         let first = PersistentError {
@@ -289,6 +297,7 @@ impl WrongTotals {
         self.lasting = Some(PersistentError { gap, remains: true, blame, is_repeated, ..known });
     }
 
+    /// Records a snapshot with the correct total. An error that was not repeated is dropped as transient.
     fn add_right(&mut self) {
         let repeated = self.lasting.filter(|lasting| lasting.is_repeated);
         self.lasting = repeated.map(|lasting| PersistentError { gap: None, remains: false, ..lasting });
@@ -339,7 +348,7 @@ struct Audit<'l, 'h> {
     ending: Ending,
     /// The index and invocation of the last snapshot that added up.
     last_right: Option<(u64, usize)>,
-    /// The first snapshot after that one.
+    /// The index of the first snapshot with a wrong total after `last_right`.
     wrong_since: Option<u64>,
     /// The latest wrong total, and the first snapshot since the last right one that had it.
     same_total: Option<(i128, u64)>,
@@ -412,6 +421,8 @@ impl Audit<'_, '_> {
             .filter(|(left, ends)| *left == total && (!is_right_later || ends.contains(&index)));
         let torn = open.during(operation, (total - expected).abs(), transfers).filter(|_| is_right_later);
         let (read, observed, expected) = (Op::Index(index), Amount(total), Amount(expected));
+        // Pick the most specific explanation: the total stays wrong to the end of the history, or it is off by the
+        // amount of a concurrent transfer and recovers. Anything else is a plain wrong total.
         let (blame, ops, facts) = if let Some((_, ends)) = left {
             let name = if observed > expected { anomaly::MONEY_CREATED } else { anomaly::MONEY_LOST };
             let [first, last] = ends.map(Op::Index);

@@ -74,10 +74,10 @@ use crate::verdict::collector::Findings;
 use crate::verdict::interim::Interim;
 use crate::verdict::{Budget, Check, CheckResult, Report};
 
-/// Search steps for a history of any size, and for each of its operations.
+/// The step limit of the search: a base amount, and an additional amount per transfer and strong read.
 const STEPS: (u64, u64) = (20_000_000, 1_000);
 
-/// Checking again under weaker assumptions gets these steps, and this many times those of the sweep.
+/// The step limit of a recheck: a base amount, and a multiple of the steps that the sweep took.
 const RECHECK_STEPS: (u64, u64) = (10_000_000, 8);
 /// The per-account searches share the step budget divided by this.
 const ACCOUNTS_PART: u64 = 4;
@@ -128,10 +128,12 @@ impl Transfers {
         Self { initial }
     }
 
+    /// The initial balances that the caller supplied, if any.
     fn given(&self) -> Option<&Balances> {
         Some(&self.initial).filter(|initial| !initial.is_empty())
     }
 
+    /// Runs every stage of the check except the one for overdrafts, which the caller runs on the returned remainder.
     fn examine_operations<'h>(
         &self,
         operations: &[Operation<'h>],
@@ -142,6 +144,7 @@ impl Transfers {
         let mut transfers = Cow::Borrowed(&possible[..]);
         let mut strong: Vec<_> = reads(operations).filter(|read| is_strong(read)).collect();
         let last = strong.iter().map(|read| read.call).max();
+        // Compare each balance with its bounds, which needs no search.
         let Bounds { mut wrong, balances, compared } =
             Bounds::check(&self.initial, &transfers, &strong, |_, _| true);
         let mut findings = Findings::new();
@@ -155,6 +158,7 @@ impl Transfers {
         } else {
             Bank::wrong_totals(self.given(), operations)
         };
+        // No order explains a wrong total, so exclude or model those reads before searching.
         let has_torn = !totals.is_empty();
         if has_torn {
             totals::exclude(
@@ -173,10 +177,12 @@ impl Transfers {
             interim.refuted(|| plain(reading(first)));
         }
 
+        // Search for one order of the transfers and the snapshots.
         let steps = budget.steps.min(STEPS.0 + STEPS.1 * (transfers.len() + strong.len()) as u64);
         let mut causes = Causes::new(&self.initial, &transfers, &strong);
         let mut left = Budget { steps, ..*budget };
-        // Where snapshots are torn, some have the right total by chance. Their accounts are checked one by one.
+        // If some snapshots are torn, others may be torn too and have the correct total by chance. So unexplained
+        // snapshots are not reported here, but left to the per-account searches.
         let searches = Searches {
             attempts: &attempts,
             is_invalid: !wrong.is_empty(),
@@ -194,6 +200,7 @@ impl Transfers {
             }
             _ => causes.add(&whole, None, swept),
         }
+        // Reads that are torn or are not snapshots can be checked only one account at a time.
         if let End::Explained { late, unseen } = end {
             note_indeterminate(late, unseen, &mut findings);
             if has_torn || whole.reads.len() < strong.len() {
@@ -237,7 +244,7 @@ impl Transfers {
         accounts.into_iter().collect()
     }
 
-    /// The problem of all accounts and the snapshots.
+    /// The search problem over all accounts together. Of the `reads`, it keeps only the snapshots.
     fn whole<'h>(
         &self,
         accounts: &[&str],
@@ -252,16 +259,17 @@ impl Transfers {
 /// What the search for an order in real time found.
 struct Examined<'h> {
     findings: Findings,
-    /// The transfers and snapshots given the causes, if those explain every snapshot.
+    /// The transfers, adjusted for the faults that were found, and the snapshots that were not excluded. `None` unless
+    /// those faults explain every snapshot.
     remainder: Option<Problem<'h>>,
-    /// Whether each transfer had the effect that its response reported, so that it needed funds for that.
+    /// Whether each transfer had the effect that its response reported. Only then is an overdraft a definite violation.
     is_as_reported: bool,
 }
 
 /// The causes that the bank's checks find, so that another check can report their effects under the same name.
 pub(crate) struct KnownCauses<'h> {
     totals: WrongTotals,
-    /// The transfers that were applied too often.
+    /// The transfers that were applied twice or although they failed, each with the name of its anomaly.
     transfers: Vec<(&'static str, Transfer<'h>)>,
 }
 
@@ -297,12 +305,12 @@ impl<'h> KnownCauses<'h> {
     }
 }
 
-/// Whether a read shows every write of an item that was acknowledged before.
+/// Whether a read is strongly consistent: it must show every write that was acknowledged before it began.
 pub(crate) fn is_strong(read: &Operation<'_>) -> bool {
     !read.is_eventual() && read.via() != Some("gsi")
 }
 
-/// Why a bank is undecided whose search stopped at this read.
+/// The reason for an `unknown` result when the search gave up at this read.
 fn gave_up_at(read: &Operation<'_>) -> String {
     format!(
         "every balance is within its bounds, but the search found no order of the transfers that explains the read at event \
@@ -332,7 +340,7 @@ struct Searches<'a, 'h> {
     attempts: &'a [Transfer<'h>],
     /// Whether the bounds have refuted the history.
     is_invalid: bool,
-    /// What is left for all rechecks. They must not take the steps that check the rest.
+    /// The steps that remain for all rechecks. They have a separate budget so that they cannot starve the sweeps.
     recheck_steps: Cell<u64>,
     interim: Option<&'a Interim<'a>>,
 }
@@ -356,7 +364,8 @@ impl<'h> Searches<'_, 'h> {
         let mut simplest = recheck(problem, self.attempts, &swept, &mut left).unwrap_or(swept);
         self.recheck_steps.set(self.recheck_steps.get() - (steps - left.steps));
 
-        // This search has steps of its own, because without it a store that only lags is accused of a loss.
+        // This search has its own budget, because without its result a store that only lags would be reported as losing
+        // writes.
         if !simplest.only_lags() {
             let mut own = Budget { steps: RECHECK_STEPS.0, ..*budget };
             let absence = lag::lasting_absence(problem, self.attempts, &mut own);
@@ -369,7 +378,7 @@ impl<'h> Searches<'_, 'h> {
     }
 }
 
-/// Removes the faults that a torn snapshot may have caused, and returns the indexes of their reads.
+/// Removes the faults that could be mere torn snapshots, and returns the history indexes of their reads.
 fn take_torn(problem: &Problem<'_>, swept: &mut Swept<'_>) -> BTreeSet<u64> {
     swept.refuted = None;
     let torn =

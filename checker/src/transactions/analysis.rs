@@ -21,7 +21,7 @@ use super::{inference, witness};
 use crate::history::Outcome;
 use crate::verdict::Budget;
 
-/// The most searches for a version order that follow a violation, and the budget's steps per transaction for each.
+/// Bounds the version-order searches after a violation: the most rounds, and the steps per transaction for each.
 const ROUNDS: (u64, u64) = (12, 2_000);
 
 /// The cycles of one kind among some transactions.
@@ -34,7 +34,7 @@ pub(crate) struct Cycles {
     pub(crate) is_minimal: bool,
     /// More cycles of this kind, which exist in every version order.
     pub(crate) others: Vec<Vec<Step>>,
-    /// The transaction and the key at fault in each of them, and the reads to blame where the cycles were not traced.
+    /// The transaction and key at fault in each cycle, plus stale reads that are counted here without a traced cycle.
     pub(crate) blamed: Vec<(u32, u32)>,
 }
 
@@ -54,7 +54,7 @@ pub(crate) fn blame(steps: &[Step]) -> impl Iterator<Item = (u32, u32)> {
     })
 }
 
-/// Hears of the anomalies and cycles so far, before each search that may take long.
+/// A callback that receives the anomalies and cycles found so far, before each search that may take long.
 pub(crate) type Observer<'c> = Option<&'c dyn Fn(&Versions, &[DirectAnomaly], &[Cycles])>;
 
 /// The violations of one level.
@@ -168,7 +168,7 @@ impl Analyzer<'_> {
         }
     }
 
-    /// Collects the cycles of a component that violate the level. Returns the kinds of all.
+    /// Collects a component's cycles that violate the level. Returns the strengths of all its cycles, allowed ones too.
     fn component(&mut self, component: &Component<'_>, budget: &Budget) -> Vec<Strength> {
         let (wanted, before) = (self.level.strength(), self.cycles.len());
         let Searched { kinds, open, may_hide } =
@@ -231,7 +231,8 @@ impl Analyzer<'_> {
         }
     }
 
-    /// Decides the open levels that these known cycles do not already refute. After a violation, decides the rest.
+    /// Decides the `is_open` levels that the known `cycles` do not refute. After a violation, searches for further
+    /// ones.
     fn infer(
         &mut self,
         members: impl Iterator<Item = u32>,
@@ -289,7 +290,8 @@ impl Analyzer<'_> {
                 return;
             }
         }
-        // These can only hide further anomalies of the same name.
+        // Out of rounds. Violations of the mildest kind can only hide more of the same name, but others may hide
+        // anything.
         let is_mildest = |strength: &Strength| {
             *strength == Strength(Phenomenon::Any, Within::Nothing)
                 || (*strength == wanted && strength.0 != Phenomenon::Nonadjacent)
@@ -448,8 +450,8 @@ impl Analyzer<'_> {
     }
 }
 
-/// The components with more than one node: their nodes below `data`, and the edges between these. In the order of their
-/// first nodes.
+/// The strongly connected components with a cycle, ordered by first node. Each is returned as its nodes and edges
+/// without the real-time joints, which are the nodes from `data` on.
 fn cyclic_components(edges: &Edges, data: u32) -> Vec<(Vec<u32>, Vec<Edge>)> {
     let graph = Graph::new(edges);
     let number = components(graph.nodes(), |node, next| {

@@ -25,7 +25,7 @@ pub(crate) struct Kind {
     pub(crate) strength: Strength,
     /// A short one comes first. If the kind is allowed, it is the only one.
     pub(crate) cycles: Vec<Vec<Step>>,
-    /// Whether no cycle of this kind is left without their culprits.
+    /// Whether the search finished, so that excluding the culprits of `cycles` leaves no cycle of this kind.
     is_complete: bool,
 }
 
@@ -48,8 +48,8 @@ pub(crate) struct Component<'c> {
 }
 
 impl<'c> Component<'c> {
-    /// A component with these nodes, sorted, of which those below the number of operations are transactions, and the edges
-    /// between them.
+    /// Builds a component from its `nodes`, which must be sorted, and the `edges` between them. Nodes below the number
+    /// of operations are transactions, and the rest are joints.
     pub(crate) fn new(
         parsed: &'c ParsedHistory<'c>,
         versions: &'c Versions,
@@ -103,7 +103,7 @@ impl<'c> Component<'c> {
         searched
     }
 
-    /// A cycle of one kind, and with `finds_all` the others.
+    /// Searches for a cycle of one kind, or with `finds_all` for all of them. `Ok(None)` if none is found.
     fn look(
         &self,
         strength: Strength,
@@ -148,8 +148,8 @@ impl<'c> Component<'c> {
         }
     }
 
-    /// A graph without the edges that rest on excluded reads and writes. Its first `nodes` are transactions and the joints of
-    /// their data; those of the order follow.
+    /// Cuts the edges that depend on excluded reads and writes. Only the first `nodes` nodes are examined: the
+    /// transactions and the joints of data dependencies. The joints of session and real-time order come after them.
     fn without(&self, mut graph: Graph, nodes: u32, excluded: Excluded<'_>) -> Graph {
         let member = |node: u32| self.members.get(node as usize).copied();
         for node in 0..nodes {

@@ -39,7 +39,8 @@ impl Level {
     }
 }
 
-/// Moves the stats about levels from `more`, which are those of other groups of keys, into `stats`.
+/// Merges the per-level results in `more`, which are for other groups of keys, into `stats`, and removes them from
+/// `more`.
 pub(crate) fn add_levels(stats: &mut Stats, more: &mut Stats) {
     let ours = Levels::take(stats);
     let theirs = Levels::take(more);
@@ -60,7 +61,7 @@ pub(crate) fn add_levels(stats: &mut Stats, more: &mut Stats) {
     sum.put(stats);
 }
 
-/// A level that does not compose still holds if one that includes it does.
+/// Whether `level` holds for both groups together: it, or a stronger level, composes and holds in each group.
 fn is_proven_together(level: &Level, ours: &Levels, theirs: &Levels) -> bool {
     let mut composing = LEVELS.iter().filter(|other| other.composes());
 

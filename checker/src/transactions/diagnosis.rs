@@ -99,8 +99,8 @@ fn record_refutation(
     }
 }
 
-/// A register from which an aborted or phantom value was read after a later write had completed. Such values have no place
-/// in the version order, so no cycle shows that the read missed that write.
+/// The key of a register from which an aborted or phantom value was read after a later write had completed. Such values
+/// have no position in the version order, so no cycle shows that the read missed that write.
 fn overwritten_yet_read(
     level: &Level,
     parsed: &ParsedHistory<'_>,
@@ -133,7 +133,7 @@ fn overwritten_yet_read(
     spans.into_iter().filter(|&((key, _), span)| is_overwritten(key, span)).map(|((key, _), _)| key).min()
 }
 
-/// Checks a part of a history that is still running, in which nothing is known to be permanent.
+/// Checks part of a history that is still running. Losses are not diagnosed, because a missing write may yet reappear.
 pub(crate) fn examine_so_far(
     level: &'static Level,
     parsed: &ParsedHistory<'_>,
@@ -157,7 +157,7 @@ struct Reporter {
 }
 
 impl Reporter {
-    /// The stats are those of this analysis, which must be of the whole history.
+    /// Takes the report's stats from `analysis`, which must cover the whole history.
     fn new(analysis: &Analysis) -> Self {
         let mut findings = Findings::new();
         analysis.stats.iter().for_each(|(name, value)| findings.stat(name, value.clone()));
@@ -190,8 +190,9 @@ impl Reporter {
         }
     }
 
-    /// Splits cycles of one kind by the names that their API calls give them, so that allowing the name of the first does not
-    /// allow the others. None if the first keeps the name of the kind, which is true of all.
+    /// Splits the cycles of one kind into groups by the specific anomaly name that the diagnoser derives from their API
+    /// calls. Otherwise, allowing the first cycle's name would allow all of them. Returns `None` if the first cycle
+    /// keeps the general name of the kind, which fits them all.
     fn split(
         &mut self,
         prover: Prover<'_>,
@@ -219,7 +220,8 @@ impl Reporter {
                 Some(name) => parts.entry(name).or_insert(other).blamed.extend(blame(steps).next()),
             }
         }
-        // A read without a traced cycle cannot be diagnosed. It is taken to be like a traced one only if its API call is.
+        // A read without a traced cycle cannot be diagnosed. It counts as undiagnosed unless a traced culprit used the
+        // same API call.
         let api = |(transaction, _): (u32, u32)| prover.parsed.operation(transaction).api();
         let traced = found.cases.iter().map(|case| &case.steps).chain(&found.others);
         let apis: FxHashSet<_> = traced.flat_map(|steps| blame(steps)).map(api).collect();
@@ -243,7 +245,8 @@ impl Reporter {
         exclusions.originals.clone_from(&parsed.originals);
         let Analysis { versions, mut anomalies, cycles, unknown, .. } =
             Analysis::new(level, parsed, exclusions, budget, None);
-        // A prefix has a transaction's later write only while it existed, so no loss explains an intermediate read there.
+        // Drop the anomalies that a lost write explains. Intermediate reads stay: a prefix contains the transaction's
+        // later write only while that write existed, so its loss cannot explain them.
         anomalies.retain(|direct| {
             matches!(direct, DirectAnomaly::Intermediate { .. })
                 || !direct.victims(parsed).iter().any(|&write| self.traces.is_missing(parsed, write))

@@ -11,8 +11,9 @@ use super::phenomena::Phenomenon;
 use crate::anomaly;
 use crate::dynamodb::pagination::is_paged;
 
-/// What anomalies with one cause have in common: their kind, and a transaction or a key with a value.
-/// The flag marks an item that pages repeat, since that name is not true of other reads of the same value.
+/// Identifies the cause that several anomalies share: their kind, a transaction or a key, a value (null if unused), and
+/// a flag. The flag marks an item that a paginated read repeats. That anomaly has a name of its own, which does not
+/// apply to other reads of the same value.
 pub(crate) type Cause = (Discriminant<DirectAnomaly>, u32, Atom, bool);
 
 /// An anomaly that needs no cycle. Numbers are indexes into the reads and writes of a [`ParsedHistory`].
@@ -79,7 +80,7 @@ impl DirectAnomaly {
         }
     }
 
-    /// The value or the element at a place of a read.
+    /// The value that a read returned: the element at position `place` of a list, or the value of a register.
     pub(crate) fn value(parsed: &ParsedHistory<'_>, read: u32, place: u32) -> Atom {
         let read = &parsed.reads[read as usize];
         if parsed.objects == Objects::Lists { parsed.element(read, place) } else { read.seen }
@@ -152,6 +153,7 @@ pub(crate) fn wrong_responses(
     }
     let mut counts: FxHashMap<Cause, u64> = FxHashMap::default();
     responses.iter().for_each(|&(cause, _)| *counts.entry(cause).or_default() += 1);
+    // Also count every other transaction that read one of the wrong elements, once for each cause.
     let keys: FxHashSet<u32> = elements.keys().map(|&(key, ..)| key).collect();
     let mut last_reader: FxHashMap<Cause, u32> = FxHashMap::default();
     for read in parsed.reads.iter().filter(|read| keys.contains(&read.key)) {

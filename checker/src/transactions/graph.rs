@@ -114,7 +114,7 @@ pub(crate) struct Graph {
 }
 
 impl Graph {
-    /// Sorts the edges by their first node. Linear; their order is kept.
+    /// Groups the edges by source node in linear time, keeping their order within each group.
     pub(crate) fn new(edges: &Edges) -> Self {
         let mut starts = vec![0_u32; edges.nodes as usize + 2];
         for edge in &edges.all {

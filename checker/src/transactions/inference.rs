@@ -38,7 +38,7 @@ const LADDER: [Strength; 10] = [
     Strength(Phenomenon::FracturedRead, Within::Nothing),
 ];
 
-/// Search steps per transaction for a level other than the requested one, and the least that such a search gets.
+/// The step limit for a level other than the requested one: an amount per transaction, and a minimum.
 const STEPS: (u64, u64) = (500, 1_000_000);
 
 /// Larger counterexamples are not minimized, which takes a search per transaction.
@@ -115,7 +115,8 @@ fn brief_budget(budget: &Budget, members: usize) -> Budget {
     Budget { steps: budget.steps.min(STEPS.1.max(STEPS.0 * members as u64)), ..*budget }
 }
 
-/// A plausible case has an anti-dependency, keeps writes in order of invocation, and is short.
+/// A sort key that puts the most plausible case first. A plausible case has an anti-dependency, keeps writes in order
+/// of invocation, and is short.
 fn implausibility(case: &Case) -> (bool, usize, usize) {
     // Writes are numbered in order of invocation.
     let inversions = case.assumptions.iter().filter(|(earlier, later)| earlier > later).count();

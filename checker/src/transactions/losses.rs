@@ -38,7 +38,7 @@ pub(crate) struct Losses {
     sightings: Sightings,
     /// Sorted by write.
     pub(crate) missing: Vec<Missing>,
-    /// The record of the stale read that was furthest behind.
+    /// The longest lag of any stale read behind a write that a later read shows.
     pub(crate) longest_lag: Option<Absence>,
 }
 

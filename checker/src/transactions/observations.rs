@@ -33,7 +33,7 @@ pub(crate) const NONE: u32 = u32::MAX;
 /// A reported length may exceed twice the number of appends by this much.
 const SPARE: usize = 64;
 
-/// The longest chain of indeterminate transactions in which each one's condition proves that the next committed.
+/// The most re-parses. In each, the conditions of newly committed transactions may prove that others committed.
 const LINKS: usize = 4;
 
 /// The limit on the total number of operations, reads and writes.
@@ -66,7 +66,8 @@ pub(crate) struct Read {
     pub(crate) key: u32,
     /// The number of omitted elements before the returned ones.
     pub(crate) skipped: u32,
-    /// The number of the reader's own elements at the end of a list. In [`ParsedHistory::odd`], of its earlier writes to the key.
+    /// How many elements at the end of the list the reader itself appended. For a read in [`ParsedHistory::odd`], the
+    /// number of the reader's earlier writes to the key.
     pub(crate) own: u32,
     /// Its position among the transaction's steps.
     pub(crate) step: u32,
@@ -89,7 +90,8 @@ impl Read {
 /// A summary of the transactions that the online check has dropped from the start of a history.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct DroppedPrefix {
-    /// The event before which all determinate ones had completed. None if there were none.
+    /// The event before which all dropped determinate transactions had completed. `None` if nothing can have been
+    /// dropped.
     pub(crate) until: Option<usize>,
     /// The number of their writes.
     pub(crate) writes: usize,
@@ -119,7 +121,7 @@ pub(crate) struct ParsedHistory<'h> {
     pub(crate) odd: Vec<Read>,
     /// Indeterminate transactions that are known to have committed. Their conditions count as reads.
     held: FxHashSet<u32>,
-    /// Whether any other indeterminate transaction has a condition.
+    /// Whether an indeterminate transaction outside `held` has a condition, so that parsing again may add reads.
     asks: bool,
     /// The lists that some read returned abbreviated.
     pub(crate) partial: FxHashSet<u32>,
@@ -218,7 +220,7 @@ impl<'h> ParsedHistory<'h> {
             if !operation.is_replica_read() {
                 parsed.transaction(operation, by, &mut list)?;
             }
-            // Joints and edges need numbers too.
+            // Stay well below `u32::MAX`, because the graph's auxiliary nodes and edges are numbered with `u32` too.
             if parsed.writes.len() + parsed.reads.len() + by as usize > MOST || parsed.is_full() {
                 return Err(VocabularyError::TooLong);
             }
@@ -310,7 +312,7 @@ impl<'h> ParsedHistory<'h> {
         }
         let before = before.map_or(NONE, |at| at as u32);
         self.writes.push(Write { value, by, key, before, after, is_last: true });
-        // A failed write cannot be the origin of a value that another write has too.
+        // If a failed write and another write have the same value, attribute reads of that value to the other write.
         let failed =
             |write: u32| self.operations[self.writes[write as usize].by as usize].outcome() == Outcome::Fail;
         let place = place as u32;
@@ -340,7 +342,7 @@ impl<'h> ParsedHistory<'h> {
         found
     }
 
-    /// Adds a read, whose elements are `list`. None if it is abbreviated to fewer elements than the reader had appended.
+    /// Adds a read of `list`. `None` means malformed: it is abbreviated to fewer elements than the reader had appended.
     fn read(&mut self, mut read: Read, list: &[Atom], first_read: usize, first_write: usize) -> Option<()> {
         let own = self.writes[first_write..].iter().filter(|write| write.key == read.key);
         let is_odd = match self.objects {

@@ -1,7 +1,8 @@
 //! Some committed transactions, with the versions that they wrote and their reads of those versions.
 //!
-//! Reads of other transactions' writes are left out, and so are reads that are ambiguous or anomalies on their own. That only
-//! removes constraints, so a level that a subhistory violates is violated by the whole history.
+//! These transactions are its *members*. Reads of writes by non-members are left out, and so are reads that are
+//! ambiguous or anomalies on their own. That only removes constraints, so a level that a subhistory violates is
+//! violated by the whole history.
 
 use super::cycles::exclusion::Excluded;
 use super::cycles::real_time::Span;

@@ -116,7 +116,8 @@ impl<'s> Schedule<'s> {
         self.ready.push(Reverse((self.deadlines[node as usize], node)));
     }
 
-    /// Runs the next transaction. `None` if none can run, and `Some(None)` if a value that it read is not the current one.
+    /// Runs the next transaction and returns its node as `Some(Some(node))`. Returns `None` if no transaction can run,
+    /// and `Some(None)` if the next one read a value that is not current, so that the search has failed.
     fn next(&mut self) -> Option<Option<u32>> {
         while let Some(Reverse((_, node))) = self.ready.pop() {
             let transaction = self.members[node as usize];

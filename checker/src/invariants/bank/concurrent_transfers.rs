@@ -40,7 +40,8 @@ impl TransferIndex {
         transfers: &[Transfer<'_>],
     ) -> Option<usize> {
         let same = self.by_amount.get(&amount)?;
-        // The first that ended after the read began; all that come later began later.
+        // Take the first transfer that ended after the read began. If it began after the read ended, so did all later
+        // ones.
         let first = same.get(same.partition_point(|entry| entry.latest_end <= read.call))?;
         transfers[first.place].overlaps(read).then_some(first.place)
     }

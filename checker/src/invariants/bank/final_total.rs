@@ -13,7 +13,7 @@ const LASTING: u64 = 1_000_000_000;
 /// How the history of a bank ends.
 #[derive(Debug, Default)]
 pub(super) struct Ending {
-    /// When the last snapshot with the right total ended. One with a wrong total before that may be torn.
+    /// The completion of the last snapshot with the correct total. A wrong total before that may be a torn read.
     pub(super) right_until: Option<usize>,
     /// The permanently wrong total, and the first and last snapshot that return it.
     pub(super) left: Option<(i128, [u64; 2])>,

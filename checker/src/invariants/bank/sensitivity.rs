@@ -54,15 +54,16 @@ impl FaultKind {
     }
 }
 
-/// A fault that is to be put in.
+/// A fault to inject.
 #[derive(Debug, Clone, Copy)]
 struct Fault {
     kind: FaultKind,
-    /// Which of the places of its kind.
+    /// Where to inject it: an index into `Subject::crossed` for a torn read, or into `Subject::acknowledged` for a half
+    /// transfer.
     place: usize,
 }
 
-/// A history that passed, and where its store could have failed. All in order of invocation.
+/// A valid history, and the sites at which faults can be injected. All lists are in order of invocation.
 struct Subject<'b, 'h> {
     bank: &'b Bank,
     events: &'h [Event],
@@ -72,11 +73,11 @@ struct Subject<'b, 'h> {
     /// Those snapshots that a transfer could have torn.
     crossed: Vec<Operation<'h>>,
     acknowledged: Vec<Transfer<'h>>,
-    /// When the last of each acknowledged transfer and those before it ended.
+    /// For each transfer in `acknowledged`, the latest completion among it and the transfers before it.
     latest_end: Vec<usize>,
 }
 
-/// Measures. None where the history does not pass.
+/// Measures the sensitivity. `None` if the history is not valid, or if there is no fault to measure.
 pub(super) fn measure(bank: &Bank, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
     if bank.judge(history, &Budget::default()).valid != Validity::Valid {
         return None;
@@ -116,7 +117,7 @@ impl<'b, 'h> Subject<'b, 'h> {
         }
     }
 
-    /// The places that are tried: as many as the plan asks for and affords.
+    /// Samples the sites for one kind of fault, within the plan's limits on injections and operations.
     fn picked(&self, kind: FaultKind, plan: &SensitivityPlan<'_>) -> Sampled<Fault> {
         let places = self.places(kind) as u64;
         let affordable = (plan.operations / FaultKind::ALL.len() as u64).max(1);
@@ -129,7 +130,7 @@ impl<'b, 'h> Subject<'b, 'h> {
 }
 
 impl Transfer<'_> {
-    /// Whether it changes what is in two accounts that there are.
+    /// Whether it moves a positive amount between two different accounts that both exist.
     fn moves_money(&self, ledger: &Ledger<'_>) -> bool {
         let exists = |account| ledger.books.accounts.contains(account);
         self.amount > 0 && self.from != self.to && exists(&self.from) && exists(&self.to)

@@ -4,11 +4,13 @@ use super::problem::Move;
 
 /// Bounds the recursion.
 const TRANSFERS_MAX: usize = 2_000;
-/// The nodes of a search, and those for each of its transfers.
+/// The limit on search nodes: a base amount, and an additional amount per required transfer.
 const NODES: (usize, usize) = (256, 8);
 
-/// Whether it finds such an order in real time, from the balances `held`. It has all `required` transfers, and may have
-/// `optional` ones. `false` proves nothing. Adds its steps to `work`.
+/// Searches for an order that respects real time and overdraws no account, starting from the balances `held`. The order
+/// must contain all `required` transfers, and may contain `optional` ones.
+///
+/// Returns whether an order was found. The search is bounded, so `false` proves nothing. Adds its steps to `work`.
 pub(super) fn finds_order(held: &[i128], required: Vec<&Move>, optional: Vec<&Move>, work: &mut u64) -> bool {
     if required.len() > TRANSFERS_MAX || held.iter().any(|&balance| balance < 0) {
         return false;
@@ -30,6 +32,7 @@ struct Search<'p> {
 }
 
 impl Search<'_> {
+    /// Extends the order by depth-first search. Returns true once all required transfers are in it.
     fn extend(&mut self) -> bool {
         if self.pending[0].is_empty() {
             return true;
@@ -52,7 +55,8 @@ impl Search<'_> {
         false
     }
 
-    /// The places of the transfers that have funds and may come next: the required ones first, by completion.
+    /// The transfers that have funds and may come next in real time, each as a list of `pending` and an index into that
+    /// list. Required transfers come first, and each list is sorted by completion.
     fn candidates(&self) -> Vec<(usize, usize)> {
         let mut deadline = usize::MAX;
         let mut places = Vec::new();

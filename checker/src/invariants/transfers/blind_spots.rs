@@ -1,4 +1,7 @@
-//! What the check `transfers` could not see. The notes follow from its stats, so that those of several banks add up.
+//! Notes on the violations that the check `transfers` could have missed.
+//!
+//! The notes are derived from the report's stats, so that they give the totals when the reports of several banks are
+//! merged.
 
 use serde_json::Value;
 
@@ -37,7 +40,8 @@ pub(crate) fn blind_spots(report: &Report) -> Vec<String> {
     spots
 }
 
-/// The result of a check that is called directly. In an evaluation, the accounting adds the notes.
+/// Converts a report to a result that includes these notes. Use it when the check is called directly: an evaluation
+/// adds the notes itself.
 pub(crate) fn result_with_blind_spots(mut report: Report, history: &History<'_>) -> CheckResult {
     let spots = blind_spots(&report);
     report.notes.extend(spots.into_iter().map(|spot| Note::new(NoteKind::BlindSpot, spot)));

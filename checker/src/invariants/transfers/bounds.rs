@@ -16,9 +16,10 @@ use crate::collections::index_sort::IndexSort;
 use crate::history::Operation;
 use crate::invariants::bank::{Balances, Transfer};
 
-/// The bounds of an initial balance that nothing has shown.
+/// The bounds of an initial balance that is neither given nor constrained by a read yet.
 const UNKNOWN: (i128, i128) = (i128::MIN, i128::MAX);
 
+/// A balance that a read returned and that lies outside its bounds.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct OutOfBounds<'h> {
     pub(super) read: Operation<'h>,
@@ -36,16 +37,19 @@ pub(super) struct OutOfBounds<'h> {
 /// The result of comparing balances with their bounds.
 #[derive(Debug, Default)]
 pub(super) struct Bounds<'h> {
-    /// By the completion of their reads.
+    /// The balances outside their bounds, sorted by the completion of their reads.
     pub(super) wrong: Vec<OutOfBounds<'h>>,
+    /// The number of balances that were read.
     pub(super) balances: u64,
-    /// The balances of accounts about which something was known.
+    /// How many of those could be compared, because the account's initial balance was given or bounded by an earlier
+    /// read.
     pub(super) compared: u64,
 }
 
 impl<'h> Bounds<'h> {
-    /// Checks the balances. Only those that it `trusts`, by read and account, narrow the bounds of later ones. The transfers
-    /// are sorted by invocation.
+    /// Compares every balance in `reads` with its bounds. `transfers` must be sorted by invocation.
+    ///
+    /// A balance narrows the bounds of later reads only if `trusts` returns true for its read and account.
     pub(super) fn check(
         initial: &Balances,
         transfers: &[Transfer<'_>],
@@ -97,7 +101,8 @@ fn accounts<'t>(initial: &Balances, transfers: &'t [Transfer<'_>]) -> BTreeMap<&
     accounts
 }
 
-/// Running sums of credits and debits, by position in the history.
+/// Running sums, as entries of a position in the history, the credits so far, and the debits so far (which are
+/// negative).
 #[derive(Debug, Default)]
 struct RunningSums(Vec<(usize, i128, i128)>);
 
@@ -122,22 +127,23 @@ impl RunningSums {
     }
 }
 
-/// One account, as the reads show it one after the other.
+/// What is known about one account. The reads refine it in order of completion.
 #[derive(Debug, Default)]
 struct Account {
     /// The acknowledged transfers, by their invocation.
     begun: RunningSums,
     /// The indeterminate ones, by their invocation.
     indeterminate: RunningSums,
-    /// How much of those the reads prove to be applied, by the reads' completions. It cannot be applied again, or undone.
+    /// The indeterminate credits and debits that reads prove to have been applied, by the completion of those reads.
+    /// These amounts can be neither applied again nor undone.
     applied: RunningSums,
-    /// The acknowledged ones, by their completion.
+    /// The acknowledged transfers, by their completion.
     over: RunningSums,
     /// The bounds of the initial balance.
     first: (i128, i128),
     /// The least and the greatest change that any read so far could show.
     ever: (i128, i128),
-    /// The completion of the last read that fits.
+    /// The completion of the last trusted read that was within its bounds.
     last_right: Option<usize>,
 }
 
@@ -146,6 +152,8 @@ impl Account {
         Self { first: initial.map_or(UNKNOWN, |&first| (first.into(), first.into())), ..Self::default() }
     }
 
+    /// Returns the violation if `observed` is outside its bounds. Otherwise, if it is trusted, narrows the bounds for
+    /// later reads.
     fn check<'h>(
         &mut self,
         read: &Operation<'h>,
@@ -157,12 +165,14 @@ impl Account {
         let (came, went) = self.over.before(read.call);
         let end = read.ret.unwrap_or(usize::MAX);
         let (may_come, may_go) = self.begun.before(end);
-        // At the least, all concurrent debits and no concurrent credit are applied; at the most, the reverse.
+        // The change is smallest if all concurrent debits and no concurrent credits were applied, and largest in the
+        // opposite case.
         let acknowledged = (came + may_go, may_come + went);
         let (gained, spent) = self.applied.before(read.call);
         let (may_gain, may_spend) = self.indeterminate.before(end);
         let (least, most) = (acknowledged.0 + gained + may_spend, acknowledged.1 + may_gain + spent);
         self.ever = (self.ever.0.min(least), self.ever.1.max(most));
+        // The read is consistent if some initial balance fits both this read and all earlier ones.
         let (low, high) = self.first;
         let first = (low.max(balance - most), high.min(balance - least));
         if first.0 <= first.1 {

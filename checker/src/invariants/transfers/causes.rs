@@ -1,4 +1,7 @@
-//! Turns the faults of the sweeps into findings, and checks the bounds again given their causes.
+//! Turns the faults that the sweeps found into findings.
+//!
+//! The bounds are then checked again with those faults assumed, so that only the violations that they do not explain
+//! remain.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,13 +25,13 @@ use crate::verdict::collector::Findings;
 
 /// The most balances that a finding quotes.
 const QUOTED: usize = 2;
-/// The most transfers that it suspects.
+/// The most transfers that a finding lists as suspects.
 const SUSPECTS: usize = 6;
 
-/// A fault, in terms of the history.
+/// A fault that a sweep found, with its read resolved from an index in the problem to an operation of the history.
 struct Found<'a, 'h> {
     read: Operation<'h>,
-    /// The account, if it was found by the search of that one alone.
+    /// The account, if a per-account search found the fault. `None` for the search over all accounts.
     account: Option<&'a str>,
     symptom: Symptom<'h>,
     is_proven: bool,
@@ -54,7 +57,8 @@ pub(super) struct Causes<'a, 'h> {
     transfers: &'a [Transfer<'h>],
     reads: &'a [&'a Operation<'h>],
     found: Vec<Found<'a, 'h>>,
-    /// The reads that a cause explains: all of their balances, or that of one account.
+    /// The history indexes of the reads that are excluded because a fault explains them. With an account, only that
+    /// balance is excluded.
     left_out: BTreeSet<(u64, Option<&'a str>)>,
     rest: Option<EarlyEnd<'a, 'h>>,
     /// The first read that a search refuted, with the account if it searched that one alone.
@@ -115,24 +119,27 @@ impl<'a, 'h> Causes<'a, 'h> {
         }
     }
 
-    /// The problem of one account, given the causes.
+    /// The search problem for one account, with the faults found so far assumed and the reads that they explain
+    /// excluded.
     pub(super) fn problem_of(&self, account: &str) -> Problem<'h> {
         let reads: Vec<_> = self.reads.iter().copied().filter(|read| self.counts(read, account)).collect();
         Problem::new(&[account], self.initial, &self.with_faults(None, |name| name == account), &reads)
     }
 
-    /// The transfers and the reads that are left to order, given the causes.
+    /// The transfers, including the effects of lasting faults, and the reads that no fault has excluded.
     pub(super) fn remainder(&self) -> (Vec<Transfer<'h>>, Vec<&'a Operation<'h>>) {
         let excluded: BTreeSet<u64> = self.left_out.iter().map(|&(read, _)| read).collect();
         let reads = self.reads.iter().copied().filter(|read| !excluded.contains(&read.index));
         (self.with_faults(None, |_| true), reads.collect())
     }
 
+    /// Whether a read's balance of this account is still checked, because no fault has excluded it.
     fn counts(&self, read: &Operation<'_>, account: &str) -> bool {
         [None, Some(account)].iter().all(|&account| !self.left_out.contains(&(read.index, account)))
     }
 
-    /// The transfers of the `wanted` accounts, and the effects of all lasting faults but one.
+    /// The transfers of the `wanted` accounts, plus assumed transfers that model the lasting faults, sorted by
+    /// invocation. `except` is the index in `found` of a fault to leave out.
     fn with_faults(&self, except: Option<usize>, wanted: impl Fn(&str) -> bool) -> Vec<Transfer<'h>> {
         let is_wanted = |transfer: &&Transfer<'h>| wanted(&transfer.from) || wanted(&transfer.to);
         let mut transfers: Vec<_> = self.transfers.iter().filter(is_wanted).cloned().collect();
@@ -146,7 +153,8 @@ impl<'a, 'h> Causes<'a, 'h> {
         transfers
     }
 
-    /// Reports the causes that are proven, by the search or by the bounds. `wrong` has the balances outside their bounds.
+    /// Reports the faults that the search or the bounds prove. Unproven faults and unexplained reads make the rest
+    /// `unknown`. `wrong` holds the balances that are outside their bounds when none of these faults is assumed.
     pub(super) fn report(&self, wrong: &[OutOfBounds<'h>], findings: &mut Findings) {
         let transfers = self.with_faults(None, |_| true);
         let all =
@@ -172,7 +180,8 @@ impl<'a, 'h> Causes<'a, 'h> {
                 findings.add(finding);
             }
         }
-        // Until a lasting fault is known, the bounds say more about the rest than `unknown` does.
+        // Report the remaining violations of the bounds, unless a sweep ended early after a lasting fault. In that case
+        // the rest is only `unknown`.
         let is_lasting = |found: &Found<'_, '_>| matches!(found.symptom, Symptom::Lasting { .. });
         let is_reported = findings.count() > before;
         if !is_reported || self.rest.is_none() || !self.found.iter().any(is_lasting) {
@@ -189,8 +198,10 @@ impl<'a, 'h> Causes<'a, 'h> {
         }
     }
 
-    /// The stale reads that together show a loss, by their place in `found`. Snapshots and other reads are searched apart,
-    /// so each search may see a single miss at its end.
+    /// Reclassifies stale reads as a loss if enough of them miss the same transfer for good. Returns the replacements,
+    /// by their index in `found`.
+    ///
+    /// Snapshots and other reads are searched separately, so each search alone may see too few misses to conclude this.
     fn losses(&self, by_read: &BTreeMap<u64, Vec<OutOfBounds<'h>>>) -> BTreeMap<usize, Found<'a, 'h>> {
         let as_loss = |(at, found): (usize, &Found<'a, 'h>)| {
             let Symptom::OldState { missed: Some(missed), first, persistence: Persistence::Unknown, .. } =
@@ -214,7 +225,8 @@ impl<'a, 'h> Causes<'a, 'h> {
         losses
     }
 
-    /// The first balances that are outside their bounds unless a lasting fault is assumed.
+    /// The proof of the lasting fault `found[at]`: the balances of the first read that are outside their bounds without
+    /// the fault, but not with it. Empty if the bounds do not prove the fault.
     fn proof_of(
         &self,
         at: usize,
@@ -235,7 +247,8 @@ impl<'a, 'h> Causes<'a, 'h> {
         wrong.chunk_by(is_same_read).next().unwrap_or_default().to_vec()
     }
 
-    /// A finding starts at the first wrong read. `proof` has the first balances outside their bounds, which may come later.
+    /// Builds the finding for a fault, which cites the first wrong read. `proof` holds the first balances that are
+    /// outside their bounds, and these may belong to a later read.
     fn finding(&self, found: &Found<'_, 'h>, proof: &[OutOfBounds<'h>]) -> Finding {
         let Found { read, symptom, .. } = found;
         let accounts = match (found.account, symptom.suspects().first()) {
@@ -255,7 +268,7 @@ impl<'a, 'h> Causes<'a, 'h> {
         with_proof(finding, proof).with_context(suspected).caused_by(found.culprit)
     }
 
-    /// The index of the last right read that completed before this one began.
+    /// The history index of the last read that completed before this one began and is not excluded as wrong.
     fn before(&self, read: &Operation<'_>) -> Option<u64> {
         let begun = &self.reads[..self.reads.partition_point(|other| other.call < read.call)];
         begun
@@ -297,7 +310,8 @@ impl<'a, 'h> Causes<'a, 'h> {
     }
 }
 
-/// What the balances of one read show, if this many reads are wrong about an account that is never right again.
+/// The evidence given by `proof`, the out-of-bounds balances of one read. `lasting` is the number of reads that are
+/// wrong about an account that never returns to its bounds.
 fn evidence_of_bounds(proof: &[OutOfBounds<'_>], lasting: usize) -> Evidence {
     let may_be_loss = !proof.is_empty() && proof.iter().all(|wrong| wrong.may_be_loss);
     Evidence {
@@ -313,7 +327,8 @@ fn evidence_of_bounds(proof: &[OutOfBounds<'_>], lasting: usize) -> Evidence {
     }
 }
 
-/// The finding for the cause that the evidence gives. `earlier` is the last right read.
+/// Builds a finding that is named after the main cause of `evidence`. `transfer` is the history index of the transfer
+/// at fault, and `earlier` that of the last correct read.
 pub(super) fn named(
     evidence: Evidence,
     reading: Reading,
@@ -378,7 +393,7 @@ pub(super) fn is_same_read(one: &OutOfBounds<'_>, other: &OutOfBounds<'_>) -> bo
     one.read.index == other.read.index
 }
 
-/// The balances of one read that are outside their bounds. There must be one.
+/// Quotes the out-of-bounds balances of one read. `wrong` must not be empty.
 pub(super) fn reading(wrong: &[OutOfBounds<'_>]) -> Reading {
     let balance = |wrong: &OutOfBounds<'_>| Balance {
         account: wrong.account.to_owned(),

@@ -23,11 +23,13 @@ use crate::verdict::collector::Findings;
 /// The stat that counts the banks whose search gave up.
 pub(super) const ONLY_BOUNDED: &str = "funds_only_bounded";
 
-/// The steps of both searches for a history of any size, and for each of its transfers.
+/// The step limit for both searches together: a base amount, and an additional amount per transfer.
 const STEPS: (u64, u64) = (500_000, 2_000);
 
-/// Reports an overdraft in a problem that has an order if funds do not matter. `is_as_reported`: each transfer had the
-/// effect that its response reported.
+/// Reports an overdraft if every order has one. The caller must already have found an order that ignores funds.
+///
+/// `is_as_reported` says whether each transfer had the effect that its response reported. If not, an overdraft only
+/// makes the result unknown.
 pub(super) fn check(
     problem: &Problem<'_>,
     operations: &[Operation<'_>],
@@ -86,7 +88,8 @@ fn beyond_bounds(problem: &Problem<'_>, respects: Respects) -> Option<Move> {
     })
 }
 
-/// The most that each account can have begun with: its initial balance, or the first snapshot's before all withdrawals.
+/// An upper bound on each account's initial balance: the given balance, or else that of the first snapshot plus every
+/// withdrawal that may precede it. `None` if there are neither initial balances nor snapshots.
 fn greatest_origin(problem: &Problem<'_>, respects: Respects) -> Option<Vec<i128>> {
     if let Some(initial) = &problem.initial {
         return Some(initial.to_vec());

@@ -1,7 +1,10 @@
 //! Checks a bank again under the assumption that reads may lag.
 //!
-//! The transfers keep their real-time order, and a read may show any state from before its completion. One read at the end
-//! must be up to date, or a lost transfer would pass for lag. If only that fails, the last reads get an [`Absence`].
+//! The transfers keep their real-time order, and a read may show any state from before its completion. One read near
+//! the end, the *current* read, must be up to date, or a lost transfer would look like lag. If an order exists only
+//! without that requirement, an [`Absence`] records the transfer that the last reads miss.
+//!
+//! An *origin* is a vector of initial balances, and a *witness* is an order of the transfers that explains the reads.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +25,8 @@ pub(super) struct LaggingRead {
     pub(super) missed: Option<Move>,
 }
 
-/// The reads that lag, by invocation, if that explains all reads while the `current` one is up to date.
+/// Tries to explain all reads by lag, with the read at index `current` up to date. Returns the lagging reads in order
+/// of invocation, or `None` if no such order was found.
 pub(super) fn lagging_reads(
     problem: &Problem<'_>,
     current: usize,
@@ -43,7 +47,8 @@ pub(super) fn lagging_reads(
     Some(place_reads(problem, witness?))
 }
 
-/// What the closing reads lack, if lag explains every read, and all of those lag.
+/// Describes an acknowledged transfer that the last reads of the history miss. `None` unless lag explains every read
+/// and each of the last `Persistence::RESPONSES` reads misses a transfer.
 pub(super) fn lasting_absence(
     problem: &Problem<'_>,
     transfers: &[Transfer<'_>],
@@ -71,7 +76,8 @@ pub(super) fn lasting_absence(
     Some(Absence { lag_ns: longest_lag_ns(problem, transfers, &missed_by), ..absence })
 }
 
-/// The longest time for which a read missed a transfer that a later read shows. `missed_by` has the first that each misses.
+/// The longest time for which a read missed a transfer that a later read shows. `missed_by` holds, for each read, the
+/// first transfer that it misses.
 fn longest_lag_ns(
     problem: &Problem<'_>,
     transfers: &[Transfer<'_>],
@@ -90,7 +96,7 @@ fn longest_lag_ns(
     longest_ns
 }
 
-/// The operation of a move, among transfers in order of invocation.
+/// Looks up the operation of a move in `transfers`, which must be sorted by invocation.
 pub(super) fn operation_of<'t, 'h>(
     transfer: Move,
     transfers: &'t [Transfer<'h>],
@@ -99,7 +105,7 @@ pub(super) fn operation_of<'t, 'h>(
     Some(&transfers[at].operation)
 }
 
-/// Completes an order that ends at the newest snapshot with the other acknowledged transfers.
+/// Appends the acknowledged transfers that the order does not contain yet, in order of completion.
 fn with_unread_transfers(problem: &Problem<'_>, mut witness: Witness) -> Witness {
     let ordered: FxHashSet<u64> = witness.order.iter().map(|transfer| transfer.index).collect();
     let mut unread = problem.moves.clone();
@@ -116,14 +122,14 @@ fn known_origin(problem: &Problem<'_>) -> Option<BalanceVector> {
     problem.initial.clone().or(early.map(|read| read.balances.clone()))
 }
 
-/// The initial balances, if a read shows just the transfers that it must.
+/// The initial balances implied by a read, assuming that it shows exactly the transfers acknowledged before it began.
 fn implied_origin(problem: &Problem<'_>, read: usize) -> BalanceVector {
     let read = &problem.reads[read];
     let due = problem.moves.iter().filter(|transfer| transfer.is_due(read.operation.call));
     gained(&read.balances, due.flat_map(Move::reversed))
 }
 
-/// The transfers that a read may show, and need not.
+/// The transfers that a read may or may not show: concurrent ones, and indeterminate ones invoked before it completed.
 fn optional_moves<'p>(problem: &'p Problem<'_>, read: usize) -> impl Iterator<Item = &'p Move> {
     let call = problem.reads[read].operation.call;
     let ret = problem.reads[read].ret;
@@ -156,6 +162,8 @@ impl Reach {
         Self(gaps)
     }
 
+    /// Whether the read can be up to date if a fault has this effect, or with `None` if there is no fault. `true` only
+    /// means that the bounds do not rule it out.
     pub(super) fn allows(&self, fault: Option<Sides>) -> bool {
         self.0.iter().enumerate().all(|(account, &(least, most))| {
             let gain: i128 = fault.iter().flatten().filter(|side| side.0 == account).map(|side| side.1).sum();
@@ -164,8 +172,10 @@ impl Reach {
     }
 }
 
-/// Gives each read the earliest place in the order that real time allows, and returns those that have none. A place is the
-/// number of transfers before it.
+/// Returns the reads that lag in this order of the transfers.
+///
+/// A *place* in the order is the number of transfers before it. Each read gets the earliest place that has its balances
+/// and that real time allows. A read lags if it has no such place, but its balances occur at an earlier one.
 fn place_reads(problem: &Problem<'_>, witness: Witness) -> Vec<LaggingRead> {
     let Witness { origin, order } = witness;
     let places = places_by_balances(origin, &order);
@@ -174,7 +184,7 @@ fn place_reads(problem: &Problem<'_>, witness: Witness) -> Vec<LaggingRead> {
         latest_calls[at] = latest_calls[at].max(latest_calls[at - 1]);
     }
 
-    // For each completion, the least place of whatever begins after it.
+    // Pairs of a completion and a place: a read that begins after that completion cannot be placed earlier.
     let acknowledged = order.iter().zip(1..).filter(|(transfer, _)| transfer.doubt.is_none());
     let mut floors: BTreeSet<(usize, usize)> =
         acknowledged.map(|(transfer, place)| (transfer.ret, place)).collect();

@@ -14,7 +14,7 @@ pub(super) type BalanceVector = Rc<[i128]>;
 /// The two accounts of a transfer, and what each gains.
 pub(super) type Sides = [(usize, i128); 2];
 
-/// Which transfers real time orders.
+/// Which pairs of transfers must follow real-time order.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum RealTime {
     /// Those that share an account.
@@ -70,7 +70,7 @@ pub(super) struct Read<'h> {
 pub(super) struct Problem<'h> {
     accounts: Vec<String>,
     pub(super) moves: Vec<Move>,
-    /// The positions of the indeterminate ones.
+    /// The indexes in `moves` of the indeterminate transfers.
     pub(super) doubtful: Vec<usize>,
     pub(super) reads: Vec<Read<'h>>,
     pub(super) initial: Option<BalanceVector>,
@@ -80,7 +80,8 @@ pub(super) struct Problem<'h> {
 }
 
 impl<'h> Problem<'h> {
-    /// The problem of these accounts, which are sorted: one, or all that transfers name. Omits reads that lack any of them.
+    /// Builds the problem for `accounts`, which must be sorted, and be either a single account or include all that the
+    /// transfers name. Reads that lack one of the accounts are omitted.
     pub(super) fn new(
         accounts: &[&str],
         initial: &Balances,
@@ -124,7 +125,8 @@ impl<'h> Problem<'h> {
         })
     }
 
-    /// The same problem if a transfer that completed had this further effect.
+    /// A copy of the problem in which `effect`, the effect of a faulty transfer, counts as acknowledged. If the effect
+    /// reverses that transfer, as a loss does, the transfer is removed instead.
     pub(super) fn with_fault(&self, effect: &Transfer<'_>) -> Self {
         let mut problem = self.clone();
         let Some(sides) = self.sides(effect) else { return problem };
@@ -145,7 +147,7 @@ impl<'h> Problem<'h> {
         problem
     }
 
-    /// Whether all states have the same total.
+    /// Whether the initial balances and all reads have the same total.
     pub(super) fn conserves_money(&self) -> bool {
         let states = self.initial.iter().chain(self.reads.iter().map(|read| &read.balances));
         let mut totals = states.map(|balances| balances.iter().sum::<i128>());

@@ -42,12 +42,14 @@ fn is_permanent(fault: &Fault<'_>) -> bool {
     matches!(fault.symptom, Symptom::Lasting { until: None, .. })
 }
 
-/// Whether one explanation needs fewer faults than another, by more than two orders of the same transfers would differ.
+/// Whether `one` has clearly fewer faults than `other`. A small difference may only come from choosing another order of
+/// the same transfers.
 fn is_much_simpler(one: &[Fault<'_>], other: &[Fault<'_>]) -> bool {
     one.len() + CONFIRMING.max(one.len() / 2) <= other.len()
 }
 
-/// The read at which the sweep last needed more than lag. None if nothing can be simpler than its explanation.
+/// The read near which to look for a faulty transfer: where the sweep ended early, or else where it last assumed more
+/// than lag, preferring a permanent fault. `None` if no explanation can be simpler than the sweep's.
 fn doubtful_read(swept: &Swept<'_>) -> Option<usize> {
     let others = swept.faults.iter().filter(|fault| fault.symptom.cause() != Cause::Lag);
 
@@ -58,19 +60,21 @@ fn doubtful_read(swept: &Swept<'_>) -> Option<usize> {
     }
 }
 
+/// Tries to explain all reads by lag alone. Returns a fault for each lagging read.
 fn with_lag<'h>(
     problem: &Problem<'h>,
     refuted: Option<usize>,
     budget: &mut Budget,
 ) -> Option<Vec<Fault<'h>>> {
-    // Too few reads follow any of these to show a permanent state.
+    // Any of the last few reads may be the one that is up to date, since too few reads follow it to prove a loss.
     let mut last_reads = (0..problem.reads.len()).rev().take(Persistence::RESPONSES);
     last_reads.find_map(|current| {
         Some(faults_of(problem, &lagging_reads(problem, current, budget)?, current, refuted))
     })
 }
 
-/// `refuted` is a read that no order gets past unless reads lag.
+/// Converts lagging reads to faults. `refuted` is a read that provably has no order without lag. The lagging read that
+/// completes closest to it counts as proven.
 fn faults_of<'h>(
     problem: &Problem<'h>,
     lagging: &[LaggingRead],
@@ -102,6 +106,7 @@ struct Fit<'h> {
     lagging: Vec<Fault<'h>>,
 }
 
+/// Tries to explain all reads by one faulty transfer near the read `doubtful`: first without lag, and then with it.
 fn with_faulty_transfer<'h>(
     problem: &Problem<'h>,
     attempts: &[Transfer<'h>],
@@ -128,7 +133,8 @@ fn with_faulty_transfer<'h>(
     Some(faults)
 }
 
-/// The faults near a read that could account for the last read, and that enough reads follow.
+/// The faults to try, nearest to `read` first for each assumption. Each must be able to explain the balances of the
+/// last read, and be followed by enough reads to count as permanent. `None` if the history has too few reads.
 fn candidates<'h>(problem: &Problem<'h>, attempts: &[Transfer<'h>], read: usize) -> Option<Vec<Suspect<'h>>> {
     let confirming = problem.reads.iter().nth_back(Persistence::RESPONSES - 1)?.operation.call;
     let reach = Reach::new(problem, problem.reads.len() - 1);
@@ -147,6 +153,7 @@ fn candidates<'h>(problem: &Problem<'h>, attempts: &[Transfer<'h>], read: usize)
     Some(candidates)
 }
 
+/// The candidates under which every read has an order. With `may_lag`, reads other than the last may lag.
 fn fitting<'h>(
     problem: &Problem<'h>,
     candidates: &[Suspect<'h>],
@@ -172,7 +179,8 @@ fn fitting<'h>(
     fits
 }
 
-/// The read at which a search without the `lagging` ones is stuck, and whether it tried every order.
+/// Searches for an order without the `lagging` reads. Returns the read at which the search is stuck and whether it
+/// tried every order, or `None` if an order exists.
 fn first_wrong_read(
     problem: &Problem<'_>,
     lagging: &[Fault<'_>],

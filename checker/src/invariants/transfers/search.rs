@@ -24,19 +24,22 @@ use crate::verdict::Budget;
 /// The search backtracks over this many reads before it spends more effort on a state.
 const PATIENCE: usize = 16;
 
-/// Nodes per read at the least effort. Each further effort has four times as many.
+/// The limit on nodes per read in the subset search. It grows fourfold with each further optional transfer that the
+/// effort allows.
 const NODES: u64 = 64;
 
 /// Steps without progress after which the search for a strict order gives up.
 const STRICT_STALLED: u64 = 2_000_000;
-/// It may use the budget divided by this.
+/// The search for a strict order may use the step budget divided by this.
 const STRICT_SHARE: u64 = 8;
 
-/// The result of a search. The read is the earliest to complete that no order got past.
+/// The result of a search. `Impossible` and `GaveUp` hold the index of the read at which it was stuck: the earliest to
+/// complete that no order got past.
 #[derive(Debug)]
 pub(super) enum Order {
-    /// There is one. It applies `late` indeterminate transfers only after a later read, and `unseen` ones never. `origin`
-    /// has the initial balances that it implies, if they were unknown.
+    /// An order exists. `late` counts the indeterminate transfers that it applies only after a read that began after
+    /// they completed, and `unseen` those that it never applies. `origin` holds the initial balances that the order
+    /// implies, if they were unknown.
     Found {
         late: usize,
         unseen: usize,
@@ -58,13 +61,15 @@ pub(super) struct Limits {
 struct Search<'p, 'h> {
     problem: &'p Problem<'h>,
     states: Vec<State>,
+    /// For each position, the sets of applied indeterminate transfers (`State::used`) with which it was reached.
     seen: FxHashMap<Rc<Position>, Vec<Rc<Vec<u64>>>>,
     /// Priority, the number of ordered reads, the number of transfers in the last step, the state, and the effort.
     queue: BinaryHeap<(usize, usize, Reverse<usize>, usize, usize)>,
     spent: Budget,
 }
 
-/// Searches on from the seeds until the budget is spent, and deducts the steps from it. Also returns all states reached.
+/// Searches from the `seeds`, and deducts the steps taken from `budget`. Also returns all states that were reached, so
+/// that the caller can resume from them.
 pub(super) fn search(
     problem: &Problem<'_>,
     seeds: Vec<State>,
@@ -95,7 +100,8 @@ pub(super) fn finds_strict_order(problem: &Problem<'_>, budget: &mut Budget) -> 
     matches!(order, Order::Found { .. })
 }
 
-/// Whether the acknowledged transfers after the last read are found to have funds.
+/// Whether an order without an overdraft is found for the acknowledged transfers that `state` has not applied yet.
+/// `false` proves nothing.
 fn can_afford_rest(problem: &Problem<'_>, state: &State, work: &mut u64) -> bool {
     let Some(held) = &state.position.balances else { return true };
     let open = state.position.open.iter().map(|&at| &problem.moves[at]);
@@ -136,7 +142,8 @@ impl Search<'_, '_> {
     fn enqueue(&mut self, at: usize, effort: usize, transfers: usize) {
         let position = &self.states[at].position;
         let ordered = position.next_read - position.reads.len();
-        // An order that wrongly skips a slow read goes on until that read completes. It must not look like progress.
+        // Measure progress by the oldest read that is not ordered yet. An order that wrongly skips a slow read can
+        // continue until that read completes, which must not count as progress.
         let oldest = position.reads.first().copied().unwrap_or(position.next_read);
         self.queue.push((
             usize::MAX / 2 + oldest - PATIENCE * effort,
@@ -147,8 +154,10 @@ impl Search<'_, '_> {
         ));
     }
 
-    /// Admits the operations that may come next, and queues the state unless an equal one used no other indeterminate
-    /// transfers. `since` is the invocation of the read that led here.
+    /// Admits the reads and transfers that may come next, and queues the state. The state is dropped if the same
+    /// position was reached with a subset of its indeterminate transfers, since that leaves at least the same choices.
+    ///
+    /// `since` is the invocation of the read that led here, and `transfers` the number of transfers in that step.
     fn add(&mut self, mut state: State, since: usize, transfers: usize) {
         let Problem { reads, moves, .. } = self.problem;
         let position = Rc::make_mut(&mut state.position);
@@ -179,7 +188,8 @@ impl Search<'_, '_> {
         self.enqueue(self.states.len() - 1, 0, transfers);
     }
 
-    /// The available late transfers, sorted by their sides and then by age; of equal ones at most `most`.
+    /// The late transfers that `state` has not applied, sorted by effect and then by invocation. Of those with the same
+    /// effect, only the first `most` are returned.
     fn late(&mut self, state: &State, most: usize) -> Vec<usize> {
         if most == 0 {
             return Vec::new();
@@ -194,11 +204,12 @@ impl Search<'_, '_> {
         equal.flat_map(|equal| equal.iter().take(most)).copied().collect()
     }
 
-    /// Adds the states that follow. Returns whether more effort may find others.
+    /// Adds the successors of the state at index `at`. Returns whether a greater effort could find more of them.
     fn expand(&mut self, at: usize, effort: usize, steps_left: u64) -> bool {
         let (problem, state) = (self.problem, self.states[at].clone());
         let Position { reads, open, balances, .. } = &*state.position;
-        // Applying an indeterminate transfer cannot be made up for later, so that is tried last: first recent ones, then late ones.
+        // An indeterminate transfer can be used only once, so such transfers are tried last: recent ones from effort 1,
+        // and late ones at greater efforts.
         let recent = if effort == 0 { &[] } else { &state.recent[..] };
         let optional = if balances.is_some() { effort.saturating_sub(1) } else { effort };
         let candidates = [&open[..], recent, &self.late(&state, optional)].concat();
@@ -213,7 +224,7 @@ impl Search<'_, '_> {
         nearest.sort_by_cached_key(|&read| {
             from.into_iter().flatten().zip(to(read)).map(|(from, to)| from.abs_diff(*to)).sum::<u128>()
         });
-        // Without balances to start from, every node is a step that takes memory.
+        // If the balances are unknown, every node yields a new state, so allow fewer nodes to save memory.
         let most = if from.is_some() { steps_left } else { steps_left / 256 };
         let nodes = (NODES << (2 * optional).min(40))
             .min(1 + most / (reads.len() * (1 + candidates.len() / 8)) as u64);
@@ -221,6 +232,7 @@ impl Search<'_, '_> {
             subsets.reach((read, problem.reads[read].operation.call), (from, to(read)), optional, nodes);
         }
         self.spent.steps += subsets.work;
+        // A step that applies no transfer is at least as good as any other, so more effort cannot help.
         let is_free = !problem.needs_funds && subsets.steps.iter().any(|step| step.applied.is_empty());
         let omits_some = candidates.len() - open.len() < state.available;
         let is_cut = if from.is_some() { !is_free && (subsets.is_cut || omits_some) } else { subsets.is_cut };
@@ -240,6 +252,7 @@ impl Search<'_, '_> {
         affordable::finds_order(&before, applied, Vec::new(), &mut self.spent.steps)
     }
 
+    /// Adds the state that results from applying a step's transfers and ordering its read.
     fn follow(&mut self, state: &State, step: &Step, candidates: &[usize], first_late: usize) {
         let Problem { reads, moves, .. } = self.problem;
         let (read, mut next) = (&reads[step.read], state.clone());

@@ -35,7 +35,7 @@ const STALLED_STEPS: u64 = 200_000;
 #[derive(Debug, Clone, Copy)]
 struct Fault {
     kind: &'static str,
-    /// Its place among the transfers.
+    /// An index into `Subject::transfers`.
     transfer: usize,
 }
 
@@ -106,7 +106,8 @@ impl<'h> Subject<'_, 'h> {
 
     /// Checks the mutated transfers against some reads. Only those that complete by `until` need an order.
     fn validity(&self, fault: Fault, reads: Range<usize>, until: usize) -> Validity {
-        // Later reads start from unknown balances, which include the transfers that were acknowledged before.
+        // Unless the reads start with the first one, treat the initial balances as unknown. They then absorb the
+        // transfers that were acknowledged earlier.
         let from_unknown = Transfers::default();
         let (check, since) =
             if reads.start == 0 { (self.check, 0) } else { (&from_unknown, self.reads[reads.start].call) };

@@ -45,10 +45,11 @@ pub const BANK_PROMISES: &[&str] = &[
     "strict-serializable",
 ];
 
-/// Minimising gets these steps, and this many times those of the search.
+/// The step limit for minimising a counterexample: a base amount, and a multiple of the steps that the search took.
 const MINIMISING_STEPS: (u64, u64) = (2_000_000, 2);
 
-/// The check of a bank's transfers under one of [`BANK_PROMISES`], if that has one. `initial` is empty if it is unknown.
+/// The check of a bank's transfers for one of [`BANK_PROMISES`]. `None` for `conservation`, which concerns only totals,
+/// and for an unknown name. Pass an empty `initial` if the initial balances are unknown.
 pub(crate) fn check_of_transfers(promise: &str, initial: Balances) -> Option<Box<dyn Check>> {
     let transfers = Transfers::new(initial);
     if promise == "dynamodb-region" {
@@ -102,7 +103,7 @@ impl Check for SerialOrder {
     fn examine_with(&self, history: &History<'_>, budget: &Budget, interim: &Interim<'_>) -> Report {
         let operations = history.operations();
         let Examined { findings, remainder, is_as_reported } = match self.respects {
-            // That check finds the causes.
+            // Run the `dynamodb-region` check first, because it can name the cause of a violation.
             Respects::RealTime => self.transfers.examine_operations(operations, budget, interim),
             Respects::Nothing | Respects::Sessions => {
                 Examined { findings: Findings::new(), remainder: None, is_as_reported: true }
@@ -180,7 +181,8 @@ fn problem_of<'h>(
     known.whole(&known.accounts(&transfers, &snapshots), &transfers, &snapshots)
 }
 
-/// `--initial` comes as a first snapshot, which no proof should cite.
+/// The balances of `--initial` appear in the history as a first snapshot. Turns that snapshot into the problem's
+/// initial balances, so that no proof cites it.
 fn with_stated_origin(mut problem: Problem<'_>) -> Problem<'_> {
     if problem.reads.first().is_some_and(|read| read.operation.is_initial()) {
         problem.initial = Some(problem.reads.remove(0).balances);
@@ -257,7 +259,7 @@ impl Orders<'_, '_> {
 
     /// Removes ever smaller runs of snapshots while the rest has no order. Returns whether each one left is necessary.
     fn minimise(&self, problem: &mut Problem<'_>, respects: Respects, budget: &mut Budget) -> bool {
-        // The end goes first, because a search without the early snapshots has many more states.
+        // Remove snapshots from the end first, because a search without the early snapshots has many more states.
         [Runs::LastOnly, Runs::FromEnd].into_iter().all(|runs| {
             remove_runs(
                 problem,

@@ -1,8 +1,10 @@
 //! Searches for a serial order of a bank's transfers and snapshots, one transfer at a time.
 //!
-//! A snapshot is placed as soon as the balances match it, which can never be wrong. Most databases commit in real time even
-//! if their snapshots lag, so such orders are tried first, with only the most promising states of each length. Only a search
-//! that left nothing out proves that there is no order. Without real time, that is feasible only for short histories.
+//! This is a beam search. A *job* is a transfer or a snapshot, and a state is the set of jobs ordered so far. A
+//! snapshot is placed as soon as the balances match it, which can never be wrong. Most databases commit in real time
+//! even if their snapshots lag, so such orders are tried first, keeping only the most promising states at each depth.
+//! Only a search that dropped no state proves that there is no order. Without real time, that is feasible only for
+//! short histories.
 
 use std::cell::Cell;
 use std::cmp::Reverse;
@@ -15,10 +17,10 @@ use crate::finding::facts::order::Respects;
 use crate::history::Operation;
 use crate::verdict::Budget;
 
-/// The states of each length that successive attempts keep.
+/// The beam width of each successive attempt: how many states it keeps at each depth.
 const WIDTHS: [usize; 5] = [8, 64, 512, 4096, usize::MAX];
 
-/// How many of them a search with lagging reads tries. Its failure proves nothing, so it should not take long.
+/// How many of the `WIDTHS` a search with lagging reads tries. Its failure proves nothing, so it should be brief.
 const LAG_ATTEMPTS: usize = 3;
 /// The search steps that setting up costs for each transfer and snapshot.
 const SET_UP: u64 = 4;
@@ -45,6 +47,7 @@ pub(super) fn search(
     if respects == Respects::RealTime { in_real_time } else { search.or_overtaking(in_real_time, budget) }
 }
 
+/// Deducts the cost of setting up a search from the budget. Returns whether any steps remain.
 fn pay_set_up(problem: &Problem<'_>, budget: &mut Budget) -> bool {
     budget.steps = budget.steps.saturating_sub(SET_UP * (problem.moves.len() + problem.reads.len()) as u64);
     budget.steps > 0
@@ -53,9 +56,9 @@ fn pay_set_up(problem: &Problem<'_>, budget: &mut Budget) -> bool {
 /// Whether an order lets each account afford its transfers.
 pub(super) enum Funds {
     Sufficient,
-    /// None does. This transfer lacked funds in one that got furthest.
+    /// Every order overdraws an account. This transfer lacked funds in the order that got furthest.
     Lacking(Move),
-    /// No order in real time does, and the search of the others gave up.
+    /// Every real-time order overdraws an account, and the search of the other orders gave up.
     Doubtful,
     Unknown,
 }
@@ -117,9 +120,9 @@ pub(super) fn search_with_lag(
 /// How an attempt reached its states.
 #[derive(Default)]
 struct Trail {
-    /// For the states of each length: the position of the state before, and the job that followed it.
+    /// For each depth and each state kept there: the index of its parent at the previous depth, and the job added.
     steps: Vec<Vec<(usize, usize)>>,
-    /// The state that has all snapshots, and its position.
+    /// The final state, and its index at the last depth.
     end: Option<(State, usize)>,
 }
 
@@ -127,6 +130,7 @@ struct Trail {
 struct Job {
     call: usize,
     ret: usize,
+    /// False for an indeterminate transfer, which the order may omit.
     is_certain: bool,
     transfer: Option<Move>,
     /// What a snapshot shows.
@@ -136,7 +140,7 @@ struct Job {
     after: Vec<usize>,
 }
 
-/// A set of numbers that holds most of the small ones.
+/// A bit set of job numbers. Jobs are mostly added in ascending order, so leading words that are full are only counted.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 struct Done {
     /// The number of full words that are not stored.
@@ -169,12 +173,12 @@ impl Done {
 
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 struct State {
-    /// The jobs in the order: certain ones, and indeterminate ones.
+    /// The jobs ordered so far: the certain ones in the first set, and the indeterminate ones in the second.
     done: [Done; 2],
-    /// None until a snapshot shows them, if the initial balances are unknown.
+    /// The current balances. If the initial balances are unknown, this is `None` until a snapshot is placed.
     balances: Option<BalanceVector>,
     snapshots: usize,
-    /// Until the balances are known: the least that each account holds, if none was overdrawn so far.
+    /// While the balances are unknown, a lower bound on each, assuming that no account has been overdrawn.
     least: Option<BalanceVector>,
 }
 
@@ -194,9 +198,9 @@ struct Search<'p> {
     problem: &'p Problem<'p>,
     respects: Respects,
     origin: Option<BalanceVector>,
-    /// The invocation of a snapshot that follows real time in any case.
+    /// The invocation of one snapshot that must follow real time even if the others may lag.
     current: Option<usize>,
-    /// The transfer that lacked funds after the most jobs, and their number.
+    /// The greatest number of ordered jobs after which a transfer lacked funds, and that transfer.
     unfunded: Cell<Option<(usize, Move)>>,
 }
 
@@ -245,7 +249,8 @@ impl<'p> Search<'p> {
         answers.find(|&answer| answer != Answer::Unknown).unwrap_or(Answer::Unknown)
     }
 
-    /// If there is no order `in_real_time`, searches those in which a transfer overtakes an earlier one.
+    /// Returns `in_real_time`, the result for real-time orders, unless it is `Impossible`. In that case, also searches
+    /// the orders in which a transfer precedes one that completed before it began.
     fn or_overtaking(&self, in_real_time: Answer, budget: &mut Budget) -> Answer {
         match in_real_time {
             Answer::Impossible => self.attempt(false, usize::MAX, None, budget),
@@ -269,7 +274,8 @@ impl<'p> Search<'p> {
         Some(Witness { origin, order })
     }
 
-    /// Tries the orders, or with `is_timed` those in which no transfer overtakes what completed before it.
+    /// Runs one beam search that keeps `width` states at each depth. With `is_timed`, the transfers must follow real
+    /// time. The result is `Impossible` only if no state was dropped.
     fn attempt(
         &self,
         is_timed: bool,
@@ -279,7 +285,8 @@ impl<'p> Search<'p> {
     ) -> Answer {
         let mut start = State { balances: self.origin.clone(), ..State::default() };
         self.place_snapshots(&mut start);
-        // Each state has the sum of the delays of its indeterminate transfers: most take effect soon or never.
+        // Each entry is a state, a penalty, and its step for the trail. The penalty sums how late the state applies its
+        // indeterminate transfers, because most of those take effect soon or never.
         let mut states = vec![(start, 0, (0, 0))];
         let mut is_complete = true;
         while !states.is_empty() {
@@ -337,7 +344,8 @@ impl<'p> Search<'p> {
         }
     }
 
-    /// The first completion of a certain job that is not in the order yet.
+    /// The earliest completion among the certain jobs that are not ordered yet. In real time, only a job that was
+    /// invoked before this can come next.
     fn deadline(&self, state: &State) -> usize {
         self.jobs[..self.certain].get(state.done[0].first_missing()).map_or(usize::MAX, |job| job.ret)
     }
@@ -354,7 +362,9 @@ impl<'p> Search<'p> {
             && job.after.iter().all(|&at| state.done[0].has(at))
     }
 
-    /// The state after one more transfer, or after the first snapshot, and how many snapshots were looked at.
+    /// Appends job `at` to the order, followed by the snapshots that then match. Returns the new state and the number
+    /// of snapshots examined, or `None` if the job cannot come next. A snapshot is a step of its own only while the
+    /// balances are unknown.
     fn after(&self, state: &State, at: usize, deadline: usize) -> Option<(State, usize)> {
         let job = &self.jobs[at];
         if (job.transfer.is_none() && state.balances.is_some()) || !self.may_follow(state, at, deadline) {
@@ -392,7 +402,8 @@ impl<'p> Search<'p> {
         self.respects == Respects::RealTime && earlier.any(precedes)
     }
 
-    /// Whether a transfer can be afforded, or the first snapshot shows that those before it could.
+    /// Whether this job can come next without an overdraft. For the snapshot that first reveals the balances, checks
+    /// the transfers before it. Records the transfer at fault in `unfunded`.
     fn has_funds(&self, state: &State, job: &Job) -> bool {
         let unfunded = match (job.transfer, &state.balances, state.least.as_ref().zip(job.balances.as_ref()))
         {
@@ -464,7 +475,7 @@ fn order_sessions(jobs: &mut [Job]) {
         let Some(session) = jobs[at].session else { continue };
         let latest = latest.entry(session).or_default();
         let is_over = |other: &usize| jobs[*other].ret < jobs[at].call;
-        // What precedes one of these precedes this job too.
+        // Drop the jobs that precede another predecessor of this job, since their order follows transitively.
         let implied = latest.iter().copied().filter(is_over).map(|other| jobs[other].call).max();
         latest.retain(|&other| Some(jobs[other].ret) > implied);
         let after = latest.iter().copied().filter(is_over).collect();

@@ -5,12 +5,14 @@ use std::rc::Rc;
 use super::problem::{BalanceVector, Move, Problem, Sides, gained};
 use super::subsets::Subsets;
 
-/// Nodes for finding the transfers between a state and one read.
+/// The limit on search nodes for finding the transfers between a state and one read.
 const NODES: u64 = 256;
 
-/// What is left to do, apart from indeterminate transfers.
+/// The part of a state that does not concern indeterminate transfers. Numbers are indexes into the problem's reads and
+/// moves.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Position {
+    /// The first read that has not been admitted to `reads` yet.
     pub(super) next_read: usize,
     /// The reads that may come next.
     pub(super) reads: Vec<usize>,
@@ -22,13 +24,16 @@ pub(super) struct Position {
 #[derive(Debug, Clone, Default)]
 pub(super) struct State {
     pub(super) position: Rc<Position>,
+    /// The first transfer that has not been admitted as a candidate yet.
     pub(super) next_move: usize,
-    /// Available indeterminate transfers that had not completed when the last ordered read began.
+    /// The *recent* indeterminate transfers: admitted, not applied, and not completed when the last ordered read began.
+    /// The other admitted and unapplied ones are *late*.
     pub(super) recent: Vec<usize>,
     /// A bit for each indeterminate transfer that is applied.
     pub(super) used: Rc<Vec<u64>>,
-    /// How many are available, recent or late.
+    /// The number of recent and late transfers together.
     pub(super) available: usize,
+    /// The number of indeterminate transfers that were late when they were applied.
     pub(super) applied_late: usize,
     /// The initial balances that the order implies, if they were unknown.
     pub(super) origin: Option<BalanceVector>,
@@ -74,7 +79,8 @@ impl State {
         transfer.doubt.is_some_and(|bit| self.used[bit / 64] >> (bit % 64) & 1 == 1)
     }
 
-    /// The state in which a read's balances follow from this one, whenever that read began. Adds its steps to `work`.
+    /// Applies open and recent transfers to reach the balances of `read`, ignoring when that read began. `None` if no
+    /// such set of transfers is found. Adds its steps to `work`.
     pub(super) fn showing(&self, read: usize, problem: &Problem<'_>, work: &mut u64) -> Option<Self> {
         let Position { open, balances, .. } = &*self.position;
         let candidates: Vec<_> = open.iter().chain(&self.recent).map(|&at| &problem.moves[at]).collect();

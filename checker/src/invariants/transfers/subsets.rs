@@ -14,7 +14,7 @@ const DEPTH_MAX: usize = 2_000;
 enum Mark {
     Free,
     Chosen,
-    /// An earlier branch covered all sets with it.
+    /// Must not be chosen, because an earlier branch has tried all sets that contain this candidate.
     Excluded,
 }
 
@@ -40,7 +40,8 @@ pub(super) struct Subsets<'p> {
     supply: Vec<(usize, i128)>,
     read: usize,
     nodes_left: u64,
-    /// Whether sets that are not minimal count too. Transfers that cancel out may have funds only now, or provide them.
+    /// Whether to list sets that are not minimal too. That matters for overdrafts: transfers that cancel out may be
+    /// affordable only at this point, or may provide the funds for others.
     pub(super) lists_all: bool,
     pub(super) steps: Vec<Step>,
     /// Whether a limit kept any set from being tried.
@@ -59,8 +60,11 @@ impl<'p> Subsets<'p> {
         Self { candidates, acknowledged, first_late, real_time, marks, ..Self::default() }
     }
 
-    /// Adds the steps to a read that was invoked at `call`, with at most `optional` late transfers. `from` is none if the
-    /// initial balances are unknown: then any set will do, and `optional` limits its size.
+    /// Adds to `steps` the sets of transfers that lead from the balances `from` to `to`, those of a read invoked at
+    /// `call`. Each set has at most `optional` late transfers, and the search visits at most `nodes` nodes.
+    ///
+    /// `from` is `None` if the initial balances are unknown. Then any set fits, and `optional` limits how many
+    /// transfers are chosen beyond those that the read must show.
     pub(super) fn reach(
         &mut self,
         (read, call): (usize, usize),
@@ -116,7 +120,7 @@ impl<'p> Subsets<'p> {
         true
     }
 
-    /// Accounts for one node. False if none is left.
+    /// Charges one search node. Returns false, and sets `is_cut`, if the limit on nodes or depth is reached.
     fn enter(&mut self, depth: usize) -> bool {
         self.work += 1 + (self.candidates.len() + self.residual.len() + self.steps.len()) as u64 / 8;
         let may_enter = self.nodes_left > 0 && depth < DEPTH_MAX;
@@ -131,8 +135,8 @@ impl<'p> Subsets<'p> {
         Step { read: self.read, applied }
     }
 
-    /// Lists all sets of up to `more` further acknowledged transfers. An indeterminate one that precedes the first read
-    /// cannot be told from a different initial balance.
+    /// Lists all sets with up to `more` further acknowledged transfers. Indeterminate transfers are skipped: before the
+    /// first read, their effect is indistinguishable from different initial balances.
     fn list(&mut self, from: usize, more: usize) {
         self.steps.push(self.step());
         for at in from..self.acknowledged {
@@ -173,6 +177,8 @@ impl<'p> Subsets<'p> {
         if needed.is_none() && !is_reached {
             return;
         }
+        // Branch on each candidate that moves the tightest account in the needed direction. Once tried, a candidate is
+        // excluded from the later branches, so that no set is visited twice.
         let mut excluded = Vec::new();
         for at in 0..end {
             let sides = self.candidates[at].sides;
@@ -181,7 +187,7 @@ impl<'p> Subsets<'p> {
                 continue;
             }
             let is_late = at >= self.first_late;
-            // Of equal late transfers the oldest is as good as any.
+            // Late transfers with the same effect are interchangeable, so try only the oldest.
             let is_repeat = at > self.first_late
                 && self.marks[at - 1] == Mark::Excluded
                 && self.candidates[at - 1].sides == sides;
@@ -200,7 +206,8 @@ impl<'p> Subsets<'p> {
         excluded.into_iter().for_each(|at| self.marks[at] = Mark::Free);
     }
 
-    /// The unsettled account that the fewest of the first `end` candidates help. None if they cannot settle some account.
+    /// The account to branch on: of those with a nonzero residual, the one that the fewest free candidates before `end`
+    /// move in the needed direction. `None` if all residuals are zero, or if the candidates cannot cover one of them.
     fn tightest(&mut self, end: usize) -> Option<usize> {
         self.supply.clear();
         self.supply.resize(self.residual.len(), (0, 0));

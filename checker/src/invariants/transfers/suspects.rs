@@ -9,7 +9,8 @@ use crate::finding::cause::{Cause, Evidence, MissedWrite, Persistence, Repetitio
 use crate::history::Outcome;
 use crate::invariants::bank::Transfer;
 
-/// How many transfers before a read are suspected: of those that no earlier read had to show, and of the others.
+/// Limits on the transfers that are suspected for a read: how many of the latest are considered in all, and how many of
+/// those may have completed before an earlier read began.
 const SUSPECTED: (usize, usize) = (1_000, 32);
 /// What can go wrong with one transfer, in the order in which it is tried.
 pub(super) const ASSUMPTIONS: [Cause; 3] = [Cause::LostWrite, Cause::FailedWrite, Cause::RepeatedWrite];
@@ -79,7 +80,8 @@ pub(super) fn suspects<'h>(
         concerned.take(SUSPECTED.0).partition(|transfer| transfer.operation.ret.or(Some(ret)) > since);
     older.truncate(SUSPECTED.1);
 
-    // An earlier read was right about the older transfers, so they are no rivals of a recent one with the same effect.
+    // An earlier read was consistent with the older transfers, so drop an older suspect if a recent one has the same
+    // effect.
     let mut groups = by_effect(problem, &recent, states);
     let mut others = by_effect(problem, &older, states);
     others.retain(|(sides, _)| groups.iter().all(|(known, _)| known != sides));

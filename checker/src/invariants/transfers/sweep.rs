@@ -4,6 +4,9 @@
 //! If a read of balances that never existed comes first, or the history ends, each [suspect](super::suspects) is tried from
 //! the excluded reads, and the one that explains the most reads is assumed.
 //!
+//! A *fault* is a read at which the search was stuck, with its explanation. A *lasting* fault is explained by a faulty
+//! transfer that the following reads show too.
+//!
 //! Example: an account starts with 10, and a debit of 3 is acknowledged. If the next read returns 10 and all later ones 7,
 //! that read is stale. If they all return 4, the debit was applied twice.
 
@@ -28,10 +31,12 @@ const UNEXPLAINED_MAX: usize = 8;
 /// The sweep stops after this many faults of transfers.
 const LASTING_MAX: usize = 32;
 
-/// Steps without progress after which a search is stuck, once the history is known to be invalid; and for a suspect.
+/// Steps without progress after which a search gives up: the main search once the history is known to be invalid, and
+/// the trial of one suspect.
 pub(super) const STALLED: (u64, u64) = (50_000, 5_000);
 
-/// How many of the latest states are searched for a stale read's balances. Older ones must equal them.
+/// How many of the latest states are searched for transfers that lead to a stale read's balances. An older state
+/// matches only if it has exactly those balances.
 const LOOKED_BACK: usize = 20_000;
 
 /// A read at which the search was stuck.
@@ -57,9 +62,9 @@ impl<'h> Fault<'h> {
 pub(super) struct Swept<'h> {
     pub(super) faults: Vec<Fault<'h>>,
     pub(super) end: End,
-    /// The first read that no order gets past. It stands whatever becomes of the faults.
+    /// The first read that provably has no order. It shows a violation even if the faults are later revised or dropped.
     pub(super) refuted: Option<usize>,
-    /// What the closing reads lack, if lag would explain all faults as well.
+    /// The transfer that the last reads of the history miss, if lag could explain all the faults too.
     pub(super) absence: Option<Absence>,
 }
 
@@ -81,14 +86,14 @@ pub(super) enum End {
     Stopped(usize),
 }
 
-/// How far a suspect explains the reads, from one of the faults on.
+/// The result of assuming one effect of a faulty transfer, starting at the read of `faults[fault]`.
 struct Trial<'h> {
-    /// The completion of the first read that it does not explain, and the late transfers that it needs.
+    /// See `Sweep::score`. Greater is better.
     score: (usize, Reverse<usize>),
     fault: usize,
     sides: Sides,
     suspects: Vec<Suspect<'h>>,
-    /// The lasting fault that it takes back, instead of being a new one.
+    /// If the effect undoes an earlier lasting fault instead of being a new one, the index of that fault.
     ends: Option<usize>,
 }
 
@@ -101,7 +106,7 @@ struct Sweep<'a, 'h> {
     faults: Vec<Fault<'h>>,
     /// The number of faults whose cause is confirmed.
     confirmed: usize,
-    /// The positions of the lasting faults.
+    /// The indexes in `faults` of the lasting faults.
     lasting: Vec<usize>,
     is_left_out: Vec<bool>,
     /// The states reached so far, oldest first.
@@ -109,8 +114,11 @@ struct Sweep<'a, 'h> {
     refuted: Option<usize>,
 }
 
-/// Searches for an order, and for the causes where there is none. `attempts` has all transfers, failed ones too. Unless the
-/// history `is_invalid` already, the first fault is proven. `on_refuted` gets its read at once.
+/// Searches for an order, and explains each read at which there is none. `attempts` holds all transfers, including
+/// failed ones.
+///
+/// Pass `is_invalid` if the history is already known to be invalid: the search may then treat a read as wrong without
+/// proving it. `on_refuted` is called as soon as the first read is proven to have no order.
 pub(super) fn sweep<'h>(
     problem: &Problem<'h>,
     attempts: &[Transfer<'h>],
@@ -175,10 +183,12 @@ impl<'h> Sweep<'_, 'h> {
         self.ends.partition_point(|&end| end < self.ret(read))
     }
 
-    /// Finds the cause of a read that no state gets past. Returns the states from which to resume.
+    /// Finds the cause of a read that none of the `reached` states gets past. Returns the states from which to resume,
+    /// or as the error how the sweep ends.
     fn stuck(&mut self, read: usize, is_proven: bool, reached: Vec<State>) -> Result<Vec<State>, End> {
         let states: Vec<_> =
             reached.iter().filter(|state| state.position.reads.contains(&read)).cloned().collect();
+        // If the initial balances are unknown, those that the orders imply are past states too.
         let start = reached.first().filter(|start| start.position.balances.is_none()).cloned();
         if let Some(start) = &start {
             let mut origins: Vec<BalanceVector> =
@@ -197,6 +207,7 @@ impl<'h> Sweep<'_, 'h> {
             self.past.clear();
             return Ok(vec![start]);
         }
+        // Count the correct reads so far, and confirm the faults that enough of them have followed.
         let last = self.faults.last().map_or(0, |last| self.rank(last.read) + 1 - last.right);
         let right = self.rank(read).saturating_sub(last);
         while let Some(fault) =
@@ -205,6 +216,7 @@ impl<'h> Sweep<'_, 'h> {
             fault.states = Vec::new();
             self.confirmed += 1;
         }
+        // Skip the read. It is stale if its balances once existed; otherwise look for a faulty transfer.
         let seeds: Vec<_> = states.iter().map(|state| state.without(read, self.problem)).collect();
         let symptom = stale.map_or(Symptom::Unknown, |state| {
             let missed = state.lacks(self.problem.reads[read].operation.call, self.problem);
@@ -219,7 +231,7 @@ impl<'h> Sweep<'_, 'h> {
         if is_stale { Ok(seeds) } else { self.blame(read, seeds) }
     }
 
-    /// The latest state in which the balances were those of a read.
+    /// The latest past state that had the balances of this read. `None` if none is found.
     fn once_held(&mut self, read: usize) -> Option<State> {
         let (problem, mut work) = (self.problem, 0);
         let (old, recent) = self.past.split_at(self.past.len().saturating_sub(LOOKED_BACK));
@@ -236,8 +248,9 @@ impl<'h> Sweep<'_, 'h> {
         found.or_else(|| old.iter().rfind(is_equal).cloned())
     }
 
-    /// Unknown initial balances follow from the first reads, which is wrong if those are stale. Returns the start that this
-    /// read implies, if that makes them stale.
+    /// Unknown initial balances are inferred from the first reads, which goes wrong if those reads are stale. This
+    /// infers them from `read` and the later reads instead. Returns the new start state if it explains all earlier
+    /// reads as stale.
     fn start_of_stale_reads(&mut self, start: &State, read: usize) -> Option<State> {
         let (problem, ret) = (self.problem, self.ret(read));
         let mut later = problem.clone();
@@ -260,7 +273,9 @@ impl<'h> Sweep<'_, 'h> {
         reads.get(later + CONFIRMING).map_or(usize::MAX, |last| last.ret)
     }
 
-    /// How far an order gets from these states.
+    /// Rates how far the search gets from `seeds`; greater is better. If it orders all reads up to `until`, the score
+    /// is `usize::MAX` and the number of late transfers needed. Otherwise it is the completion of the read at which the
+    /// search is stuck.
     fn score(&mut self, seeds: Vec<State>, until: usize) -> (usize, Reverse<usize>) {
         let before = seeds.iter().map(|state| state.applied_late).min().unwrap_or(0);
         match search(self.problem, seeds, Limits { until, stalled: STALLED.1 }, self.budget).0 {
@@ -269,7 +284,8 @@ impl<'h> Sweep<'_, 'h> {
         }
     }
 
-    /// Tries the suspects of these faults, until one explains everything up to a position. The best trial comes first.
+    /// Tries each suspect at each of these faults, and returns the trials with the best first. Stops early if a suspect
+    /// explains all reads up to `until` without a late transfer.
     fn try_suspects(&mut self, faults: &[usize], until: usize) -> Vec<Trial<'h>> {
         let mut trials = Vec::new();
         'faults: for &fault in faults {
@@ -294,7 +310,9 @@ impl<'h> Sweep<'_, 'h> {
         trials
     }
 
-    /// The unconfirmed faults at which a lasting one may have begun: the first of the last few series, and the last.
+    /// The unconfirmed faults at which a lasting fault may have begun: the first, the last, and the starts of the
+    /// latest series. A series is a run of faults with no correct read between them. Returns at most four indexes into
+    /// `faults`.
     fn beginnings(&self) -> Vec<usize> {
         let (first, last) = (self.confirmed, self.faults.len() - 1);
         let begins =
@@ -347,7 +365,9 @@ impl<'h> Sweep<'_, 'h> {
         states.iter().map(|state| state.shifted(trial.sides)).collect()
     }
 
-    /// Finds out whether the reads that no correct read follows show a permanent state.
+    /// Once the search has reached the end, decides whether the wrong reads after the last correct one show a permanent
+    /// fault. Returns the states from which to resume if a faulty transfer is assumed, or as the error how the sweep
+    /// ends.
     fn finish(&mut self, end: End) -> Result<Vec<State>, End> {
         let last_right = self.is_left_out.iter().rposition(|&is_left_out| !is_left_out);
         let trailing: Vec<usize> = (self.confirmed..self.faults.len())
@@ -393,7 +413,7 @@ impl<'h> Sweep<'_, 'h> {
         Err(end)
     }
 
-    /// Ends at a fault, whose cause is none that was tried.
+    /// Ends the sweep at a fault that no assumption explains, and drops that fault and all later ones.
     fn unexplained(&mut self, fault: usize) -> End {
         let Fault { read, is_proven, .. } = self.faults[fault];
         self.faults.truncate(fault);

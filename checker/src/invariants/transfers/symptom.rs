@@ -1,13 +1,14 @@
-//! What the searches learn about a wrong read, and the evidence that this is for its cause.
+//! What the searches learn about a wrong read, and its conversion to the evidence from which the cause is named.
 
 use super::problem::Move;
 use super::suspects::{Suspect, evidence};
 use crate::finding::cause::{Cause, Evidence, MissedWrite, Persistence, causes};
 
-/// Reads are given by their positions in the problem.
+/// How a read is wrong. Reads are identified by their index in the problem.
 #[derive(Debug, Clone)]
 pub(super) enum Symptom<'h> {
-    /// Its balances once existed. `first` is the first of a series of such reads. Any of the `suspects` explains it too.
+    /// The read returned balances that once existed. `missed` is an acknowledged transfer that it lacks, and `first` is
+    /// the first read of a series of such reads. Each of the `suspects` would explain the read too.
     OldState {
         missed: Option<Move>,
         first: usize,
@@ -46,7 +47,8 @@ impl<'h> Symptom<'h> {
                 ..evidence(suspects, *persistence)
             },
             Self::Lasting { suspects, until: None } => evidence(suspects, Persistence::Permanent),
-            // A transfer that shows again was never lost. But one too many was applied, whatever became of it later.
+            // A missing transfer that reappears was never lost. But an extra transfer was applied, even if its effect
+            // later disappears.
             Self::Lasting { suspects, .. } | Self::Passing(suspects) => {
                 let is_restored = suspects.iter().any(|suspect| suspect.assumption == Cause::LostWrite);
                 evidence(suspects, if is_restored { Persistence::Temporary } else { Persistence::Unknown })

@@ -11,8 +11,11 @@ use crate::history::Operation;
 use crate::invariants::bank::{Balances, PersistentError, Transfer, WrongTotals};
 use crate::verdict::collector::Findings;
 
-/// Adds half a transfer if that explains a lasting wrong total, and leaves out the other reads that a wrong total explains.
-/// `wrong` has the balances outside their bounds. Those get the name and cause that `bank` gives, which counts the reads.
+/// Adjusts `transfers` and `reads` so that wrong totals do not block the search. If a half-applied transfer explains a
+/// persistent wrong total, it is added to `transfers`. The other reads that a wrong total accounts for are removed.
+///
+/// `wrong` holds the balances outside their bounds. Those that a wrong total accounts for are reported once, under the
+/// name and cause that `bank` uses, because `bank` counts the reads.
 pub(super) fn exclude<'h>(
     totals: &WrongTotals,
     wrong: &[OutOfBounds<'_>],
@@ -31,7 +34,7 @@ pub(super) fn exclude<'h>(
     }
     let Some(lasting) = totals.lasting else { return reads.retain(|read| totals.blame(read).is_none()) };
     let later = &wrong[wrong.partition_point(|wrong| wrong.read.ret <= lasting.since)..];
-    // Only a balance outside its bounds shows which account has the half.
+    // Without a balance outside its bounds, nothing shows which account the half-applied transfer changed.
     if let Some(all) = with_half(lasting, initial, attempts, transfers, reads).filter(|_| !later.is_empty()) {
         *transfers = all;
         reads.retain(|read| read.ret > lasting.since || totals.blame(read).is_none());
@@ -41,8 +44,9 @@ pub(super) fn exclude<'h>(
     }
 }
 
-/// The transfers, and half of one that was open when the total went wrong and has the amount by which it is off. Of several,
-/// the one that leaves the fewest wrong balances.
+/// Returns `transfers` plus an assumed half transfer that explains the wrong total, or `None` if there is no candidate.
+/// A candidate was in progress when the total went wrong, and has the amount by which the total is off. The one that
+/// leaves the fewest balances outside their bounds is chosen.
 fn with_half<'h>(
     lasting: PersistentError,
     initial: &Balances,
@@ -79,7 +83,8 @@ fn with_half<'h>(
         .min_by_key(|all| Bounds::check(initial, all, reads, |_, _| true).wrong.len())
 }
 
-/// Reports the reads after a total went wrong in several ways. `wrong` has their balances that are outside their bounds.
+/// Reports that the reads after a persistent wrong total were not searched, because no half transfer explains it.
+/// `wrong` holds their balances that are outside their bounds, which become a finding if they persist.
 fn report_unsearched(lasting: PersistentError, wrong: &[OutOfBounds<'_>], findings: &mut Findings) {
     findings.undecided(
         "no one transfer explains the totals, so the balances were checked only against bounds".to_owned(),

@@ -1,7 +1,7 @@
 //! The reads and writes that reported cycles explain. The search continues without them, so that one cycle hides no other.
 //!
-//! A cycle that violates a weak level violates every stronger one, where it would mask all others. So its culprits are
-//! left out for those levels, and for no others.
+//! A cycle that violates a weak level violates every stronger one, where it would mask all others. So its *culprits*,
+//! the reads or writes that it is blamed on, are left out for those levels, and for no others.
 
 use rustc_hash::FxHashMap;
 
@@ -9,7 +9,7 @@ use super::search::{Step, culprits};
 use crate::transactions::graph::Relation;
 use crate::transactions::phenomena::{Phenomenon, Strength, Within};
 
-/// For a transaction and a key, the strengths at which its reads or writes are explained, as bits.
+/// For each transaction and key, a bit set of the strengths at which its reads or writes are excluded.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Exclusions {
     reads: FxHashMap<(u32, u32), u32>,

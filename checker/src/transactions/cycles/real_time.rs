@@ -62,7 +62,7 @@ pub(crate) fn in_time(edges: &mut Edges, spans: &[Span], relation: Relation, key
     }
 }
 
-/// Adds an order among these transactions, which are the first nodes.
+/// Adds the session, per-item or real-time edges that `within` requires among `members`. Node `n` must be `members[n]`.
 pub(crate) fn order(parsed: &ParsedHistory<'_>, members: &[u32], within: Within, edges: &mut Edges) {
     let Some(relation) = within.relation() else { return };
     let mut groups: BTreeMap<Option<u64>, Vec<Span>> = BTreeMap::new();

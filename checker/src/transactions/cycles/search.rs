@@ -39,22 +39,24 @@ impl Step {
     }
 }
 
-/// The steps that give a cycle its name: the reads that missed a write, else the other reads, else the writes.
+/// The steps that a cycle is blamed on: its anti-dependencies if it has any, or else its `Update` edges, or else its
+/// write-read edges, or else its write-write edges.
 pub(crate) fn culprits(steps: &[Step]) -> impl Iterator<Item = &Step> {
     let has = |relation: &Relation| steps.iter().any(|step| step.label.relation() == *relation);
     let blamed = [Relation::Anti, Relation::Update, Relation::Read, Relation::Write].into_iter().find(has);
     steps.iter().filter(move |step| Some(step.label.relation()) == blamed)
 }
 
+/// The search gave up before it reached a result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Exhausted;
 
 /// The edges that a cycle of some kind may have.
 #[derive(Debug, Clone, Copy)]
 struct Rule {
-    /// The bits of the relations of which it needs at least one.
+    /// The relations that the cycle's first edge may have, as a bit set.
     begins: u32,
-    /// The bits of the relations that its other edges may have.
+    /// The relations that its other edges may have, as a bit set.
     passes: u32,
     /// Whether adjacent anti-dependencies are forbidden.
     apart: bool,
@@ -213,7 +215,7 @@ impl PathSearch {
         Self { transactions, rule, component: number(true), rank, seen, search: 0 }
     }
 
-    /// False if no cycle has a path from one state to the other.
+    /// A quick test for pruning. False means that no cycle contains a path from state `from` to state `to`.
     fn may_reach(&self, from: u32, to: u32) -> bool {
         let (from, to) = (from as usize, to as usize);
         self.component[from] == self.component[to] && self.rank.get(from) <= self.rank.get(to)

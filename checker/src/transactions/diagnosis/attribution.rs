@@ -25,6 +25,7 @@ pub(crate) enum Symptom<'a> {
     Cycle(&'a Cycles, Cow<'a, [Case]>),
 }
 
+/// The reads and writes to remove before the history is analyzed again.
 pub(crate) struct Removal {
     /// For each read and each write, whether it is removed.
     pub(crate) reads: Vec<bool>,
@@ -38,7 +39,7 @@ pub(crate) struct Removal {
 pub(crate) struct Traces {
     unseen: FxHashSet<(u32, Atom)>,
     missing: FxHashSet<(u32, Atom)>,
-    /// The record of the stale read that was furthest behind.
+    /// The longest lag of any stale read behind a write that a later read shows.
     pub(crate) longest_lag: Option<Absence>,
 }
 
@@ -141,7 +142,8 @@ fn rolled_back_appends(
         .collect()
 }
 
-/// Whether an edge that misses a write follows from its loss. It does not while the write was still being read.
+/// Whether the loss of `write` explains this edge, which misses that write. It does not if the miss happened while
+/// other reads still returned the write.
 fn follows_from_loss(parsed: &ParsedHistory<'_>, losses: &Losses, step: &Step, write: u32) -> bool {
     let Some(missing) = losses.of(write).filter(|missing| missing.is_lost()) else { return false };
     match step.label.relation() {
@@ -193,7 +195,8 @@ fn symptoms<'a>(
 
 /// For each write, whether a loss or an aborted transaction explains its absence.
 ///
-/// A crash loses whole transactions and whole ends of lists, so a single miss suffices for the other writes of those.
+/// A crash loses whole transactions and whole suffixes of lists. So once a write is reported as lost, a single miss
+/// suffices to explain another write of the same transaction or list.
 fn explained_writes(
     parsed: &ParsedHistory<'_>,
     losses: &Losses,
@@ -221,7 +224,8 @@ fn explained_writes(
 }
 
 impl Removal {
-    /// Removes the appends that only removed reads returned, where reads of a list's tail may conceal them.
+    /// In lists with abbreviated reads, removes the appends that only removed reads returned. The remaining reads may
+    /// include them among their omitted elements, so their position is unknown.
     fn forget_positions(&mut self, parsed: &ParsedHistory<'_>, losses: &Losses) {
         let mut is_shown = vec![false; parsed.writes.len()];
         let kept = parsed.reads.iter().zip(&self.reads).filter(|(_, is_removed)| !**is_removed);
@@ -240,7 +244,8 @@ impl Removal {
 
     /// Where whole reads of a list disagree, removes the smaller side, so that the list has an order again.
     fn settle_conflicts(&mut self, parsed: &ParsedHistory<'_>, anomalies: &[DirectAnomaly]) {
-        // For each key, the first disputed position, and the dissenting reads less those that agree with the longest.
+        // For each key: the first disputed position, and the number of reads that contradict the longest read minus the
+        // number that agree with it.
         let mut disputes: FxHashMap<u32, (u32, i64)> = FxHashMap::default();
         let mut dissents = vec![false; parsed.reads.len()];
         for &direct in anomalies {

@@ -16,7 +16,8 @@ use crate::transactions::losses::Missing;
 use crate::transactions::phenomena::Level;
 use crate::transactions::subhistory::Case;
 
-/// The evidence about a violation that misses some writes. `is_gone`: no later read returned one of them.
+/// The evidence about a violation in which a read misses some writes. `is_gone` says that one of those writes
+/// disappeared for good.
 fn evidence_of_miss(is_old_state: bool, is_gone: bool) -> Evidence {
     Evidence {
         is_old_state,
@@ -48,7 +49,7 @@ fn fitting_names(evidence: Evidence) -> Vec<String> {
         .collect()
 }
 
-/// Names a finding after its main cause, if it has one. Its present name keeps matching.
+/// Renames a finding after its main cause, if it has one. `--allow` still matches the previous name.
 fn name_after(finding: &mut Finding, evidence: Evidence) {
     if let [main, others @ ..] = &fitting_names(evidence)[..] {
         finding.specialise(main);
@@ -105,7 +106,8 @@ fn cycle(
     (Anomaly { irreducible: found.is_minimal, ..anomaly }, facts)
 }
 
-/// A level that respects real time forbids the loss itself. For any other, the proof includes a symptom.
+/// Builds the finding for a lost write. A level that forbids stale reads is violated by the loss itself. For any other
+/// level, the proof also includes the `symptom`, a violation that follows from the loss.
 pub(super) fn loss_finding(
     prover: Prover<'_>,
     level: &Level,
@@ -153,8 +155,8 @@ pub(super) fn loss_finding(
     finding
 }
 
-/// The name by which a symptom matches its loss in `--allow`. That of a cycle must not, since it also stands for stale
-/// reads. Under real time, so does a lost update.
+/// The symptom's name, if allowing it with `--allow` should also allow the loss. `None` for a cycle, and for a lost
+/// update under a real-time level, because those names also cover mere stale reads.
 fn general_name(level: &Level, symptom: &Symptom<'_>) -> Option<&'static str> {
     match symptom {
         Symptom::DirectAnomaly(DirectAnomaly::LostUpdate { .. }) if level.forbids_stale_reads() => None,

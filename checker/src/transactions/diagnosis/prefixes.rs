@@ -42,8 +42,10 @@ pub(crate) struct Prefixes<'h> {
 }
 
 impl<'h> Prefixes<'h> {
-    /// `lost` marks the writes that disappeared and the reads that returned them, and `removed` all that the rest lacks.
-    /// `None` if there are no such reads, or if repeated values leave the history undecided anyway.
+    /// Builds the prefixes. `lost` marks the writes that disappeared and the reads that returned them. `removed` marks
+    /// everything that was removed from the history before it was analyzed again.
+    ///
+    /// Returns `None` if no read returned such a write, or if repeated values leave the history undecided anyway.
     pub(crate) fn new(
         level: &Level,
         whole: &ParsedHistory<'h>,
@@ -95,7 +97,8 @@ fn vanished(whole: &ParsedHistory<'_>, losses: &Losses, lost: &[bool]) -> Vec<Va
     let seen: Vec<Vanished> = seen.collect();
     let by = |one: &Vanished| whole.writes[one.write as usize].by;
     let mut vanished = seen.clone();
-    // Only these reads show that an unacknowledged transaction committed, so its unread writes disappeared with the others.
+    // If only reads of vanished writes show that an unacknowledged transaction committed, its unread writes vanished
+    // with them.
     for own in seen.chunk_by(|one, other| by(one) == by(other)) {
         let Some(last) = own.iter().max_by_key(|one| one.since) else { continue };
         let others = || whole.writes_of(by(last)).filter(|&(_, at)| !lost[at as usize]);
@@ -115,10 +118,12 @@ struct Builder<'b> {
     writes: Groups<u32, u32>,
     /// The transactions that read a write that disappeared.
     is_witness: Vec<bool>,
-    /// The reads of a prefix precede all later writes. If real time implies that, those writes are omitted.
+    /// Whether a prefix includes the writes that began after its end, so that its reads precede them. They are omitted
+    /// if the level's real-time order already implies that.
     has_later_writes: bool,
-    /// The writes that no further prefix has, and those that the current one lacks.
+    /// For each write, whether it has disappeared, so that all further prefixes omit it.
     gone: Vec<bool>,
+    /// For each write, whether the prefix under construction omits it.
     absent: Vec<bool>,
     selection: Selection,
 }
@@ -155,7 +160,8 @@ impl Builder<'_> {
         for &at in self.reads.of(key) {
             let read = &whole.reads[at as usize];
             let completed = whole.acknowledged(read.by);
-            // A read that overlaps the last read of a write may follow its loss, unless its transaction saw such a write.
+            // A read that overlaps the last read of a vanished write may have run after the loss, so it is left out.
+            // The exception is a transaction that itself read a vanished write.
             let is_in_time = if self.is_witness[read.by as usize] {
                 completed.unwrap_or(whole.began(read.by)) <= end
             } else {

@@ -124,7 +124,8 @@ impl Prover<'_> {
         }
     }
 
-    /// A read that lacks its own transaction's writes, with the last of these that is not in its place.
+    /// The facts for a read that misses its own transaction's writes. They cite the last of those writes that is not
+    /// where the read should show it.
     fn internal(&self, read: &Read) -> IsolationFacts {
         let own: Vec<u32> = self.writes(read.by, read.key).take(read.own as usize).collect();
         let seen = self.parsed.elements(read).iter().rev();
@@ -247,7 +248,8 @@ impl Prover<'_> {
         assumed.or_else(|| self.pairs(step.from, step.to, step.label.key(), false).next())
     }
 
-    /// A reader's reads of a key, each with the writes of another transaction that it shows, or that it certainly lacks.
+    /// Pairs of a read of `key` by `reader` and a write to it by `writer`. If `shows` is true, these are the pairs in
+    /// which the read includes the write; otherwise those in which it certainly misses the write.
     fn pairs(&self, reader: u32, writer: u32, key: u32, shows: bool) -> impl Iterator<Item = (&Read, u32)> {
         let reads = self.parsed.reads_of(reader).iter().filter(move |read| read.key == key);
         let pairs = reads.flat_map(move |read| self.writes(writer, key).map(move |write| (read, write)));

@@ -114,7 +114,8 @@ impl Dag {
         Ok(order)
     }
 
-    /// Every node that could not be sorted has such a successor, so following them leads to a cycle.
+    /// Returns the edges of a cycle, starting the search at a node that `sort` could not order. Every such node has an
+    /// unordered successor, so following those must lead to a cycle.
     fn cycle(&mut self, mut node: u32, waiting: &[u32]) -> Vec<u32> {
         let mut seen = vec![false; waiting.len()];
         while !std::mem::replace(&mut seen[node as usize], true) {

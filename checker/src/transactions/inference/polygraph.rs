@@ -14,7 +14,8 @@ use crate::transactions::observations::NONE;
 use crate::transactions::phenomena::Within;
 use crate::transactions::subhistory::{Observation, Subhistory, Version};
 
-/// The commit of member `n` is node `n`.
+/// Builds the edges of the graph. A *member* is a transaction of the subhistory, and the commit of member `n` is node
+/// `n`.
 pub(crate) struct Polygraph<'p> {
     pub(crate) history: &'p Subhistory<'p>,
     /// The snapshot of member `n` is node `n + offset`.

@@ -117,7 +117,8 @@ impl Solver<'_> {
             self.orders.extend([(low, high), (high, low)]);
             self.clauses.variable()
         });
-        // An order that respects real time is a better guide than the intervals. Any other order may have drifted far.
+        // Guess which version comes first. If the topological order respects real time, it is a better guide than the
+        // transactions' intervals. Otherwise it may have drifted far from the real execution.
         let is_low_first = if self.within == Within::RealTime {
             self.graph.centre(low, &self.dag.position) <= self.graph.centre(high, &self.dag.position)
         } else {
@@ -154,6 +155,7 @@ impl Solver<'_> {
         Ok(())
     }
 
+    /// Turns a conflict without decisions into a proof, with one case for each cycle in the unsatisfiable core.
     fn refutation(&self, conflict: u32) -> Decision {
         let case = |axiom: u32| {
             let assumed =

@@ -26,7 +26,8 @@ use crate::verdict::Budget;
 /// A read, and another version of its key whose writer is visible to the reader.
 type Inference = (Observation, u32);
 
-/// The graph of what each transaction sees, and what follows from it. None if the graph has a cycle or memory runs out.
+/// Builds the graph of which transactions each one sees, and infers from it which versions precede those that were
+/// read. `None` if the graph has a cycle or the memory budget runs out.
 fn infer(history: &Subhistory<'_>, is_causal: bool, budget: &Budget) -> Option<(Dag, Vec<Inference>)> {
     let mut edges = Edges::new(history.members.len() as u32);
     if is_causal {
@@ -68,8 +69,8 @@ fn is_new(history: &Subhistory<'_>, (read, visible): Inference) -> bool {
     if is_list { visible > read.version } else { visible != read.version }
 }
 
-/// A cycle for each read of a list that lacks the append of a visible transaction, a short one first; and whether the steps
-/// sufficed to find them all. Fails if it cannot decide whether there is one.
+/// Returns a cycle for each read of a list that lacks the append of a visible transaction, with a short cycle first.
+/// The flag says whether `steps` sufficed to find them all. Fails if it cannot decide whether there is such a read.
 pub(crate) fn missed_appends(
     history: &Subhistory<'_>,
     is_causal: bool,
@@ -124,6 +125,7 @@ fn missed(history: &Subhistory<'_>, dag: &mut Dag, (read, visible): Inference) -
     history.case(&cycle, (read.version != NONE).then_some((read.version, visible)))
 }
 
+/// The inferences under read atomic, where a transaction sees exactly the transactions that it reads from.
 fn atomic(history: &Subhistory<'_>, written: &Groups<u32, u32>) -> Vec<Inference> {
     let key = |version: u32| history.versions[version as usize].key;
     let mut inferences = Vec::new();
@@ -149,7 +151,8 @@ fn atomic(history: &Subhistory<'_>, written: &Groups<u32, u32>) -> Vec<Inference
     inferences
 }
 
-/// For each member, a position after which no transaction both sees it and reads one of its keys.
+/// For each member, a position in the topological order after which its writes no longer matter: no later transaction
+/// both sees the member and reads a key that it wrote.
 fn horizons(history: &Subhistory<'_>, dag: &Dag, order: &[u32]) -> Vec<u32> {
     let (mut visible, mut last_reads) = (vec![0; order.len()], FxHashMap::<u32, u32>::default());
     for read in &history.reads {
@@ -170,7 +173,8 @@ fn horizons(history: &Subhistory<'_>, dag: &Dag, order: &[u32]) -> Vec<u32> {
     horizons
 }
 
-/// None if the clocks and inferences do not fit in the memory budget.
+/// The inferences under causal consistency, computed with vector clocks in topological `order`. `None` if the clocks
+/// and inferences do not fit in the memory budget.
 fn causal(
     history: &Subhistory<'_>,
     written: &Groups<u32, u32>,
@@ -249,8 +253,9 @@ impl Chains<'_, '_> {
         self.dag.position[node as usize] + 1
     }
 
-    /// Adds each chain's latest version that the reader's `clock` shows. The versions in `implied`, the clock of the writer
-    /// that was read, are already known to be earlier.
+    /// Adds an inference for each chain's latest version of the key that is visible in the reader's `clock`. `implied`
+    /// is the clock of the writer that was read. Versions visible there are skipped, since they are already known to be
+    /// earlier.
     fn infer(&self, read: Observation, clock: &[u32], implied: &[u32], inferences: &mut Vec<Inference>) {
         let history = self.history;
         for (&chain, versions) in self.versions.get(&read.key).into_iter().flatten() {
@@ -277,7 +282,8 @@ impl Chains<'_, '_> {
         }
     }
 
-    /// Appends a writer to the latest chain whose end it sees, or else to a new one.
+    /// Appends a writer to a chain whose last writer it sees, preferring the most recent one. Starts a new chain if
+    /// there is none.
     fn add(&mut self, writer: u32, clock: &mut Vec<u32>) {
         let count = self.writers.len();
         let visible = (0..count)

@@ -19,7 +19,7 @@ fn writer<'p, 'h>(parsed: &'p ParsedHistory<'h>, write: u32) -> &'p Operation<'h
     parsed.operation(parsed.writes[write as usize].by)
 }
 
-/// The record of a write that disappeared. `reads` are the acknowledged reads of its key.
+/// Describes how a write disappeared and which reads missed it. `reads` are the acknowledged reads of its key.
 pub(super) fn lasting(
     parsed: &ParsedHistory<'_>,
     versions: &Versions,
@@ -35,7 +35,8 @@ pub(super) fn lasting(
     Absence::lasting(course, writer(parsed, missing.write), misses.iter().map(|&read| reader(parsed, read)))
 }
 
-/// The record of the read that was furthest behind a write which a later read shows. One cycle stands for many such reads.
+/// Describes the stale read with the longest lag behind a write that a later read shows. All reads are scanned, because
+/// one reported cycle stands for many stale reads.
 pub(super) fn longest_lag(
     parsed: &ParsedHistory<'_>,
     versions: &Versions,

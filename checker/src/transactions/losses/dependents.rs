@@ -1,4 +1,7 @@
-//! A crash that loses a write also loses its transaction, and those that read it.
+//! Follows a lost register write to the writes that were lost with it.
+//!
+//! A crash that loses a write also loses the other writes of its transaction, and those of the transactions that read
+//! it.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -8,8 +11,8 @@ use crate::collections::groups::Groups;
 use crate::history::Outcome;
 use crate::transactions::observations::ParsedHistory;
 
-/// Marks or adds such transactions' writes to registers that went back to an earlier value: those that a read missed, and
-/// those that replaced such a write.
+/// Marks the writes that depend on a lost write, directly or transitively, with `is_dependent`. A dependent write that
+/// is not in `missing` yet is added if a read missed it (see `Doubts`), or missed the lost write that it replaced.
 pub(super) fn add(
     parsed: &ParsedHistory<'_>,
     sightings: &Sightings,

@@ -8,7 +8,8 @@ use crate::transactions::versions::lists::Lists;
 /// The number of elements at the end of a list that are searched for a later append.
 const TAIL: usize = 16;
 
-/// `reads` are the acknowledged reads of the append's key. None unless they show that it disappeared.
+/// Collects the evidence that an append disappeared. `reads` are the acknowledged reads of its key. Returns `None`
+/// unless they show that it is gone.
 pub(super) fn missing(
     parsed: &ParsedHistory<'_>,
     lists: &Lists,
@@ -33,7 +34,8 @@ pub(super) fn missing(
     }
 
     missing.successor = later_append(parsed, missing.read, missing.since);
-    // No earlier state has a later append without this one. If this one was seen, though, either read may be wrong.
+    // A list with a later append but without this one is not an old state. But if this append was read before, either
+    // of the two reads may be the wrong one.
     missing.evidence.is_old_state = missing.successor.is_none() || was_seen;
     missing.evidence.persistence = Persistence::without_recovery(responses(parsed, later), false);
     Some(missing)

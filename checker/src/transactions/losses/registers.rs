@@ -9,7 +9,8 @@ use crate::transactions::observations::atom::Atom;
 use crate::transactions::observations::{NONE, ParsedHistory, Read};
 use crate::transactions::versions::registers::Registers;
 
-/// The writes that a read missed while slow reads still returned them, each with that read. A crash may have lost them.
+/// Maps a write to a read that missed it while slow reads may still have returned it. That does not prove a loss, but a
+/// crash that lost other writes may have lost this one too.
 pub(super) type Doubts = FxHashMap<u32, u32>;
 
 /// Among some reads of a register, those that returned the oldest values.
@@ -25,10 +26,10 @@ pub(super) struct Register<'r> {
     parsed: &'r ParsedHistory<'r>,
     order: &'r Registers,
     sightings: &'r Sightings,
-    /// The last write of each transaction.
+    /// Each transaction's last write to this register.
     writes: Vec<u32>,
     reads: &'r [u32],
-    /// The oldest among the last n reads, for each n.
+    /// At index `n`, the reads with the oldest values among the last `n` of `reads`.
     oldest: Vec<Oldest>,
     /// How many transactions read each value and replaced it.
     replacements: FxHashMap<Atom, usize>,
@@ -62,7 +63,7 @@ impl<'r> Register<'r> {
     /// The writes that disappeared, from the last to the first.
     pub(super) fn missing(&self, doubts: &mut Doubts) -> Vec<Missing> {
         let mut found = Vec::new();
-        // When the first of the later writes that survived had completed.
+        // The earliest event by which a later write that was not lost had taken effect.
         let mut overwritten: Option<u32> = None;
         for &write in self.writes.iter().rev() {
             let missing = self.disappearance(write, overwritten);
@@ -85,6 +86,8 @@ impl<'r> Register<'r> {
         found
     }
 
+    /// Collects the evidence that a write disappeared. `None` unless a read returned an older value after the write was
+    /// last known to exist. `overwritten` is the event by which a later, surviving write had taken effect.
     fn disappearance(&self, write: u32, overwritten: Option<u32>) -> Option<Missing> {
         let parsed = self.parsed;
         if parsed.writes[write as usize].value.is_null() {
@@ -92,7 +95,8 @@ impl<'r> Register<'r> {
         }
         let (mut missing, later) = self.sightings.first_miss(parsed, write, self.reads)?;
 
-        // The best witness is a transaction that wrote over the older value while this one was current.
+        // The strongest evidence is a transaction that read and replaced the older value while this write should have
+        // been current.
         let oldest = self.oldest[later.len()];
         let misses: Vec<u32> =
             oldest.reads.into_iter().flatten().take_while(|&read| self.is_older(read, write)).collect();
@@ -111,7 +115,8 @@ impl<'r> Register<'r> {
                 parsed.writes_of(by).filter(|(own, _)| own.key == key).last().map(|(_, at)| at);
         }
 
-        // A write that acted on the older value counts once a second transaction has read the key.
+        // An update of the older value rules out a mere stale read, provided that at least two transactions read the
+        // key afterwards.
         let is_forked = replaced(parsed, self.order, write) == Some(seen) && self.replacements[&seen] > 1;
         let is_acted_on = (update.is_some() || is_forked) && responses(parsed, later) > 1;
         let repetition = if missing.older_seen.is_some() { Repetition::Likely } else { Repetition::Possible };
@@ -122,8 +127,8 @@ impl<'r> Register<'r> {
         Some(missing)
     }
 
-    /// Whether the key's history ends with reads that miss a write, so that no later write hides it. `later` are the reads
-    /// after it.
+    /// Whether the last reads of the key all miss this write, and no write was acknowledged after the last of them
+    /// began. `later` are the reads that began after the write was last known to exist.
     fn closing_reads_miss(&self, write: u32, later: &[u32]) -> bool {
         let closing = &later[later.len().saturating_sub(Persistence::RESPONSES)..];
         let began = closing.last().map(|&read| read_start(self.parsed, read));
@@ -150,14 +155,16 @@ impl<'r> Register<'r> {
         &self.parsed.reads[at as usize]
     }
 
-    /// The first read of this read's value, if only reads show that its write took effect.
+    /// If this read's value comes from an indeterminate write, the first read to complete that returned it, which
+    /// proves that the write took effect. Otherwise `None`.
     fn confirmation(&self, read: u32) -> Option<u32> {
         let write = self.parsed.writer(self.read(read).key, self.read(read).seen)?;
         let outcome = self.parsed.operation(self.parsed.writes[write as usize].by).outcome();
         self.sightings.of(write).first.filter(|_| outcome == Outcome::Info && !self.read(read).seen.is_null())
     }
 
-    /// The event by which a read's value had certainly been written. None is before all events.
+    /// The event by which a read's value had certainly been written. The initial state gives `None`, which sorts before
+    /// all events.
     fn written_by(&self, read: u32) -> Option<u32> {
         match self.confirmation(read) {
             Some(first) => read_end(self.parsed, first),
@@ -179,7 +186,7 @@ impl<'r> Register<'r> {
         other.is_none_or(|other| self.written_by(read) <= self.written_by(other))
     }
 
-    /// Adds an earlier read, which wins ties.
+    /// Updates `oldest` with a read that was invoked before those that it covers. The new read wins ties.
     fn with_read(&self, mut oldest: Oldest, read: u32) -> Oldest {
         let [first, second] = oldest.reads;
         let is_same_reader = first.is_some_and(|first| self.read(first).by == self.read(read).by);
@@ -203,7 +210,8 @@ fn replaced(parsed: &ParsedHistory<'_>, order: &Registers, write: u32) -> Option
     (seen != write.value && (!seen.is_null() || order.begins_empty(write.key))).then_some(seen)
 }
 
-/// The event that acknowledged the write of a read's value, or [`NONE`]. The initial state precedes all events, and is None.
+/// The event that acknowledged the write of a read's value, or `Some(NONE)` if no such event is known. The initial
+/// state gives `None`, which sorts before all events.
 pub(super) fn acknowledged_by(parsed: &ParsedHistory<'_>, order: &Registers, read: &Read) -> Option<u32> {
     if read.seen.is_null() {
         return if order.begins_empty(read.key) { None } else { Some(NONE) };
@@ -212,7 +220,8 @@ pub(super) fn acknowledged_by(parsed: &ParsedHistory<'_>, order: &Registers, rea
     Some(writer.and_then(|by| parsed.acknowledged(by)).unwrap_or(NONE))
 }
 
-/// The key of each acknowledged write, when it began, and when the first of it and its successors completed. Sorted.
+/// For each acknowledged write: its key, its invocation, and the earliest completion among it and the writes to that
+/// key that were invoked later. Sorted by key and invocation.
 pub(crate) fn completions(parsed: &ParsedHistory<'_>) -> Vec<(u32, u32, u32)> {
     let spans =
         parsed.writes.iter().map(|write| (write.key, parsed.began(write.by), parsed.acknowledged(write.by)));

@@ -1,4 +1,5 @@
-//! When each write was read, and which reads came after the last of those.
+//! Tracks when each write was last seen, and which reads began after that. A *sighting* of a write is a read by another
+//! transaction that returned it.
 
 use crate::finding::absence::Absence;
 use crate::finding::cause::{Cause, Evidence, MissedWrite, Persistence, causes};
@@ -19,10 +20,11 @@ pub(crate) struct Missing {
     pub(crate) read: u32,
     /// The write of the value that `read` found in a register, if it had taken effect before this one began.
     pub(crate) older: Option<u32>,
-    /// The read which shows that, if `older` is indeterminate.
+    /// If the write `older` is indeterminate, the read which proves that it took effect.
     pub(crate) older_seen: Option<u32>,
     /// A later write that took its place.
     pub(crate) successor: Option<u32>,
+    /// The number of reads of the key that began after `since`, or 1 if only `read` is known to have missed the write.
     pub(crate) later_reads: usize,
     pub(crate) evidence: Evidence,
     /// The record for its finding, if it counts as lost.
@@ -32,7 +34,7 @@ pub(crate) struct Missing {
 }
 
 impl Missing {
-    /// Whether the write had to last, and lag does not explain its absence.
+    /// Whether the write counts as lost: its transaction did not fail, and lag does not explain its absence.
     pub(crate) fn is_lost(&self) -> bool {
         self.evidence.missed.is_some() && causes(self.evidence).main != Cause::Lag
     }
@@ -81,14 +83,15 @@ impl Sightings {
         self.0[write as usize]
     }
 
-    /// Records that a read between these events included a write without showing it.
+    /// Records that a read from event `began` to `ended` included a write among the omitted elements of an abbreviated
+    /// list.
     pub(super) fn prolong(&mut self, write: u32, began: u32, ended: u32) {
         let sighting = &mut self.0[write as usize];
         sighting.until = sighting.until.map(|until| until.max(ended));
         sighting.began = sighting.began.max(began);
     }
 
-    /// A write that one read missed.
+    /// The initial record for a write that `read` missed, with no evidence yet on whether the write stays missing.
     pub(super) fn missed_by(&self, parsed: &ParsedHistory<'_>, write: u32, read: u32) -> Missing {
         let sighting = self.of(write);
         let has_failed = parsed.operation(parsed.writes[write as usize].by).outcome() == Outcome::Fail;
@@ -114,7 +117,9 @@ impl Sightings {
         }
     }
 
-    /// The reads that began after a write was last known to exist, and the miss by the first of them.
+    /// Returns the record of the first read that began after the write was last known to exist, and all such reads.
+    /// `None` if there is no such read, or if neither an acknowledgement nor an acknowledged read shows that the write
+    /// existed.
     pub(super) fn first_miss<'r>(
         &self,
         parsed: &ParsedHistory<'_>,
@@ -156,7 +161,7 @@ pub(super) fn reads_after<'r>(parsed: &ParsedHistory<'_>, reads: &'r [u32], even
     &reads[reads.partition_point(|&read| read_start(parsed, read) <= event)..]
 }
 
-/// The number of transactions behind some of a key's reads, as far as it matters to [`Persistence`].
+/// The number of transactions that issued these reads of one key, capped at the number that [`Persistence`] needs.
 pub(super) fn responses(parsed: &ParsedHistory<'_>, reads: &[u32]) -> usize {
     let by_transaction =
         reads.chunk_by(|&one, &next| parsed.reads[one as usize].by == parsed.reads[next as usize].by);

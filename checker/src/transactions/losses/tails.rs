@@ -1,4 +1,7 @@
 //! Follows the elements of a list of which reads return only the tail.
+//!
+//! An element that has moved out of the tail is not lost. Example: one read returns the tail `[1, 2]`, and a later one
+//! `[2, 3]`. The second read omits 1, but counts as having seen it, because 1 precedes 2.
 
 use rustc_hash::FxHashMap;
 
@@ -7,7 +10,8 @@ use crate::collections::index_sort::IndexSort;
 use crate::transactions::observations::atom::Atom;
 use crate::transactions::observations::{ParsedHistory, Write};
 
-/// If reads show several elements at one position, this many before and after a read are considered for its list.
+/// Reads may show different elements at one position. Of those, this many that were first read before a given element,
+/// and this many after, are considered as its predecessor.
 const RIVALS: usize = 8;
 
 /// Counts a read of a list's tail as a sighting of the elements before that tail.
@@ -57,7 +61,8 @@ impl Span {
 struct Tails {
     elements: Vec<Element>,
     numbers: FxHashMap<(u32, Atom), usize>,
-    /// Those that are not null, by position and by the end of their first read.
+    /// The indexes of the non-null `elements`, sorted by position and then by the earliest completion of a read that
+    /// shows them.
     sorted: Vec<usize>,
 }
 
@@ -107,7 +112,8 @@ impl Tails {
         let replaced = rivals[..earlier].last().map_or(0, |&at| self.elements[at].last.began);
         let near = &rivals[earlier.saturating_sub(RIVALS)..rivals.len().min(earlier + RIVALS)];
 
-        // It follows neither an element that another had replaced, nor one that was appended after it was read.
+        // Rule out a predecessor that another element had already replaced, or that was appended only after this
+        // element was read.
         let mut possible = near.to_vec();
         possible.retain(|&at| self.elements[at].last.ended > replaced);
         possible.retain(|&at| {

@@ -5,7 +5,8 @@ use super::{NONE, ParsedHistory, Read, Write};
 use crate::transactions::observations::step::Objects;
 use crate::transactions::observations::writers::Writers;
 
-/// Some reads and writes, each as its index and a key: its own, or a copy of that.
+/// The reads and writes to keep. Each is a pair of its index and the key under which it is kept: its own key, or a copy
+/// made by `Selection::copy`.
 pub(crate) struct Selection {
     pub(crate) reads: Vec<(u32, u32)>,
     pub(crate) writes: Vec<(u32, u32)>,
@@ -25,7 +26,7 @@ impl Selection {
         }
     }
 
-    /// Adds a key with the same name and a version order of its own.
+    /// Adds a copy of a key, which has the same name but its own version order. Returns the number of the copy.
     pub(crate) fn copy(&mut self, key: u32) -> u32 {
         self.originals.push(key);
         self.originals.len() as u32 - 1
@@ -47,7 +48,8 @@ impl ParsedHistory<'_> {
         writes.filter(|&(write, _)| self.writes[write as usize].by != read.by)
     }
 
-    /// Whether reads of its value refer to this write, and no internal anomaly does. A write of null makes reads ambiguous.
+    /// Whether a write may be removed. It must be the write to which reads of its value are attributed, and its
+    /// transaction must have no internal anomaly. A write of null is never removed, because it makes reads ambiguous.
     pub(crate) fn is_removable(&self, at: u32) -> bool {
         let write = self.writes[at as usize];
         !write.value.is_null()

@@ -77,7 +77,8 @@ impl<'h> Registers<'h> {
         found
     }
 
-    /// The value that this one replaced, and this one's writer.
+    /// The value that `value` replaced in a register, and the transaction that wrote `value`. `None` if the replaced
+    /// value is unknown, or if `reader` itself is the writer.
     fn before(&self, key: &'h Value, value: &'h Value, reader: usize) -> Option<(&'h Value, usize)> {
         let written = self.written.get(&(key, value)).filter(|written| written.by != reader)?;
         Some((written.before?, written.by))
@@ -91,6 +92,8 @@ impl<'h> Registers<'h> {
             all.iter().filter(|(act, ..)| !is_read(act)).map(|(_, key, _)| *key).collect();
         let reads: Vec<_> =
             all.iter().filter(|(act, ..)| is_read(act)).map(|(_, key, seen)| (*key, *seen)).collect();
+        // The reads whose previous value is known: the key, the value read, the previous value, and the writer that was
+        // read.
         let told: Vec<_> = reads
             .iter()
             .filter_map(|&(key, seen)| self.before(key, seen, at).map(|(before, by)| (key, seen, before, by)))

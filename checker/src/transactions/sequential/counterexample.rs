@@ -24,7 +24,7 @@ use crate::verdict::Budget;
 /// The most writes that a finding shows beside its proof.
 const CONTEXT: usize = 8;
 
-/// The finding of a contradiction between the steps at these places, with its general name.
+/// A `nonsequential` finding for the steps at the indexes `places`, neither minimised nor given a specific name.
 pub(super) fn plain(objects: &[Object<'_>], steps: &Steps, places: &[u32]) -> Finding {
     let members: Vec<&Step> = places.iter().map(|&place| &steps.all[place as usize]).collect();
     let ops: Vec<u64> = members.iter().map(|step| objects[step.key].operation(step.entry).index).collect();
@@ -42,7 +42,8 @@ fn common_key(steps: &Steps, places: &[u32]) -> Option<usize> {
     keys.all(|key| key == first).then_some(first)
 }
 
-/// Makes a finding of a contradiction, and removes the precondition of its last step that has one.
+/// Minimises the contradiction `core` and returns its finding. Of its steps with a precondition, the last to complete
+/// loses that precondition in `steps`, so that the next search can find a different violation.
 pub(super) fn exclude(
     objects: &[Object<'_>],
     steps: &mut Steps,
@@ -93,8 +94,10 @@ fn minimised(
     (members, is_minimal)
 }
 
-/// The specific name of a minimal counterexample on one key, if its shape has one. A session guarantee is at fault only if
-/// there is an order once its reads, given by their places, may leave the sequence of their process.
+/// The specific name of a minimal counterexample on one key, if its shape has one.
+///
+/// `is_freed_by` takes indexes into `members`, and says whether an order exists once those reads may ignore process
+/// order. A session guarantee is blamed only if that is so.
 fn name(
     object: &Object<'_>,
     members: &[Step],

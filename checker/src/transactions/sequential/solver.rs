@@ -22,7 +22,7 @@ use crate::verdict::Budget;
 /// The initial state, as a source.
 const INITIAL: u32 = u32::MAX;
 
-/// The search steps that setting up costs for each step of the history.
+/// The budget charged for setting up the solver, per operation.
 const SET_UP: u64 = 8;
 
 pub(super) enum Answer {
@@ -32,7 +32,8 @@ pub(super) enum Answer {
     Unknown,
 }
 
-/// Searches within the budget, and deducts the steps from it. Each process's steps must be in its order.
+/// Searches for an order, and deducts the work done from `budget`. The `steps` of each process must be in process
+/// order.
 pub(super) fn solve(steps: &[Step], initial: &[Symbol], budget: &mut Budget) -> Answer {
     budget.steps = budget.steps.saturating_sub(SET_UP * steps.len() as u64);
     let mut solver = Solver {
@@ -81,7 +82,7 @@ struct Solver<'s> {
     choices: FxHashMap<u32, Vec<(u32, Literal)>>,
     /// For each edge, the literal that implies it. None if it always holds.
     causes: Vec<Option<Literal>>,
-    /// The nodes behind each axiom.
+    /// For each axiom, the nodes that it involves. A contradiction consists of the nodes of its axioms.
     concerned: FxHashMap<u32, Vec<u32>>,
     work: u64,
 }
@@ -107,7 +108,8 @@ impl Solver<'_> {
         self.steps.get(write as usize).and_then(|step| step.set).unwrap_or(self.initial[key])
     }
 
-    /// Builds the graph of what always holds, and a first order. The error is a contradiction.
+    /// Builds the graph of the precedences that hold in every order, and picks an initial order. The error lists steps
+    /// that already contradict each other.
     fn begin(&mut self, budget: &Budget) -> Result<(), Vec<u32>> {
         let (mut edges, mut previous) = (Edges::new(self.end() + 1), FxHashMap::default());
         for (step, at) in self.steps.iter().zip(0..) {
@@ -142,8 +144,9 @@ impl Solver<'_> {
         Ok(())
     }
 
-    /// Deadlines that keep the order of the writes, and move each read to the first place that explains it. Writes usually
-    /// take effect in real time even where reads lag, so little is left to repair.
+    /// Deadlines for `Dag::sort` that keep the order of the writes, and move each read to the first position that
+    /// explains it. Writes usually take effect in real time even where reads lag, so this leaves the search little to
+    /// repair.
     fn with_early_reads(&mut self, budget: &Budget) -> Vec<u32> {
         let mut times: Vec<u32> = self.dag.position.iter().map(|position| 2 * position + 2).collect();
         let mut versions = FxHashMap::<usize, Vec<(u32, Symbol)>>::default();
@@ -215,7 +218,8 @@ impl Solver<'_> {
         clause
     }
 
-    /// Executes the order up to the first step whose precondition fails. Returns it, and the write that it found.
+    /// Executes the order up to the first step whose precondition fails. Returns that step and the write whose value it
+    /// found, or `None` if the execution reaches the end node.
     fn execute(&mut self) -> Option<(u32, u32)> {
         loop {
             let node = self.order[self.executed.len()];
@@ -232,12 +236,13 @@ impl Solver<'_> {
         }
     }
 
-    /// A rule that the order breaks because `step` found the value of `write`: its alternatives, the likeliest first, and
-    /// the nodes that it concerns. No alternative is true.
+    /// Finds a rule (see the module header) that the order breaks because `step` found the value of `write`. Returns
+    /// the rule's literals, the most promising first, and the nodes involved. None of the literals is currently true.
     fn broken_rule(&mut self, step: u32, write: u32) -> (Vec<Literal>, Vec<u32>) {
         let mut choices = self.choices(step);
         self.work += choices.len() as u64;
         let position = |node: u32| self.dag.position.get(node as usize).map_or(0, |position| position + 1);
+        // If no source is chosen yet, the step needs one, unless it is indeterminate and never takes effect.
         let Some(&(source, chosen)) = choices.iter().find(|&&(_, literal)| self.clauses.is_true(literal))
         else {
             choices.sort_by_key(|&(source, _)| position(source).abs_diff(position(step)));
@@ -250,6 +255,7 @@ impl Solver<'_> {
         if position(source) > position(step) {
             return (vec![self.precedes(source, step), chosen ^ 1], vec![source, step]);
         }
+        // `write` lies between the source and the step, and must move out. Try the nearer side first.
         let is_near_source = position(write) - position(source) < position(step) - position(write);
         let mut rule = vec![self.precedes(step, write), chosen ^ 1];
         if source != INITIAL {

@@ -8,10 +8,11 @@ use crate::specification::register::{ABSENT, Need, Symbol};
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Step {
-    /// Its object, and its entry there.
+    /// The index of the step's register among the objects. `entry` is the index of its operation among that object's
+    /// entries.
     pub(super) key: usize,
     pub(super) entry: usize,
-    /// None if it may be anywhere in the order.
+    /// The process whose order the step must follow. `None` if the step may be anywhere in the order.
     pub(super) process: Option<u64>,
     /// The position of its completion, which only guides the search. None if it need not take effect.
     pub(super) ret: Option<u32>,
@@ -79,7 +80,7 @@ fn need(action: Action) -> Need {
     }
 }
 
-/// The writes among some steps, by their places.
+/// The indexes of the steps that write, by key and by key and value.
 #[derive(Default)]
 pub(super) struct Writers {
     of_key: FxHashMap<usize, Vec<u32>>,
@@ -98,7 +99,8 @@ impl Writers {
         writers
     }
 
-    /// The other steps that write a value which satisfies the precondition of this one. None if it has no precondition.
+    /// The other steps that write a value which satisfies the precondition of step `at`. Empty if it has no
+    /// precondition.
     pub(super) fn sources<'a>(&'a self, steps: &'a [Step], at: u32) -> impl Iterator<Item = u32> + 'a {
         let step = &steps[at as usize];
         let candidates = match step.need {
@@ -111,8 +113,9 @@ impl Writers {
         candidates.into_iter().flatten().copied().filter(fits)
     }
 
-    /// The `members`, followed by the other writes that could satisfy them. Those lose their preconditions and their
-    /// processes, and need not take effect. So if the result has no order, neither have the steps.
+    /// A relaxed subproblem: the `members`, followed by the other writes that could satisfy their preconditions. The
+    /// added writes have no precondition and no process, and need not take effect. So if the subproblem has no order,
+    /// neither has the whole history.
     pub(super) fn relaxed(&self, steps: &[Step], members: &[u32]) -> Vec<Step> {
         let mut relaxed: Vec<Step> = members.iter().map(|&at| steps[at as usize]).collect();
         let mut taken: FxHashSet<u32> = members.iter().copied().collect();

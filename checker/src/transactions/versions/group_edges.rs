@@ -1,8 +1,9 @@
 //! Edges from a transaction to all other members of a group, without an edge for every pair.
 //!
-//! A transaction that read the last observed version of a key precedes all writers of unobserved versions, and is often one
-//! of them. Two chains of joints let it skip itself: one reaches each prefix of the group, and the other each suffix. With
-//! members 1 to 5, member 3 needs two edges: to the joint for 1 and 2, and to the joint for 4 and 5.
+//! A transaction that read the last observed version of a key precedes all writers of unobserved versions, and is often
+//! one of them. Two chains of joints (auxiliary graph nodes) let it skip itself: one reaches each prefix of the group,
+//! and the other each suffix. With members 1 to 5, member 3 needs two edges: to the joint for 1 and 2, and to the joint
+//! for 4 and 5.
 
 use crate::transactions::graph::{Edges, Relation};
 
@@ -17,7 +18,8 @@ pub(crate) struct GroupEdges {
     from: Vec<u32>,
 }
 
-/// Makes the joints for groups of transactions: pairs of a key and a member, sorted, each once.
+/// Adds the joints for each key's group. `pairs` holds a key and a member each, and must be sorted and without
+/// duplicates.
 pub(crate) fn join_groups(keys: usize, pairs: &[(u32, u32)], edges: &mut Edges) -> GroupEdges {
     let mut starts = vec![0_u32; keys + 1];
     for &(key, _) in pairs {

@@ -29,6 +29,7 @@ pub(crate) struct Lists {
     order: Vec<u32>,
     /// The position of each write among its key's versions. [`NONE`] if it was never read.
     places: Vec<u32>,
+    /// For each key, the index of its longest read, or `NONE`.
     longest: Vec<u32>,
     /// The keys without a version order.
     unclear: Vec<bool>,
@@ -118,7 +119,8 @@ impl Lists {
         if longest == NONE {
             return;
         }
-        // The elements of dropped transactions precede those that were appended later.
+        // In an online check, elements without a known writer may come from dropped transactions. They are not phantoms
+        // as long as no element that was certainly appended later precedes them.
         let mut is_past = parsed.past.until.is_some();
         for place in 0..parsed.reads[longest as usize].length() as u32 {
             let read = self.shown_by(key, place);
@@ -193,7 +195,8 @@ impl Lists {
         let own =
             parsed.writes_of(read.by).filter(|(write, _)| write.key == read.key).take(read.own as usize);
         let own = own.zip(read.length() as u32..);
-        // A lost append may have been removed from them.
+        // Skip own appends that do not match the element at their position: a lost append may have been removed from
+        // the history.
         for ((_, write), place) in
             own.filter(|&((write, _), place)| parsed.element(read, place) == write.value)
         {
@@ -274,7 +277,8 @@ impl Lists {
         self.repeated.contains(&key)
     }
 
-    /// The first write among some versions of a key. `Some(NONE)` if there is none, and `None` if that is unknown.
+    /// The first version in `versions` that is a write, skipping phantom and duplicate elements. Returns `Some(NONE)`
+    /// if there is no write, and `None` if a skipped position may hide one or too many were skipped.
     fn first_write<'v>(
         &self,
         parsed: &ParsedHistory<'_>,

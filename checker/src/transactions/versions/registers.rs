@@ -54,6 +54,8 @@ impl Registers {
         registers
     }
 
+    /// Returns the write that a read observed, or `NONE` for null or an unknown value. Adds any anomaly of the read to
+    /// `odd`.
     fn look_up(&self, parsed: &ParsedHistory<'_>, read: &Read, at: u32, odd: &mut Vec<DirectAnomaly>) -> u32 {
         if read.seen.is_null() {
             return NONE;
@@ -96,7 +98,7 @@ impl Registers {
                     continue;
                 }
                 NONE => &mut first[write.key as usize],
-                // It read its own write before making it.
+                // The transaction read a value that it wrote only later, which `look_up` has reported.
                 shown if parsed.writes[shown as usize].by == write.by => continue,
                 shown => &mut self.next[shown as usize],
             };
