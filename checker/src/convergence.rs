@@ -17,6 +17,14 @@
 //! [`write_order`] says what they can prove without versions.
 //! `sensitivity` measures how many injected errors each check would have detected in a run.
 //!
+//! Terms that these modules share:
+//!
+//! - A *dot* identifies one version by an actor and a counter, such as a:2. A *clock* is a version vector. It *covers*
+//!   the dots of each actor up to its counter for that actor.
+//! - A write's *context* is the clock that the client sent with it, to say which versions the write replaces.
+//! - A *place* is an operation's id in the index. `places` are the operations of one key, in order of invocation.
+//! - An *answer* is an operation with a successful response, usually a read.
+//!
 //! When several checks find one cause, they give it the same name, so that one `--allow` suffices:
 //!
 //! - No final read has an added element: `lost-element`, matched by `lost-write`.
@@ -56,7 +64,7 @@ use crate::history::version_index::{Action, Entry, Moment, OpId, VersionIndex};
 pub use crate::compat::order;
 
 impl Entry<'_> {
-    /// Whether it is a write or a delete that did not fail.
+    /// Whether the operation is a write or a delete that did not fail.
     fn may_write(&self) -> bool {
         self.act.writes() && self.outcome != Outcome::Fail
     }

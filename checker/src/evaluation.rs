@@ -42,7 +42,7 @@ use crate::verdict::interim::Interim;
 use crate::verdict::summands::Summands;
 use crate::verdict::{Budget, Check, CheckResult, Report, Validity};
 
-/// A check of a part of the history gets this many times the steps for shrinking one proof.
+/// A repeated check of a part of the history gets at most this multiple of the step budget for shrinking one proof.
 const RECHECK_FACTOR: u64 = 10;
 
 /// Checks a history, as `growler check` does. The [crate's front page](crate) has an example.
@@ -78,7 +78,7 @@ pub struct Evaluation {
     /// Remarks that concern no single check's result.
     #[doc(hidden)]
     pub remarks: Vec<Note>,
-    /// Bugs in growler that showed: panics and wrong proofs.
+    /// Bugs in growler that the evaluation exposed: panics and wrong proofs.
     pub defects: Vec<String>,
 }
 
@@ -95,7 +95,7 @@ impl Evaluation {
         self.reports.iter().map(|(name, report)| (name.clone(), report.view())).collect_tree()
     }
 
-    /// What users should know, and is no violation.
+    /// The notes of the whole evaluation: things that users should know, but that are not violations.
     pub fn notes(&self) -> impl Iterator<Item = &Note> {
         let of_checks = self.reports.values().flat_map(|report| &report.notes);
         self.remarks.iter().chain(of_checks).chain(&self.responses.blind_spot)
@@ -131,26 +131,29 @@ impl Evaluation {
         unexamined.into_iter().chain(unread)
     }
 
-    /// Whether something was examined, everything was decided, and every finding has one of these names or is a case of one, as with `--allow`.
+    /// Whether the history passes: something was examined, everything was decided, and every finding is allowed.
+    ///
+    /// As with `--allow`, a name in `allowed` also covers the more specific anomalies below it.
     #[must_use]
     pub fn passes(&self, allowed: &[&str]) -> bool {
         obstacles(self, &|name| allowed.iter().any(|allowed| admits(allowed, name))).is_empty()
     }
 }
 
-/// The outcome of each case, if the check `api` finished on a history with cases.
+/// The outcome of each API test case. `None` unless the check `api` finished on a history with cases.
 #[must_use]
 pub fn cases_of(evaluation: &Evaluation) -> Option<&Cases> {
     evaluation.cases.as_ref()
 }
 
-/// The optional features that the checks saw the load try.
+/// The server's support for the optional features that the workload tried, as the checks observed it.
 #[must_use]
 pub fn features_of(evaluation: &Evaluation) -> &FeatureSupport {
     &evaluation.features
 }
 
-/// Adds what a run knows better than its history: how many operations were `ok`, and which reads were final.
+/// Overrides two facts that a run knows better than its history: how many operations were `ok`, and what the final
+/// reads covered.
 #[must_use]
 pub fn with_run(mut evaluation: Evaluation, ok: u64, final_reads: Option<FinalCoverage>) -> Evaluation {
     evaluation.responses.is_none_ok = ok == 0;
@@ -167,10 +170,10 @@ pub trait Progress: Send {
         Some(usual)
     }
 
-    /// A check found violations, and has not examined the whole history yet. `report` gives them as they stand.
+    /// Called when a check has found violations but is still running. `report` builds an unverified report of them.
     fn refuted(&mut self, _check: &'static str, _report: &dyn Fn() -> Report) {}
 
-    /// A check found violations, which are verified next. `report` gives them as they stand.
+    /// Called when a check has ended with violations, before they are verified. `report` builds a report of them.
     fn found(&mut self, _check: &'static str, _report: &dyn Fn() -> Report) {}
 
     /// A check is finished.
@@ -180,17 +183,17 @@ pub trait Progress: Send {
 /// The outcome of one check.
 #[derive(Debug, Clone)]
 pub struct Finished {
-    /// Its report, with sentences.
+    /// The check's report, with its findings explained in words.
     pub report: Report,
     /// The outcome of each case, if it checked cases.
     pub cases: Option<Cases>,
-    /// The optional features that it saw the load try.
+    /// The server's support for the optional features that the workload tried.
     pub features: FeatureSupport,
-    /// What is needed to add it to the outcome on other keys.
+    /// The raw data needed to merge this outcome with the same check's outcome on other keys.
     pub summands: Summands,
     /// Remarks on its verification.
     pub remarks: Vec<Note>,
-    /// Bugs in growler that showed.
+    /// Bugs in growler that the check exposed: panics and wrong proofs.
     pub defects: Vec<String>,
 }
 
@@ -217,7 +220,9 @@ impl Progress for Evaluation {
     }
 }
 
-/// The history as the checks see it, and as the user gave it. They differ by an initial state, and by impossible values.
+/// The history as the checks see it, and as the user gave it.
+///
+/// `checked` has extra operations that set up the initial state, and omits the values that the data model cannot hold.
 struct Histories<'a, 'h> {
     checked: &'a History<'h>,
     given: &'a History<'h>,
@@ -262,7 +267,7 @@ impl Plan {
         let Some(events) = initial.map(|initial| &initial.events).or(self.possible_events.as_ref()) else {
             return run(&Histories { checked: history, given: history, initial: None }, progress);
         };
-        // `History` is invariant in its lifetime, so the given one is paired again beside the other.
+        // `History` is invariant in its lifetime, so the given history is rebuilt to share the checked one's.
         match History::new(events).and_then(|checked| Ok((checked, History::new(history.events())?))) {
             Ok((mut checked, given)) => {
                 checked.initial_process =
@@ -286,6 +291,7 @@ impl Plan {
         }
     }
 
+    /// Takes one check through all steps. A panic in a step is recorded as a defect of the outcome.
     fn run_check(
         &self,
         check: &dyn Check,
@@ -301,6 +307,7 @@ impl Plan {
         let histories = if is_of_given { &given } else { histories };
         let history = histories.checked;
 
+        // Run the check, and count the operations that it examined or ignored.
         let mut defects = Vec::new();
         let Finished { mut report, cases, features, summands, .. } =
             guarded(&mut defects, &format!("the check {name}"), || {
@@ -309,6 +316,7 @@ impl Plan {
                 outcome
             })
             .unwrap_or_else(|| Report::undecided("it did not finish").into());
+        // Publish the findings first, so that they survive if the caller stops the verification.
         let mut remarks = Vec::new();
         if !report.findings.is_empty() {
             let all = report.findings.iter_mut().chain(&mut report.unlisted);
@@ -320,6 +328,7 @@ impl Plan {
             });
             remarks.extend(verification::verify(name, &self.model, history, &mut report, &mut defects));
         }
+        // Name the findings after their causes, explain them, and add the details that reports draw.
         let mut later_defects = Vec::new();
         guarded(&mut defects, &format!("naming the findings of the check {name}"), || {
             self.conclude(histories, &mut report, |report| {
@@ -394,7 +403,8 @@ impl Plan {
         report
     }
 
-    /// Names the findings after their causes, and puts them into the terms of the given history and into words.
+    /// Names the findings after their causes, maps them back to the history that the user gave, and writes their
+    /// explanations.
     fn conclude(&self, histories: &Histories<'_, '_>, report: &mut Report, refine: impl FnOnce(&mut Report)) {
         self.name_findings(histories.checked, report, refine);
         if let Some(initial) = histories.initial {
@@ -403,7 +413,8 @@ impl Plan {
         report.explain(histories.given);
     }
 
-    /// `refine` may rename and add findings once lag has been told from losses.
+    /// Gives the findings their most specific names. `refine` runs after stale reads have been distinguished from lost
+    /// writes, and may rename and add findings.
     fn name_findings(&self, history: &History<'_>, report: &mut Report, refine: impl FnOnce(&mut Report)) {
         naming::diagnose(history, report, |report| {
             lag_or_loss::name_by_fate(history, self.setting(history), &mut report.findings);
@@ -412,7 +423,7 @@ impl Plan {
     }
 }
 
-/// Runs a step. If it panics, that is a defect.
+/// Runs `work`. If it panics, records a defect that names the `step`, and returns `None`.
 fn guarded<T>(defects: &mut Vec<String>, step: &str, work: impl FnOnce() -> T) -> Option<T> {
     let message = |panic: Box<dyn Any + Send>| {
         let text = panic.downcast_ref::<String>().map(String::as_str);

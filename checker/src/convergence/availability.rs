@@ -30,7 +30,7 @@ use crate::history::{Event, History, Operation, POLL, Process};
 use crate::verdict::collector::Findings;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
-/// The name for all clients together in a grudge.
+/// The name that stands for all clients in a grudge, which maps each node to those that it is cut off from.
 const CLIENTS: &str = "clients";
 
 /// The maximum number of unserved operations that a finding cites.
@@ -89,7 +89,7 @@ struct FaultInterval<'h> {
     sides: Sides<'h>,
 }
 
-/// The eras, in order; there is always one.
+/// Splits the history at each nemesis event into intervals ("eras"), in order. There is always at least one.
 fn eras(events: &[Event]) -> Vec<FaultInterval<'_>> {
     let faults = faults(events);
     let mut nodes: BTreeSet<&str> = events.iter().filter_map(|event| event.node.as_deref()).collect_tree();

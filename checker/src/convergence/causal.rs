@@ -142,7 +142,7 @@ struct Audit<'b, 'h> {
     /// Operations that lack something of their past.
     lacking: Vec<MissedCause>,
     order: SessionOrder<'b, 'h>,
-    /// The number of those that lack something only by real time.
+    /// The number of operations that lack part of their past only if the store orders writes in real time.
     unproved: u64,
     rates: Vec<Rate>,
 }
@@ -217,6 +217,7 @@ impl<'b, 'h> Audit<'b, 'h> {
         }
     }
 
+    /// Checks that an operation includes all that its causal past wrote or read of the same key.
     fn judge(&mut self, place: OpId) {
         let entry = self.index.entry_at(place);
         let is_suspect = Cell::new(false);

@@ -39,7 +39,7 @@ pub struct Fault<'h> {
     pub healed: Option<usize>,
     /// Whether growler knows this kind, and so would have recognised its heal.
     pub(crate) is_known: bool,
-    /// False if it may have ended earlier than `healed` says, or may be no fault at all.
+    /// False if the fault may have ended earlier than `healed` says, or if the event may not be a fault at all.
     pub has_known_period: bool,
     /// How long before its first event it may have taken effect. A single event may be written after the injection.
     pub(crate) lead_ns: u64,
@@ -107,7 +107,8 @@ impl Effects {
         })
     }
 
-    /// For the histories of other tools and of earlier releases, and for users' own faults.
+    /// Infers the effects from an event's name, if the event does not record them. That is the case for the histories
+    /// of other tools and of earlier releases, and for users' own faults.
     fn by_name(event: &Event) -> Self {
         let f = event.f.as_str();
         let name = Name::of(f);
@@ -146,7 +147,7 @@ struct Timeline<'h> {
     faults: Vec<Fault<'h>>,
     /// The nodes whose clocks are wrong, as far as the events name them. Jepsen resets only some nodes at a time.
     skewed_nodes: BTreeSet<&'h str>,
-    /// The faults before this place are healed.
+    /// All faults before this index in `faults` are healed.
     first_active: usize,
     /// The names of all actions of the history.
     names: Vec<Name<'h>>,
@@ -212,7 +213,7 @@ impl<'h> Timeline<'h> {
         self.skewed_nodes.is_empty()
     }
 
-    /// The places of the active faults that an action ends.
+    /// The indexes in `faults` of the active faults that an action ends.
     fn ended_by(&self, name: Name<'_>, value: &Value) -> Vec<usize> {
         let mut ended: Vec<usize> = (self.first_active..self.faults.len())
             .filter(|&at| self.faults[at].healed.is_none() && name.ends(Name::of(self.faults[at].kind)))
@@ -240,7 +241,8 @@ impl<'h> Timeline<'h> {
     }
 
     fn heal(&mut self, ended: &[usize], heal: Name<'_>, position: usize) {
-        // In `isolate`, `rejoin`, `heal`, one unknown name may have ended the other.
+        // After `isolate`, `rejoin`, `heal`, the unknown name `rejoin` may already have ended `isolate`. So a general
+        // heal that ends faults of several kinds does not show how long each lasted.
         let is_general = matches!(heal, Name::HealAll | Name::Stop(""));
         let is_ambiguous =
             is_general && ended.iter().any(|&at| self.faults[at].kind != self.faults[ended[0]].kind);

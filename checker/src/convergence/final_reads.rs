@@ -1,13 +1,15 @@
 //! Which reads show the final state of a key. Every check uses this one rule.
 //!
-//! A write to the key starts a new [`Round`] of reads. In the last round, the reads that the test marked (`"via": "final"`, or
-//! Jepsen's `:final? true`) are settled. Without marks, those are that began at least [`SETTLE`] after the write and the
-//! last heal. If there are neither, the last round with marks shows the state up to then.
+//! A write to the key starts a new [`Round`] of reads. A read is *settled* if the replicas had time to converge before
+//! it. In the last round, those are the reads that the test marked (`"via": "final"`, or Jepsen's `:final? true`).
+//! Without marks, they are the reads that began at least [`SETTLE`] after the write and the last heal. If the last
+//! round has neither, the last round with marks is used, and shows the state up to then.
 //!
 //! The final reads are the last settled ones of each [`Reader`]. If they disagree, the replicas have diverged, and a write
 //! that all of them lack is lost. They prove neither if one began during a fault.
 //!
-//! A write that timed out may be applied at any time. It is due only once [`SETTLE`] has passed, and an earlier read shows it.
+//! A write that timed out may be applied at any time. A final read must show it only if [`SETTLE`] has passed and an
+//! earlier final read shows it.
 //! Whether reads that are not settled show a loss is decided in [`crate::finding::absence`].
 
 use std::collections::BTreeMap;
@@ -88,7 +90,7 @@ impl<'h> QuietPeriods<'h> {
         self.final_reads_among(reads, &writes)
     }
 
-    /// The same, given the successful reads of an object and its writes that did not fail.
+    /// Like `final_reads`, given the successful reads of an object and its writes that did not fail.
     pub(crate) fn final_reads_among<'o, 'e>(
         &self,
         mut reads: Vec<&'o Operation<'e>>,
@@ -143,8 +145,8 @@ impl<'h> QuietPeriods<'h> {
         u128::from(read.start_ns()) >= u128::from(written_ns.max(self.healed_ns)) + self.settle.as_nanos()
     }
 
-    /// Whether a write may be applied during the final reads, which begin with `first`, so that they may differ.
-    /// `is_shown`: a read that showed it ended before those that lack it began.
+    /// Whether a write may be applied during the final reads, so that they may legitimately differ. `first` is the
+    /// first final read. `is_shown` is true if it showed the write, and ended before the other final reads began.
     pub(crate) fn is_open(&self, write: &Operation<'_>, first: &Operation<'_>, is_shown: bool) -> bool {
         match (write.outcome(), write.end_ns()) {
             (Outcome::Fail, _) => false,
@@ -167,7 +169,8 @@ impl<'h> QuietPeriods<'h> {
         }
     }
 
-    /// The event that began a fault which keeps this read from being final.
+    /// The index of the event that began a fault which keeps this read from being final. `None` if no such fault was
+    /// active when the read began.
     pub(crate) fn fault_during(&self, read: &Operation<'_>) -> Option<u64> {
         // A test that marks its final reads is trusted to have healed faults of kinds that growler does not know.
         if read.is_marked_final() {
@@ -176,7 +179,7 @@ impl<'h> QuietPeriods<'h> {
         self.active_at(read.call).next().map(|fault| fault.index)
     }
 
-    /// The same, but only for faults whose heal growler would have recognised.
+    /// Like `fault_during`, but only for faults whose heal growler would have recognised.
     pub(crate) fn known_fault_during(&self, read: &Operation<'_>) -> Option<u64> {
         self.active_at(read.call).find(|fault| fault.is_known).map(|fault| fault.index)
     }
@@ -238,7 +241,7 @@ impl Round {
     }
 }
 
-/// The reads after whose response their reader was not read again.
+/// Keeps each reader's last read, and any of its earlier reads that overlap the last one.
 fn last_of_each_reader<'o, 'h>(mut reads: Vec<&'o Operation<'h>>) -> Vec<&'o Operation<'h>> {
     let mut last_calls = BTreeMap::new();
     last_calls.extend(reads.iter().map(|read| (Reader::of(read), read.call)));

@@ -130,7 +130,7 @@ struct Write<'h> {
     counter: u64,
     place: OpId,
     stamp: Stamp<'h>,
-    /// The greatest timestamp of this actor's writes up to this one, and whose it is.
+    /// The greatest timestamp of this actor's writes up to this one, and the write that has it.
     best: (Stamp<'h>, OpId),
 }
 
@@ -139,7 +139,7 @@ struct Sent<'h> {
     call: Moment,
     /// The join of the contexts of this write and all earlier ones.
     covered: Causes,
-    /// The greatest timestamp that they covered.
+    /// The greatest timestamp of the versions that those contexts cover.
     newest: Option<Newest<'h>>,
 }
 
@@ -147,7 +147,7 @@ struct Sent<'h> {
 struct KeyAudit<'h> {
     /// The acknowledged writes with known timestamps, excluding deletes, in order of invocation.
     writes: Vec<(OpId, Stamp<'h>)>,
-    /// Those with known dots, by actor and counter.
+    /// The `writes` with known dots, by actor and sorted by counter.
     lines: FxHashMap<ActorId, Vec<Write<'h>>>,
     /// The deletes that did not fail, in order of invocation, each with the greatest timestamp up to it.
     deletes: Vec<(Moment, Newest<'h>)>,
@@ -191,9 +191,11 @@ impl<'h> KeyAudit<'h> {
         key
     }
 
-    /// The write with the greatest timestamp among those that `seen` covers, if that timestamp exceeds `shown`. Ignores
-    /// writes that a context sent before `came` may have replaced. Logarithmic, unless the greatest may have been replaced:
-    /// then linear in the writes since.
+    /// The write with the greatest timestamp among those that `seen` covers, if that timestamp exceeds `shown`. `seen`
+    /// is one entry of a response's clock, `shown` is the response's timestamp, and `came` is when it arrived.
+    ///
+    /// Ignores writes that a context sent before `came` may have replaced. Takes logarithmic time, unless the best
+    /// write is one of those. Then it scans the actor's writes back to the first whose timestamp exceeds `shown`.
     fn newest(
         &self,
         index: &VersionIndex<'_>,

@@ -12,7 +12,7 @@ use crate::finding::{Finding, Op};
 use crate::history::version_index::{OpId, Order, VersionIndex};
 use crate::history::{Operation, Outcome};
 
-/// The operation at a place, as facts cite it.
+/// A reference to an operation, in the form that a finding's facts use.
 pub(super) fn op(index: &VersionIndex<'_>, place: OpId) -> Op {
     index.operation(place).into()
 }

@@ -169,7 +169,7 @@ struct Counts {
     undecided: u64,
     unversioned: u64,
     lost: u64,
-    /// The writes that are lost only if the store orders writes in real time.
+    /// The number of writes that count as lost only if the store orders writes in real time.
     unproved: u64,
     uncovered: BTreeMap<String, u64>,
     unhealed: BTreeMap<u64, u64>,
@@ -260,6 +260,8 @@ impl Audit<'_, '_> {
             return Some(lost);
         }
 
+        // Only real time suggests these losses. One is proved if the session guarantees order the write after the
+        // writes that all final reads show.
         let follows_survivors = |&write: &OpId| {
             self.order.is_some_and(|order| end.answers.iter().all(|&read| order.supersedes(write, read)))
         };
@@ -306,7 +308,7 @@ impl Audit<'_, '_> {
         order.write_shown_by(end.last()).filter(|&write| !self.index.is_initial(write))
     }
 
-    /// `is_element`: it added an element that no final read has, and that nobody removed.
+    /// Reports a lost write. `is_element` is true if it added an element that no final read has and nobody removed.
     fn lost(&mut self, end: &End, write: OpId, is_element: bool) {
         let (index, name) = (self.index, self.name_of_loss(end, write, is_element));
         let predecessor = self.predecessor(end);

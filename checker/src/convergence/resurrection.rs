@@ -161,7 +161,8 @@ struct Counts {
     indeterminate: u64,
 }
 
-/// The deletes of one actor, by counter, each with all that those up to it replaced for certain.
+/// One actor's deletes, sorted by counter. Each has its counter, and a clock of all that it and the earlier ones
+/// certainly replaced.
 type Line = Vec<(u64, Vec<Dot>)>;
 
 /// A read that shows a deleted version.
@@ -179,7 +180,7 @@ struct Audit<'b, 'h> {
     rules: Rules,
     findings: Findings,
     counts: Counts,
-    /// The values that are back only if the store orders writes in real time.
+    /// The number of deleted values that count as resurrected only if the store orders writes in real time.
     unproved: u64,
 }
 
@@ -308,6 +309,8 @@ impl Audit<'_, '_> {
         }
     }
 
+    /// Applies rule 3 of the module's header, for final responses without dots. `back` has the versions that clocks
+    /// have already shown to be resurrected, which are not reported again.
     fn by_value(&mut self, places: &[OpId], deletes: &[OpId], end: &End, back: &Tally<Dot, DeletedRead>) {
         let (index, answer) = (self.index, end.last());
         let Some(shown) = index.operation(answer).result().filter(|value| !value.is_null()) else { return };
@@ -321,6 +324,7 @@ impl Audit<'_, '_> {
         if writer.and_then(|writer| index.own_dot(writer)).is_some_and(|version| back.has(&version)) {
             return;
         }
+        // The moment by which the value was certainly stored, and its timestamp.
         let (stored, stamp) = match writer.map(|writer| index.entry_at(writer)) {
             Some(wrote) => (wrote.is_ok().then_some(wrote.end), wrote.stamp),
             None => (first_seen(index, places, shown), None),
@@ -328,6 +332,7 @@ impl Audit<'_, '_> {
         if writer.is_none() && stored.is_none() {
             return;
         }
+        // Look for a delete that replaced the value: in any store, or only in one that orders writes in real time.
         let is_after = |delete: OpId| stored.is_some_and(|stored| stored < index.entry_at(delete).call);
         let has_seen = |delete: OpId| index.operation(delete).observed() == Some(shown);
         let ranks_above = |delete: OpId| {
@@ -394,7 +399,7 @@ impl Audit<'_, '_> {
     }
 }
 
-/// Takes a write's own dot out of what it replaced. Those before it, of the same actor, stay.
+/// Lowers `clock` so that it does not cover a write's `own` dot. The same actor's earlier dots stay covered.
 fn exclude(clock: &mut [Dot], own: Dot) {
     if let Some(dot) = clock.iter_mut().find(|dot| dot.actor == own.actor) {
         dot.counter = dot.counter.min(own.counter.saturating_sub(1));

@@ -12,7 +12,8 @@
 //! | `stale-read` | a read returns an earlier state, in a session that already had a response for the key |
 //! | `sibling-dropped` | a client's read, other than a final one, loses one concurrent version but keeps its context |
 //!
-//! The last two are counted separately by whether a write of the key was in progress ([`AMID_WRITES`]).
+//! A *site* is a point in the history at which a mutation can be applied. The last two kinds are counted separately by
+//! whether a write of the key was in progress ([`AMID_WRITES`]).
 //!
 //! Here a key's final reads are all those invoked after its last write completed. A key without any still has mutation
 //! sites, and none of them is detected. A change that loses no acknowledged write, or only writes that were certainly

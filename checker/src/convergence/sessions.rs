@@ -138,7 +138,8 @@ ids! {
     TrailId;
 }
 
-/// The trails of a part: of its writes, and of its reads.
+/// The two trails of a part: its writes, then its reads. A part is one session's operations in one incarnation of a
+/// key.
 fn trails(part: PartId) -> [TrailId; 2] {
     [2 * part.index(), 2 * part.index() + 1].map(TrailId::new)
 }
@@ -195,6 +196,7 @@ impl<'b, 'h> Audit<'b, 'h> {
         }
     }
 
+    /// Checks a successful operation against its own session's past and, for a read, against that of other sessions.
     fn judge(&mut self, place: OpId) {
         let entry = self.index.entry_at(place);
         let reads = entry.act == Action::Read;
@@ -230,7 +232,9 @@ impl<'b, 'h> Audit<'b, 'h> {
         }
     }
 
-    /// What a read lacks of other sessions' writes and reads, though its session has seen later ones of theirs.
+    /// Checks a read against the other sessions whose writes its session has seen. Returns a write and a read of theirs
+    /// that it lacks, if any, each with the sighting that requires it. The first violates monotonic writes, and the
+    /// second writes follow reads.
     fn others(&mut self, place: OpId) -> [Option<(Missing, Option<Sighting>)>; 2] {
         let mut found = [None; 2];
         let session = self.index.entry_at(place).session;

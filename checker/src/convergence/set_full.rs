@@ -137,7 +137,7 @@ struct Element<'h> {
     known: Option<Known>,
     last_present: Option<ReadId>,
     last_absent: Option<ReadId>,
-    /// Where an `add` of it was first acknowledged, and that add.
+    /// The position of the first acknowledgement of an `add` of this element, and that add.
     acknowledged: Option<(usize, &'h Operation<'h>)>,
 }
 
@@ -173,11 +173,11 @@ struct Object<'h> {
     members: Vec<ElementId>,
     /// The elements in the last `replica-read` of any node.
     held: FxHashSet<&'h Value>,
-    /// Whether any `replica-read` succeeded.
+    /// Whether replica reads decide the final state: one succeeded, and no later round of final reads outdates them.
     replicas: bool,
-    /// Otherwise, the final reads of clients.
+    /// The clients' settled final reads, if replica reads do not decide.
     final_reads: Vec<ReadId>,
-    /// If those are not settled, the elements in the last read of any named node.
+    /// If the clients' final reads are not settled, the elements in the last read of any named node.
     unsettled: FxHashSet<&'h Value>,
     /// Elements that were read although they cannot have been added, and elements that appeared twice in one read.
     unexpected: Tally<ValueKey<'h>, WrongElement<'h>>,
@@ -302,7 +302,7 @@ impl<'h> Object<'h> {
         }
     }
 
-    /// Of each element, how many final reads have it, and the last of them.
+    /// For each element, the number of final reads that have it, and the last such read.
     fn in_final_reads(&self) -> IdVec<ElementId, (usize, Option<ReadId>)> {
         let mut holders = IdVec::from(vec![(0, None); self.elements.len()]);
         let mut counted = IdVec::from(vec![None; self.elements.len()]);
@@ -343,8 +343,8 @@ impl<'h> Object<'h> {
         }
     }
 
-    /// Reads invoked before an element's `add` count too if they completed after that invocation. They make a
-    /// difference only where no later read has the element, and one of them does.
+    /// Looks for an element's last absence among the reads that were invoked before its `add` but completed after that
+    /// invocation. They matter only if the last read with the element is one of them, and no later read lacks it.
     fn look_before_the_add(&mut self, id: ElementId) {
         let element = &self.elements[id];
         let Some(last_present) = element.last_present else { return };
@@ -379,7 +379,7 @@ impl<'h> Object<'h> {
         self.elements.iter().map(latency_ms).max().unwrap_or(0) * NANOSECONDS_PER_MS
     }
 
-    /// Why a read that may lag, and lacks an element, does not prove its loss.
+    /// Why the read `absent`, which may lag, does not prove that an element is lost. `None` if it does prove that.
     fn why_not_lost(
         &self,
         element: &Element<'_>,

@@ -130,7 +130,8 @@ struct Counts {
 /// The acknowledged writes of one key that can be reported as lost, by actor and counter.
 struct Versions {
     by_actor: FxHashMap<ActorId, Vec<(u64, OpId)>>,
-    /// The deletes that did not fail, in order of invocation, each with all that those up to it can have replaced.
+    /// The deletes that did not fail, in order of invocation. Each has its invocation, and all that it and the earlier
+    /// ones can have replaced.
     deletes: Vec<(Moment, Causes)>,
 }
 
@@ -152,7 +153,7 @@ impl Versions {
         Self { by_actor, deletes }
     }
 
-    /// Whether a delete that was invoked before a moment can have replaced this.
+    /// Whether a delete that was invoked before the moment `before` can have replaced the version with this dot.
     fn may_be_deleted(&self, dot: Dot, before: Moment) -> bool {
         let begun = self.deletes.partition_point(|&(call, _)| call < before);
         begun.checked_sub(1).is_some_and(|last| self.deletes[last].1.may_have(dot))
@@ -161,11 +162,11 @@ impl Versions {
 
 #[derive(Clone, Copy)]
 enum Loss {
-    /// It was given the version of another.
+    /// `write` was given the same dot as the earlier write `first`.
     VersionReused { first: OpId, write: OpId, dot: Dot },
-    /// A read lacks its version.
+    /// `read` lacks the version that `write` created.
     Version { write: OpId, read: OpId },
-    /// A read of a cart lacks its element.
+    /// `read`, of a cart, lacks the element that `write` added.
     Element { write: OpId, read: OpId },
 }
 
@@ -283,7 +284,7 @@ impl Audit<'_, '_> {
         });
     }
 
-    /// Looks for siblings that had been reconciled.
+    /// Reports `unresolved-siblings`: a final response still has a sibling that an acknowledged write had reconciled.
     fn in_the_end(&mut self, places: &[OpId], end: &End) {
         let index = self.index;
         let conflicts = end
@@ -398,7 +399,7 @@ struct Add<'h> {
     dot: Dot,
     place: OpId,
     element: &'h Value,
-    /// When the first `remove` of the element that did not fail was invoked; the end if none was.
+    /// When the first `remove` of the element that did not fail was invoked, or `Moment::END` if there is none.
     removed: Moment,
 }
 

@@ -123,7 +123,7 @@ struct FinalState {
 impl FinalState {
     fn of(index: &VersionIndex<'_>, places: &[OpId], quiet: &QuietPeriods<'_>) -> Option<Self> {
         let writes = places.iter().copied().filter(|&place| index.entry_at(place).may_write());
-        // An indeterminate write never ends.
+        // An indeterminate write ends at `Moment::END`, so it is picked here and rejected below.
         let last_write = writes.max_by_key(|&write| index.entry_at(write).end)?;
         let end = quiet.ending(index, places).seen()?;
         let result = |read: OpId| index.operation(read).result();
@@ -266,7 +266,8 @@ impl<'b, 'h> Audit<'b, 'h> {
         self.index.operation(read).invocation.time.saturating_sub(answered)
     }
 
-    /// Replaces what only real time suggests by what holds in any order of the writes. Returns how many reads that clears.
+    /// For keys whose writes only real time orders, replaces the reads in `too_stale` with those that are too stale in
+    /// any order of the writes. Returns the number of reads that were dropped as unproved.
     fn keep_proved(&mut self, rules: Rules, max_ns: u64, quiet: &QuietPeriods<'_>) -> u64 {
         let index = self.index;
         let shown = LazyCell::new(|| ObservedWrites::new(index));
@@ -289,7 +290,8 @@ impl<'b, 'h> Audit<'b, 'h> {
         unproved.len() as u64
     }
 
-    /// In any order of the writes, a read that must include all of them must show the final state.
+    /// The lag of a read that differs from the final state, although every write of its key was acknowledged more than
+    /// `max_ns` before it. Such a read is too stale in any order of the writes. `None` for any other read.
     fn lag_behind(
         &self,
         state: FinalState,

@@ -74,7 +74,8 @@ pub(super) fn shows_initial_state(index: &VersionIndex<'_>, shown: &ObservedWrit
     shown.write_of(index, read).is_some_and(|write| index.is_initial(write))
 }
 
-/// Counts the `subject` that would be violations under [`Rules::ordered_writes`].
+/// Reports that `count` cases would be violations under [`Rules::ordered_writes`]. `subject` describes them in the
+/// warning. If there are any, and no key could have proved a loss, the check becomes undecided.
 pub(super) fn report_unproved(
     history: &History<'_>,
     rules: Rules,

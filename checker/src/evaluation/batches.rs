@@ -1,9 +1,10 @@
 //! Evaluates a history that is not in memory (`docs/guides/checking-a-history.md#long-histories`).
 //!
-//! Checks that treat keys independently get batches of whole [groups of keys](crate::history::key_groups), and their reports
-//! are merged. The others get the whole history. If that or a single group does not fit, a prefix of it is checked, which can
-//! refute it and never prove it. An isolation level that [does not compose](crate::transactions::composition) gets both: the
-//! batches can refute it, and only the whole history can prove it.
+//! Checks that treat keys independently get batches of whole [groups of keys](crate::history::key_groups), and their
+//! reports are merged. The other checks get the whole history. If the history or a single group does not fit in memory,
+//! only a prefix is checked. A prefix can show a violation, but never that the history is valid. An isolation level
+//! that [does not compose](crate::transactions::composition) is checked both ways: a batch can show a violation, but
+//! only the whole history can pass.
 //!
 //! Each check's descriptor in `accounting/checks.rs` says whether it takes batches, and whether a prefix can refute it. A
 //! history with index reads is not divided. The results differ from those of a history in memory:
@@ -57,14 +58,16 @@ pub struct Batch {
     pub bytes: u64,
 }
 
-/// The size of a stored history, and how much of it may be in memory. Bytes are sums of footprints.
+/// The size of a stored history, and how much of it may be in memory.
+///
+/// Sizes in bytes are sums of footprints. An event's footprint estimates the memory that checking it takes.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Extent {
-    /// Its operations.
+    /// The number of operations in the history.
     pub operations: u64,
     /// Its footprint.
     pub bytes: u64,
-    /// Whether it is only a prefix, because the rest could not be read.
+    /// Whether the stored history is only a prefix, because the rest could not be read.
     pub is_cut: bool,
     /// The size of a batch.
     pub batch_bytes: u64,
@@ -72,21 +75,24 @@ pub struct Extent {
     pub room_bytes: u64,
 }
 
-/// Where a long history is. What it loads is in order, and includes the nemesis' events. Errors are sentences.
+/// Access to a history that is too long to keep in memory.
+///
+/// Loaded events must be in order, and include those of the nemesis. Errors are messages for the user.
 pub trait Storage {
-    /// Its size.
+    /// The size of the history, and the memory limits.
     fn extent(&self) -> Extent;
 
-    /// Divides it. Only a single group exceeds the size of a batch.
+    /// Divides the history into batches. A batch exceeds `Extent::batch_bytes` only if it is a single group.
     fn batches(&self) -> Result<&[Batch], String>;
 
-    /// The longest prefix within `bytes` of a batch, or else of all keys.
+    /// Loads the longest prefix of `batch` that fits in `bytes`. Without a batch, loads a prefix of the whole history.
     fn load(&self, batch: Option<&Batch>, bytes: u64) -> Result<Vec<Event>, String>;
 
-    /// All events of the groups of these keys, unless they exceed `bytes`.
+    /// Loads all events of the groups that contain these keys. `None` if the events exceed `bytes`.
     fn load_keys(&self, keys: &[Option<Key>], bytes: u64) -> Result<Option<Vec<Event>>, String>;
 
-    /// Visits consecutive chunks. An operation is in the one in which it ends, and those that never do are in the last.
+    /// Visits the history in consecutive chunks. An operation belongs to the chunk in which it completes, or to the
+    /// last chunk if it never does.
     fn scan(&self, visit: &mut dyn FnMut(&History<'_>)) -> Result<(), String>;
 }
 
@@ -95,7 +101,7 @@ pub trait Observer: Send {
     /// The budget of the next check, or `None` to stop.
     fn allow(&mut self, usual: Budget) -> Option<Budget>;
 
-    /// More was checked.
+    /// Receives the results so far, each time they change.
     fn advanced(&mut self, standing: Standing);
 }
 
@@ -103,13 +109,13 @@ pub trait Observer: Send {
 #[derive(Debug, Clone)]
 pub struct Standing {
     evaluation: Evaluation,
-    /// The checks that have not seen all operations, and how many they have.
+    /// The checks that have not seen the whole history, each with the number of operations that it has seen.
     unfinished: BTreeMap<&'static str, u64>,
     extent: Extent,
 }
 
 impl Standing {
-    /// Before any check.
+    /// The state before any check has run.
     #[must_use]
     pub fn new(plan: &Plan, extent: Extent) -> Self {
         let mut evaluation = plan.begin();
@@ -118,7 +124,7 @@ impl Standing {
         Self { evaluation, unfinished, extent }
     }
 
-    /// How far the most advanced of the unfinished checks is.
+    /// Describes for the user how far the most advanced unfinished check has got.
     #[must_use]
     pub fn progress(&self) -> String {
         match self.unfinished.values().max() {
@@ -137,7 +143,7 @@ impl Standing {
         format!("{checked} of {} operations were checked", self.extent.operations)
     }
 
-    /// The evaluation, in which unfinished checks are undecided for this reason.
+    /// The evaluation so far. Unfinished checks cannot pass, and give `why` as the reason.
     #[must_use]
     pub fn conclude(mut self, why: &str) -> Evaluation {
         for (&check, &checked) in &self.unfinished {
@@ -181,6 +187,7 @@ pub fn evaluate_stored(
         provisional: None,
     };
     let mut run = Run { plan, storage, ledger, tally: Tally::default() };
+    // Do not divide if no check takes batches, or if some check needs the whole history and that fits easily.
     if divisibility == Divisibility::Indivisible || (!is_divisible && fits_easily(extent.bytes, extent)) {
         return run.check(None, &|_| true);
     }
@@ -210,6 +217,7 @@ pub fn evaluate_stored(
     across_keys::revise(&mut run)?;
     run.ledger.publish();
 
+    // Finally, run the checks that need the whole history.
     match run.ledger.provisional.take() {
         Some(again) => run.check_across_groups(again, &|check| !per_key(check) || check.name() == again),
         None if is_divisible => Ok(()),
@@ -217,7 +225,7 @@ pub fn evaluate_stored(
     }
 }
 
-/// Whether it fits even if its footprint is far too low.
+/// Whether events with this footprint fit in memory even if the estimate is far too low.
 fn fits_easily(bytes: u64, extent: Extent) -> bool {
     bytes <= extent.batch_bytes.max(extent.room_bytes / 4)
 }
@@ -228,7 +236,7 @@ struct Run<'a, 'h> {
     plan: Plan,
     storage: &'a dyn Storage,
     ledger: Ledger<'a, 'h>,
-    /// Of the whole batches so far, if they are of registers.
+    /// Counts over the batches that were checked completely. Kept only for registers.
     tally: Tally,
 }
 
@@ -237,7 +245,7 @@ impl Run<'_, '_> {
     fn check(&mut self, batch: Option<&Batch>, selected: Selection<'_>) -> Result<(), String> {
         let extent = self.storage.extent();
         let bytes = batch.map_or(extent.bytes, |batch| batch.bytes);
-        // What a short prefix shows stands if memory runs out on the longer one.
+        // If memory may be tight, check a short prefix first. Its findings survive if the longer attempt runs out.
         let trial = (!fits_easily(bytes, extent)).then_some(extent.room_bytes / 8);
         let most = if bytes <= extent.room_bytes { bytes } else { extent.room_bytes / 2 };
 
@@ -266,9 +274,10 @@ impl Run<'_, '_> {
         Ok(())
     }
 
-    /// Checks the whole history, as far as it fits. That replaces the result of the check that the batches could not pass.
+    /// Checks the whole history, as far as it fits. For `check`, which batches alone cannot pass, the new result
+    /// replaces that of the batches.
     fn check_across_groups(&mut self, check: &'static str, selected: Selection<'_>) -> Result<(), String> {
-        // It is published first, because memory may run out.
+        // Publish the reason for the missing verdict first, because the check may run out of memory.
         let why = Note::remark(format!(
             "each group of connected keys was checked by itself, but {} also orders a client's transactions across \
              groups, so only the whole history can pass",
@@ -311,15 +320,16 @@ struct Ledger<'a, 'h> {
     start: Standing,
     sample: &'a History<'h>,
     observer: &'a mut dyn Observer,
-    /// By check, of the finished batches.
+    /// Each check's merged result on the finished batches.
     sums: BTreeMap<&'static str, Sum>,
-    /// By check, of the current batch. Those of a longer prefix replace them.
+    /// Each check's result on the current batch. A result on a longer prefix of that batch replaces it.
     current: BTreeMap<&'static str, Sum>,
-    /// While it takes batches, the check that cannot pass the history on them.
+    /// The check that must also see the whole history before it can pass. Set only while batches are checked.
     provisional: Option<&'static str>,
 }
 
 impl Ledger<'_, '_> {
+    /// Merges all results so far, and sends them to the observer.
     fn publish(&mut self) {
         let mut sums = self.sums.clone();
         merge::add_all(&mut sums, self.current.clone());
@@ -331,7 +341,8 @@ impl Ledger<'_, '_> {
 
         for (check, sum) in sums {
             let has_seen_all = !sum.has_gaps && sum.operations == standing.extent.operations;
-            // That check joins with the first batch that can fail it, and is never behind the others.
+            // The check of impossible values is added at the first batch that has one, so its count of operations may
+            // be too low. It runs first, so it is never behind the other checks.
             if has_seen_all || check == impossible_values::CHECK {
                 standing.unfinished.remove(check);
             } else {
@@ -356,7 +367,8 @@ struct Relay<'r, 'a, 'h, 'e> {
 }
 
 impl Relay<'_, '_, '_, '_> {
-    /// `operations` is `None` while the check is running.
+    /// Records a check's outcome on the current events. `operations` is the number that the check has seen, or `None`
+    /// while it is still running.
     fn enter(&mut self, check: &'static str, mut outcome: Finished, operations: Option<u64>) {
         if self.plan.is_of_prefix && !prefix::qualify(self.plan, check, &mut outcome) {
             let text = format!(
@@ -377,7 +389,8 @@ impl Relay<'_, '_, '_, '_> {
     }
 }
 
-/// Violations stand against a later result that is undecided, or saw fewer operations.
+/// Whether to keep the `earlier` result of a batch: it has violations, and the `later` one is undecided or saw fewer
+/// operations.
 fn outweighs(earlier: &Sum, later: &Sum) -> bool {
     let is_refuted = earlier.operations > 0 && earlier.outcome.report.valid == Validity::Invalid;
 

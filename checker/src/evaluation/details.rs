@@ -26,7 +26,7 @@ use crate::verdict::Report;
 use crate::verdict::collector::KEPT;
 use case::Case;
 
-/// How many findings of one name get their expectation at once. Each takes a pass over the history.
+/// How many findings of each name get their full details up front. Each takes a pass over the history.
 const COMPLETED: usize = 3;
 
 pub(super) fn complete_all(report: &mut Report, setting: Setting<'_, '_>) {
@@ -39,7 +39,7 @@ pub(super) fn complete_all(report: &mut Report, setting: Setting<'_, '_>) {
     note_unlisted(&mut report.findings, unlisted);
 }
 
-/// Leaves the wrong responses of the findings that are not listed with the first one of their name that is.
+/// Records the wrong responses of the unlisted findings in the first listed finding of the same name.
 pub(super) fn note_unlisted(listed: &mut [Finding], unlisted: Vec<Finding>) {
     let mut responses: BTreeMap<String, Vec<u64>> = BTreeMap::new();
     for mut finding in unlisted {
@@ -59,7 +59,8 @@ pub(super) fn note_unlisted(listed: &mut [Finding], unlisted: Vec<Finding>) {
     }
 }
 
-/// Which of two diverged reads is wrong depends on how much of the details is known, so the later one stands for both.
+/// The index of the response that represents an unlisted finding. Of two diverged reads it is always the later one,
+/// because which of them is blamed depends on whether the full details were computed.
 fn marked_response(finding: &Finding) -> Option<u64> {
     let Details { wrong, contradicts, .. } = *finding.details;
     let response = if finding.name() == DIVERGED { wrong.max(contradicts) } else { wrong };
@@ -85,8 +86,10 @@ fn complete_listed(findings: &mut [Finding], setting: Setting<'_, '_>) {
     }
 }
 
-/// The details of an anomaly: those that its finding has, and those that it lacks, as the findings of earlier releases do.
-/// Unless they are wanted in full, only the wrong response is added.
+/// The details of an anomaly. Starts from those stored in `finding`, and derives the missing ones from the history, as
+/// findings of earlier releases require.
+///
+/// Unless `is_in_full`, only the wrong response and the operation that it contradicts are derived.
 #[must_use]
 pub fn details_of(
     check: &str,
@@ -116,7 +119,8 @@ pub fn details_of(
     details
 }
 
-/// Makes [`details_of`] derive what a finding expected again, in another setting.
+/// Clears a finding's expected result and replica comparison, so that [`details_of`] derives them again for another
+/// `Setting`.
 pub fn forget_expectation(finding: &mut Finding) {
     finding.details.expected = None;
     finding.details.replicas = None;

@@ -1,8 +1,11 @@
-//! The rule for the final state, under consistency models that promise real-time order.
+//! Renames the findings about wrong final reads, under consistency models that guarantee real-time order.
 //!
-//! Their checks refute a wrong final read like any other, and may call it stale. But the system had settled, so the state
-//! is permanent: a divergence or a loss. This step runs for a history that is already invalid, and decides what `--allow`
-//! accepts.
+//! The checks of those models treat a wrong final read like any other, and may call it stale. But the system had
+//! settled by then, so the wrong state is permanent: a divergence or a loss. This step runs only on a history that is
+//! already invalid. It matters because the name decides what `--allow` accepts.
+//!
+//! Example: write 2 follows write 1, and the final reads of all nodes return 1. That is a lost write, which
+//! `--allow stale-read` must not accept. If one node's final read returns 2, the replicas have diverged.
 
 mod reads;
 
@@ -21,8 +24,10 @@ use crate::promise::requires_current_reads;
 use crate::verdict::Report;
 use reads::FinalReads;
 
-/// How many of each key's last ordinary reads each further check keeps. They show which indeterminate writes were applied,
-/// but a check finds only a few stale ones among them at a time.
+/// For each repetition of the check, how many of each key's last ordinary (not final) reads are kept.
+///
+/// Those reads show which indeterminate writes were applied, so they are dropped gradually. They cannot all stay,
+/// because a check finds only a few of the stale ones at a time.
 const KEPT_READS: [usize; 7] = [usize::MAX, 16, 8, 4, 2, 1, 0];
 
 /// Runs a report's check on a part of the history.
@@ -34,7 +39,8 @@ struct Ending<'a, 'h> {
     finals: FinalReads<'h>,
 }
 
-/// Names the findings about settled final reads by the rule, and adds those that other stale reads had hidden.
+/// Renames the findings about settled final reads to a divergence or a loss. Also adds the findings about final reads
+/// that other stale reads had hidden.
 pub(super) fn name_wrong_final_reads<'h>(
     history: &History<'h>,
     setting: Setting<'_, 'h>,
@@ -48,6 +54,7 @@ pub(super) fn name_wrong_final_reads<'h>(
         return;
     }
 
+    // Find all wrong final reads before renaming, so that none is cited as evidence that a write survived.
     let again = ending.without_stale_reads(&report.findings, examine);
     for finding in report.findings.iter().chain(again.iter().flat_map(|again| &again.findings)) {
         if let [Some(read), missed] = culprit(finding, setting) {
@@ -78,14 +85,18 @@ fn compared_model(setting: Setting<'_, '_>) -> Option<&'static Descriptor> {
     (has_replicas && is_read_whole && requires_current_reads(setting.model, setting.promise)).then_some(model)
 }
 
-/// Whether a finding of the whole history accounts for a wrong final state. It had more evidence of the cause.
+/// Whether `known`, a finding on the whole history, already accounts for a finding about a final read. `known` is
+/// preferred because it had more evidence of the cause.
 fn explains(known: &Finding, of_final_read: &Finding) -> bool {
     let is_alike = (known.name() == DIVERGED) == (of_final_read.name() == DIVERGED);
     known.anomaly.key == of_final_read.anomaly.key && is_lasting(known.name()) && is_alike
 }
 
-/// Whether `other` has the write that a finding calls lost. Transactions cite the write's last sighting, and the other
-/// models the first read that missed it.
+/// Whether the final read `other` shows the write that a finding calls lost, so that the replicas have diverged
+/// instead.
+///
+/// A finding on transactions cites the last read that showed the write. For other models, `read` is the first read that
+/// missed it.
 fn has_lost_write(finding: &Finding, read: &Operation<'_>, other: &Operation<'_>) -> bool {
     match finding.facts {
         Facts::Isolation(_) => {
@@ -115,7 +126,8 @@ fn culprit<'h>(finding: &Finding, setting: Setting<'_, 'h>) -> [Option<Operation
 }
 
 impl Ending<'_, '_> {
-    /// Applies the rule to a finding. Returns whether it is about a write that a final read missed.
+    /// Renames a finding if it is about a write that a final read missed, and returns whether it is. A loss keeps its
+    /// name unless another final read shows the write.
     fn rename(&self, finding: &mut Finding) -> bool {
         let is_loss = Severity::of(finding.name()) == Severity::Lost;
         if !is_lag(finding) && !is_loss {
@@ -139,8 +151,10 @@ impl Ending<'_, '_> {
         true
     }
 
-    /// A check merges stale reads, and stops telling them apart when they are many. So it is repeated until only final
-    /// reads are stale. None if that is so already.
+    /// Repeats the check without the ordinary reads that it called stale, until only final reads are stale or
+    /// `KEPT_READS` is used up. Returns the last report, or `None` if no ordinary read was stale.
+    ///
+    /// This is needed because a check merges stale reads when there are many, which can hide a wrong final read.
     fn without_stale_reads(&self, findings: &[Finding], examine: Examine<'_>) -> Option<Report> {
         let mut stale = FxHashSet::default();
         let mut last: Option<Report> = None;

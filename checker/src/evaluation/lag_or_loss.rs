@@ -13,10 +13,11 @@ use crate::finding::{Facts, Finding, Op};
 use crate::history::History;
 use crate::promise::requires_current_reads;
 
-/// Takes the findings' records, and derives their names from them.
+/// Removes each finding's `Absence`, the record of a write that reads missed, and uses it to choose between a stale
+/// read and a loss.
 pub(super) fn name_by_fate<'h>(history: &History<'h>, setting: Setting<'_, 'h>, findings: &mut [Finding]) {
     let absences: Vec<Option<Absence>> = findings.iter_mut().map(|finding| finding.absence.take()).collect();
-    // Without real time, a check has more reason for a loss than that the write stays away.
+    // If reads are allowed to lag, a check reports a loss only on stronger evidence than a write that stays missing.
     if !requires_current_reads(setting.model, setting.promise) || absences.iter().all(Option::is_none) {
         return;
     }
@@ -40,16 +41,18 @@ pub(super) fn name_by_fate<'h>(history: &History<'h>, setting: Setting<'_, 'h>, 
     }
 }
 
+/// How long after the write it was still missed: by the last read marked as final if that read is settled, and
+/// otherwise by the last read.
 fn delay_of(absence: &Absence, quiet: &QuietPeriods<'_>, setting: Setting<'_, '_>) -> Option<Delay> {
     let delay = |read: u64| Some(quiet.delay(&operation(setting, read)?, absence.since_ns));
     let of_marked_read = absence.last_marked_read.and_then(delay).filter(|delay| delay.is_settled);
     of_marked_read.or_else(|| delay(absence.last_read))
 }
 
-/// Calls a finding a stale read, with the same proof. The loss still fits.
+/// Renames a finding to `stale-read`, with the same proof. The name of the loss goes into `also_fits`.
 fn name_after_lag(finding: &mut Finding, absence: &Absence, delay: Delay, lag_ns: u64) {
     let name = std::mem::replace(&mut finding.anomaly.kind, STALE_READ.to_owned());
-    // A sum that lags may fit no single lost increment, and so have a general name.
+    // The finding may have only a general name, as when no single lost increment explains a counter's value.
     let lasting = [&name].into_iter().chain(&finding.also_fits).find(|name| is_lasting(name));
     let loss = lasting.map_or(LOST_WRITE, String::as_str).to_owned();
     finding.also_fits.retain(|fitting| fitting != STALE_READ && *fitting != loss);

@@ -16,7 +16,8 @@ use crate::finding::class::FindingClass;
 use crate::history::History;
 use crate::verdict::Report;
 
-/// `refine` may rename and add findings after the diagnosis of their API calls.
+/// Renames a report's findings after their causes, and updates its counts. `refine` runs after the diagnosis of the API
+/// calls, and may rename and add findings.
 pub(super) fn diagnose(history: &History<'_>, report: &mut Report, refine: impl FnOnce(&mut Report)) {
     let listed = report.findings.len();
     report.findings.append(&mut report.unlisted);
@@ -44,10 +45,12 @@ fn counts(findings: &[Finding]) -> BTreeMap<String, u64> {
     counts
 }
 
-/// Counts the findings by their new names. Keeps the first `listed`, and the first of each other class.
+/// Updates the counts in the stats after findings were renamed. `before` has the counts by their old names.
+///
+/// The first `listed` findings stay listed, as does the first of each further class. The rest move to `unlisted`.
 fn recount(report: &mut Report, before: &BTreeMap<String, u64>, listed: usize) {
     let mut after = counts(&report.findings);
-    // A finding that keeps its name stands for the undiagnosed ones too.
+    // If some finding kept a name, it also represents the undiagnosed findings of that name.
     report.undiagnosed.retain(|name, _| !after.contains_key(name));
     // A check that lists all of its findings does not count them.
     if after != *before && before.keys().any(|name| report.stats.contains_key(name)) {

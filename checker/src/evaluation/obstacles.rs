@@ -14,31 +14,33 @@ pub enum Obstacle<'e> {
     Finding(&'e Finding),
     /// An anomaly whose cause was not found within a limit, and may be a permitted one.
     UndiagnosedFinding(&'e Finding),
-    /// A check failed without a finding. It is permitted by its own name.
+    /// A check failed without a finding. To permit that, the user must allow the check's name.
     FailedCheck(&'e str),
     /// A bug in growler.
     Defect(&'e str),
-    /// A check decided nothing, or only the part with its findings. The rest may hide others.
+    /// A check left something undecided, which may hide violations. `is_partial` is true if it did decide the part that
+    /// has its findings.
     Undecided { check: &'e str, is_partial: bool, why: Option<&'e str> },
     /// Findings that were only counted, and so may have any cause.
     Undiagnosed { name: &'e str, count: u64 },
-    /// The number of successful responses that no check saw. They may be just the wrong ones.
+    /// The number of successful responses that no check saw. They may be exactly the ones that were wrong.
     DiscardedResponses(u64),
     /// The history proves too little.
     Vacuous(Vacuity),
 }
 
-/// Whether a finding that is not accepted makes its check fail, and not only undecided.
+/// Whether a finding that the user does not accept makes its check fail. If false, the finding may be an accepted
+/// anomaly under another name, and only makes the check undecided.
 pub fn is_violation(finding: &Finding, accepts: &dyn Fn(&str) -> bool) -> bool {
     !may_be_permitted(finding, accepts) && !may_be_accepted_lag(finding, accepts)
 }
 
-/// Whether the reads of a loss may only lag, and the user accepts that.
+/// Whether a reported loss may be just a stale read, and the user accepts stale reads.
 fn may_be_accepted_lag(finding: &Finding, accepts: &dyn Fn(&str) -> bool) -> bool {
     unproven_loss(finding).is_some() && accepts(anomaly::STALE_READ)
 }
 
-/// Whether a finding lacks its cause, and the user accepts a name that it might get.
+/// Whether a finding's cause was not diagnosed, and the user accepts a name that a diagnosis might have given it.
 fn may_be_permitted(finding: &Finding, permits: &dyn Fn(&str) -> bool) -> bool {
     let mut names = anomaly::catalogue().iter().map(|kind| kind.name);
     finding.undiagnosed && names.any(|name| permits(name) && may_narrow_to(finding.name(), name))
@@ -52,8 +54,10 @@ fn may_narrow_to(general: &str, name: &str) -> bool {
     Severity::of(name) != Severity::Service
 }
 
-/// A finding of `api` may count cases with other names than its own. Permitting it does not permit those.
-/// A baseline compares each case by itself.
+/// Findings that are not permitted, but are grouped under one that is.
+///
+/// A finding of the check `api` may stand for several test cases, some with other anomaly names. Permitting the group
+/// does not permit those. Groups that a baseline has marked are skipped, because it compares each case separately.
 fn hidden_by_grouping<'e>(
     evaluation: &'e Evaluation,
     permits: &dyn Fn(&str) -> bool,
@@ -71,7 +75,8 @@ pub fn obstacles<'e>(evaluation: &'e Evaluation, permits: &dyn Fn(&str) -> bool)
     obstacles_with_baseline(evaluation, permits, &|_| false)
 }
 
-/// The same, once a baseline has marked the findings. `is_known` tells whether it records the anomaly of a name.
+/// Like `obstacles`, for findings that a baseline has marked. `is_known` returns whether the baseline records the
+/// anomaly with a given name.
 pub fn obstacles_with_baseline<'e>(
     evaluation: &'e Evaluation,
     permits: &dyn Fn(&str) -> bool,

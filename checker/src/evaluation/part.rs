@@ -1,8 +1,9 @@
-//! The part of a history of transactions that shows some findings.
+//! Extracts the transactions that are needed to verify and diagnose some findings.
 //!
-//! Verifying and diagnosing a finding unpacks every transaction that they look at, which takes several times the memory of
-//! the check. But they ask only about the keys of the transactions that the finding cites, and whether an indeterminate
-//! transaction on one of those committed, which its other keys may show. So they get the transactions on these keys.
+//! The verifier and the diagnosis unpack every transaction that they look at, which takes several times the memory of
+//! the check. But they need only the keys of the transactions that a finding cites. They must also know whether an
+//! indeterminate transaction on such a key committed, which its other keys may show. So they get just the transactions
+//! on these keys.
 //!
 //! Those transactions may also read keys whose writes are left out, so the part must not be checked as a history.
 
@@ -14,13 +15,15 @@ use crate::history::key_groups::{KeyGroups, connected_keys, has_keys_in_steps};
 use crate::history::{Event, History, Operation, Outcome, has_usable_indexes};
 use crate::transactions::CHECK;
 
-/// The events that concern these findings of one check. None if the whole history serves as well.
+/// The events needed for these findings, which must all come from one check. `None` if the caller should use the whole
+/// history, because no part can be extracted or it would save little memory.
 pub(super) fn showing(findings: &[Finding], history: &History<'_>) -> Option<Vec<Event>> {
     let operations = history.operations();
     if findings.first()?.check != CHECK || !operations.iter().all(|op| has_keys_in_steps(op.invocation)) {
         return None;
     }
 
+    // Group the keys that share an indeterminate transaction, since any of them may show that it committed.
     let mut groups = KeyGroups::default();
     for indeterminate in operations.iter().filter(|operation| operation.outcome() == Outcome::Info) {
         groups.add(indeterminate);
@@ -51,7 +54,7 @@ fn cited(anomaly: &Anomaly) -> impl Iterator<Item = u64> {
     anomaly.ops.iter().chain(&anomaly.context).copied().chain(edges.chain(dropped).flatten())
 }
 
-/// Their events in order, numbered so that the operations keep their indexes.
+/// Copies the events of these operations, in order, numbered so that the operations keep their indexes.
 fn events_of(operations: &[&Operation<'_>], events: &[Event]) -> Vec<Event> {
     let mut positions: Vec<usize> =
         operations.iter().flat_map(|operation| [Some(operation.call), operation.ret]).flatten().collect();

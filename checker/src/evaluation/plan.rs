@@ -57,7 +57,7 @@ pub struct Plan {
     pub(super) possible_events: Option<Vec<Event>>,
     pub(super) responses: Responses,
     pub(super) budget: Budget,
-    /// When the last write ended, if the history is only a part of the one that had it.
+    /// When the last write of the whole history ended. Set only if the plan runs on parts of that history.
     pub(super) load_end_ns: Option<u64>,
     /// Whether the history is cut off, so that no read in it is final.
     pub(super) is_of_prefix: bool,
@@ -113,7 +113,7 @@ impl Plan {
         plan
     }
 
-    /// Makes it the plan for another part of the same history.
+    /// Prepares the plan for another part of the same history, by recomputing everything that depends on the events.
     pub(super) fn turn_to(&mut self, part: &History<'_>) -> Result<(), InitialError> {
         self.survey(part);
         if let Some((value, begun)) = &mut self.initial {

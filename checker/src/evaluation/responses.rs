@@ -46,7 +46,8 @@ impl Responses {
         responses
     }
 
-    /// Only what a sample of the history shows as well.
+    /// A copy without the counts, which only the whole history can supply. Keeps `is_none_ok`, which a sample shows
+    /// too.
     pub(super) fn without_counts(&self) -> Self {
         Self { is_none_ok: self.is_none_ok, ..Self::default() }
     }

@@ -16,19 +16,20 @@ const SECONDARY: [&str; 6] =
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Vacuity {
-    /// The main check.
+    /// The name of the main check.
     pub check: String,
-    /// Why it examined nothing, or too little.
+    /// Why the main check examined nothing, or too little.
     pub reason: String,
-    /// The number of eventually consistent reads and replica reads that it ignored.
+    /// The number of eventually consistent reads and replica reads that the main check ignored.
     pub ignored_reads: u64,
-    /// A consistency model that would check those.
+    /// A consistency model under which the ignored reads would be checked.
     pub promise: Option<&'static str>,
     /// The operations that a test of the model needs. None if the reason concerns no single check.
     needs: Option<&'static str>,
 }
 
 impl Vacuity {
+    /// `None` if the main check, or another planned check that is not `SECONDARY`, examined something.
     pub(super) fn of(model: &str, planned: &[&str], reports: &BTreeMap<String, Report>) -> Option<Self> {
         let &main = planned.first()?;
         let report = reports.get(main)?;

@@ -1,7 +1,8 @@
 //! Confirms a check's findings with a verifier that shares no code with it.
 //!
-//! A wrong proof is a bug in growler, whatever the system under test did. If it proves nothing, its finding is no violation.
-//! If it only has an operation too many, or the verifier cannot decide, the violation stands.
+//! A wrong proof is a bug in growler, whatever the system under test did. If the proof shows no violation, its finding
+//! is marked as refuted and does not count. If the proof is merely not minimal, or the verifier cannot decide, the
+//! violation stands.
 
 use super::{guarded, part};
 use crate::anomaly::Anomaly;

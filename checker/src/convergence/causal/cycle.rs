@@ -99,6 +99,7 @@ fn peel(pasts: &CausalOrder<'_, '_>, superseded: &Superseded) -> Vec<OpId> {
     for place in nodes(pasts) {
         steps.extend(direct(pasts, superseded, place).map(|earlier| (earlier, place)));
     }
+    // Prune forwards: operations without a remaining predecessor.
     let mut before = Holders::from(vec![0; operations]);
     for &(_, place) in &steps {
         before[place] += 1;
@@ -107,6 +108,7 @@ fn peel(pasts: &CausalOrder<'_, '_>, superseded: &Superseded) -> Vec<OpId> {
     drop(steps);
     strip(nodes(pasts), &mut before, |place| later.of(place).iter().copied());
     let left: Vec<OpId> = nodes(pasts).filter(|&place| before[place] > 0).collect();
+    // Prune backwards: operations without a remaining successor.
     let mut after = Holders::from(vec![0; operations]);
     for &place in &left {
         let held_by = later.of(place).iter().filter(|&&next| before[next] > 0);

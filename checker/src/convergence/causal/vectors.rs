@@ -5,7 +5,7 @@ use crate::collections::ids::{Id, IdVec, ids};
 use crate::history::version_index::{OpId, SessionId, VersionIndex};
 
 ids! {
-    /// The number of a write that another session reads.
+    /// The id of a *carrier*: a write that another session reads, and that so passes on its writer's vector clock.
     CarrierId;
 }
 

@@ -63,7 +63,8 @@ fn is_growlers(event: &Event) -> bool {
     event.value.get("fault").is_some() || event.value.get("targets").is_some()
 }
 
-/// Whether they are like `kill n1` and `kill n2`, and not like a request and its result.
+/// Whether two events of one name look like separate actions, such as `kill n1` and `kill n2`, rather than a request
+/// and its result.
 fn have_different_targets(first: &Event, second: &Event, shared: &FxHashSet<&Value>) -> bool {
     match (&*first.value, &*second.value) {
         (one, other) if one == other || discriminant(one) != discriminant(other) => false,
@@ -74,7 +75,8 @@ fn have_different_targets(first: &Event, second: &Event, shared: &FxHashSet<&Val
     }
 }
 
-/// The values that events of different names have.
+/// The values that occur in events of more than one name, as `n1` does in `kill n1` and `start n1`. They are taken to
+/// be targets rather than results.
 fn shared_values<'h>(all: &[Action<'h>]) -> FxHashSet<&'h Value> {
     let mut first_names = FxHashMap::default();
     let mut shared = FxHashSet::default();

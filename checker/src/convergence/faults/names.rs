@@ -11,7 +11,7 @@
 //! | anything | `heal`, `recover` |
 //! | `bitflip`, `truncate` | itself |
 
-/// What the name of an event says, and about what: `stop-partition` is `Stop("partition")`.
+/// The meaning of an event's name, and its subject: `stop-partition` is `Stop("partition")`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Name<'h> {
     /// Ends a kill, or else begins a fault.

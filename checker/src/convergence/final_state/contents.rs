@@ -35,7 +35,7 @@ pub(in crate::convergence) enum Agreement {
     Undecided,
 }
 
-/// What is known of how the store keeps a key.
+/// What is known about how the store resolves conflicting writes of a key.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::convergence) struct Store {
     pub(in crate::convergence) lww: bool,
@@ -53,7 +53,7 @@ impl<'b> Contents<'b> {
         }
     }
 
-    /// Whether there is not even a tombstone.
+    /// Whether the response has no item, and not even a tombstone.
     fn is_empty(&self) -> bool {
         self.value.is_null() && self.number.is_none() && self.dots.is_none_or(<[Dot]>::is_empty)
     }
@@ -74,7 +74,7 @@ impl<'b> Contents<'b> {
         elements(other.value).iter().filter(|element| seen.insert(element)).collect()
     }
 
-    /// Whether its value is this one; lists in any order.
+    /// Whether the response has this value. Lists are compared regardless of order, and sets regardless of duplicates.
     fn has_value(&self, other: &Value) -> bool {
         match (self.value, other) {
             (Value::Array(one), Value::Array(other)) if one != other => {
@@ -105,6 +105,7 @@ pub(in crate::convergence) fn agreement(
         Ok(same) => return Agreement::Same(same),
         Err((one, other)) => Agreement::Differ(one, other),
     };
+    // The responses differ. That proves a divergence only if no write that was still open can explain it.
     let unsure = OpenWrites::new(index, places, end, quiet, store);
     if unsure.open.is_empty() {
         return whole;
@@ -250,6 +251,7 @@ impl<'b, 'h> OpenWrites<'b, 'h> {
         None
     }
 
+    /// Whether the final responses are lists without any versions. Some may be null, but not all.
     fn are_bare_lists(&self) -> bool {
         self.end.answers.iter().all(|&place| {
             let holding = self.holding(place);
@@ -270,8 +272,8 @@ impl<'b, 'h> OpenWrites<'b, 'h> {
         others.iter().find(|&&other| sure(other) != reference).map(|&other| (first, other))
     }
 
-    /// A predicate for the elements that no open write can have changed during the final reads. `None` if one may have
-    /// written back a whole list, which lacks other elements or has removed ones.
+    /// A predicate for the elements that no open write can have changed during the final reads. `None` if an open write
+    /// may have rewritten a whole list, and so may have dropped or restored any element.
     fn is_sure_element(&self) -> Option<impl Fn(&Value) -> bool> {
         let open = self.open.iter().map(|&place| self.index.operation(place));
         let pending: Vec<_> = open.filter(|write| !self.has_come(write)).collect();
@@ -294,6 +296,7 @@ impl<'b, 'h> OpenWrites<'b, 'h> {
             && (stays || !self.repeated.contains(element))
     }
 
+    /// Whether a final response shows nothing that an open write may have produced during the final reads.
     fn is_settled(&self, place: OpId) -> bool {
         let holding = self.holding(place);
         let deletes = || self.open.iter().any(|&place| self.index.entry_at(place).act == Action::Delete);
@@ -335,8 +338,8 @@ pub(in crate::convergence) fn removed<'h>(index: &VersionIndex<'h>, places: &[Op
     removes.filter(|op| op.outcome() != Outcome::Fail).map(Operation::argument).collect()
 }
 
-/// When the first response ended that shows this value of a register, as a result or an old image. It was stored by then,
-/// even if no write accounts for it.
+/// The earliest completion of a response that shows this value of a register, as a result or an old image. The value
+/// was stored by then, even if no write accounts for it. `None` if no response shows it, or the key is a set.
 pub(in crate::convergence) fn first_seen(
     index: &VersionIndex<'_>,
     places: &[OpId],

@@ -1,4 +1,4 @@
-//! The write that one of two diverged replicas missed. It dates the divergence, and is no part of the proof.
+//! Finds the write that one of two diverged replicas missed. It shows when they diverged, but is not part of the proof.
 
 use rustc_hash::FxHashSet;
 use serde_json::Value;
@@ -27,7 +27,8 @@ fn by_version(index: &VersionIndex<'_>, writes: &[OpId], [one, other]: [OpId; 2]
     versioned.find(|&write| index.lacks(one, write) != index.lacks(other, write))
 }
 
-/// The later write of the two values. If one response has no item, the first delete after the other's write, if any.
+/// The later of the writes whose values the two responses show. If one response has no item, the first delete after
+/// that write instead, if there is one.
 fn by_value(index: &VersionIndex<'_>, writes: &[OpId], reads: [OpId; 2]) -> Option<OpId> {
     let values = reads.map(|read| Contents::of(index, read).value);
     let is_shown = |&write: &OpId| {

@@ -22,7 +22,7 @@
 use crate::collections::groups::Groups;
 use crate::history::version_index::{Dot, KeyId, OpId, VersionIndex, add, covers};
 
-/// What one or several writes replaced, their own versions included.
+/// An upper bound on the versions that one or several writes replaced. It may cover their own versions too.
 #[derive(Debug, Clone)]
 pub(in crate::convergence) enum Causes {
     /// What this clock covers.

@@ -56,7 +56,7 @@ pub(in crate::convergence) enum Ending {
     Unwritten,
     /// The key has no final read.
     Unread,
-    /// The node that this operation read is not covered.
+    /// This replica read is its node's last, but it did not succeed or was not part of the last round.
     Uncovered(OpId),
     /// The fault that began at the event with this index was still active.
     Unhealed(u64),
@@ -119,8 +119,8 @@ struct NodeReads<'b> {
     before: Option<Moment>,
 }
 
-/// The last `replica-read` of every node, or one that shows that a node is not covered. None where there are
-/// no such reads.
+/// The last `replica-read` of every node that stores the key. `Err` has such a read that did not succeed or is out of
+/// date, which leaves its node uncovered. `None` if there are no such reads.
 fn last_round(index: &VersionIndex<'_>, places: &[OpId]) -> Option<Result<Vec<OpId>, OpId>> {
     let mut nodes: Vec<NodeReads<'_>> = Vec::new();
     for &place in places.iter().filter(|&&place| index.operation(place).is_replica_read()) {

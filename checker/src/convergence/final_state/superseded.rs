@@ -28,7 +28,7 @@ impl<'h> Newest<'h> {
         stamp.map_or(Self::Unknown, Self::Of)
     }
 
-    /// Whether it may have won over a write with this timestamp, or over one that has none.
+    /// Whether this timestamp may have won over a write with `stamp`. True if either is unknown.
     pub(in crate::convergence) fn may_beat(self, stamp: Option<Stamp<'_>>) -> bool {
         match (self, stamp) {
             (Self::Of(own), Some(stamp)) => own >= stamp,
@@ -43,13 +43,14 @@ struct Known<'h> {
     counter: u64,
     /// How many counters up to this one are claimed.
     number: u64,
-    /// The greatest timestamp up to it.
+    /// The greatest timestamp of the actor's writes up to this counter.
     newest: Newest<'h>,
 }
 
 /// The timestamps of one key's versions, indexed to find the greatest that a clock covers.
 #[derive(Debug)]
 pub(in crate::convergence) struct CoveredStamps<'h> {
+    /// Each actor's acknowledged writes, sorted by counter.
     lines: FxHashMap<ActorId, Vec<Known<'h>>>,
     /// Whether the key has a write, not failed, whose dot is unknown.
     nameless: bool,

@@ -12,7 +12,8 @@ use crate::history::version_index::{Dot, Moment, OpId, VersionIndex};
 
 /// What the final responses prove about the surviving writes of a key.
 pub(in crate::convergence) enum Survivors<'h> {
-    /// These versions, all that they and the deletes can have replaced, and the greatest timestamp that may have won.
+    /// The final `versions`. A missing write is explained if `replaced` covers it, which is all that those versions and
+    /// the deletes can have replaced. Under last-writer-wins, `newest` is the greatest timestamp that may have won.
     Versions { versions: Vec<Dot>, replaced: Causes, newest: Option<Newest<'h>> },
     /// An item with at most this version number. It was never deleted.
     Number(i64),
@@ -21,7 +22,7 @@ pub(in crate::convergence) enum Survivors<'h> {
     Before(Moment),
     /// The stated initial value, which every write replaces.
     Initial,
-    /// No item, although it was never deleted.
+    /// No item, although it was never deleted. `emptied` is true for a set from which elements may have been removed.
     Absent { emptied: bool },
 }
 

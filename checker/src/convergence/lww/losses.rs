@@ -25,14 +25,14 @@ struct Write<'h> {
     stamp: Stamp<'h>,
     /// What this write and its actor's earlier writes can have replaced, as a span of [`Losses::clocks`].
     seen: Span,
-    /// The greatest timestamp of its actor up to it.
+    /// The greatest timestamp of this write and its actor's earlier writes.
     newest: Stamp<'h>,
 }
 
 /// The writes of one actor, by their counters.
 type Line<'h> = Vec<Write<'h>>;
 
-/// The index of a write's line, and its index in that line.
+/// Locates a write: the index of its actor's `Line`, and its index in that line.
 #[derive(Clone, Copy)]
 pub(super) struct WritePosition(usize, usize);
 
@@ -40,10 +40,10 @@ pub(super) struct WritePosition(usize, usize);
 pub(super) struct Losses<'b, 'h> {
     index: &'b VersionIndex<'h>,
     lines: Vec<Line<'h>>,
-    /// The line of each actor.
+    /// For each actor, the index of its line in `lines`.
     numbers: FxHashMap<ActorId, usize>,
     clocks: Vec<Dot>,
-    /// The lines that cover anything of each actor.
+    /// For each actor, the indexes of the lines with a write that may have replaced one of that actor's versions.
     coverers: FxHashMap<ActorId, Vec<usize>>,
     /// The completion of each write, in order, with the greatest timestamp up to it.
     ended: Vec<(Moment, Stamp<'h>)>,
@@ -145,7 +145,7 @@ impl<'b, 'h> Losses<'b, 'h> {
         })
     }
 
-    /// Whether a write began after another one had ended whose timestamp is greater.
+    /// Whether this write began after a write with a greater timestamp had completed, which points to clock skew.
     pub(super) fn came_late(&self, WritePosition(number, at): WritePosition) -> bool {
         let write = &self.lines[number][at];
         let before = self.ended.partition_point(|&(end, _)| end < self.index.entry_at(write.place).call);

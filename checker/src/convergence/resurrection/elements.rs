@@ -29,7 +29,7 @@ fn elements<'h>(read: &Operation<'h>) -> &'h [Value] {
     read.result().and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 
-/// `absent` is a read that lacked the element after the remove.
+/// The finding for a removed element that is back. `absent` is a read that lacked the element after the remove.
 fn resurrected(
     index: &VersionIndex<'_>,
     end: &End,
@@ -64,9 +64,10 @@ pub(super) struct Sets<'b, 'h> {
     rules: Rules,
     is_skewed: bool,
     removes: u64,
-    /// The elements that are back only if the store orders writes in real time.
+    /// The number of elements that count as resurrected only if the store orders writes in real time.
     unproved: u64,
-    /// For each explanation, how many elements it covers, and the first.
+    /// For each legitimate reason why a removed element is back: the number of such elements, and the first as an
+    /// example.
     explained: BTreeMap<&'static str, (u64, String)>,
 }
 
@@ -115,7 +116,8 @@ impl<'b, 'h> Sets<'b, 'h> {
         }
     }
 
-    /// Checks an element that every final read has. If it outlived a remove without a violation, returns why it may.
+    /// Checks an element that every final read has, and reports it if it was resurrected. Returns the reason if it
+    /// legitimately survived a remove, and `None` in all other cases.
     fn check_element(
         &mut self,
         set: &Set<'_>,
@@ -128,7 +130,7 @@ impl<'b, 'h> Sets<'b, 'h> {
             writes.iter().partition(|&&write| index.operation(write).f() == "add");
         let add = *adds.last()?;
 
-        // An element that was added again may be present.
+        // Ignore the removes that a later add undid, and those that began after the first final read.
         let acknowledged = adds.iter().map(|&add| index.entry_at(add)).filter(|add| add.is_ok());
         let added = acknowledged.map(|add| add.call).max().unwrap_or(Moment::START);
         removes.retain(|&remove| {
@@ -188,7 +190,8 @@ impl<'b, 'h> Sets<'b, 'h> {
             .find(|&read| shows(index, read) && !elements(index.operation(read)).contains(element))
     }
 
-    /// Why an element may outlive this remove. `others` are the writes that may write it back without naming it.
+    /// A legitimate reason why an element may survive this remove, or `None` if there is none. `others` are the writes
+    /// that may write the element back without naming it.
     fn excuse(&self, remove: OpId, adds: &[OpId], others: &[OpId]) -> Option<&'static str> {
         let index = self.index;
         let removed = index.entry_at(remove);

@@ -19,7 +19,8 @@ pub(super) struct AcknowledgedVersions<'b, 'h> {
 impl<'b, 'h> AcknowledgedVersions<'b, 'h> {
     pub(super) fn new(index: &'b VersionIndex<'h>) -> Self {
         let mut replaced = IdVec::from(vec![Vec::new(); index.actors().len()]);
-        // In order of their calls, so that an actor's line grows only where a write replaced more than those before.
+        // Writes come in order of invocation, so an actor's list grows only when a write replaces more than the earlier
+        // ones did.
         for (place, entry) in index.entries.pairs() {
             if !entry.act.writes() || !entry.is_ok() {
                 continue;

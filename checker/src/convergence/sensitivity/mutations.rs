@@ -60,9 +60,9 @@ struct Seen {
     places: Vec<OpId>,
     /// In order of their completions.
     looks: Vec<KeyRead>,
-    /// The completions of acknowledged deletes, with their invocations.
+    /// The positions of the invocation and the completion of each acknowledged delete.
     deletes: Vec<(usize, usize)>,
-    /// Writes that were acknowledged.
+    /// The number of acknowledged writes.
     acknowledged: usize,
     /// The position of each session's first successful response.
     sessions: HashMap<u64, usize>,
@@ -128,7 +128,8 @@ impl<'b, 'h> Subject<'b, 'h> {
         self.keys[key].end().is_empty()
     }
 
-    /// Where in the history a mutation's fault happens: at its first response, or at the last write if that is earlier.
+    /// The position in the history of the injected error: the first changed response, or the key's last write if that
+    /// is earlier.
     pub(super) fn position(&self, change: &Change) -> usize {
         let written = self.keys[change.key].written;
         change.at.first().map_or(written, |&response| response.min(written))
@@ -216,7 +217,7 @@ impl<'b, 'h> Subject<'b, 'h> {
         older.map(|older| (at(), Answer::Older(older.ret))).collect()
     }
 
-    /// Every final read of a key that was written once finds nothing.
+    /// For a key that was written once, the mutation in which every final read returns no item.
     fn only_write_lost(&self, seen: &Seen) -> Vec<(Vec<usize>, Answer)> {
         if !is_written_once(self.index(), &seen.places) {
             return Vec::new();
@@ -224,7 +225,7 @@ impl<'b, 'h> Subject<'b, 'h> {
         vec![(seen.end().iter().map(|look| look.ret).collect(), Answer::Absent)]
     }
 
-    /// One read of a key that was written once finds nothing.
+    /// For a key that was written once, the mutations in which one read returns no item.
     fn only_write_missed(&self, seen: &Seen, amid: bool) -> Vec<(Vec<usize>, Answer)> {
         if !is_written_once(self.index(), &seen.places) {
             return Vec::new();

@@ -1,11 +1,13 @@
 //! The incarnations ("lives") of a key: the periods between the times that the store forgot it.
 //!
-//! A store that collects tombstones forgets a key, and restarts it with new actors. Actors that ever appear in one clock
-//! belong to one incarnation, so a response belongs to one incarnation (none, if its clock is empty). A response may lack
-//! all of another incarnation if a delete that may have been collected had not completed before that incarnation's last
-//! write began. This applies the rule of `version_index` to all its dots at once, since clocks of different incarnations
-//! share no actors. Only incarnations that this does not excuse are examined. A correct store has none, however often a key
-//! was forgotten.
+//! A store that collects tombstones forgets a key, and restarts it with new actors. Actors that ever appear in one
+//! clock belong to one incarnation, so a response belongs to one incarnation (none, if its clock is empty).
+//!
+//! A response may legitimately lack a whole other incarnation if a delete may have erased it, which requires that the
+//! delete had not completed before that incarnation's last write began. This is the rule of `version_index` for
+//! collected tombstones. It applies to all dots of an incarnation at once, since clocks of different incarnations share
+//! no actors. A response is checked only against its own incarnation and those that no delete explains. A correct store
+//! has none of the latter, however often a key was forgotten.
 //!
 //! A key with totally ordered versions has one incarnation.
 

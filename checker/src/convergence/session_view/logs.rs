@@ -73,7 +73,8 @@ impl<I: Id> Trails<I> {
         self.lists.push(trail, step);
     }
 
-    /// What the response of `later` lacks of a trail's operations with numbers below `before`.
+    /// An operation of the trail that the response of `later` certainly lacks, among those with sequence numbers below
+    /// `before`. `None` if there is no such operation.
     pub(in crate::convergence) fn missing(
         &self,
         index: &VersionIndex<'_>,
@@ -151,7 +152,8 @@ impl<O: Copy + Default> Logs<O> {
         Self { lists: Rows::new(lives, pushes), clocks: Vec::new(), scratch: Vec::new() }
     }
 
-    /// Appends a response. Another includes it if it covers `dots` or reaches position `needs`.
+    /// Appends a response, with `own` as its source. A later response includes this one if it covers `dots` or reaches
+    /// position `needs`.
     pub(in crate::convergence) fn push(&mut self, life: LifeId, own: O, dots: &[Dot], needs: u64) {
         let last = self.lists.of(life).last().copied().unwrap_or_default();
         let clock = grown(&mut self.clocks, &mut self.scratch, last.clock, dots);

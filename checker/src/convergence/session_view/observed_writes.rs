@@ -20,7 +20,7 @@ use crate::history::version_index::{
 /// A write with its position in a sequence of versions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::convergence) struct VersionedWrite {
-    /// Its counter among those of its actor, or its version number.
+    /// The write's position: the counter of its dot, or the position of its version number.
     pub(in crate::convergence) stand: u64,
     pub(in crate::convergence) place: OpId,
     pub(in crate::convergence) session: SessionId,
@@ -111,6 +111,7 @@ impl<'h> ObservedWrites<'h> {
         shown
     }
 
+    /// Infers the dots of indeterminate writes from the reads that return their values, and adds them to `by_actor`.
     fn find_unanswered(&mut self, index: &VersionIndex<'h>, by_actor: &mut Vec<(ActorId, VersionedWrite)>) {
         for (place, entry) in index.entries.pairs() {
             let Some(&[dot]) = index.dots(place) else { continue };
@@ -135,7 +136,8 @@ impl<'h> ObservedWrites<'h> {
         }
     }
 
-    /// Whether a read's value has a writer. Only for reads whose dot identifies none ([`ObservedWrites::write_of`]).
+    /// Whether some write that did not fail has the value that a read returned. Call this only if the read's dot
+    /// identifies no write ([`ObservedWrites::write_of`]), because the values of other reads are not indexed.
     pub(in crate::convergence) fn is_written(&self, index: &VersionIndex<'h>, read: OpId) -> bool {
         let value = index.operation(read).result().map(|value| (index.entry_at(read).key, value));
         value.and_then(|value| self.by_value.get(&value)).is_some_and(|&writers| writers != Writers::Nobody)

@@ -16,10 +16,10 @@ use crate::history::version_index::{ActorId, Dot, OpId, Order, SessionId, Versio
 /// A session has seen a write, and through it the past of the writer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Sighting {
-    /// All operations of the writer with lesser numbers came before the write.
+    /// The writer's operations with sequence numbers below this one precede the write.
     pub(super) number: u32,
     pub(super) write: OpId,
-    /// The read that showed it.
+    /// The read through which the session saw the write.
     pub(super) read: OpId,
 }
 
@@ -67,7 +67,7 @@ impl<'b, 'h> Dependencies<'b, 'h> {
         self.exhausted.is_none()
     }
 
-    /// What `session` has seen of another.
+    /// The latest write of `other` that `session` has seen, if any.
     pub(super) fn of(&self, session: SessionId, other: SessionId) -> Option<Sighting> {
         self.seen.of(session, other)
     }
@@ -119,8 +119,10 @@ impl<'b, 'h> Dependencies<'b, 'h> {
         (from + looked_at).checked_sub(1).map(|newest| writes[newest].stand)
     }
 
-    /// Records writes that a read includes. Returns how many need not be processed again: those before the first that was
-    /// invoked after the read completed, and whose response therefore claims a version that already existed.
+    /// Records that a read includes these writes. Returns how many of them the cursor may move past.
+    ///
+    /// The count stops at the first write that was invoked after the read completed. Such a write claims a version that
+    /// already existed, so this read did not see it, but a later one may.
     fn see(&mut self, read: OpId, writes: &[VersionedWrite]) -> usize {
         if !self.spend(writes.len() as u64, read) {
             return writes.len();

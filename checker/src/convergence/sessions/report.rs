@@ -30,7 +30,7 @@ pub(super) struct Violations<'b, 'h> {
     /// By the operation that was missed.
     tally: Tally<(Guarantee, OpId), Violation>,
     order: SessionOrder<'b, 'h>,
-    /// The reads that lack something only by real time.
+    /// The reads that violate a guarantee only if the store orders writes in real time.
     unproved: FxHashSet<OpId>,
 }
 

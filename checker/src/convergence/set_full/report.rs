@@ -32,7 +32,7 @@ pub(super) struct WrongElement<'h> {
 pub(super) struct Missing<'h> {
     key: Option<&'h Key>,
     value: &'h Value,
-    /// Where its `add` was acknowledged, and that add.
+    /// The position at which `add` was acknowledged.
     acknowledged: usize,
     add: &'h Operation<'h>,
     /// Why an ordinary read that lacks it proves no loss.
@@ -91,8 +91,8 @@ impl Audit {
         }
     }
 
-    /// Checks the elements of one set. Those that no replica holds in the end, though nothing else is wrong with them,
-    /// are `missing`.
+    /// Checks the elements of one set. Acknowledged elements that no replica finally holds, but that ordinary reads do
+    /// not prove lost, are pushed to `missing`. The caller must pass them to the method of that name.
     pub(super) fn object<'h>(
         &mut self,
         object: &Object<'h>,
@@ -135,7 +135,7 @@ impl Audit {
                         self.stale(object, element, read, latency_ms);
                     }
                 }
-                // It was read although it cannot have been added: that has been reported.
+                // The element was read although all its adds failed, which `reads` has already reported.
                 ElementOutcome::Lost { .. } if element.attempted.is_none() => self.totals.never_read += 1,
                 ElementOutcome::Lost { .. } if is_held() => self.totals.held += 1,
                 ElementOutcome::Lost { .. } if !linearizable && object.may_be_destroyed(element, faults) => {
@@ -153,7 +153,8 @@ impl Audit {
         }
     }
 
-    /// `holder` is a final read that has the element.
+    /// Reports an element that the read `absent` lacks. `holder` is a final read that has the element. If there is one,
+    /// and `absent` is final too, the finding is a divergence instead of a loss.
     fn lost(&mut self, object: &Object<'_>, element: &Element<'_>, absent: ReadId, holder: Option<ReadId>) {
         let operation = |read: ReadId| object.reads[read].operation;
         let (add, read, seen) = (cited_add(element), operation(absent), element.last_present.map(operation));

@@ -14,7 +14,7 @@ ids! {
     Arrival;
 }
 
-/// One sequence of versions.
+/// The writes of one sequence of versions: an actor's if the key has clocks, and otherwise the key's.
 #[derive(Debug, Default)]
 pub(super) struct Column {
     /// The sorted positions of all its writes, including those not yet inserted.
@@ -34,7 +34,8 @@ pub(super) fn of(index: &VersionIndex<'_>, write: OpId) -> Option<(ColumnId, u64
     (needs > 0).then(|| (ColumnId::new(index.actors().len() + index.entry_at(write).key.index()), needs))
 }
 
-/// Creates empty columns for all acknowledged writes. Calls `owns` with the incarnation of each column that has writes.
+/// Creates empty columns for all acknowledged writes. Calls `owns` once for each column that has writes, with the
+/// incarnation that the column belongs to.
 pub(super) fn all(
     index: &VersionIndex<'_>,
     mut owns: impl FnMut(LifeId, ColumnId),

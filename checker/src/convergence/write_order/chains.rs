@@ -4,7 +4,11 @@
 //! Example: a client reads 1 and then writes 2, so 2 follows 1. Whoever has seen 2 must not read 1 again, and 1 must not be
 //! the final value.
 //!
-//! The searches are bounded. What they do not find stays unproved, as do chains that leave a batch of keys.
+//! A *chain* proves that order. It is a path from the older write to the newer one, along session order and from writes
+//! to the reads that return their values.
+//!
+//! The searches for chains are bounded. An order stays unproved if they do not find its chain, or if the chain leaves
+//! the batch of keys that is being checked.
 
 use std::cell::OnceCell;
 use std::iter::successors;
@@ -39,7 +43,7 @@ struct Search {
 }
 
 impl Search {
-    /// One for each scope. Chains on one key are short, so they must not compete with the others for visits.
+    /// A fresh search for each scope. Chains on one key are short, so they get a budget of their own.
     fn in_turn() -> impl Iterator<Item = Self> {
         [Scope::OneKey, Scope::AllKeys].into_iter().map(|scope| Self { scope, visits_left: VISITS_MAX })
     }
@@ -50,7 +54,7 @@ pub(in crate::convergence) struct SessionOrder<'b, 'h> {
     index: &'b VersionIndex<'h>,
     shown: &'b ObservedWrites<'h>,
     rules: Rules,
-    /// For each [`Scope`] and operation, the last successful one of its session.
+    /// For each [`Scope`] and operation, the previous successful read or write of its session within that scope.
     previous: [OnceCell<IdVec<OpId, Option<OpId>>>; 2],
     /// Each key's deletes that did not fail, in order of invocation.
     deletes: OnceCell<Groups<KeyId, OpId>>,
@@ -65,12 +69,14 @@ impl<'b, 'h> SessionOrder<'b, 'h> {
         Self { index, shown, rules, previous: Default::default(), deletes: OnceCell::new() }
     }
 
-    /// Confirms that `response` lacks what `earlier` wrote or read, as real time suggests.
+    /// Whether `response` certainly lacks what `earlier` wrote or read. The caller must have found that the version
+    /// index, which may rely on real time alone, says so.
     pub(in crate::convergence) fn confirms(&self, response: OpId, earlier: OpId) -> bool {
         self.first_lacked(response, &[earlier]).is_some()
     }
 
-    /// The operation that `response` certainly lacks: `earlier`, or else a read or write like it that its session made before.
+    /// Like `confirms`, but returns the operation that `response` certainly lacks. That is `earlier`, or else a
+    /// previous operation of the same session, key and type (read or write). `None` if nothing is confirmed.
     pub(in crate::convergence) fn lacked(&self, response: OpId, earlier: OpId) -> Option<OpId> {
         if !is_unordered(self.index, self.rules, response) {
             return Some(earlier);
@@ -82,17 +88,17 @@ impl<'b, 'h> SessionOrder<'b, 'h> {
         self.first_lacked(response, &candidates)
     }
 
-    /// Whether a write follows whichever one a read shows.
+    /// Whether a chain proves that `write` follows the write whose value `read` returned.
     pub(in crate::convergence) fn supersedes(&self, write: OpId, read: OpId) -> bool {
         Search::in_turn().any(|mut search| self.follows_shown(write, read, &mut search))
     }
 
-    /// Whether one write follows another.
+    /// Whether a chain proves that the write `new` follows the write `old`.
     pub(in crate::convergence) fn follows(&self, new: OpId, old: OpId) -> bool {
         Search::in_turn().any(|mut search| self.has_chain(old, new, &mut search))
     }
 
-    /// Whether the client of a remove had read its element.
+    /// Whether the client of a remove had earlier read the set with that element in it.
     pub(in crate::convergence) fn has_read_element(&self, remove: OpId) -> bool {
         let previous = self.previous(Scope::OneKey);
         let element = self.index.operation(remove).argument();

@@ -1,5 +1,7 @@
-//! What findings take from keys in other batches. None of it changes whether the history is valid, but the lag on
-//! one key may put a loss on another in doubt.
+//! Revises the merged findings with information from the keys of other batches.
+//!
+//! This never changes whether the history is valid. But the lag seen on one key may show that an apparent loss on
+//! another could be a stale read.
 
 use std::collections::BTreeSet;
 
@@ -45,7 +47,8 @@ pub(super) fn revise(run: &mut Run<'_, '_>) -> Result<(), String> {
     Ok(())
 }
 
-/// Whether growler's own checks find them, among operations that have a `key`.
+/// Whether each finding belongs to one key: the model is built in, and its operations have a `key` instead of being
+/// transactions over several objects.
 fn has_findings_by_key(model: &str) -> bool {
     !ModelKind::of(model).is_custom() && Objects::of_model(model).is_none()
 }
@@ -59,8 +62,10 @@ fn complete_tally(run: &mut Run<'_, '_>) -> Result<(), String> {
     run.storage.scan(&mut |chunk| run.tally.add(chunk.operations()))
 }
 
-/// Which findings are listed, and which of two responses is blamed, depends on the other keys with findings. If those are
-/// too many to check together, each batch had enough of them.
+/// Runs a check again on all keys with findings at once, and takes the new findings unless they are less complete.
+///
+/// Which findings are listed, and which of two responses is blamed, depends on the other keys with findings. If those
+/// keys are too large to check together, nothing changes, since each batch then had enough of them.
 fn recheck_together(run: &mut Run<'_, '_>, check: &str, sum: &mut Sum) -> Result<(), String> {
     let Some(keys) = sum.faulty_keys.clone().map(Vec::from_iter) else { return Ok(()) };
     let bytes = RECHECKED_BYTES.min(run.storage.extent().room_bytes / 4);
@@ -74,6 +79,7 @@ fn recheck_together(run: &mut Run<'_, '_>, check: &str, sum: &mut Sum) -> Result
     add_new(&mut sum.outcome.defects, again.defects);
 
     let report = &mut sum.outcome.report;
+    // Keep the merged result if the new one decides less, or misses a kind of finding.
     let is_as_good =
         |new: &Report| new.valid == Validity::Invalid && new.unknown.len() <= report.unknown.len();
     let Some(new) = again.reports.remove(check).filter(is_as_good) else { return Ok(()) };
@@ -91,6 +97,7 @@ fn recheck_together(run: &mut Run<'_, '_>, check: &str, sum: &mut Sum) -> Result
         }
     }
 
+    // Replace the findings, and the stats that depend on them.
     let are_counts_new = lists_every_key(check) || has_unproven_loss;
     let is_replaced = |name: &str| {
         let counts_findings = anomaly::find(name).is_some() || name == "certificate_steps";
@@ -115,7 +122,8 @@ fn recheck_together(run: &mut Run<'_, '_>, check: &str, sum: &mut Sum) -> Result
     Ok(())
 }
 
-/// The value of a phantom, and its write on another key.
+/// For a finding about a phantom, which is a value that nobody wrote to the key: that value, and the field that cites
+/// its write to another key. `None` for other findings.
 fn phantom(finding: &mut Finding) -> Option<(&Value, &mut Option<Op>)> {
     finding.names().find(|name| *name == PHANTOM_VALUE)?;
     match &mut finding.facts {
@@ -126,7 +134,8 @@ fn phantom(finding: &mut Finding) -> Option<(&Value, &mut Option<Op>)> {
     }
 }
 
-/// Links each phantom to the history's only write of its value.
+/// Makes each phantom finding cite the write of its value, if the history has exactly one, and that write went to
+/// another key and did not fail.
 fn cite_other_keys(report: &mut Report, tally: &Tally, storage: &dyn Storage) -> Result<(), String> {
     let mut writers: FxHashMap<Value, Vec<Vec<Event>>> = FxHashMap::default();
     let mut cited = BTreeSet::new();
@@ -168,7 +177,7 @@ fn cite_other_keys(report: &mut Report, tally: &Tally, storage: &dyn Storage) ->
     Ok(())
 }
 
-/// The stats of all observations, and of those that no finding excluded.
+/// Pairs of stat names: the count of all observations, and the count of those that no finding excluded.
 const LEFT: [(&str, &str); 2] = [("reads", "reads_left"), ("writes", "writes_left")];
 
 fn stat(report: &Report, name: &str) -> Option<u64> {
@@ -179,10 +188,11 @@ fn excluded(report: &Report, all: &str, left: &str) -> Option<u64> {
     Some(stat(report, all)?.saturating_sub(stat(report, left)?))
 }
 
-/// A batch of registers counts its observations only if it is invalid. This counts those of all.
+/// Replaces the report's counts of observations with those of the whole history. The merged counts are too low, because
+/// only invalid batches report them.
 fn count_observations(tally: &Tally, report: &mut Report) {
     let mut counts = tally.observations;
-    // The check's other operations wrote initial values.
+    // Operations that the check saw beyond the tally's are the writes of initial values.
     counts[1] += stat(report, "operations").unwrap_or(0).saturating_sub(tally.entries);
 
     for ((all, left), count) in LEFT.into_iter().zip(counts) {

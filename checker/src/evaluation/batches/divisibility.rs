@@ -10,16 +10,17 @@ use crate::verdict::Check;
 /// Which checks can take a history in batches of keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Divisibility {
-    /// All of them.
+    /// Every check takes batches.
     Full,
-    /// Some of them, or some still need the whole history to pass it.
+    /// Some checks take batches, but at least one needs the whole history before it can pass.
     Partial,
-    /// Each needs the whole history.
+    /// Every check needs the whole history.
     Indivisible,
 }
 
 impl Divisibility {
-    /// For finding violations. `sample` has some events of the history, if that exists yet.
+    /// How far batches suffice to find violations. `sample` has some events of the history, or is `None` if nothing has
+    /// been recorded yet.
     #[must_use]
     pub fn of(checks: &[Box<dyn Check>], model: &str, sample: Option<&[Event]>) -> Self {
         if !sample.is_none_or(|events| has_separate_keys(model, events)) {
@@ -32,7 +33,8 @@ impl Divisibility {
         }
     }
 
-    /// For a complete verdict under this consistency model.
+    /// How far batches suffice for a complete verdict. `Full` becomes `Partial` if the consistency model also orders
+    /// operations across groups of keys.
     #[must_use]
     pub fn for_verdict(self, model: &str, promise: &str) -> Self {
         if self == Self::Full && check_across_groups(model, promise).is_some() { Self::Partial } else { self }
@@ -49,7 +51,7 @@ pub(super) fn check_across_groups(model: &str, promise: &str) -> Option<&'static
     (!level.composes()).then_some(transactions::CHECK)
 }
 
-/// Whether the keys that the operations connect are the model's objects, and no operation concerns them all.
+/// Whether these events can be divided by key: the keys are the model's objects, and no operation concerns all of them.
 pub(super) fn has_separate_keys(model: &str, events: &[Event]) -> bool {
     let mut invocations = events.iter().filter(|event| is_invocation(event));
     if invocations.clone().any(has_unknown_keys) {

@@ -21,10 +21,11 @@ use crate::history::{Event, History};
 use crate::promise::constrains_final_state;
 use crate::verdict::{Budget, Check};
 
-/// What is not decided soon is left to the check of the whole history.
+/// A small budget. Whatever it cannot decide is left to the final check of the whole history.
 const BUDGET: Budget = Budget { steps: 10_000_000, bytes: 256 << 20 };
 
-/// The findings that rest on what is not among the recent events: the writes of other keys, or the faults.
+/// Anomalies that are never certain here. They depend on the writes of other keys or on the faults, which the recent
+/// events omit.
 const NEED_WHOLE_HISTORY: [&str; 2] = [PHANTOM_ITEM, NIL_BALANCE];
 
 /// What a history is checked against while it grows.
@@ -34,14 +35,15 @@ pub struct Subject<'a> {
     pub model: &'a str,
     /// The consistency model.
     pub promise: &'a str,
-    /// The anomalies that are no failure.
+    /// The names of the anomalies that do not fail the run.
     pub allow: &'a [String],
     /// Whether faults may move the clocks of the servers.
     pub moves_clocks: bool,
 }
 
 impl Subject<'_> {
-    /// What these checks cannot be certain of before the end, as a sentence. None if they report every kind of anomaly.
+    /// A sentence for the user on which violations these checks cannot establish before the run ends. `None` if there
+    /// is no such limit.
     #[must_use]
     pub fn limit(&self, checks: &[&str]) -> Option<String> {
         let of_promise = checks.iter().copied().filter(|check| judges_promise(check));
@@ -70,7 +72,7 @@ impl Subject<'_> {
         (!parts.is_empty()).then(|| parts.join("; "))
     }
 
-    /// Whether a violation that a check finds during the load is one in the whole history.
+    /// Whether a violation that this check finds while the workload runs is also a violation in the complete history.
     fn can_refute_early(&self, check: &str) -> bool {
         match on_prefix(check) {
             OnPrefix::Sound | OnPrefix::WithoutPhantoms | OnPrefix::BeforeFinalReads => true,
@@ -87,7 +89,7 @@ fn judges_promise(check: &str) -> bool {
     !matches!(RuleSource::of(check), RuleSource::Requirement(_))
 }
 
-/// A history during its load, before the final reads.
+/// A history that is still being recorded, before its final reads.
 pub struct Growing {
     plan: Plan,
     allowed: Allowed,

@@ -22,14 +22,16 @@ use crate::verdict::{Report, Validity};
 /// Beyond so many findings, only keys with a new kind of finding are listed. All findings are counted.
 const KEPT: usize = 2_000;
 
-/// One check's outcome on some keys, without the blind spots that follow from its stats.
+/// One check's merged outcome on some keys. Notes on blind spots depend on the total stats, so they are left out until
+/// `finish`.
 #[derive(Debug, Clone)]
 pub(super) struct Sum {
     pub(super) outcome: Finished,
     pub(super) operations: u64,
-    /// Whether it has seen only a part of some key, or not the order between groups of keys that it needs.
+    /// Whether the outcome is incomplete: the check saw only part of some key's operations, or has yet to see the order
+    /// between groups of keys.
     pub(super) has_gaps: bool,
-    /// The number of batches whose findings it lists.
+    /// The number of batches that had findings. Reset to 1 once their keys have been checked together.
     pub(super) faulty_batches: usize,
     /// The keys of those findings' operations. None once findings were left out.
     pub(super) faulty_keys: Option<BTreeSet<Option<Key>>>,
@@ -129,7 +131,8 @@ fn is_additive(outcome: &Finished) -> bool {
     outcome.cases.is_none() && outcome.features.is_empty()
 }
 
-/// A finding may rely on the earlier ones of its key, so a key keeps all or none.
+/// Keeps in `report` only the keys with a kind of finding that `earlier` lacks. A key keeps all of its findings or
+/// none, because one may rely on the earlier ones.
 fn keep_new_kinds(earlier: &Report, report: &mut Report) {
     let mut kinds: BTreeSet<_> = earlier.findings.iter().map(FindingClass::of).collect_tree();
     let new = report.findings.iter().filter(|finding| kinds.insert(FindingClass::of(finding)));
@@ -138,6 +141,8 @@ fn keep_new_kinds(earlier: &Report, report: &mut Report) {
     report.reach.retain(|reach| keys.contains(&reach.key));
 }
 
+/// Sorts the findings of several batches. Unless the check lists every key, also limits how many of each name are
+/// listed, but keeps the first of each class.
 fn order_findings(check: &str, report: &mut Report) {
     if lists_every_key(check) {
         report.findings.index_sort_by(|a, b| a.anomaly.key.cmp(&b.anomaly.key));
@@ -186,7 +191,7 @@ fn add_reports(report: &mut Report, other: Report) {
     }
 }
 
-/// Withdraws the reason that no key has this evidence.
+/// Records that some key has this evidence. A report that was undecided only for the lack of it becomes valid.
 fn accept_evidence(Finished { report, summands, .. }: &mut Finished, evidence: Evidence) {
     summands.evidence = Some(evidence);
     let Some((_, reason)) = summands.no_evidence.take_if(|(needed, _)| *needed <= evidence) else { return };
@@ -196,7 +201,8 @@ fn accept_evidence(Finished { report, summands, .. }: &mut Finished, evidence: E
     }
 }
 
-/// Gives the sentences of both reports the sum of their counts.
+/// Merges the notes and reasons that contain a count. If one report says "3 keys" and the other "2 keys" about the same
+/// subject, both are reworded to "5 keys", and `add_reports` then drops the duplicate.
 fn add_counted_sentences(Finished { report, summands, .. }: &mut Finished, other: &mut Finished) {
     for (subject, theirs) in std::mem::take(&mut other.summands.counted) {
         let Some(ours) = summands.counted.get_mut(&subject) else {

@@ -1,5 +1,6 @@
-//! Checks the beginning of a history or a key, so that no later event can explain a finding. Open operations are
-//! indeterminate, and no read is final.
+//! Checks a prefix of a history or of a batch, and keeps only the findings that no later event can explain.
+//!
+//! Operations that are open at the end of the prefix count as indeterminate, and no read counts as final.
 
 use rustc_hash::FxHashSet;
 use serde_json::Value;
@@ -15,9 +16,10 @@ use crate::promise::constrains_final_state;
 use crate::transactions::composition::ALLOWED;
 use crate::verdict::{Check, Report, Validity};
 
-/// With more indeterminate writes than this, a search decides nothing.
+/// The most indeterminate writes that are appended to a prefix. With more, a search would decide nothing.
 const LATER_WRITES_MAX: usize = 10_000;
 
+/// Runs those of the `selected` checks that are sound on a prefix.
 pub(super) fn check(
     run: &mut Run<'_, '_>,
     mut events: Vec<Event>,
@@ -27,6 +29,7 @@ pub(super) fn check(
     let is_call = |event: &&Event| event.kind == EventType::Invoke && event.process != Process::Nemesis;
     let operations = events.iter().filter(is_call).count();
 
+    // Some checks are sound only if they also see the later writes that could explain a response in the prefix.
     let needs_later =
         |check: &dyn Check| selected(check) && on_prefix(check.name()) == OnPrefix::WithLaterWrites;
     let is_needed = run.plan.checks.iter().any(|check| needs_later(&**check));
@@ -46,7 +49,8 @@ pub(super) fn check(
     Ok(())
 }
 
-/// Reduces a report on a prefix to what holds for the whole history. False if nothing does.
+/// Reduces a report on a prefix to what also holds for the whole history. Returns false if nothing does, and the caller
+/// must discard the report.
 pub(super) fn qualify(plan: &Plan, check: &str, Finished { report, summands, .. }: &mut Finished) -> bool {
     let stands = !may_read_ahead(plan, check, report);
 
@@ -63,7 +67,8 @@ pub(super) fn qualify(plan: &Plan, check: &str, Finished { report, summands, .. 
     stands
 }
 
-/// Whether a report on a prefix may rest on the read of a later write, which the consistency model allows.
+/// Whether a report's findings may be false: a read returned a value that the prefix does not write, and the
+/// consistency model lets it come from a write after the prefix.
 pub(super) fn may_read_ahead(plan: &Plan, check: &str, report: &Report) -> bool {
     let has_phantom = report.findings.iter().any(|finding| finding.names().any(|name| name == PHANTOM_VALUE));
     has_phantom
@@ -71,7 +76,8 @@ pub(super) fn may_read_ahead(plan: &Plan, check: &str, report: &Report) -> bool 
         && !constrains_final_state(&plan.model, &plan.promise)
 }
 
-/// The longest prefix in which no open operation has its argument only in its completion.
+/// The length of the longest prefix in which every open operation has a known argument. Some histories record arguments
+/// only in completions, and `sample` shows for which functions.
 fn length_with_arguments(events: &[Event], sample: &History<'_>) -> usize {
     let late = sample.operations().iter().filter(|operation| operation.argument_came_late());
     let late: FxHashSet<&str> = late.map(Operation::f).collect();
@@ -94,6 +100,7 @@ fn length_with_arguments(events: &[Event], sample: &History<'_>) -> usize {
 /// its own. None if they are unknown or too many.
 fn later_writes(events: &[Event], storage: &dyn Storage) -> Result<Option<Vec<Event>>, String> {
     let Some(last) = events.last().filter(|_| !storage.extent().is_cut) else { return Ok(None) };
+    // Collect the values that the prefix observed or required, by key. `None` stands for any value.
     let mut observed = FxHashSet::default();
     for operation in pair(events).map_err(|error| error.to_string())? {
         let required = operation.argument().get(0).filter(|_| operation.f() == "cas");
@@ -131,7 +138,8 @@ fn later_writes(events: &[Event], storage: &dyn Storage) -> Result<Option<Vec<Ev
     Ok((writes.len() <= LATER_WRITES_MAX).then_some(writes))
 }
 
-/// Removes the failed conditions that do not show the item, because any write that is still to come may explain them.
+/// Removes the operations whose condition failed without returning the item, because any future write may explain such
+/// a failure.
 pub(super) fn remove_opaque_refusals(events: &mut Vec<Event>) {
     let operations = pair(events).into_iter().flatten();
     let refusals =
@@ -143,8 +151,10 @@ pub(super) fn remove_opaque_refusals(events: &mut Vec<Event>) {
     events.retain(|_| all_positions.next().is_some_and(|position| !positions.contains(&position)));
 }
 
-/// The writes that may still come and explain a response, if each value is written once: a delete of each key, and one for
-/// each absence that was observed. None if they are too many.
+/// Open deletes that stand for the future writes of a growing history. `None` if there would be too many.
+///
+/// If each value is written once, only a delete can still explain an earlier response. Each key gets one, and there is
+/// one for each further operation that observed or required an absent item.
 pub(super) fn possible_deletes(events: &[Event]) -> Option<Vec<Event>> {
     let Some(last) = events.last() else { return Some(Vec::new()) };
     let mut keys = Vec::new();
@@ -169,7 +179,7 @@ pub(super) fn possible_deletes(events: &[Event]) -> Option<Vec<Event>> {
     (keys.len() <= LATER_WRITES_MAX).then(|| deletes.collect())
 }
 
-/// The processes that are neither a process nor a session of these events.
+/// Fresh client ids, which these events use neither for a process nor for a session.
 fn unused_processes(events: &[Event]) -> impl Iterator<Item = Process> {
     let used: FxHashSet<_> =
         events.iter().flat_map(|event| [Some(event.process), event.session().map(Process::Client)]).collect();

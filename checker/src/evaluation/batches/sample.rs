@@ -1,5 +1,7 @@
-//! A few operations that stand for a long history when its model is inferred and its checks are chosen: those at its
-//! beginning, and the first and the last of each kind.
+//! A small sample of a long history, from which its model is inferred and its checks are chosen.
+//!
+//! The sample has the operations at the start of the history, and the first and last operation of each kind. A kind is
+//! a function together with its `traits`.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +18,7 @@ use crate::history::{Event, LazyValue, Name, Operation, TRANSACTION};
 use crate::model::descriptor::FinalState;
 use crate::model::descriptor_of;
 
-/// The footprint of the beginning.
+/// How much of the start of the history is kept, as a footprint.
 const HEAD_BYTES: u64 = 1 << 20;
 /// Beyond so many kinds, further functions are not told apart. No built-in model has that many.
 const KINDS_MAX: usize = 4_096;
@@ -70,7 +72,8 @@ impl Sample {
 }
 
 impl Plan {
-    /// Whether a part of a history has a write in the last tenth of the load. The `sample` has its first and last write.
+    /// Whether the writes in `part` reach into the last tenth of the load, which runs from the history's first write to
+    /// its last. `sample` must contain those two writes.
     #[must_use]
     pub fn reaches_end_of_load(&self, sample: &[Operation<'_>], part: &[Operation<'_>]) -> bool {
         let state = descriptor_of(&self.model).final_state;
@@ -85,7 +88,7 @@ pub(super) fn events_of(operation: &Operation<'_>) -> Vec<Event> {
     std::iter::once(operation.invocation).chain(operation.completion).cloned().collect()
 }
 
-/// What a plan may depend on beside the function, packed into a number.
+/// The properties of an operation, other than its function, that may affect the plan. They are packed into bits.
 fn traits(operation: &Operation<'_>) -> u32 {
     let flags = [
         operation.key().is_some(),

@@ -1,4 +1,6 @@
-//! Adds up the stats of two reports on disjoint sets of keys. A number is a count unless it is named here.
+//! Merges the stats of two reports on disjoint sets of keys.
+//!
+//! Numbers are taken to be counts and are summed. A stat that merges in another way needs a case in `add_value`.
 
 use serde_json::Value;
 
@@ -29,7 +31,7 @@ pub(super) fn add(Finished { report, summands, .. }: &mut Finished, more: &mut F
     }
 }
 
-/// A member of an object, or a row of `lag`.
+/// The member `name` of an object, or the row of `lag` for the pair of regions with that name.
 fn part_of<'v>(value: &'v mut Value, name: &str) -> &'v mut Value {
     match value.as_array().and_then(|rows| rows.iter().position(|row| pair_of_regions(row) == name)) {
         Some(place) => &mut value[place],
@@ -74,7 +76,8 @@ fn add_value(name: &str, sum: &mut Value, more: Value) {
     }
 }
 
-/// The rows of a global table's `lag`, without their percentiles, which follow from the distributions.
+/// Merges the rows of a global table's `lag`, keeping the longest lag of each period. The percentiles are recomputed
+/// from the merged distributions afterwards.
 fn add_lags(rows: &mut Vec<Value>, more: Vec<Value>) {
     for other in more {
         let Some(row) = rows.iter_mut().find(|row| pair_of_regions(row) == pair_of_regions(&other)) else {
@@ -91,7 +94,8 @@ fn add_lags(rows: &mut Vec<Value>, more: Vec<Value>) {
     rows.index_sort_by_key(pair_of_regions);
 }
 
-/// The rows of `availability`: a second, a node and a side with their counts, or an object for a side.
+/// Merges rows of the `availability` stats, summing the counts of rows with the same label. A row is either
+/// `[second, node, side, operations, served]` or an object with the totals of one side.
 fn add_rows(rows: &mut Vec<Value>, more: Vec<Value>) {
     const LABELS: usize = 3;
     fn label(row: &Value) -> (Option<u64>, [Option<&str>; 3]) {

@@ -1,4 +1,6 @@
-//! What findings on registers need to know of all keys. Noting it while each batch is in memory saves reading them again.
+//! Facts about all keys that findings on registers need: counts of observations, and which values were written.
+//!
+//! Collecting them while each batch is in memory saves a second pass over the history.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
@@ -14,7 +16,7 @@ pub(super) const OBSERVATIONS: [&str; 5] =
 
 /// 8 MiB, which gives about 1 % of false positives after five million writes.
 const FILTER_WORDS: usize = 1 << 20;
-/// So many operations stay in the CPU's cache.
+/// Operations are processed in chunks of this size, which fit in the CPU's cache.
 const CHUNK_OPERATIONS: usize = 512;
 
 #[derive(Default)]
@@ -41,7 +43,7 @@ impl Tally {
         }
     }
 
-    /// False only if no operation wrote it.
+    /// Whether some operation may have written this value. False is certain, but true may be a false positive.
     pub(super) fn may_be_written(&self, value: &Value) -> bool {
         let (word, bits) = filter_bits(value);
         self.written.get(word).is_some_and(|set| set & bits == bits)
@@ -70,6 +72,7 @@ fn filter_bits(value: &Value) -> (usize, u64) {
     ((hash >> 32) as usize % FILTER_WORDS, bits)
 }
 
+/// Whether the entry counts towards each of the `OBSERVATIONS`.
 fn kinds(entry: &Entry) -> [bool; 5] {
     [
         matches!(entry.action, Action::Read(_)),

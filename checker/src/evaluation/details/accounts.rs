@@ -1,4 +1,6 @@
-//! Each balance of a read against an earlier one and the transfers since.
+//! Compares each balance in a read of a bank with an earlier balance and the transfers since.
+//!
+//! A transfer has two *legs*, the debit and the credit. It is *torn* if a read includes one leg but not the other.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,7 +46,8 @@ impl Balance<'_> {
         certain.chain(self.sum.iter().flat_map(|sum| &sum.possible).map(|change| (change, false)))
     }
 
-    /// Whether it includes a change, if only one of the two cases fits.
+    /// Whether the balance includes a change. `None` if the observed value does not decide that. `is_due` is true if
+    /// the read had to include the change.
     fn includes(&self, change: &Change<'_>, is_due: bool) -> Option<bool> {
         let Sum { range, certain, .. } = self.sum.as_ref()?;
         if !is_due {
@@ -110,7 +113,8 @@ impl Comparison {
         })
     }
 
-    /// The transfers of which one balance must include its side, and the other cannot.
+    /// The indexes of the torn transfers. They are inferred from the balances if the read had to be up to date and its
+    /// total is wrong. Otherwise only the one that the facts name is returned, if any.
     fn torn_transfers(&self, balances: &[Balance<'_>]) -> BTreeSet<u64> {
         if !self.has_ranges || !self.has_wrong_total {
             return self.torn.into_iter().collect();

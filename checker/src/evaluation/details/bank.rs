@@ -61,7 +61,7 @@ pub(super) fn expected<'h>(case: Case<'_, 'h>, read: &Operation<'h>, details: &D
     }
 }
 
-/// The total of a snapshot.
+/// The sum of all balances in a snapshot read. `None` for any other operation.
 fn total(op: &Operation<'_>) -> Option<Amount> {
     let snapshot = reads(std::slice::from_ref(op)).find(|read| is_snapshot(read))?;
     let balances = snapshot.result()?.as_object()?.values().map(Value::as_i64);
@@ -75,7 +75,8 @@ impl<'h> Bank<'_, 'h> {
         known.or(self.case.initial(account).as_i64()).map(|balance| Base::Initial(balance.into()))
     }
 
-    /// The sum that leads to the range that the check `stated`. Without one, any that the balance is outside of.
+    /// The account's name, and the sum that leads to the range that the check `stated` for it. If no range was stated,
+    /// any sum whose range excludes the balance.
     fn bounds(
         self,
         read: &Operation<'h>,

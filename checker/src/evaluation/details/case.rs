@@ -42,7 +42,7 @@ impl<'a, 'h> Case<'a, 'h> {
         self.anomaly.ops.iter().filter_map(|&index| self.operation(index)).collect()
     }
 
-    /// The proof and its context, by invocation.
+    /// The operations of the proof and of its context, in order of invocation.
     pub(super) fn story(self) -> Vec<Operation<'h>> {
         let mut indexes = [&self.anomaly.ops[..], &self.anomaly.context].concat();
         indexes.sort_unstable();

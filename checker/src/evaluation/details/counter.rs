@@ -1,4 +1,5 @@
-//! A counter's response against its range, and two increments that found the same value.
+//! The details of a finding on a counter: the range that a response should have been in, and any *collision*, which is
+//! two increments that observed the same old value.
 
 use super::case::Case;
 use super::series::{Base, Observation, Series, Sum, integer};
@@ -62,7 +63,7 @@ fn bounds<'h>(case: Case<'_, 'h>, series: &Series<'h>, seen: &Observation<'h>) -
             let possible = integer(possible)?;
             series.violated(seen, initial(case)).filter(|bounds| bounds.range.gap(possible) == 0)
         }
-        // A search states no bound, and neither did earlier releases.
+        // Findings of a search, and those of earlier releases, state no bound. Look for one that the response violates.
         Facts::Object(_) | Facts::Unstated => {
             let earlier = series.bases_before(&seen.op).filter(|_| is_ordered(case));
             series.violated(seen, earlier.chain(initial(case)))
@@ -71,6 +72,8 @@ fn bounds<'h>(case: Case<'_, 'h>, series: &Series<'h>, seen: &Observation<'h>) -
     }
 }
 
+/// The indexes of two increments in the proof that observed the same value. Only looked for where that is a violation:
+/// under linearizability, on a counter that moves in one direction.
 fn collision(case: Case<'_, '_>, series: &Series<'_>) -> Option<[u64; 2]> {
     let is_monotonic = series.grows() || series.changes.iter().all(|change| change.delta <= 0);
     if !is_ordered(case) || !is_monotonic {

@@ -21,7 +21,7 @@ use crate::history::{Operation, Outcome};
 /// The wrong response, and the operation that it contradicts.
 type Culprit = (Op, Option<Op>);
 
-/// The indexes of both.
+/// The indexes of the wrong response and of the operation that it contradicts, as far as they are known.
 pub(super) fn find(case: Case<'_, '_>) -> (Option<u64>, Option<u64>) {
     let stated = of_facts(case.diagnosis, case).or_else(|| of_facts(case.facts, case));
     match stated.filter(|(wrong, _)| *wrong != Op::Initial).or_else(|| of_proof(case)) {
@@ -60,7 +60,8 @@ fn of_facts(facts: &Facts, case: Case<'_, '_>) -> Option<Culprit> {
     }
 }
 
-/// The response that the check excluded. Otherwise the last of the proof to complete, since nothing was wrong until then.
+/// The fallback if the facts name no response. Blames the response that the check excluded, or else the proof's last
+/// operation to complete, since nothing was wrong until then.
 fn of_proof(case: Case<'_, '_>) -> Option<Culprit> {
     let proof = case.proof();
     let last = proof.iter().max_by_key(|op| (op.is_served(), op.ret));

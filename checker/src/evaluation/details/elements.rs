@@ -12,7 +12,7 @@ use crate::finding::facts::object::ObjectFacts;
 use crate::finding::facts::provenance::ProvenanceFacts;
 use crate::history::{Operation, Outcome};
 
-/// How many of a finding's earlier operations may show that an element was there.
+/// How many of a finding's earlier operations are searched for a read that shows an element to be present.
 const WITNESSES_MAX: usize = 4;
 
 struct Entry<'h> {
@@ -40,7 +40,8 @@ impl<'h> Entry<'h> {
         self.writes.iter().filter(move |op| op.f() == f && may_affect(op, read))
     }
 
-    /// The last acknowledged write with the function `f`, if every `opposite` one precedes it.
+    /// The index of the last write with the function `f` that was acknowledged before `read` began. `None` unless it
+    /// follows every `opposite` write that may affect the read.
     fn settled_by(&self, f: &str, opposite: &str, read: &Operation<'_>) -> Option<u64> {
         let last = self.writes.iter().rfind(|op| op.f() == f && precedes(op, read))?;
         self.effective(opposite, read).all(|other| precedes(other, last)).then_some(last.index)
@@ -98,7 +99,7 @@ pub(super) fn compare<'h>(case: Case<'_, 'h>, read: &Operation<'h>) -> Option<El
     }
 
     let mut entries = entries(case, read)?;
-    // An element whose add is indeterminate is known from a read that the check names.
+    // An element whose add is indeterminate is still required if an earlier read that the finding cites returned it.
     for earlier in case.story().iter().rev().filter(|op| precedes(op, read)).take(WITNESSES_MAX) {
         learn(&mut entries, earlier, read);
     }
@@ -182,7 +183,7 @@ fn subject(case: Case<'_, '_>, entries: &[Entry<'_>]) -> Option<usize> {
         return first(&|entry| entry.value == element);
     }
 
-    // A search names no element, and neither did earlier releases.
+    // Findings of a search, and those of earlier releases, name no element. Infer it from the operations they cite.
     let writes = case.proof().into_iter().filter(|op| matches!(op.f(), "add" | "remove"));
     let excluded = case.anomaly.dropped.iter().flat_map(|dropped| &dropped.about);
     let cited: HashSet<&Value> = writes.map(|op| op.argument()).chain(excluded).collect();
@@ -196,7 +197,8 @@ fn subject(case: Case<'_, '_>, entries: &[Entry<'_>]) -> Option<usize> {
     }
 }
 
-/// Why another element's mismatch need not be wrong.
+/// A weaker expectation for an element other than the finding's subject, if its mismatch may be legitimate. `None` if
+/// there is no such mismatch.
 fn excuse(case: Case<'_, '_>, other: Option<Mismatch>, subject: Option<Mismatch>) -> Option<Presence> {
     match other? {
         Mismatch::Missing | Mismatch::Removed if case.check != "linearizable" && other != subject => {
@@ -210,7 +212,8 @@ fn excuse(case: Case<'_, '_>, other: Option<Mismatch>, subject: Option<Mismatch>
     }
 }
 
-/// The element at `at`, its neighbours, and the nearest right elements, which show where a run of wrong ones ends.
+/// The rows of the table: the element at `at`, its neighbours, and the nearest correct element on each side, which
+/// shows where a run of wrong ones ends. The other elements are summarised.
 fn rows(entries: &[Entry<'_>], at: usize) -> Vec<ElementRow> {
     let is_right = |place: &usize| entries[*place].mismatch().is_none();
     let mut places: BTreeSet<usize> = (at.saturating_sub(1)..entries.len().min(at + 2)).collect();

@@ -78,7 +78,8 @@ pub(super) fn is_more_credible(case: Case<'_, '_>, details: &Details) -> bool {
     other.is_some() && own > other
 }
 
-/// How many final reads agree with one, and then how few writes it lacks.
+/// Ranks a final read, where greater is more credible: first by how many final reads agree with it, then by how few
+/// writes it lacks.
 fn credibility(case: Case<'_, '_>, replicas: &Replicas, read: u64) -> Option<(usize, Reverse<usize>)> {
     let at = replicas.reads.iter().position(|&other| other == read)?;
     let result = |read: u64| case.operation(read)?.result();
@@ -123,7 +124,8 @@ impl<'h> Replica<'h> {
         Some(Self { response, elements: returned(read).map(|elements| elements.iter().collect()) })
     }
 
-    /// None if the write cannot be compared with it. `removed` has the elements that may have been removed.
+    /// Whether this replica has a write. `None` if the responses do not show that. `removed` has the elements that may
+    /// have been removed.
     fn status(&self, write: &Operation<'_>, removed: &HashSet<&Value>) -> Option<WriteStatus> {
         match (&write.completion?.extra().version, &self.response.extra().version) {
             (Some(Version::Text(dot)), _) => by_clock(dot, self.response),

@@ -1,4 +1,10 @@
-//! A counter or an account over time, and the sum that leads from a known value to the range of a response.
+//! The changes of a counter or an account over time, and the range of values that a response may show.
+//!
+//! A range starts from a *base*: the initial value or an earlier response. Changes that the response must include shift
+//! the range, and changes that it may include widen it.
+//!
+//! Example: a read returns 10. Then an increment of 2 is acknowledged, and one of 5 times out. A later read must return
+//! a value from 12 to 17.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +17,7 @@ use crate::history::{Key, Operation, Outcome};
 use crate::invariants::bank::{Transfer, reads};
 use crate::invariants::transfers::is_strong;
 
-/// Earlier responses are tried as a base up to this number, since each takes a pass over the changes.
+/// How many of the most recent responses are tried as a base. Each takes a pass over the changes.
 const BASES_MAX: usize = 64;
 /// Up to this many changes are listed. More are summed.
 const LISTED_MAX: usize = 2;
@@ -28,14 +34,14 @@ pub(super) struct Change<'h> {
 pub struct Observation<'h> {
     /// A read, or an increment with its old value.
     pub op: Operation<'h>,
-    /// What it found.
+    /// The value that the operation observed.
     pub value: i128,
-    /// What it then added.
+    /// The amount that the operation then added. Zero for a read.
     pub delta: i128,
 }
 
 impl<'h> Observation<'h> {
-    /// What an operation shows of its counter.
+    /// The counter value that an operation observed. `None` if its response shows none.
     #[must_use]
     pub fn of_counter(op: &Operation<'h>) -> Option<Self> {
         let (value, delta) = match (op.f(), op.outcome()) {
@@ -75,7 +81,7 @@ pub struct Series<'h> {
 }
 
 impl<'h> Series<'h> {
-    /// None if an increment is no integer.
+    /// The series of the counter with this key. `None` if an increment is not an integer.
     #[must_use]
     pub fn of_counter(operations: &[Operation<'h>], key: Option<&Key>) -> Option<Self> {
         let of_key = operations.iter().filter(|op| op.key() == key && op.outcome() != Outcome::Fail);
@@ -106,12 +112,13 @@ impl<'h> Series<'h> {
         self.changes.iter().all(|change| change.delta >= 0)
     }
 
-    /// The position and the amount of each change.
+    /// For each change, the position of its invocation in the history, and its amount.
     pub fn amounts(&self) -> impl DoubleEndedIterator<Item = (usize, i128)> {
         self.changes.iter().map(|change| (change.op.call, change.delta))
     }
 
-    /// The running sum of some bounds, up to their `read`: each position at which it changes, and its range from then on.
+    /// How the allowed range develops from the base of `bounds` up to `read`. Each item is a position in the history at
+    /// which the range changes, and the range from then on.
     #[must_use]
     pub fn band(&self, bounds: &Bounds, read: &Operation<'_>) -> Vec<(usize, Range)> {
         let base = match self.observations.iter().find(|seen| Some(seen.op.index) == bounds.base) {
@@ -138,8 +145,8 @@ impl<'h> Series<'h> {
         band
     }
 
-    /// The last responses that precede a read, the latest first. Then the first responses, which later errors cannot have
-    /// affected.
+    /// The responses to try as a base for `read`: the last ones that precede it, latest first. A few of the earliest
+    /// responses follow, because later errors cannot have affected them.
     pub(super) fn bases_before(&self, read: &Operation<'_>) -> impl Iterator<Item = Base<'h>> {
         let before = self.observations.iter().rev().filter(|seen| precedes(&seen.op, read));
         before
@@ -182,7 +189,7 @@ impl<'h> Base<'h> {
         if let Self::Observed(seen) = self { Some(&seen.op) } else { None }
     }
 
-    /// Whether the change failed, or is certainly part of the base's value.
+    /// Whether a change must not be added to this base, because it failed or is certainly part of the base's value.
     pub(super) fn excludes(&self, change: &Change<'_>) -> bool {
         change.op.outcome() == Outcome::Fail
             || self.op().is_some_and(|base| base.call == change.op.call || precedes(&change.op, base))
@@ -219,7 +226,8 @@ impl<'h> Sum<'h> {
         Self { base, certain, possible, range }
     }
 
-    /// The bounds of a response that is outside this sum, if the sum contains the range.
+    /// The `Bounds` that show how this sum leads to `range`, which the response `seen` violates. `None` unless the
+    /// sum's own range contains `range` and excludes the observed value.
     pub(super) fn leading_to(&self, range: Range, seen: &Observation<'_>) -> Option<Box<Bounds>> {
         if self.range.gap(seen.value) == 0
             || self.range.gap(range.low) != 0

@@ -68,19 +68,21 @@ impl<'h> FinalReads<'h> {
         }
     }
 
-    /// Whether an operation is a read that the checks examine, and no final one.
+    /// Whether an operation is a successful, strongly consistent read that is not a final read.
     pub(super) fn is_ordinary_read(&self, operation: &Operation<'_>) -> bool {
         is_strong_read(self.state, operation) && !self.indexes.contains(&operation.index)
     }
 
-    /// Whether enough reads of each object agree for any check to take their state as permanent.
+    /// Whether each object's final reads agree, and are numerous enough for the checks to treat that state as
+    /// permanent.
     pub(super) fn are_unanimous(&self) -> bool {
         self.by_object.iter().all(|(object, reads)| {
             reads.len() >= Persistence::RESPONSES && self.disagreeing(object, &reads[0]).is_none()
         })
     }
 
-    /// The objects on which a read can have missed an operation. None unless it is a final read of them all.
+    /// The objects that `read` shares with the operation that it `missed`, or all of its objects if that is not given.
+    /// `None` if there are none, or if `read` is not a final read of each.
     pub(super) fn objects_of(
         &self,
         read: &Operation<'h>,
@@ -96,7 +98,8 @@ impl<'h> FinalReads<'h> {
         is_final.then_some(objects)
     }
 
-    /// Records that a read is wrong, so it does not show that a write survives. A wrong set may still have other elements.
+    /// Records that a final read is wrong, so that it is not used as evidence that a write survived. Does nothing for
+    /// sets, because a read that lacks one element is still evidence for the others.
     pub(super) fn blame(&mut self, read: &Operation<'h>, missed: Option<&Operation<'h>>) {
         let objects = self.objects_of(read, missed).filter(|_| !self.is_set);
         self.blamed.extend(objects.into_iter().flatten().map(|object| (read.index, object)));
@@ -121,7 +124,8 @@ impl<'h> FinalReads<'h> {
 }
 
 impl<'h> Accesses<'_, 'h> {
-    /// Replaces each marked read with its reader's last one before the next write, which is no less settled.
+    /// Replaces each final read with the last read of the same node or client before the next write. That later read
+    /// has had at least as long to settle.
     fn latest(&self, finals: &[&Operation<'h>]) -> Vec<Operation<'h>> {
         let Some(last_final) = finals.last() else { return Vec::new() };
         let round = Round::at(last_final.call, self.writes.iter().copied());
@@ -145,7 +149,8 @@ fn is_strong_read(state: FinalState<'_>, operation: &Operation<'_>) -> bool {
     has_strong_response(operation) && !writes(state, operation)
 }
 
-/// The read that sets up an initial state has none.
+/// Whether an operation succeeded with a strongly consistent response. The read that only states the initial values
+/// does not count.
 pub(super) fn has_strong_response(operation: &Operation<'_>) -> bool {
     let is_ignored = operation.is_eventual() || operation.is_replica_read() || operation.is_initial();
     operation.outcome() == Outcome::Ok && !is_ignored

@@ -11,7 +11,7 @@ use crate::history::binary::footprint;
 use crate::history::key_groups::{KeyGroups, connected_keys, first_key};
 use crate::history::{Event, EventType, Operation, Process};
 
-/// The hash of a key. A group is named by that of one of its keys.
+/// The hash of a key. A group is identified by the hash of one of its keys.
 type Hash = u32;
 
 /// The group of all keys, if they cannot be separated.
@@ -110,7 +110,7 @@ impl Recent {
         self.forgotten.contains(&self.group_of(key))
     }
 
-    /// Forgets the half of the groups that has been idle for longest, or the only one.
+    /// Forgets the half of the groups that has been idle for longest. Rounds up, so a single group is forgotten too.
     fn forget_half(&mut self) {
         let mut last_events: FxHashMap<Hash, Option<u64>> = FxHashMap::default();
         for (&key, events) in &self.events {

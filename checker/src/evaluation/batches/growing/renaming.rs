@@ -1,8 +1,11 @@
-//! Whether a finding in the beginning of a history may have an allowed name in the end.
+//! Decides whether a finding in a growing history may end up with a name that the user allows.
 //!
 //! A finding is named after its cause, and later operations may show another one: a lost write reappears, or an open write
 //! fails. But they cannot undo what the responses so far rule out. So each cause has a [`Grade`], and a finding may get any
 //! name of the lowest grade that can explain it, or of a higher one.
+//!
+//! Example: under `--allow lost-write`, a stale read must not stop the run, because the missed write may turn out to be
+//! lost. A value that `provenance` finds no write for can stop it, because no lost write explains such a value.
 
 use crate::accounting::checks::RuleSource;
 use crate::anomaly::dynamodb::{
@@ -17,7 +20,7 @@ use crate::anomaly::{
 };
 use crate::finding::{Finding, Severity};
 
-/// How much a cause can explain. Each explains at least the responses of those before it.
+/// How much a cause can explain. Each grade explains at least the responses that the lower ones do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Grade {
     /// Reads that missed a write.
@@ -31,7 +34,7 @@ pub(super) enum Grade {
 /// The check that finds values without a write.
 pub(super) const ORIGINS: &str = "provenance";
 
-/// The anomalies, with their cases, that can explain a value without a write.
+/// The anomalies that can explain a value without a write. Their more specific names count too.
 const OF_ORIGIN: [&str; 8] = [
     PHANTOM_VALUE,
     FUTURE_READ,
@@ -43,7 +46,8 @@ const OF_ORIGIN: [&str; 8] = [
     WRONG_RETURN_VALUES,
 ];
 
-/// The anomalies, with their cases, that break a rule of their own. No other finding turns into one.
+/// The anomalies that break a rule of their own, so that no other finding turns into one. Their more specific names
+/// count too.
 const OF_OWN_RULE: [&str; 14] = [
     INVALID_RESPONSE,
     INDEX_VIOLATED,
@@ -72,7 +76,7 @@ const OF_WRITES: [&str; 7] = [
     DUPLICATE_ID,
 ];
 
-/// The anomalies that are no failure.
+/// The anomalies that the user allows.
 pub(super) struct Allowed {
     names: Vec<String>,
     highest_grade: Option<Grade>,
@@ -108,7 +112,7 @@ pub(super) fn names_causes(check: &str) -> bool {
     matches!(RuleSource::of(check), RuleSource::Promise | RuleSource::EveryPromise)
 }
 
-/// None if no finding of another name can get this one.
+/// The grade of the anomaly with this name. `None` if no other finding can be renamed to it.
 fn grade_of_cause(name: &str) -> Option<Grade> {
     if is_among(&OF_ORIGIN, name) {
         Some(Grade::Origin)
@@ -141,7 +145,7 @@ fn lowest_grade(finding: &Finding) -> Grade {
     }
 }
 
-/// Whether a name is one of these, or a case of one. What it was called in earlier releases does not count.
+/// Whether `name` or one of its ancestors in the catalogue is in `families`. Names from earlier releases do not count.
 fn is_among(families: &[&str], name: &str) -> bool {
     let mut lineage = std::iter::successors(Some(name), |name| anomaly::find(name)?.parent);
     lineage.any(|name| families.contains(&name))
