@@ -1,8 +1,9 @@
 //! What a check finds, as data.
 //!
-//! A [`Finding`] has a name, a proof and [`Facts`]: the rule that was broken, the operations concerned, and the values that
-//! were expected and observed. Its sentence is derived from these after it is verified and diagnosed, and nothing reads
-//! that sentence. [`Anomaly`] is the view of a finding that earlier releases had.
+//! A [`Finding`] has a name, a proof (the operations that show the violation) and [`Facts`]: the rule that was broken,
+//! the operations concerned, and the values that were expected and observed. Its *sentence*, the explanation for users,
+//! is derived from these after the finding is verified and diagnosed. No code parses that sentence. [`Anomaly`] is the
+//! view of a finding that earlier releases had.
 //!
 //! To add a rule, or change a sentence, start at `checker/src/finding/facts/`.
 //!
@@ -179,10 +180,10 @@ impl Finding {
         Self { cause: Some(Op::Index(index)), ..self }
     }
 
-    /// Names it after the mildest of the causes that fit, and lists the others. Of equally mild ones, the first wins.
-    /// Without a cause, it keeps its name.
+    /// Names the finding after the first of `causes` that is no worse than a stale read, or else after the first of
+    /// all. The others go into `also_fits`. If `causes` is empty, nothing changes.
     ///
-    /// A cause fits if it explains the proof and all later operations on the finding's keys.
+    /// The caller passes the causes that explain both the proof and all later operations on the finding's keys.
     pub(crate) fn named_after_mildest(mut self, causes: &[&str]) -> Self {
         let Some(name) = causes.iter().min_by_key(|name| Severity::of(name) > Severity::Stale) else {
             return self;
@@ -197,7 +198,8 @@ impl Finding {
         self
     }
 
-    /// Gives it a more specific name. The present one is still true, so it keeps matching.
+    /// Gives the finding a more specific name. The old name is still true, so it moves to `general_names`, where
+    /// `--allow` and `--expect` still match it.
     pub(crate) fn specialise(&mut self, name: &str) {
         let general = std::mem::replace(&mut self.anomaly.kind, name.to_owned());
         self.also_fits.retain(|other| other != name);
@@ -206,7 +208,8 @@ impl Finding {
         }
     }
 
-    /// Counts another finding of the same cause, and takes over the observations that it excluded.
+    /// Merges another finding of the same cause into this one: adds its count, and takes over the observations that it
+    /// excluded.
     pub(crate) fn absorb(&mut self, other: Self) {
         self.count += other.count;
         self.absence = Absence::merged(self.absence, other.absence);
@@ -238,9 +241,9 @@ impl Finding {
         self.cause.each::<Op>(visit);
     }
 
-    /// Derives its sentence. This is the last step, and is done once.
+    /// Writes the finding's explanation. Call this last and only once, because it appends remarks to the text.
     pub(crate) fn explain(&mut self, text: &Narrator<'_, '_>) {
-        // A diagnosis sees the general sentence, and may end with it.
+        // The facts come first, because the sentence of a diagnosis may include theirs.
         for facts in [&self.facts, &self.diagnosis] {
             if let Some(sentence) = facts.explain(text, &self.anomaly) {
                 self.anomaly.explanation = sentence;

@@ -132,7 +132,8 @@ pub trait Check: Send + Sync {
         self.judge(history, budget).into()
     }
 
-    /// Like `examine`, for a caller who may stop waiting. A check that works on after its first violation implements this.
+    /// Like `examine`, but also passes findings to the `Interim` as they are made, for a caller that may stop waiting.
+    /// A check that keeps working after its first violation implements this.
     #[doc(hidden)]
     fn examine_with(
         &self,
@@ -160,8 +161,9 @@ pub trait Check: Send + Sync {
     }
 }
 
-/// Implements [`Check::judge`] for a check that implements [`Check::examine`]. The trait cannot provide both.
-/// `with_interim` implements both for a check that implements [`Check::examine_with`].
+/// Implements [`Check::judge`] for a check that implements [`Check::examine`]. The trait cannot have defaults for both,
+/// since each would call the other. With `with_interim`, it implements both for a check that implements
+/// [`Check::examine_with`].
 macro_rules! judge_by_examining {
     () => {
         fn judge(&self, history: &History<'_>, budget: &Budget) -> $crate::verdict::CheckResult {

@@ -44,11 +44,11 @@ pub enum Severity {
 pub enum CauseRule {
     /// No other defect produces this anomaly.
     Certain(Defect),
-    /// One response is wrong in itself, and its call identifies the defect.
+    /// A single response is wrong by itself, and its API call identifies the defect.
     Response,
-    /// This is the defect, provided that the other calls work.
+    /// The given defect is the cause, provided that the other API calls involved work correctly.
     Inferred(Defect),
-    /// The calls identify the defect. It is this one if they are all single-item calls.
+    /// The API calls in the proof identify the defect. The given one applies if they are all single-item calls.
     General(Defect),
 }
 

@@ -1,4 +1,4 @@
-//! Tells lag from a loss, in every data model.
+//! Decides whether a write that reads miss is lost or only late, in every data model.
 //!
 //! Reads that miss a write until the history ends may come from a replica that lags. A check records what its responses
 //! show as an [`Absence`], and [`fate`] decides. The first row that fits applies.
@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use crate::history::{Operation, Outcome};
 
-/// A delay of this many times the longest known lag is no longer taken for lag.
+/// A write that is still missing after this many times the longest known lag is not explained by that lag.
 const LAG_MARGIN: u64 = 3;
 
 /// Where replicas lag at all, one may be this far behind another, however little the earlier reads lagged.
@@ -33,11 +33,11 @@ pub(crate) struct Absence {
     pub(crate) course: Course,
     /// The write, or a read that showed it. If reads miss several writes, the earliest.
     pub(crate) missed: u64,
-    /// When that operation had taken effect.
+    /// When `missed` was acknowledged, or when it was invoked if it was not acknowledged.
     pub(crate) since_ns: u64,
     /// The last read that misses the write.
     pub(crate) last_read: u64,
-    /// The last of those reads that is marked as final.
+    /// The last read that misses the write and is marked as final.
     pub(crate) last_marked_read: Option<u64>,
     /// The longest time for which reads missed a write that they showed later, if the check measured one.
     pub(crate) lag_ns: Option<u64>,
@@ -52,7 +52,8 @@ pub(crate) enum Course {
     Unseen,
     /// A read showed it before the others missed it.
     Seen,
-    /// A later write was applied without it, so the state that lacks it is no earlier one.
+    /// The state that lacks the write never existed before, for example because a later write was applied on top of it.
+    /// A lagging replica cannot return such a state.
     Bypassed,
 }
 
@@ -72,7 +73,8 @@ pub(crate) enum Fate {
     /// The reads only lagged.
     Stale,
     Lost,
-    /// The history cannot tell. `is_within_lag`: other reads lagged about as long.
+    /// The history cannot tell whether the write is lost or late. `is_within_lag` is true if other reads lagged about
+    /// as long.
     Either {
         is_within_lag: bool,
     },
@@ -93,7 +95,8 @@ pub(crate) fn fate(course: Course, delay: Delay, lag_ns: Option<u64>) -> Fate {
 }
 
 impl Course {
-    /// The course of a write that no later read shows.
+    /// The course of a write that no later read shows. `is_old_state`: the reads returned a state that once existed.
+    /// `was_seen`: an earlier read showed the write.
     pub(crate) fn lasting(is_old_state: bool, was_seen: bool) -> Self {
         match (is_old_state, was_seen) {
             (false, _) => Self::Bypassed,
@@ -120,7 +123,8 @@ impl Absence {
         }
     }
 
-    /// The record of a write that the history's last `reads` miss. They come in order of invocation. None without any.
+    /// The record of a write that stays missing until the history ends. `reads` are the reads that miss it, in order of
+    /// invocation. None if there are no such reads.
     pub(crate) fn lasting<'o, 'h: 'o>(
         course: Course,
         missed: &Operation<'_>,
@@ -133,7 +137,8 @@ impl Absence {
         Some(Self { course, missed: missed.index, since_ns, last_read, last_marked_read, lag_ns: None })
     }
 
-    /// The record of two findings that are counted as one. A loss without a record is certain, and stays so.
+    /// Combines the records of two findings that are merged. The stronger evidence of a loss wins. A loss without a
+    /// record is certain, so if only one finding has a record, it is kept only if its write was recovered.
     pub(crate) fn merged(one: Option<Self>, other: Option<Self>) -> Option<Self> {
         let (Some(one), Some(other)) = (one, other) else {
             return one.or(other).filter(|only| only.course == Course::Recovered);
@@ -143,7 +148,8 @@ impl Absence {
     }
 }
 
-/// When an operation had taken effect. An indeterminate one may have at once.
+/// When an operation was acknowledged. For any other outcome it is the invocation, since it may have been applied at
+/// once.
 fn since_ns(operation: &Operation<'_>) -> u64 {
     let acknowledged_ns = operation.end_ns().filter(|_| operation.outcome() == Outcome::Ok);
     acknowledged_ns.unwrap_or(operation.start_ns())

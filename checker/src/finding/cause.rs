@@ -47,7 +47,7 @@ pub(crate) struct Evidence {
 }
 
 impl Evidence {
-    /// The whole object has an order if reads may lag for a while.
+    /// The evidence for an object whose whole history is valid once reads are allowed to lag.
     pub(crate) const PASSING_LAG: Self = Self {
         is_old_state: true,
         persistence: Persistence::Temporary,
@@ -62,7 +62,7 @@ impl Evidence {
 pub(crate) enum Persistence {
     /// A later response is right again.
     Temporary,
-    /// The history does not show it.
+    /// The history does not show whether it lasted.
     Unknown,
     /// It lasted to the end.
     Permanent,
@@ -89,7 +89,7 @@ pub(crate) enum MissedWrite {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Repetition {
-    /// It fits, and nothing else suggests it.
+    /// Applying a write twice would explain the responses, but there is no other sign of it.
     Possible,
     /// The write was indeterminate or retried, and its effect had been observed before.
     Likely,
@@ -107,7 +107,7 @@ pub(crate) enum Cause {
 }
 
 impl Cause {
-    /// Its anomaly. A model may have a special case of it, such as `lost-increment`.
+    /// The name of the anomaly. A model may report a special case instead, such as `lost-increment`.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Lag => STALE_READ,
@@ -134,13 +134,13 @@ impl Causes {
         std::iter::once(self.main).chain(self.also_fits.iter().copied())
     }
 
-    /// The names of those that do not name the finding.
+    /// The anomaly names of the causes in `also_fits`.
     pub(crate) fn other_names(&self) -> Vec<&'static str> {
         self.also_fits.iter().map(|cause| cause.name()).collect()
     }
 }
 
-/// The causes that fit. The first row that does names the finding.
+/// The causes that fit the evidence, by the table in the module's header. The first that fits names the finding.
 pub(crate) fn causes(evidence: Evidence) -> Causes {
     let Evidence { is_old_state, persistence, missed, failed_write_fits, repetition } = evidence;
     let may_pass = persistence != Persistence::Permanent;
@@ -160,7 +160,8 @@ pub(crate) fn causes(evidence: Evidence) -> Causes {
     Causes { main, also_fits: fitting.collect() }
 }
 
-/// The name for a settled final read that would otherwise be stale. Its state is permanent, so lag no longer fits.
+/// Renames a stale read that was a final read, after the system had settled, so that lag cannot explain it. The name is
+/// `diverged` if the nodes disagree, else the first other cause in `also_fits`, else `lost-write`.
 pub(crate) fn name_in_final_state(do_nodes_disagree: bool, also_fits: &[String]) -> &str {
     let mut lasting = also_fits.iter().map(String::as_str).filter(|&name| name != STALE_READ);
     if do_nodes_disagree { DIVERGED } else { lasting.next().unwrap_or(LOST_WRITE) }

@@ -1,11 +1,12 @@
-//! What a verdict depends on in a finding.
+//! The properties of a finding that a verdict depends on.
 
 use super::facts::isolation::IsolationFacts;
 use super::facts::object::ObjectFacts;
 use super::{Facts, Finding, Severity, Verification};
 use crate::anomaly::{PHANTOM_VALUE, STALE_READ};
 
-/// Findings of one class have the same effect on every verdict, whatever is allowed. A shortened list keeps one of each.
+/// Findings of one class have the same effect on the verdict, whichever anomalies `--allow` permits. So a shortened
+/// list of findings must keep one of each class.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FindingClass {
     names: Vec<String>,
@@ -27,11 +28,12 @@ impl FindingClass {
     }
 }
 
-/// Why a finding with an [`unproven_loss`] decides nothing.
+/// The reason that is reported when a finding with an [`unproven_loss`] leaves the result undecided.
 pub(crate) const LAG_OR_LOSS: &str =
     "only a final read can tell whether a missed write is lost or late, and none follows it";
 
-/// The name of the loss that a finding may be, if its reads may also just lag.
+/// If the history cannot tell whether the finding is a loss or only lag, the name that it would have as a loss.
+/// Otherwise None.
 pub(crate) fn unproven_loss(finding: &Finding) -> Option<&str> {
     if let Facts::Object(ObjectFacts::MissedWithinLag { loss, .. }) = &finding.diagnosis {
         return loss.as_deref();
@@ -40,7 +42,8 @@ pub(crate) fn unproven_loss(finding: &Finding) -> Option<&str> {
     (lag_fits && is_lasting(finding.name()) && !is_lag(finding)).then(|| finding.name())
 }
 
-/// Transactions name a stale read after the cycle that it closes.
+/// Whether the finding is a stale read. In a history of transactions, that may be named after the dependency cycle that
+/// it closes, with `stale-read` in `also_fits`.
 pub(crate) fn is_lag(finding: &Finding) -> bool {
     let is_cycle = matches!(finding.facts, Facts::Isolation(IsolationFacts::DependencyCycle { .. }));
     finding.name() == STALE_READ || (is_cycle && finding.also_fits.iter().any(|name| name == STALE_READ))

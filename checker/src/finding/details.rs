@@ -26,7 +26,7 @@ pub struct Details {
     /// The wrong response. Of several that only contradict each other, it is the last to complete.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub wrong: Option<u64>,
-    /// The operation that it is at odds with, such as the write that it missed.
+    /// The operation that the wrong response contradicts, such as the write that it missed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub contradicts: Option<u64>,
     /// The wrong responses of the further findings of this name, which are counted but not listed.
@@ -38,7 +38,7 @@ pub struct Details {
     pub expected: Option<Expected>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replicas: Option<Replicas>,
-    /// What a bank's check knew beyond the history. It is dropped once `expected` is set.
+    /// The initial balances that a bank's check knew, which the history may not record. Dropped once `expected` is set.
     #[serde(skip)]
     pub(crate) initial_balances: Option<BTreeMap<String, i64>>,
 }
@@ -48,7 +48,8 @@ impl Details {
         *self == Self::default()
     }
 
-    /// Reads details. Those of another release may have another form; a report then derives them again.
+    /// Deserializes details, or returns empty ones if that fails. Another release may have stored another form; a
+    /// report then derives them again.
     pub(super) fn or_empty<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Box<Self>, D::Error> {
         Ok(Box::new(Self::decode(Value::deserialize(deserializer)?)))
     }
@@ -60,7 +61,8 @@ impl Details {
     }
 }
 
-/// What there is to draw of a finding. Other crates cannot match [`Facts`] exhaustively, but they can match this.
+/// The kind of diagram that a finding gets, with its data. Other crates cannot match [`Facts`] exhaustively, but they
+/// can match this.
 #[derive(Debug, Clone, Copy)]
 pub enum Shape<'a> {
     Requests,
@@ -81,7 +83,7 @@ impl<'a> Shape<'a> {
             Facts::Dynamodb(DynamodbFacts::Index(facts)) => Self::Index(facts),
             Facts::Dynamodb(DynamodbFacts::Stream(facts)) => Self::Stream(facts),
             Facts::Isolation(facts) => Self::Transactions(Some(facts)),
-            // An earlier release reported cycles that are now attributed to a cause, so checking again gives them no facts.
+            // A cycle stored by an earlier release may have no facts: a new check reports the cycle's cause instead.
             Facts::Unstated if !anomaly.dependencies.is_empty() => Self::Transactions(None),
             Facts::Bank(_)
             | Facts::Eventual(_)
@@ -99,7 +101,7 @@ impl<'a> Shape<'a> {
     }
 }
 
-/// A write that would explain the wrong response, and the anomaly that this would be.
+/// A write that would explain the wrong response, and the name that the anomaly would have in that case.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Suspect {
     pub op: Op,
@@ -146,17 +148,17 @@ impl Range {
         Self { low: value, high: value }
     }
 
-    /// With a change that may or may not be applied.
+    /// Widens the range to allow for a change of `delta` that may or may not be applied.
     pub(crate) fn widened(self, delta: i128) -> Self {
         Self { low: self.low + delta.min(0), high: self.high + delta.max(0) }
     }
 
-    /// With such a change known to be applied.
+    /// Narrows a range that was `widened` by `delta` to the case in which the change was applied.
     pub(crate) fn applied(self, delta: i128) -> Self {
         Self { low: self.low + delta.max(0), high: self.high + delta.min(0) }
     }
 
-    /// With such a change known not to be applied.
+    /// Narrows a range that was `widened` by `delta` to the case in which the change was not applied.
     pub(crate) fn unapplied(self, delta: i128) -> Self {
         Self { low: self.low - delta.min(0), high: self.high - delta.max(0) }
     }
@@ -198,7 +200,7 @@ pub struct Bounds {
     pub start: Amount,
     /// Whether the response may lack any change.
     pub may_lag: bool,
-    /// The changes since the base that it must include, and those that it may.
+    /// The changes since `base` that the response must include. Those in `possible` it may or may not include.
     pub certain: Changes,
     pub possible: Changes,
     /// Whether other responses make the range narrower than this sum.
@@ -213,7 +215,8 @@ impl Bounds {
     }
 }
 
-/// Increments, or sides of transfers. A few are `listed` with their amounts; more are only counted.
+/// Increments of a counter, or debits and credits of an account. A few are `listed`, as (operation, amount); the rest
+/// are only counted.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Changes {
     pub count: usize,
@@ -221,7 +224,7 @@ pub struct Changes {
     pub listed: Vec<(u64, Amount)>,
 }
 
-/// The snapshots around a wrong total.
+/// The snapshots of a bank around a wrong total. A pair is a read and the total that it returned.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Totals {
     pub expected: Amount,
@@ -248,7 +251,7 @@ pub struct Accounts {
 pub struct Account {
     pub name: String,
     pub earlier: Option<Amount>,
-    /// Some of the transfers since, and the number of the others.
+    /// Some of the account's transfers since the `earlier` balance. `omitted` counts the others.
     pub legs: Vec<Leg>,
     pub omitted: usize,
     pub range: Option<Range>,
@@ -265,7 +268,8 @@ pub struct Leg {
     pub is_due: bool,
     /// Whether the read shows one side of this transfer without the other.
     pub is_torn: bool,
-    /// Whether the balance includes this side of a torn transfer, if only one of the two cases fits.
+    /// For a torn transfer, whether the balance includes this side. None if the transfer is not torn, or if the balance
+    /// does not settle the question.
     pub is_included: Option<bool>,
 }
 
@@ -283,7 +287,7 @@ pub struct Elements {
 #[serde(tag = "kind", rename_all = "kebab-case")]
 pub enum ElementRow {
     Listed(Element),
-    /// `mismatch` is given if all the wrong ones share it.
+    /// Elements that are only counted, as right or wrong. `mismatch` is given if all the wrong ones have the same.
     Omitted {
         right: usize,
         wrong: usize,
@@ -303,11 +307,12 @@ pub struct Element {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Presence {
-    /// This add, or this read that returned it, precedes the read, and no remove can come between.
+    /// The element must be present. The given add, or read that returned the element, precedes the read, and no remove
+    /// can come between.
     Present(u64),
-    /// This remove precedes the read, and no add can come between.
+    /// The element must be absent. The given remove precedes the read, and no add can come between.
     Absent(u64),
-    /// No add can have taken effect yet. This one failed, or came too late.
+    /// No add of the element can have taken effect yet. The given add, if any, failed or came too late.
     NotAdded(Option<u64>),
     Either,
     /// The read differs from the writes, which eventual consistency allows.

@@ -91,7 +91,8 @@ impl Facts {
     }
 }
 
-/// Reads facts. Those of another release may have other rules; a report then derives them again from the history.
+/// Deserializes facts, or returns `Unstated` if that fails. Another release may have stored rules that this one does
+/// not know; a report then derives the facts again from the history.
 pub(super) fn or_unstated<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Facts, D::Error> {
     Ok(decode(Value::deserialize(deserializer)?))
 }

@@ -31,7 +31,7 @@ impl<'a, 'h> Narrator<'a, 'h> {
         Self { operations, timed: operations.iter().rev().any(|op| op.end_ns().unwrap_or(op.start_ns()) > 0) }
     }
 
-    /// The operation itself. The initial state is none.
+    /// Looks up a cited operation. None for the initial state, or if the history has no such operation.
     pub(crate) fn find(&self, op: Op) -> Option<&'a Operation<'h>> {
         let at = self.operations.binary_search_by_key(&op.index()?, |operation| operation.index).ok()?;
         Some(&self.operations[at])
@@ -87,7 +87,8 @@ impl<'a, 'h> Narrator<'a, 'h> {
         wording::when(operation, self.timed)
     }
 
-    /// A list with the elements that `matter` and their neighbours: `[…, 3, 4, 5, 6, 7, …]`. If none is there, its end.
+    /// Quotes a list, shortening a long one to the elements in `matter` and their neighbours: `[…, 3, 4, 5, 6, 7, …]`.
+    /// If it contains none of them, its end is quoted.
     pub(crate) fn list(list: &[Value], matter: &[Value]) -> String {
         let mut places: Vec<usize> = (0..list.len()).filter(|&at| matter.contains(&list[at])).collect();
         places.truncate(SHORT_LIST);
@@ -111,7 +112,7 @@ impl<'a, 'h> Narrator<'a, 'h> {
     }
 }
 
-/// What an operation asks for: the verb, its past tense, and its object.
+/// The words for an operation's request: the verb, its past tense, and its object, such as `("write", "wrote", "5")`.
 fn action(operation: &Operation<'_>) -> (&'static str, &'static str, String) {
     let argument = operation.argument();
     let value = || shown(Some(argument));
@@ -163,6 +164,7 @@ fn is_read(operation: &Operation<'_>) -> bool {
     matches!(operation.f(), "read" | "get" | "final-read" | "replica-read")
 }
 
+/// What an operation did, as a clause without its subject: `read 5`, or `tried to write 5, with an unknown outcome`.
 fn predicate(operation: &Operation<'_>) -> String {
     if let Some(call) = CustomCall::of_operation(operation) {
         return custom_predicate(operation, call);

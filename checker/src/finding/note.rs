@@ -1,4 +1,4 @@
-//! What users should know about a result, and is no violation.
+//! Notes: things that users should know about a result, but that are not violations.
 
 use std::fmt;
 

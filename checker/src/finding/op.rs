@@ -19,7 +19,7 @@ pub enum Op {
 }
 
 impl Op {
-    /// The `index` of its invocation, if the history has it.
+    /// The `index` of its invocation. None for the initial state.
     #[must_use]
     pub fn index(self) -> Option<u64> {
         match self {
@@ -35,12 +35,13 @@ impl From<&Operation<'_>> for Op {
     }
 }
 
-/// Visits the parts of facts.
+/// A callback for each part of some facts. It downcasts the part to the type that it looks for.
 pub(crate) type Visitor<'v> = &'v mut dyn FnMut(&mut dyn Any);
 
-/// Facts, or a part of them. `--initial` rewrites the operations and values that they cite through this.
+/// A traversal of facts, or of a part of them. `--initial` uses it to rewrite the operations and values that facts
+/// cite.
 pub(crate) trait Cites: Any + Sized {
-    /// The value of a field of this type that stored facts lack, if they may lack it.
+    /// The value to use when stored facts lack a field of this type. None if such a field is required.
     fn when_missing() -> Option<Self> {
         None
     }

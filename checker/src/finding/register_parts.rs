@@ -2,7 +2,7 @@
 
 use super::facts::register::{RegisterFacts, applied_twice};
 
-/// The sentence about a write that was applied twice, if the proof shows only its effects.
+/// The sentence which says that a write appears to have been applied twice. None unless the facts suggest that.
 #[must_use]
 pub fn repeated_write(facts: &RegisterFacts) -> Option<String> {
     match facts {

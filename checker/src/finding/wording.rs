@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::history::json_line::numbers::as_given;
 use crate::history::{Key, Operation};
 
-/// Follows the sentence about an older value that came back for good.
+/// Appended to an explanation in which an older value came back and stayed, if a repeated write is the likely cause.
 pub(crate) const APPLIED_AGAIN: &str = " The older value had been read before, and its write was indeterminate, so it was probably applied again.";
 
 /// The most characters of a value that are printed.

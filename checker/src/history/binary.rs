@@ -1,6 +1,7 @@
 //! Events in the temporary files of a long history, and the memory that they take once they are read back.
 //!
-//! Common events have a binary form, which is much faster to read than JSON. No file in it outlives its process.
+//! Common events have a binary form, which is much faster to read than JSON. The format need not be stable, because
+//! these files never outlive the process that wrote them.
 
 use serde_json::Value;
 
@@ -21,7 +22,7 @@ mod tag {
     pub(super) const STEPS: u8 = 6;
 }
 
-/// The approximate memory that checking takes for this event, in bytes: twice its own.
+/// The approximate memory that checking takes for this event, in bytes: twice the size of the event and its values.
 #[must_use]
 pub fn footprint(event: &Event) -> u64 {
     const EXTRA_BYTES: usize = 300;

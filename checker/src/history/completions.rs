@@ -1,12 +1,12 @@
 //! Histories of completed transactions without their invocations, which Elle accepts.
 //!
-//! Their lines give each process's order, and no real time.
+//! Such a history gives the order of each process's transactions, but no real-time order.
 
 use serde_json::Value;
 
 use super::{Event, EventType, Process, TRANSACTION};
 
-/// Whether the clients' events are all completions of transactions, and there is one.
+/// Whether the history has client events, and all of them are completions of transactions.
 #[must_use]
 pub fn has_only_completions(events: &[Event]) -> bool {
     let mut of_clients = events.iter().filter(|event| event.process != Process::Nemesis).peekable();
@@ -38,7 +38,8 @@ pub fn with_invocations(completions: Vec<Event>) -> Vec<Event> {
     events
 }
 
-/// Only the reads of an `ok` are reliable. In an invocation, a read value would count as a condition of the transaction.
+/// Replaces the value of each read step with null. Only the reads of an `ok` are reliable, and in an invocation a read
+/// value would count as a condition of the transaction.
 fn forget_reads(steps: &mut Value) {
     for step in steps.as_array_mut().into_iter().flatten().filter_map(Value::as_array_mut) {
         if let [act, _, value] = step.as_mut_slice()

@@ -241,7 +241,8 @@ impl Event {
         }
     }
 
-    /// The same event. If its value is a request or response of the model `api`, that becomes text.
+    /// The same event in less memory: a request or response of the model `api` is kept as JSON text, not as a parsed
+    /// value.
     #[doc(hidden)]
     #[must_use]
     pub fn compacted(self) -> Self {

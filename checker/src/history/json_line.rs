@@ -90,7 +90,8 @@ impl Names {
         }
     }
 
-    /// Reads an event that this process has read and written before. Its numbers are already exact, and its values fit.
+    /// Reads an event that this process has parsed before and written to a temporary file. Its big integers are already
+    /// quoted, and it has already passed the memory limit, so this lifts the limit that depends on the input's size.
     pub(super) fn own_event(&mut self, line: &[u8]) -> Option<Event> {
         self.room = super::Room::default();
         self.room.read(usize::MAX / 2);

@@ -1,7 +1,7 @@
 //! Groups of keys that operations connect. No operation spans two groups, so each is a history of its own.
 //!
-//! Keys are known only by their hashes, which takes about 20 bytes for each key that is connected to another. Keys with the
-//! same hash are never separated, which does no harm.
+//! Only the hashes of keys are stored, which takes about 20 bytes for each key that is connected to another. A hash
+//! collision merges two groups, which does no harm.
 
 use std::hash::{BuildHasher, Hash};
 
@@ -13,7 +13,7 @@ use super::{Event, INDEX_READ, Key, LazyValue, Operation, Outcome, Packed, Scala
 /// The hash that stands for the object of the operations without a key.
 const NO_KEY: u32 = u32::MAX;
 
-/// An operation may concern any key.
+/// The error for an operation whose keys are not known, so that it may concern any key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct UnknownKeys;
 
@@ -22,7 +22,7 @@ pub(crate) fn connected_keys(
     operation: &Operation<'_>,
     visit: &mut impl FnMut(u32),
 ) -> Result<(), UnknownKeys> {
-    // It counts as a read of every item in the index.
+    // An index read counts as a read of every item in the index.
     if operation.f() == INDEX_READ {
         return Err(UnknownKeys);
     }
@@ -42,12 +42,14 @@ pub(crate) fn connected_keys(
     }
 }
 
-/// Whether it begins a transaction over keys. The steps of one that has a `key` name the parts of that object.
+/// Whether this invokes a transaction whose steps name keys. If a transaction has a `key` of its own, its steps name
+/// parts of that one object instead.
 pub(crate) fn has_keys_in_steps(invocation: &Event) -> bool {
     invocation.key.is_none() && (invocation.f == TRANSACTION || invocation.value.is_transaction())
 }
 
-/// A null in a key is a wildcard, so only integers and strings are known.
+/// Visits the hash of each step's key. Fails unless every key is an integer or a string, because any other may be or
+/// contain null, which is a wildcard.
 fn keys_of_steps(steps: &LazyValue, visit: &mut impl FnMut(u32)) -> Result<(), UnknownKeys> {
     // Unpacking the steps of a long history would multiply its memory.
     if let Some(packed) = steps.steps() {
@@ -85,7 +87,8 @@ fn hash(key: impl Hash) -> u32 {
     (FxBuildHasher.hash_one(key).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32) as u32
 }
 
-/// The hash of a key in an operation's group, which is known before the operation completes.
+/// The hash of the first key that an invocation names, or `NO_KEY` if its keys are unknown. This identifies the
+/// operation's group before the operation completes.
 #[must_use]
 pub fn first_key(invocation: &Event) -> u32 {
     let mut first = None;
@@ -97,7 +100,7 @@ pub fn first_key(invocation: &Event) -> u32 {
 /// The keys that some operations connect, as a disjoint-set forest.
 #[derive(Debug, Default)]
 pub struct KeyGroups {
-    /// A key without a parent names its group.
+    /// The parent of each key's hash. A hash without a parent is the root, which identifies the group.
     parents: FxHashMap<u32, u32>,
     /// Whether an operation with unknown keys has connected all of them.
     is_one_group: bool,
@@ -129,14 +132,15 @@ impl KeyGroups {
         key
     }
 
-    /// Joins a key's group to `group`, and returns the name of both.
+    /// Merges a key's group with `group`, and returns the root of the merged group.
     fn join(&mut self, group: u32, key: u32) -> u32 {
         let other = self.group_of(key);
         if other == group {
             return group;
         }
 
-        // Linking by a random priority keeps the trees shallow. It comes from the low bits, because the top ones choose a batch.
+        // Linking by a random priority keeps the trees shallow. The priority comes from the hash's low bits, because
+        // the top bits decide in which batch of keys the group is checked.
         let (parent, child) =
             if group.reverse_bits() < other.reverse_bits() { (group, other) } else { (other, group) };
         self.parents.insert(child, parent);

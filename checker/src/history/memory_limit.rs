@@ -22,7 +22,7 @@ pub struct Room {
     bytes: u64,
     elements: u64,
     objects: u64,
-    /// Elements before this event.
+    /// The value of `elements` when the current event began.
     before: u64,
 }
 

@@ -76,7 +76,7 @@ impl Outcome {
 }
 
 impl<'h> Operation<'h> {
-    /// The operation of an invocation, as if that were the whole history.
+    /// An open operation at position 0, as if this invocation were the whole history.
     pub(crate) fn open(invocation: &'h Event) -> Self {
         Self { index: invocation.index, call: 0, ret: None, invocation, completion: None }
     }
@@ -233,7 +233,7 @@ impl<'h> Operation<'h> {
         self.completion.into_iter().chain([self.invocation]).any(|event| event.via.as_deref() == Some(FINAL))
     }
 
-    /// Whether this read only states initial balances, and so is no response of the system.
+    /// Whether this read only states a bank's initial balances, and so is not a response from the system.
     pub(crate) fn is_initial(&self) -> bool {
         self.invocation.node.as_deref() == Some(INITIAL_NODE)
     }

@@ -15,9 +15,10 @@ use super::{Event, Key, Operation, PairError, by_key, pair};
 pub struct History<'h> {
     events: &'h [Event],
     operations: Arc<Vec<Operation<'h>>>,
-    /// One for each way to compare versions ([`Rules`]).
+    /// The version indexes without and with last-writer-wins ([`Rules::lww`]).
     indexes: [OnceLock<VersionIndex<'h>>; 2],
-    /// A model that all operations were validated against. Cached because every check needs it and validation is slow.
+    /// The name of a model that all operations were validated against. Cached because every check needs the validation,
+    /// which is slow.
     pub(crate) understood: OnceLock<&'static str>,
     /// The process whose operations only state initial values.
     pub(crate) initial_process: Option<u64>,
@@ -33,7 +34,7 @@ impl<'h> History<'h> {
         Ok(Self { events, operations: pair(events)?.into(), ..Self::default() })
     }
 
-    /// Some operations of a history, which keep their positions among its `events`.
+    /// A history of only these operations. Their positions still refer to the complete list of `events`.
     pub(crate) fn of_operations(
         events: &'h [Event],
         operations: Vec<Operation<'h>>,

@@ -168,7 +168,8 @@ fn is_numbered_before(one: &Event, next: &Event) -> bool {
     one.index < next.index || one.index == next.index && is_pair()
 }
 
-/// Pairs events, numbering them with `index`. Also returns whether the indexes strictly increased.
+/// Pairs events, numbering them with `index`. The flag says whether the indexes strictly increased, up to the event at
+/// which pairing stopped.
 fn pair_by(
     events: &[Event],
     index: impl Fn(usize, &Event) -> u64,
@@ -176,6 +177,7 @@ fn pair_by(
     let mut operations: Vec<Operation<'_>> = Vec::with_capacity(events.len() / 2 + 1);
     let mut processes = Slots { near: Vec::new(), far: HashMap::default(), most: events.len() };
     let (mut last, mut increasing) = (None, true);
+    // The index and function of the first `ok` that supplies an argument which its invocation lacked.
     let mut said = None;
     for (position, event) in events.iter().enumerate() {
         let index = index(position, event);
@@ -188,6 +190,7 @@ fn pair_by(
             Err(error) => return (Err(error), increasing),
         }
     }
+    // This function's arguments are recorded in completions, so an indeterminate call without one cannot be checked.
     if let Some((said, f)) = said {
         let unsaid = |op: &&Operation<'_>| {
             op.outcome() == Outcome::Info && op.invocation.f == f && op.lazy_argument().is_null()
@@ -200,7 +203,8 @@ fn pair_by(
     (Ok(operations), increasing)
 }
 
-/// Applies one event to its process's state. Returns whether it supplies an argument that its invocation lacked.
+/// Applies one event to its process's state. Returns true if the event is an `ok` that supplies an argument which its
+/// invocation lacked.
 fn step<'h>(
     operations: &mut Vec<Operation<'h>>,
     slot: &mut Slot,

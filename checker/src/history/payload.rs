@@ -1,4 +1,4 @@
-//! The values of events: helpers that read them, and the check that an invocation's and its completion's agree.
+//! Helpers that read the values of events, and the check that a completion's value agrees with its invocation's.
 //!
 //! An invocation carries the argument; a completion repeats it or carries the result. If the invocation has no value, that
 //! of the `ok` counts, as in Jepsen, whose clients may choose it during the call. If both have one they must agree, or it
@@ -130,7 +130,7 @@ pub fn contradicts(f: &str, invoked: &Value, completed: &Value) -> bool {
         (_, Value::Array(pair)) if f == "append" && pair.len() == 2 && pair[1] == *invoked => false,
         (Value::Number(_), _) if f == "poll" => false,
         _ if is_argument(f) => true,
-        // Any list may be the result for any list: it may or may not repeat the request.
+        // A list in a result need not repeat the list in the request, so two lists never contradict each other.
         (Value::Array(_), Value::Array(_)) => false,
         _ => true,
     }

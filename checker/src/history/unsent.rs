@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::{Operation, Outcome};
 
-/// Growler's own errors for such a request. The last is that of a client which could not connect.
+/// Growler's own error names for a request that was never sent. The last is that of a client which could not connect.
 const NAMES: [&str; 12] = [
     "cap-reached",
     "unsendable",
@@ -40,7 +40,8 @@ const NO_CONNECTION: [&str; 9] = [
     "unknownhost",
 ];
 
-/// How the message of an error that a fault injected says it. Such an error has the name of one of the server's.
+/// The phrase, normalised by `letters`, by which an injected error says that the request was not sent. Such an error
+/// has the same name as a real error of the server, so only its message identifies it.
 const WITHHELD: &str = "requestwasnotsent";
 
 impl Operation<'_> {
@@ -54,7 +55,7 @@ impl Operation<'_> {
 
         let message = self.error().and_then(|error| error.get(1)).and_then(Value::as_str);
         let message = letters(message.unwrap_or_default());
-        // A server's message may be about its own connections.
+        // A server's message may be about its connections to other nodes, which says nothing about this request.
         let is_from_server = name.starts_with(char::is_uppercase) || name.starts_with("http-");
         message.contains(WITHHELD) || (!is_from_server && lacks_connection(&message))
     }
@@ -70,6 +71,7 @@ fn lacks_connection(letters: &str) -> bool {
     NO_CONNECTION.iter().any(|words| letters.contains(words))
 }
 
+/// Keeps only the ASCII letters, in lower case, so that "Connection refused" matches `connection-refused`.
 fn letters(text: &str) -> String {
     text.chars().filter(char::is_ascii_alphabetic).map(|letter| letter.to_ascii_lowercase()).collect()
 }

@@ -10,8 +10,12 @@
 //! | [`Order::Integer`] | its version number is not less than the write's |
 //! | [`Order::RealTime`] | its value was not written by an operation that had ended before the write began |
 //!
-//! A clock is a list of [`Dot`]s, one per actor, sorted by actor. It covers every dot of an actor up to the counter. Actors
-//! are numbered separately for each key, so a dot also identifies its key.
+//! A [`Dot`] identifies one write by an *actor* (the writer that the store names, such as `n1/3`) and that actor's
+//! counter. A clock is a list of dots, one per actor, sorted by actor. It covers every dot of an actor up to the
+//! counter. Actors are numbered separately for each key, so a dot also identifies its key.
+//!
+//! A key that the store forgets and that is then written again starts a new *incarnation*, which the code calls a
+//! *life*. A parameter named `place` is the id of an operation.
 //!
 //! **Missing writes.** [`VersionIndex::lacks`] is true only if a response certainly misses a write, so it causes no false
 //! positives:
@@ -60,7 +64,7 @@ pub(crate) use session::{Session, SessionId};
 /// The position, in a total order of versions, of a response that may include every write.
 const ANYTHING: u64 = u64::MAX;
 
-/// The position that every response has reached.
+/// The position, in a total order of versions, that every response has reached.
 const NOTHING: u64 = 0;
 
 /// Properties of the store that a history does not record.
@@ -89,7 +93,7 @@ pub enum Order {
     Integer,
     /// By the order of events, through unique values.
     RealTime,
-    /// They have no versions, and the store does not promise real-time order.
+    /// Not at all: the responses carry no versions, and the store does not guarantee real-time order.
     Nothing,
 }
 
@@ -121,7 +125,7 @@ pub(crate) struct Entry<'h> {
     pub(crate) outcome: Outcome,
     /// Its position in the index's `kinds`.
     pub(crate) kind: u16,
-    /// Ranges in the index's `dots`.
+    /// `clock`, `sent` and `dots` are ranges in the index's `dots`. Read them with the index's methods of those names.
     clock: Option<Span>,
     sent: Option<Span>,
     dots: Option<Span>,
@@ -151,7 +155,7 @@ pub(crate) struct VersionIndex<'h> {
     /// The keys, in the order of their first operations.
     pub(crate) keys: IdVec<KeyId, Option<&'h Key>>,
     pub(crate) orders: IdVec<KeyId, Order>,
-    /// The sessions, in the order of their first operations. Each is a sequence.
+    /// The sessions, in the order of their first operations. Each session issues one operation at a time.
     pub(crate) sessions: IdVec<SessionId, Session>,
     pub(crate) kinds: OperationKinds<'h>,
     /// The process whose operations only state initial values.
@@ -195,6 +199,8 @@ impl<'h> VersionIndex<'h> {
         index
     }
 
+    /// Picks each key's order from the metadata that any of its responses has: timestamps (only under
+    /// last-writer-wins), else clocks, else version numbers, else real time.
     fn choose(&self, rules: Rules) -> IdVec<KeyId, Order> {
         let mut orders = IdVec::from(vec![Order::RealTime; self.keys.len()]);
         for entry in self.entries.iter() {
@@ -210,6 +216,7 @@ impl<'h> VersionIndex<'h> {
         orders
     }
 
+    /// Fills `deletes`, `sets` and `writers` from the entries.
     fn build_lookups(&mut self) {
         self.deletes = self.keys.iter().map(|_| Deletes::default()).collect();
         let mut writers = Vec::new();
@@ -337,10 +344,13 @@ impl<'h> VersionIndex<'h> {
         }
     }
 
+    /// Whether the store may have forgotten the key between the write of `dot` and the response at `later`, whose clock
+    /// is `clock`. If so, the absence of the dot proves nothing. See "Collected tombstones" in the module's header.
     fn may_be_forgotten(&self, later: OpId, clock: &[Dot], dot: Dot) -> bool {
         if counter(clock, dot.actor) > 0 || !self.may_be_deleted(later, Moment::START) {
             return false;
         }
+        // A store forgets a whole clock at once, so an actor shared with the write's own clock rules that out.
         let writer = self.writer(dot);
         let known = writer.and_then(|writer| self.clock(writer));
         if known.is_some_and(|known| meet(known, clock)) {

@@ -1,4 +1,5 @@
-//! How a [`CheckResult`] shows notes, that nothing was examined, and the general names of findings.
+//! The annotations of a [`CheckResult`]: its notes, the reason why nothing was examined, and its findings' general
+//! names.
 //!
 //! Its released JSON form has these in `stats`. [`Report`](super::Report) has them as typed fields, and converts here.
 
@@ -7,7 +8,7 @@ use serde_json::{Map, Value};
 use super::{Anomaly, CheckResult};
 use crate::finding::{Finding, Note, NoteKind};
 
-/// How a note begins that names something a run left out.
+/// The prefix of a note about something that a run left out.
 pub const NOT_TESTED: &str = NoteKind::NotTested.label();
 
 const WARNINGS: &str = "warnings";
@@ -18,13 +19,13 @@ const GENERAL_NAMES: &str = "general_names";
 
 const ANNOTATIONS: [&str; 3] = [WARNINGS, UNCHECKED, GENERAL_NAMES];
 
-/// Identifies a finding whatever its place in the list.
+/// A key for a finding that does not depend on its position in the list.
 fn identity(anomaly: &Anomaly) -> String {
     format!("{} {:?}", anomaly.kind, anomaly.ops)
 }
 
 impl CheckResult {
-    /// The name of the anomaly at this place, and then its general name if it was renamed after its cause.
+    /// The name of `anomalies[at]`, followed by its general name if it was renamed after its cause.
     pub fn names(&self, at: usize) -> impl Iterator<Item = &str> {
         self.anomalies.get(at).into_iter().flat_map(|anomaly| {
             let general = self.stats.get(GENERAL_NAMES).and_then(|names| names[identity(anomaly)].as_str());

@@ -1,4 +1,7 @@
 //! The outcome of each case of the workload `api`. A baseline compares these, and never the grouped findings.
+//!
+//! A *case* is one test of the API: a sequence of requests, called its steps. The *sweep* is the fixed list of cases,
+//! as opposed to the random ones.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,9 +13,10 @@ use crate::finding::Finding;
 pub struct Cases {
     /// The number of cases in the sweep of the release that wrote the history.
     pub sweep_size: usize,
-    /// Whether only its last case could end the run.
+    /// Whether the run had to reach all its cases. False if a time limit or a cap could end it earlier.
     pub is_whole: bool,
-    /// How many cases it then did not begin.
+    /// How many of the cases that the run had to reach were never begun. 0 if a crash that is blamed on a case explains
+    /// them.
     pub unreached: usize,
     /// Sorted by id. A case that the run did not reach is absent.
     pub outcomes: Vec<CaseOutcome>,
@@ -21,7 +25,7 @@ pub struct Cases {
 }
 
 impl Cases {
-    /// The own findings of the cases that a finding of the report counts.
+    /// The findings of the individual cases that are grouped under `group`, a finding of the report.
     pub fn findings_in<'a>(&'a self, group: &'a Finding) -> impl Iterator<Item = &'a Finding> {
         self.outcomes.iter().filter_map(|case| match &case.status {
             CaseStatus::Failed(failure) if failure.is_violation && failure.group == group.anomaly.ops => {
@@ -55,7 +59,7 @@ pub enum CaseStatus {
     Skipped,
     /// It needs an operation, a stream or an index that the server lacks.
     Unsupported,
-    /// Its first violation, or else its first warning.
+    /// A step got a wrong response. This holds the case's first violation, or else its first warning.
     Failed(Box<CaseFailure>),
 }
 
@@ -73,17 +77,17 @@ impl CaseStatus {
 /// A wrong response in a case.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct CaseFailure {
-    /// Its wrong steps.
+    /// The case's wrong steps.
     pub signature: FailureSignature,
-    /// The right result of the primary one.
+    /// The correct result of the primary wrong step.
     pub expected: Option<String>,
-    /// Those that an earlier revision of the rules judged differently.
+    /// The wrong steps that an earlier revision of the rules judged differently.
     pub revised: Vec<(StepResult, RuleChange)>,
-    /// Whether it violates the promise that was checked.
+    /// Whether the failure violates the guarantee that was checked. Otherwise it is a warning.
     pub is_violation: bool,
     /// Whether a step before its violation is undecided, so that another run may give another signature.
     pub is_partial: bool,
-    /// The `ops` of the report's finding that counts it. Empty if it is only in a note.
+    /// The `ops` of the report's finding under which this case is grouped. Empty if only a note reports the failure.
     pub group: Vec<u64>,
     /// A finding for this case alone, with its sentence.
     #[serde(skip)]

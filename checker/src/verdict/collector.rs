@@ -14,22 +14,24 @@ use crate::verdict::interim::Interim;
 use crate::verdict::summands::{Counted, Evidence, Points, Summands};
 use crate::verdict::{Report, Validity};
 
-/// Findings of one name that a report lists.
+/// How many findings of one name a report lists.
 pub(crate) const LISTED: u64 = 10;
 
-/// Findings of one name that are built, so that a diagnosis can tell their causes apart.
+/// How many findings of one name are built and kept, so that a diagnosis can tell their causes apart. The rest are only
+/// counted.
 pub const KEPT: u64 = 1_000;
 
-/// Reasons for an unknown result that a report lists.
+/// How many reasons for an unknown result a report lists.
 pub(crate) const REASONS: usize = 10;
 
 #[derive(Debug)]
 pub(crate) struct Findings {
     report: Report,
     counts: BTreeMap<String, u64>,
-    /// The causes seen, by name and key, each with its place in the list if it is listed.
+    /// For each anomaly name, key and operation at fault seen so far: the position of its finding in `report.findings`,
+    /// or None if that finding is not listed.
     causes: BTreeMap<(String, Option<Key>, Op), Option<usize>>,
-    /// The names that are listed, each with its general names.
+    /// The combinations of a name and its general names that the listed findings have.
     listed: BTreeSet<Vec<String>>,
     merges: bool,
     summands: Summands,
@@ -47,7 +49,7 @@ impl Findings {
         }
     }
 
-    /// A report that keeps the findings of one cause apart.
+    /// A collector that does not merge findings with the same cause.
     pub(crate) fn unmerged() -> Self {
         Self { merges: false, ..Self::new() }
     }
@@ -83,20 +85,23 @@ impl Findings {
         self.report.findings.push(finding);
     }
 
-    /// Adds a finding of this name that has a cause of its own. It is built only if it will be kept.
+    /// Like `add`, but calls `finding` only if the result will be kept. Past that limit nothing is merged, so the
+    /// caller must know that the finding's cause is new.
     pub(crate) fn add_with(&mut self, name: &str, finding: impl FnOnce() -> Finding) {
         if !self.only_counts(name) {
             self.add(finding());
         }
     }
 
-    /// Counts one more finding of a name of which enough are kept. Returns false if this one should be added instead.
+    /// If `KEPT` findings of this name exist already, counts one more and returns true. Otherwise returns false, and
+    /// the caller must add the finding.
     pub(crate) fn only_counts(&mut self, name: &str) -> bool {
         let full = self.counts.get_mut(name).filter(|count| **count >= KEPT);
         full.map(|count| *count += 1).is_some()
     }
 
-    /// Records violations that a finding of this name counts, although their causes may differ from its own.
+    /// Records that `count` violations are counted under this name without a diagnosis of their own, so their causes
+    /// may differ from that of the listed finding.
     pub(crate) fn undiagnosed(&mut self, name: &str, count: u64) {
         if count > 0 {
             *self.report.undiagnosed.entry(name.to_owned()).or_default() += count;
@@ -145,13 +150,13 @@ impl Findings {
         self.undecided(text);
     }
 
-    /// A warning that counts the cases of its subject.
+    /// Adds a warning that contains a count. When batches of keys are merged, the counts of one `subject` are added up.
     pub(crate) fn counted_warning(&mut self, subject: &str, warning: Counted) {
         let text = self.summands.count(subject, warning);
         self.warning(text);
     }
 
-    /// Nothing is decided unless some key has a response to examine.
+    /// Makes the result unknown, for this `reason`, unless this or another batch of keys has a response to examine.
     pub(crate) fn undecided_unless(&mut self, has_response: bool, reason: &str) {
         if has_response {
             self.has_evidence(Evidence::Response);
@@ -164,7 +169,7 @@ impl Findings {
         self.summands.evidence = self.summands.evidence.max(Some(evidence));
     }
 
-    /// Nothing is decided, unless another batch of keys has this evidence.
+    /// Makes the result unknown, for this `reason`, unless another batch of keys has this evidence.
     pub(crate) fn undecided_without(&mut self, evidence: Evidence, reason: &str) {
         self.summands.no_evidence = Some((evidence, reason.to_owned()));
         self.undecided(reason.to_owned());
@@ -174,7 +179,7 @@ impl Findings {
         &mut self.summands
     }
 
-    /// A stat with the points of a distribution.
+    /// Adds a stat with the percentiles of these values.
     pub(crate) fn distribution(&mut self, name: &str, values: &[u64]) {
         let points = self.summands.distribution(&[name], Points::Jepsen, values, 0);
         self.stat(name, points);
@@ -184,7 +189,7 @@ impl Findings {
         self.report.stats.insert(name.to_owned(), value.into());
     }
 
-    /// [`Self::report`] for a check that has recorded summands.
+    /// Like [`Self::report`], and also hands the summands to `interim`, so that the report can be merged with others.
     pub(crate) fn report_to(mut self, interim: &Interim<'_>) -> Report {
         interim.summands.get_or_init(|| std::mem::take(&mut self.summands));
         self.report()

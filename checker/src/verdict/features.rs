@@ -29,7 +29,7 @@ pub type FeatureSupport = BTreeMap<String, FeatureStatus>;
 pub(crate) struct Attempts {
     pub(crate) served: usize,
     pub(crate) rejected: usize,
-    /// Those that ended in any other way.
+    /// The requests that were neither served nor rejected.
     pub(crate) failed: usize,
 }
 

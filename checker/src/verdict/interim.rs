@@ -1,4 +1,5 @@
-//! What a check has found while it is still running, so that no time limit can take a violation away.
+//! The findings of a check that is still running, so that they can be reported even if a time limit cuts the check
+//! short.
 
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
@@ -18,7 +19,7 @@ pub struct Interim<'a> {
     pub(crate) cases: OnceLock<Cases>,
     /// The optional features that the load has tried.
     pub(crate) features: OnceLock<FeatureSupport>,
-    /// What is needed to add its report to one on other keys.
+    /// The data needed to merge the check's report with its reports on other batches of keys.
     pub(crate) summands: OnceLock<Summands>,
 }
 
@@ -30,7 +31,8 @@ impl<'a> Interim<'a> {
         Self { publish: Some(publish), ..Self::default() }
     }
 
-    /// Records a refutation before its proof is shrunk and its cause named.
+    /// Publishes a provisional finding as soon as a violation is known, before its proof is shrunk and its cause named.
+    /// `plain` builds the finding, and is called only if there is a publisher and no finding yet.
     pub(crate) fn refuted(&self, plain: impl FnOnce() -> Finding) {
         let Some(publish) = self.publish else { return };
         let mut findings = self.lock();
@@ -40,7 +42,8 @@ impl<'a> Interim<'a> {
         }
     }
 
-    /// Records a finished finding, which replaces the plain one.
+    /// Publishes a finished finding, unless one of the same name is already known. It replaces any undiagnosed one,
+    /// such as the provisional finding from `refuted`.
     pub(crate) fn found(&self, finding: &Finding) {
         let Some(publish) = self.publish else { return };
         let mut findings = self.lock();

@@ -14,11 +14,14 @@ use crate::history::History;
 pub struct Report {
     /// Whether the history is valid.
     pub valid: Validity,
-    /// The findings, in a deterministic order. Each may rely on what the earlier ones of its key excluded.
+    /// The findings, in a deterministic order. Each may assume that the observations which earlier findings on its key
+    /// excluded are left out of the history.
     pub findings: Vec<Finding>,
-    /// Further findings. They are diagnosed and counted, and listed only if that gives one a new name.
+    /// Findings beyond the limit of the list. They are diagnosed and counted, and one is listed only if its diagnosis
+    /// gives it a name that is not listed yet.
     pub unlisted: Vec<Finding>,
-    /// The number of findings, by name, that were only counted although all others of that name got a more specific one.
+    /// By name, the number of findings that were counted but not diagnosed, while all diagnosed ones of that name got a
+    /// more specific name. Their causes are unknown.
     pub undiagnosed: BTreeMap<String, u64>,
     /// What could not be decided, and why.
     pub unknown: Vec<String>,
@@ -39,9 +42,9 @@ pub struct Report {
 /// How many operations a check used.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Usage {
-    /// Those whose response could fail it.
+    /// The operations whose responses could have failed the check.
     pub examined: u64,
-    /// Those that may explain the responses of others.
+    /// The operations that only serve to explain the responses of others.
     pub context: u64,
 }
 
@@ -77,7 +80,7 @@ impl Report {
             facets: self.facets,
             reach: self.reach.clone(),
         };
-        // A stale read that may be a loss does not look undecided by its name.
+        // The name `stale-read` does not show that the write may be lost instead, so say that under `unknown`.
         if self.findings.iter().any(|finding| is_lag(finding) && unproven_loss(finding).is_some()) {
             result.unknown.push(LAG_OR_LOSS.to_owned());
         }

@@ -1,4 +1,4 @@
-//! How a check ended. The released [`Validity`] is also valid for a check that examined nothing.
+//! How a check ended. [`Validity`] alone does not say, because it is also `Valid` for a check that examined nothing.
 
 use super::{CheckResult, Report, Validity};
 

@@ -1,4 +1,7 @@
-//! The data behind those sentences and stats of a report that cannot be added up, so that reports on batches of keys can.
+//! The data needed to merge reports on separate batches of keys.
+//!
+//! A long history is checked in batches. Plain counts in their reports can be added, but percentiles and sentences that
+//! contain a count cannot. So a check also records the numbers behind these, its *summands*.
 
 use std::collections::BTreeMap;
 
@@ -6,12 +9,13 @@ use serde_json::{Value, json};
 
 use crate::collections::histogram::{Histogram, Ranks};
 
-/// What is needed to add a report to that on other keys.
+/// The data needed to merge one report with the reports on other batches of keys.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Summands {
-    /// The notes and reasons that count something, by their subjects.
+    /// The notes and reasons for `unknown` that contain a count. When reports merge, those of one subject are added up.
     pub(crate) counted: BTreeMap<String, Counted>,
-    /// The reason for an unknown result that holds only while no key has this evidence.
+    /// A reason for an unknown result, and the evidence whose lack it reports. The reason is withdrawn if another batch
+    /// has that evidence.
     pub(crate) no_evidence: Option<(Evidence, String)>,
     /// The best evidence that any key has.
     pub(crate) evidence: Option<Evidence>,
@@ -28,12 +32,12 @@ pub(crate) enum Evidence {
     ProvableLoss,
 }
 
-/// A sentence around a number.
+/// A sentence that contains a count, kept in parts so that the count can change.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Counted {
     pub(crate) before: String,
     pub(crate) count: u64,
-    /// What follows a count of one, and any other.
+    /// The text after the count: the singular form, then the plural.
     pub(crate) after: [String; 2],
 }
 
@@ -55,7 +59,8 @@ impl Summands {
         text
     }
 
-    /// Records a distribution of these values and of further zeros, and returns its exact points.
+    /// Records the distribution of `values` and of `zeros` further values of 0, for the stat at `path`. Returns its
+    /// exact percentiles; the histogram that is kept for merging is rounded.
     pub(crate) fn distribution(
         &mut self,
         path: &[&str],
@@ -73,7 +78,7 @@ impl Summands {
     }
 }
 
-/// Which points of a distribution a stat has.
+/// Which percentiles of a distribution a stat reports, and how they are computed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Points {
     /// As Jepsen takes them: the value at ⌊n · point⌋ of the sorted ones. Null if there are no values.

@@ -14,7 +14,7 @@ use crate::history::Outcome;
 facts! {
     enum BankFacts {
         MissingBalance { read: Op, account: String, observed: Value },
-        /// The read is from before the acknowledged opening of an account, which a later read shows.
+        /// The read lacks an account whose opening had been acknowledged. A later read shows the account.
         UnopenedAccount { open: Op, read: Op, account: String },
         NegativeBalance { read: Op, account: String, observed: i64 },
         UnknownAccount { read: Op, account: String, observed: Value },
@@ -38,7 +38,7 @@ facts! {
         UnreachableBalance { read: Op, account: String, observed: i64, expected: Range },
     }
 
-    /// A read, and the balances concerned. Without any, only their combination is wrong.
+    /// A read, and its balances that the finding is about. If `balances` is empty, only their combination is wrong.
     struct Reading { read: Op, balances: Vec<Balance> }
 
     /// `expected` is given if the balance is outside the bounds that the transfers set.
@@ -106,7 +106,8 @@ impl Reading {
         }
     }
 
-    /// The read as a sentence, after that of an operation that began before it ended.
+    /// A sentence about the read, preceded by one about `earlier` if that is given. `earlier` began before the read
+    /// ended.
     fn after(&self, earlier: Option<Op>, text: &Narrator<'_, '_>) -> String {
         let Some(earlier) = earlier else { return format!("{}.", capitalised(&self.clause(text))) };
         let ended = text.find(earlier).map_or(Some(0), |operation| operation.ret);
@@ -115,7 +116,8 @@ impl Reading {
         format!("{}. {link} {}.", capitalised(&text.clause(earlier)), self.clause(text))
     }
 
-    /// The same after a transfer that it lacks. Unless that was acknowledged, only an earlier read makes that wrong.
+    /// Like `after`, for a `transfer` that the read lacks. If the transfer was not acknowledged, missing it is wrong
+    /// only because an earlier read showed it, so that read is described too.
     fn lacking(&self, transfer: Option<Op>, text: &Narrator<'_, '_>, anomaly: &Anomaly) -> String {
         let sentence = self.after(transfer, text);
         if transfer.and_then(|op| text.outcome(op)) == Some(Outcome::Ok) {

@@ -18,7 +18,8 @@ facts! {
         SupersededValue { earlier: Vec<Regional>, read: Regional, later: Option<Regional> },
         /// The final reads differ.
         Diverged { reads: Vec<Regional> },
-        /// One region alone wrote the key, and `reads` in others lack its last write.
+        /// Only one region wrote the key. Its final read `home` shows the last `write`, but the `reads` in other
+        /// regions lack it.
         WriteNotReplicated { write: Regional, home: Regional, reads: Vec<Regional> },
         RepeatedItem { restore: Restore, observed: Vec<Value> },
         UnwrittenItem { restore: Restore, observed: Value },
@@ -37,7 +38,8 @@ facts! {
     /// An operation on a global table, and the value that it wrote or returned.
     struct Regional { op: Op, region: String, value: Value }
 
-    /// A restore of a backup or to a time, and the instants that it may show. Those of an indeterminate backup have no end.
+    /// A restore, either from `backup` or to the point in time `time_ns`. The copy may show the table as of any instant
+    /// from `from_ns` to `to_ns`. If the backup was indeterminate, `to_ns` is None.
     struct Restore { op: Op, backup: Option<Op>, time_ns: Option<u64>, from_ns: u64, to_ns: Option<u64> }
 
     /// A write to the source of a restore. Null is a delete.

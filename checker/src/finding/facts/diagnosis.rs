@@ -24,7 +24,7 @@ facts! {
         RejectedWriteApplied { write: Op, rejection: Rejection },
         /// No response shows the `value` that BatchWriteItem wrote. Null is a delete.
         UnseenBatchWrite { write: Op, value: Value, read: Op, observed: Value },
-        /// No response shows `value`, and a `later` write returned the old image that `write` did.
+        /// No response shows `value`, and a `later` write returned the same old image as `write`.
         UnseenWrite { write: Op, value: Value, later: Op },
         /// No response shows one write of a transaction.
         UnseenTransactionWrite {
@@ -101,7 +101,8 @@ impl DiagnosisFacts {
         }
     }
 
-    /// `anomaly` has the general sentence, which states the proof.
+    /// The sentence for this cause. `anomaly.explanation` must already hold the general sentence, which states the
+    /// proof. The result includes that sentence wherever the cause alone would not show the violation.
     pub(super) fn explain(&self, text: &Narrator<'_, '_>, anomaly: &Anomaly) -> String {
         let general = &anomaly.explanation;
         if anomaly.kind != self.name() {
@@ -126,7 +127,7 @@ impl DiagnosisFacts {
         )
     }
 
-    /// The sentence for a loss that fits no better than the finding's own name.
+    /// The sentence that offers this cause as an alternative, for a finding that is named after another cause.
     fn alternative(&self, text: &Narrator<'_, '_>) -> String {
         match self {
             Self::UnseenBatchWrite { write, .. } | Self::UnseenWrite { write, .. } => format!(

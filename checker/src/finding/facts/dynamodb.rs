@@ -16,7 +16,7 @@ use page::PageRule;
 use response::ResponseRule;
 use stream::StreamFacts;
 
-/// The variants do not appear in JSON, because no two have a rule of the same name.
+/// The facts of a finding about DynamoDB's API. JSON has no tag for the variant, because the rule's name identifies it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(untagged)]
 #[allow(missing_docs, reason = "internal, and the names suffice")]

@@ -27,8 +27,9 @@ facts! {
             missed: Option<Op>,
             final_reads: Vec<Op>,
         },
-        /// No final read shows a write, and nothing can have replaced it. They show `predecessor`, if only the session
-        /// guarantees put that before it.
+        /// No final read shows `write`, and nothing can have replaced it. `predecessor` is set if the proof rests on
+        /// the session guarantees: it is the write that the final reads show, which those guarantees order before
+        /// `write`.
         LostWrite {
             write: State,
             observed: State,
@@ -50,7 +51,7 @@ facts! {
         VersionReused { first: Op, second: Op, version: String },
         /// A read's context includes a write, and none of its versions can have replaced that.
         SiblingLost { write: State, observed: State },
-        /// A read shows a write's version beside one that this write had replaced.
+        /// A read returns a write's version as a sibling of a version that this write had `replaced`.
         FalseConflict { write: State, replaced: String, observed: State },
         /// A final read shows a sibling that a write had reconciled.
         UnresolvedSiblings { conflict: State, write: State, replaced: String, observed: State },
@@ -71,7 +72,8 @@ facts! {
         DuplicateElement { element: Value, read: Op },
         /// A response lacks an earlier write or read of its own client. `missing` is the version that it lacks.
         OwnOperationMissed { earlier: State, missing: Option<String>, observed: State },
-        /// A client saw a write by `sighting`, and then missed what the writer had done `earlier`.
+        /// A client saw `write` in the response `sighting`. Its response `observed` misses the writer's `earlier`
+        /// operation.
         PredecessorMissed { earlier: State, write: State, sighting: State, missing: Option<String>, observed: State },
         /// Each step causally follows the one before it, and the last lacks the first.
         CauseMissed { steps: Vec<CausalStep> },
@@ -88,13 +90,13 @@ facts! {
     /// What an operation wrote or read.
     struct State {
         op: Op,
-        /// None for an absent item, and for a list, which the history has.
+        /// None for an absent item. Also None for a list, which is looked up in the history instead.
         value: Option<Value>,
         /// The versions that its response names.
         versions: Vec<String>,
     }
 
-    /// A read of a set, and what it lacks of another.
+    /// A read of a set, and the elements of the other read that it lacks.
     struct SetState {
         read: State,
         /// The first few elements that it lacks.
@@ -110,9 +112,9 @@ facts! {
 
     /// Why a read had to reflect a write or a delete.
     choice Basis {
-        /// Its causal context includes it.
+        /// The read's causal context includes the write or delete.
         Context,
-        /// It is a final read, and no other final read reflects it either.
+        /// The read is a final read, and no other final read reflects the write or delete either.
         FinalReads,
     }
 
@@ -124,11 +126,11 @@ facts! {
     }
 
     choice CausalLink {
-        /// The same client went on.
+        /// The same client issued both operations.
         Session,
-        /// It read the value.
+        /// This operation read the value of the previous step.
         Read,
-        /// It replaced the version.
+        /// This operation replaced the version of the previous step.
         Version,
     }
 }

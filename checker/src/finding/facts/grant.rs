@@ -9,7 +9,8 @@ use crate::finding::wording::{capitalised, quoted};
 
 facts! {
     enum GrantFacts {
-        /// `second` was acknowledged while the holder of `first`, whose lease this is, was certain.
+        /// The acquire `second` was acknowledged while `first`, with a lease of `lease_ms`, certainly still held the
+        /// lock.
         HeldTwice { first: Op, lease_ms: u64, second: Op },
         /// The tokens are equal, or the later grant, `second`, has the lesser one.
         StaleToken { first: Op, first_token: Value, second: Op, second_token: Value },

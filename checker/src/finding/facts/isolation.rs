@@ -14,22 +14,24 @@ use crate::finding::wording::{APPLIED_AGAIN, capitalised, quoted};
 
 facts! {
     enum IsolationFacts {
-        /// `unseen` is a write that the cycle misses, and that no read returned.
+        /// `unseen` is a write that a transaction of the cycle missed, and that no read returned.
         DependencyCycle { cycle: Cycle, unseen: Option<Write> },
-        /// A level that allows stale reads allows a loss too, unless that leads to a `contradiction`.
+        /// A committed write disappeared. At an isolation level that allows stale reads, that alone is no violation,
+        /// and `contradiction` is the violation that the loss leads to.
         LostWrite { loss: Box<Loss>, contradiction: Option<Box<IsolationFacts>> },
         MissedOwnWrite { write: Write, read: Read },
         PhantomValue { read: Read, value: Value },
-        /// Two sightings of the element, possibly in one read. With `persists`, all reads of the list agree.
+        /// An element that was appended once appears at two positions, possibly in one read. `persists` is true if all
+        /// reads of the list agree.
         RepeatedElement { write: Write, first: Sighting, second: Sighting, persists: bool },
         AbortedRead { write: Write, read: Read },
         /// The read has `write`, and lacks `next` of the same transaction.
         IntermediateRead { write: Write, next: Write, read: Read },
         FutureRead { read: Read, write: Write },
-        /// Two elements at one position.
+        /// Two reads of a list have different elements at the same position.
         ConflictingLists { first: Sighting, second: Sighting },
         ReorderedAppends { first: Write, second: Write, read: Read },
-        /// Both reads returned the same value.
+        /// Two transactions read the same value of a register, and both replaced it.
         LostUpdate { first: Update, second: Update },
     }
 
@@ -38,11 +40,12 @@ facts! {
         write: Write,
         /// The last read that returned it.
         last_seen: Option<Read>,
-        /// A read that began after that, or after the acknowledgement, and missed it.
+        /// A read that missed the write, and began after `last_seen` or after the write's acknowledgement.
         read: Read,
         /// The write of the value that `read` found in a register, if it completed before the lost one began.
         older: Option<Write>,
-        /// A later write that took its place: one that `read` has in a list, or by which its transaction replaced a register.
+        /// A later write that took the lost one's place. In a list, it is a later append that `read` returned. In a
+        /// register, it is the write by which the transaction of `read` replaced the older value.
         successor: Option<Write>,
         /// The reads of the key that began after the write was last seen, or acknowledged. None of them returned it.
         later_reads: usize,

@@ -13,10 +13,10 @@ facts! {
         NeverAppended { record: Sighting },
         FailedAppendPolled { append: Op, record: Sighting },
         PolledBeforeAppend { record: Sighting, append: Op },
-        /// `record` is the last response with that value.
+        /// A record disappeared. `record` is the last response that had its value.
         Lost { record: Sighting, missed_by: Vec<Miss> },
         Skipped { record: Sighting, missed_by: Miss },
-        /// One node finally has the record, and the log of another ends before it.
+        /// At the end, one node has the record, and the log of another node ends before it.
         Diverged { record: Sighting, missed_by: Miss },
         /// One value at two offsets, or twice in one poll.
         Duplicated { first: Sighting, second: Sighting },
@@ -25,7 +25,8 @@ facts! {
         SharedOffset { first: Sighting, second: Sighting },
         /// One poll returned these two in this order.
         DecreasingOffsets { first: Sighting, second: Sighting },
-        /// `append` began after `earlier` was seen, and its record is `later`. If `earlier` has no offset, `placed` gives it.
+        /// `append` began after the record `earlier` was seen, yet its own record `later` comes first in the log. If
+        /// `earlier` has no offset, `placed` is a response that gives it.
         InsertedBefore { earlier: Sighting, placed: Option<Sighting>, append: Op, later: Sighting },
         Rewound { record: Sighting, from: u64 },
     }

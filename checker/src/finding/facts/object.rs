@@ -12,21 +12,21 @@ use crate::finding::op::{Cites, Op, facts};
 use crate::finding::wording::{capitalised, clipped, quoted, seconds};
 use crate::history::{Operation, Outcome};
 
-/// A sentence describes no more operations of a proof than this: the last ones.
+/// An explanation describes at most this many operations of a proof, namely the last ones.
 const MOST_DESCRIBED: usize = 8;
 
 facts! {
     enum ObjectFacts {
-        /// A read missed a write that still exists, or may. With neither a `later_read` that shows the write nor an
-        /// overwrite, no other read missed it.
+        /// A read missed a write that is not known to be lost. `later_read` shows the write again, or `overwritten_by`
+        /// replaced it. If both are None, no other read missed it.
         StaleRead { miss: Miss, later_read: Option<Op>, overwritten_by: Option<Op> },
-        /// A response missed a write, and is no read of an earlier state.
+        /// A response missed a write, and no specific cause, such as lag or a loss, explains that.
         MissedWrite { miss: Miss },
         /// This many `reads` missed a write, and no later one shows it.
         LostWrite { miss: Miss, reads: usize },
-        /// The same for a remove.
+        /// This many `reads` missed a remove, and no later read shows the element gone.
         Resurrected { miss: Miss, reads: usize },
-        /// Reads show the effect of a `failed` write instead.
+        /// Reads miss a write, and show the effect of a `failed` write instead.
         UndoneByFailedWrite { miss: Miss, failed: Op },
         /// A read of a set returned an element more than once. If all later reads do, its `add` was applied twice.
         RepeatedElement { read: Op, element: Value, add: Option<Op> },
@@ -59,9 +59,11 @@ facts! {
         NoOrder { proof: Proof },
         /// A user's own model gave this reason.
         Custom { why: String, proof: Proof },
-        /// This many `operations` have no order, and the proof was not shrunk. The search got stuck at `response`.
+        /// This many `operations` are not linearizable, and the proof was not shrunk. The search got stuck at
+        /// `response`.
         SearchFailed { response: Op, operations: usize },
-        /// The proof has no order, but the whole object has one if reads may lag. `read` is the one that is excluded.
+        /// The proof is not linearizable, but the object's whole history is valid if reads may lag. `read` is the read
+        /// that is excluded.
         LaggingRead { read: Op, proof: Proof },
         /// This many `reads` show an `older` write again, which was indeterminate or retried.
         RepeatedWrite { miss: Miss, older: Op, reads: usize },
@@ -79,12 +81,14 @@ facts! {
         },
     }
 
-    /// A read that does not show a write. `value` is the element or the value written. An `earlier_read` showed it, if no
-    /// acknowledgement came before the read.
+    /// A read that does not show a write. `value` is the element or the value written, and `register` is set if a
+    /// transaction wrote it. `earlier_read` is a read that showed the write. It is given where the write's
+    /// acknowledgement does not prove that `read` had to show it.
     struct Miss { write: Op, value: Value, register: Option<Value>, earlier_read: Option<Op>, read: Op }
 
-    /// The last operations of a counterexample, how many come before them, and the elements or registers that a response
-    /// is wrong about. In a queue, `enqueued` has the element that each of these operations enqueued, or null.
+    /// The last `operations` of a counterexample, after `omitted` earlier ones. `about` has the elements or registers
+    /// that a response is wrong about. In a queue, `enqueued` has the element that each of `operations` enqueued, or
+    /// null.
     struct Proof {
         operations: Vec<Op>,
         omitted: usize,
@@ -203,7 +207,7 @@ impl ObjectFacts {
         capitalised(&sentence.or_else(|| self.about_order(text)).unwrap_or_default())
     }
 
-    /// The operations of the proof that the facts do not cite.
+    /// A sentence that lists the operations of the proof which the facts do not cite. Empty if there are none.
     fn rest_of_proof(&self, text: &Narrator<'_, '_>, anomaly: &Anomaly) -> String {
         let mut rest = anomaly.ops.clone();
         self.clone().each(|op: &mut Op| rest.retain(|&index| Some(index) != op.index()));

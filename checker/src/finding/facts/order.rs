@@ -11,9 +11,10 @@ facts! {
     enum OrderFacts {
         /// The operations are in order of invocation.
         NoSequentialOrder { operations: Vec<Op> },
-        /// The snapshots are in order of invocation. `own` is the last transfer that a session puts before the last of them.
+        /// The snapshots are in order of invocation. `own` is the last transfer that session order puts before the last
+        /// snapshot.
         NoSerialOrder { snapshots: Vec<Op>, respects: Respects, own: Option<Op> },
-        /// Every order overdraws an account, and one that gets furthest does so at `transfer`.
+        /// Every serial order overdraws an account. An order that gets furthest does so at `transfer`.
         Overdraft { transfer: Op, respects: Respects },
     }
 
@@ -64,7 +65,7 @@ impl OrderFacts {
 }
 
 impl Respects {
-    /// What qualifies "order" in a sentence.
+    /// The relative clause that follows "order of the transfers" in a sentence, with a leading space.
     fn clause(self) -> &'static str {
         match self {
             Self::Nothing => "",

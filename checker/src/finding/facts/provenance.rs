@@ -1,4 +1,4 @@
-//! The facts of values without an origin. Those of counters are in [`super::object`].
+//! The facts of observed values that no write explains. Those of counters are in [`super::object`].
 
 use serde_json::Value;
 
@@ -12,13 +12,13 @@ facts! {
     enum ProvenanceFacts {
         /// No operation had written the value.
         NoWrite { observation: Observation },
-        /// Only a failed operation had.
+        /// Only a failed operation had written the value.
         FailedWrite { observation: Observation, write: Op },
-        /// Its first write was invoked after the response.
+        /// The value's first write was invoked after the response.
         LaterWrite { observation: Observation, write: Op },
         /// No put followed by appends gives the string.
         NoWritesOfString { read: Op },
-        /// No state of the model has such a value. `expected` describes those that it has.
+        /// The value has a type that the model's state cannot have. `expected` describes the possible values.
         WrongType { read: Op, observed: Value, expected: String },
         /// No write of the value has the version.
         ForeignVersion { observed: Versioned },
@@ -46,7 +46,7 @@ impl Observation {
         }
     }
 
-    /// The past participle for producing the value, with its object.
+    /// The words that complete "no operation had …", such as `written 5` or `enqueued 5`.
     fn produced(&self, text: &Narrator<'_, '_>) -> String {
         let is_queue = text.find(self.read).is_some_and(|read| matches!(read.f(), "dequeue" | "drain"));
         let is_set = text.find(self.read).is_some_and(|write| matches!(write.f(), "add" | "remove"));
@@ -69,7 +69,7 @@ impl Versioned {
 }
 
 impl ProvenanceFacts {
-    /// Makes them about another read of the same value.
+    /// Makes the facts cite `other`, another read of the same value. Rules about types and versions stay unchanged.
     pub(crate) fn replace_read(&mut self, other: Op) {
         if let Self::NoWrite { observation: Observation { read, .. } }
         | Self::FailedWrite { observation: Observation { read, .. }, .. }

@@ -29,11 +29,12 @@ facts! {
             missing: Value,
             source: Source,
         },
-        /// More writes replaced a value than it was stored.
+        /// A value was replaced more often than it was stored.
         ReplacedTwice {
             value: Value,
             writes: Vec<Op>,
-            /// The writes that stored it. With the initial absence, if that counts, they are one fewer than `writes`.
+            /// The writes that stored the value: one fewer than `writes`, or two fewer if the item's initial absence
+            /// counts as one.
             stored_by: Vec<Op>,
             /// An operation that observed the first write's value before the second began.
             between: Option<Op>,
@@ -64,7 +65,7 @@ facts! {
             /// A failed write of the old value that explains it.
             failed: Option<Op>,
         },
-        /// No order explains the proof. One would without this response of `op`.
+        /// The proof is not linearizable, but would be without this part of the response of `op`.
         NoOrder { op: Op, response: Response },
     }
 
@@ -73,7 +74,7 @@ facts! {
 
     /// What is known of the write of a value that was observed too early.
     enum Source {
-        /// There is none on this key. `elsewhere` wrote the value to another.
+        /// No operation wrote the value to this key. `elsewhere` wrote it to another key.
         Nobody { elsewhere: Option<Op> },
         /// It failed.
         Failed { write: Op },
@@ -83,21 +84,23 @@ facts! {
         Later { write: Op },
     }
 
-    /// `newer` wrote or observed `expected`, and completed before `read` began, which observed an older value.
+    /// A response that missed a write. `newer` wrote or observed `expected`, and completed before `read` began. Yet
+    /// `read` observed the older value `observed`.
     struct Missed { read: Op, observed: Value, newer: Op, expected: Value, order: Order }
 
     /// Why the observed value is the older one.
     enum Order {
-        /// Conditions or old images lead from it to the newer value.
+        /// A chain of conditions or old images shows that the newer value replaced the observed one.
         Replaced {},
-        /// `first` completed before `second` began. Conditions or old images link their values to the two.
+        /// `first` completed before `second` began. `first_value` is the observed value and `second_value` the newer
+        /// one, or is linked to it by conditions or old images.
         RealTime { first: Op, first_value: Value, second: Op, second_value: Value },
-        /// Its last write completed before the newer operation began. For an indeterminate one, this is the operation that
-        /// observed it.
+        /// The last `write` of the observed value completed before the newer operation began. If that write was
+        /// indeterminate, `write` is the operation that observed its value.
         LastWrite { write: Op },
-        /// It is the initial absence.
+        /// The observed value is the item's initial absence, and no delete had been attempted.
         NeverDeleted {},
-        /// No write can have brought it back in between.
+        /// No write can have restored the observed value in between.
         NotRestored {},
     }
 }
@@ -135,7 +138,7 @@ impl Account<'_, '_, '_> {
         self.text.wrote(self.mention(op), value)
     }
 
-    /// The clauses of the proof's operations that have not been mentioned yet.
+    /// The clauses of the proof's operations that have not been mentioned yet. Afterwards, all count as mentioned.
     fn rest(&self) -> Vec<String> {
         let mentioned = self.mentioned.replace(self.proof.iter().copied().map(Op::Index).collect());
         let rest = self.proof.iter().copied().map(Op::Index).filter(|op| !mentioned.contains(op));
@@ -393,7 +396,7 @@ fn state(value: &Value) -> String {
     }
 }
 
-/// A value as a noun. "Nothing" would negate the sentence.
+/// A value as a noun. Null becomes "the item's absence", because "nothing" would negate the sentence.
 fn version(value: &Value) -> String {
     if value.is_null() { "the item's absence".to_owned() } else { shown(Some(value)) }
 }

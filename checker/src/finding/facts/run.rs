@@ -1,4 +1,5 @@
-//! The facts of findings about a run instead of its history. The `results` crate finds them, and words them.
+//! The facts of findings about a run as a whole, not its history. The `results` crate finds them and writes their
+//! explanations.
 
 use crate::anomaly::Anomaly;
 use crate::finding::narrator::Narrator;
@@ -17,7 +18,7 @@ facts! {
             allowed_ns: u64,
             recovered_ns: Option<u64>,
         },
-        /// Of the `keys` that were written, so many had no successful final read.
+        /// Some of the `keys` that were written had no successful final read: it `failed`, or was `not_attempted`.
         FinalReadsFailed { keys: u64, failed: u64, not_attempted: u64, example: Option<String> },
         ReplicaOnNonMember { cell: Option<String>, partition: String, node: String },
         TooFewReplicas { cell: Option<String>, partition: String, replicas: Vec<String>, expected: usize },

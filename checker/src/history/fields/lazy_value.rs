@@ -155,7 +155,7 @@ impl LazyValue {
         }
     }
 
-    /// The approximate size of what it owns, while it stays packed.
+    /// The approximate size of its heap allocations in bytes, without the cached unpacked value.
     pub(crate) fn heap_bytes(&self) -> usize {
         match &self.0 {
             State::Parsed(value) => heap_bytes(value),
@@ -182,7 +182,7 @@ impl LazyValue {
     }
 }
 
-/// The approximate size of what a value owns.
+/// The approximate size of a value's heap allocations, in bytes.
 pub(crate) fn heap_bytes(value: &Value) -> usize {
     // A map has nodes of this size, which are about half full.
     const NODE_BYTES: usize = 640;

@@ -191,7 +191,8 @@ impl<'de> Deserialize<'de> for Reason {
     }
 }
 
-/// The limit on interned strings. The keys of a long run retire, and must not fill the memory.
+/// The limit on interned strings, at which the tables are cleared. A long run keeps moving on to new keys, and the old
+/// ones must not fill the memory.
 const NAMES_MAX: usize = 50_000;
 
 /// The limit on interned reasons. Most systems have a dozen, but errors that contain a time or an address never repeat and

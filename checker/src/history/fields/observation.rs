@@ -35,7 +35,7 @@ impl Observation {
         Some(Self { api: APIS.into_iter().find(|known| *known == api)?, calls })
     }
 
-    /// Only the name of the call, for the other operations of the same request.
+    /// A copy with the API's name but without the recorded calls, for the other operations that share the same request.
     #[must_use]
     pub fn without_calls(&self) -> Self {
         Self { api: self.api, calls: None }

@@ -46,15 +46,15 @@ impl From<Scalar<'_>> for Value {
 
 /// Packs the steps of one transaction after another; see [`LazyValue::packed`](crate::history::LazyValue::packed).
 ///
-/// Each step is a call of `step`, then one of `value`, or any number of `element` and one of `end_list`. A method returns
-/// none for what cannot be packed.
+/// For each step, call `step`. Then call `value` once for a scalar, or `element` for each element and then `end_list`
+/// for a list. If a method returns `None`, the transaction cannot be packed and needs the general parser.
 #[derive(Debug, Default)]
 pub struct StepPacker {
     pub(crate) bytes: Vec<u8>,
     /// The number of JSON values that the steps are made of.
     pub(crate) values: u64,
     list: Vec<u8>,
-    /// The last integer in `list`.
+    /// The last integer in `list`, from which the next one is stored as a difference.
     last: i64,
 }
 
@@ -190,6 +190,8 @@ pub(crate) struct Step<'t> {
 }
 
 impl Step<'_> {
+    /// Whether this step of a completion agrees with the step that was `invoked`. In a read, null on either side
+    /// matches anything.
     fn may_follow(self, invoked: Self) -> bool {
         let is_read = matches!(invoked.act, "r" | "read");
         let fits = |before: Packed<'_>, after: Packed<'_>| {

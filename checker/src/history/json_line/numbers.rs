@@ -4,7 +4,8 @@
 //! Clojure's suffix: 18446744073709551617 becomes `"18446744073709551617N"`, which differs from the string of the same
 //! digits. Most checks only need to compare values.
 //!
-//! A string that already looks like that gets one more `N`, so no string equals an integer. [`as_given`] undoes both.
+//! The trailing `N` is called the *mark*. A string that already looks like a marked integer gets one more `N`, so no
+//! string equals an integer. [`as_given`] undoes both changes.
 //!
 //! Most lines have no such integer. The scan for long digit runs samples one byte in 19.
 
@@ -94,7 +95,8 @@ fn is_marked_literal(literal: &[u8]) -> bool {
     matches!(literal, [b'"', text @ .., b'"'] if is_marked(text))
 }
 
-/// Whether the line has `DIGITS` consecutive digits. Any such run includes one of every `DIGITS`-th byte.
+/// Whether the line has `DIGITS` consecutive digits. It samples every `DIGITS`-th byte, since such a run must cover
+/// one.
 fn has_long_digits(line: &[u8]) -> bool {
     let digit = |at: &usize| line.get(*at).is_some_and(u8::is_ascii_digit);
     (DIGITS - 1..line.len()).step_by(DIGITS).filter(digit).any(|at| {

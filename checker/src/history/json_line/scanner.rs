@@ -245,7 +245,8 @@ fn one_value(text: &str, field: Field, draft: &mut Draft, names: &mut Names) -> 
     let mut json = serde_json::Deserializer::from_str(text);
     draft.take(field, &mut OneValue(&mut json), names).ok()?;
     let length = json.into_iter::<IgnoredAny>().byte_offset();
-    // An integer beyond 64 bits was rounded, or a string looks like one.
+    // Give up if the value has an integer beyond 64 bits, which was just rounded, or a string that looks like one. The
+    // caller then quotes them and reads the line again.
     numbers::exact(text.as_bytes().get(..length)?).is_none().then_some(length)
 }
 

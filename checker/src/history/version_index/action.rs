@@ -38,7 +38,8 @@ impl Action {
 /// The kinds seen: `write`, and reads by consistency and access path (`eventual`, `strong`, `eventual query`, …).
 #[derive(Debug, Default)]
 pub(crate) struct OperationKinds<'h> {
-    /// For each kind of read, whether it is eventually consistent and its access path. In order of first use.
+    /// For each kind of read: whether it is eventually consistent, and its access path. In order of first use. The
+    /// entry at position `n` is kind `n + 1`, because kind 0 is `write`.
     known: Vec<(bool, Option<&'h str>)>,
 }
 

@@ -10,9 +10,10 @@ ids! {
     pub(crate) LifeId;
 }
 
-/// Finds each actor's incarnation and each incarnation's last write. After those comes one more incarnation per key, for
-/// keys that are not ordered by clocks.
+/// Finds the incarnation of each actor and each response, and each incarnation's last write. A key that is not ordered
+/// by clocks has a single incarnation, whose id follows those of the actors' incarnations.
 pub(super) fn assign(index: &mut VersionIndex<'_>) {
+    // Join the actors that appear in one response.
     let mut leaders: IdVec<ActorId, ActorId> = index.actors.names.ids().collect();
     for place in index.entries.ids() {
         let dots = [index.clock(place), index.dots(place)].into_iter().flatten().flatten();
@@ -23,6 +24,7 @@ pub(super) fn assign(index: &mut VersionIndex<'_>) {
             leaders[one.max(two)] = one.min(two);
         }
     }
+    // Number the resulting sets.
     let mut lives = 0;
     for actor in leaders.ids() {
         let leader = leader(&mut leaders, actor);
@@ -31,6 +33,7 @@ pub(super) fn assign(index: &mut VersionIndex<'_>) {
         lives += usize::from(leader == actor);
         index.lives.push(life);
     }
+    // Record each incarnation's last write, and each response's incarnation.
     index.last_writes = vec![Moment::START; lives + index.keys.len()].into();
     for place in index.entries.ids() {
         if let Some(dot) = index.own_dot(place) {
@@ -47,6 +50,7 @@ pub(super) fn assign(index: &mut VersionIndex<'_>) {
     }
 }
 
+/// The root of the actor's set in the union-find forest.
 fn leader(leaders: &mut IdVec<ActorId, ActorId>, mut actor: ActorId) -> ActorId {
     while leaders[actor] != actor {
         leaders[actor] = leaders[leaders[actor]];

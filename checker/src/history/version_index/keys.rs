@@ -35,7 +35,7 @@ struct ActorCache {
 struct CachedActor {
     number: ActorId,
     letters: Letters,
-    /// The address of its name, if that was a [`Name`]. A match avoids comparing text.
+    /// The address of the actor's interned [`Name`], if known. An equal address saves comparing the text.
     address: Option<usize>,
 }
 
@@ -88,7 +88,7 @@ impl Deletes {
         self.0.is_empty()
     }
 
-    /// The latest end of those that began before a moment; the start if there are none.
+    /// The latest end among the deletes invoked before the moment `before`. `Moment::START` if there are none.
     pub(super) fn last_end(&self, before: Moment) -> Moment {
         let begun = self.0.partition_point(|&(call, _)| call < before);
         begun.checked_sub(1).map_or(Moment::START, |last| self.0[last].1)

@@ -22,6 +22,7 @@ pub(crate) struct Session {
 
 pub(super) struct Sessions {
     pub(super) all: IdVec<SessionId, Session>,
+    /// The clients that had several operations open at once.
     crowded: FxHashSet<u64>,
     /// Each session's id, and its count of acknowledged operations so far.
     known: FxHashMap<Session, (SessionId, u32)>,

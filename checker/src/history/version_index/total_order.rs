@@ -46,6 +46,7 @@ fn by_timestamp(index: &mut VersionIndex<'_>) {
     let answers = index.entries.pairs().filter(|(_, entry)| judged(entry));
     let stamps: Vec<_> =
         answers.filter_map(|(place, entry)| Some((entry.key, (entry.stamp?, place)))).collect();
+    // Rank each key's timestamps from 1. Equal timestamps share a rank.
     for of_key in Groups::new(index.keys.len(), &stamps).sorted().iter() {
         let (mut rank, mut last) = (NOTHING, None);
         for &(stamp, place) in of_key {
@@ -68,7 +69,7 @@ fn by_number(index: &mut VersionIndex<'_>) {
             continue;
         }
         if let Some(number) = entry.number {
-            // Keeps the order of signed numbers.
+            // Flipping the sign bit maps `i64` to `u64` in order. The clamp keeps clear of `NOTHING` and `ANYTHING`.
             let along = (number.cast_unsigned() ^ (1 << 63)).clamp(1, ANYTHING - 1);
             (entry.has, entry.needs) = (along, along);
         } else if is_absent(operation) {
@@ -90,6 +91,7 @@ fn after(moment: Moment) -> u64 {
 }
 
 fn by_real_time(index: &mut VersionIndex<'_>) {
+    // First find the interval in which each value may have been written.
     let mut sources: FxHashMap<(KeyId, &Value), Source> = HashMap::default();
     let orders = &index.orders;
     let of_key = |entry: &Entry<'_>| orders[entry.key] == Order::RealTime;

@@ -25,10 +25,11 @@ facts! {
             previous_position: Option<usize>,
             is_descending: bool,
         },
-        /// With a filter, ScannedCount `may_exceed` the number of items.
+        /// A count in the response, named by `member`, does not fit the number of `items`. `may_exceed` is true where
+        /// it may be greater, as ScannedCount may under a filter.
         WrongCount { member: String, items: usize, observed: Value, may_exceed: bool },
         OverLimit { limit: usize, evaluated: usize },
-        /// The finding's key and `index_key` are those of LastEvaluatedKey.
+        /// LastEvaluatedKey, given by the finding's key and `index_key`, is not the key of the page's last item.
         CursorNotLastItem { index_key: Option<String>, last_key: Key, last_index_key: Option<String>, is_full: bool },
         IncompleteCursor {},
         CursorOutsideQuery { comparison: Comparison },

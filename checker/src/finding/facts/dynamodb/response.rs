@@ -12,16 +12,17 @@ const MISMATCH: &str = "IdempotentParameterMismatchException";
 facts! {
     enum ResponseRule {
         WrongKey { observed: Key },
-        /// An item of a set holds another element than its sort key.
+        /// An item that stands for an element of a set holds a different element than its sort key names.
         ForeignElement { observed: i64 },
-        /// A write of `value` sets `attribute` to `expected`. Null: no such attribute.
+        /// The item has `value`, whose write sets `attribute` to `expected`, but the attribute is `observed`. Null
+        /// means that the attribute is absent.
         TornItem { value: i64, attribute: String, expected: Value, observed: Value },
         UnprojectedAttribute { attribute: String },
         UnwrittenAttribute { attribute: String, observed: Value },
         MissingAttribute { attribute: String },
         /// `write` wrote `value` with the `expected` expiry time, in Unix seconds.
         WrongExpiry { write: Op, value: i64, expected: Option<i64>, observed: Option<i64> },
-        /// `write` wrote `value` and kept the expiry time, which no write set to `observed`.
+        /// `write` wrote `value` without changing the expiry time, and no write set that time to `observed`.
         UnwrittenExpiry { write: Op, value: i64, observed: i64 },
 
         UnrequestedAttributes {},
@@ -32,7 +33,7 @@ facts! {
         FailedWithoutCondition {},
         /// UpdateItem of an absent item ended with this error, or with none, and the item was still absent.
         ItemNotCreated { error: Option<String> },
-        /// The new item of the update that followed an acknowledged `REMOVE` has the attribute.
+        /// A `REMOVE` of the attribute was acknowledged, but the item that the next update returned still has it.
         AttributeNotRemoved { attribute: String },
 
         UnrequestedTable { member: String, table: String },

@@ -17,7 +17,7 @@ facts! {
         RecordsOutOfOrder { early: Record, early_write: Write, late: Record, late_write: Write, evidence: Evidence },
         /// The stream delivered a `later` record of the item, and none of `write`.
         SkippedRecord { write: Write, later: Record, later_write: Write, evidence: Evidence },
-        /// The final `poll` had to drain the stream.
+        /// The final `poll` found no more records, although the record of `write` had not been delivered.
         OverdueRecord { write: Write, poll: Op },
         WrongOldImage { write: Write, record: Record, expected: Value },
         WrongEventName { write: Write, record: Record, expected: String, observed: Value },

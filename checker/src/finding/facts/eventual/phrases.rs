@@ -26,7 +26,7 @@ impl<'t, 'a, 'h> Phrases<'t, 'a, 'h> {
         Self { text, elements, names_keys: proof().any(|op| op.key() != anomaly.key.as_ref()) }
     }
 
-    /// The same phrases, whose lists show these elements.
+    /// A copy that keeps these elements visible when it shortens a list.
     pub(super) fn about(&self, elements: Vec<Value>) -> Self {
         Self { elements, ..*self }
     }
@@ -54,7 +54,8 @@ impl<'t, 'a, 'h> Phrases<'t, 'a, 'h> {
         clause + &key
     }
 
-    /// A list around the elements concerned, or around the gap where a number is missing.
+    /// Quotes a list, shortened to the neighbourhood of `self.elements`. If a number is missing from the list, the
+    /// first greater number is shown instead, so that the reader sees the gap.
     fn list(&self, list: &[Value]) -> String {
         let anchor = |element: &Value| {
             let next = || list.iter().find(|other| other.as_i64() > element.as_i64().or(Some(i64::MAX)));

@@ -9,16 +9,17 @@ use crate::history::Outcome;
 use serde_json::Value;
 
 facts! {
-    /// Transactions that have a cycle in every order of their writes.
+    /// Transactions that form a dependency cycle however their writes are ordered. Where reads do not show that order,
+    /// the proof splits into cases, each of which assumes an order and has a cycle of its own.
     struct Cycle {
-        /// The transactions of `cases`. The first is T1.
+        /// The transactions of `cases`. The explanation calls them T1, T2 and so on, in this order.
         transactions: Vec<Op>,
         /// The first few cases. If reads show the order of the writes, there is only one.
         cases: Vec<Case>,
         case_count: usize,
     }
 
-    /// A cycle that exists if some writes are in a certain order.
+    /// One case of the proof: the cycle of `edges` exists if the writes are in the `assumed` order.
     struct Case { assumed: Vec<Order>, edges: Vec<Edge> }
 
     struct Order { earlier: Write, later: Write }
@@ -34,7 +35,7 @@ facts! {
         /// The case assumes this order.
         AssumedOrder { earlier: Write, later: Write },
         Observed { write: Write, read: Read },
-        /// With `updates`, the reader also wrote the key.
+        /// An anti-dependency: `read` did not see `write`. `updates` is true if the reader also wrote the key.
         Missed { read: Read, write: Write, updates: bool },
         Session { before: Op, after: Op },
         /// Real time, between transactions that share a key.
@@ -59,7 +60,8 @@ impl Edge {
         }
     }
 
-    /// Its released form, which the verifier reads, without the sentence.
+    /// The edge as a public `Dependency`, which the verifier reads. Its `because` is filled in later. None if either
+    /// end is the initial state.
     pub(crate) fn dependency(&self) -> Option<Dependency> {
         let (kind, key, writes, witness) = match self {
             Self::ListOrder { earlier, later, read } | Self::UnreadAppend { earlier, later, read } => {

@@ -8,9 +8,10 @@ use crate::finding::narrator::Narrator;
 use crate::finding::op::{Op, facts};
 
 facts! {
-    /// Why a sum is wrong. Increments of one size cannot be told apart, so `increments` are a selection that fits. They are
-    /// the first few of `total`, which add up to `amount`. They may fit only because a `failed` increment was applied too.
-    /// If replicas diverged, `other_read` returned another sum.
+    /// Why a counter's sum is wrong. Increments of one size cannot be told apart, so the check picks any set of them
+    /// that explains the difference. The set has `total` increments that add up to `amount`, and `increments` has the
+    /// first few. `failed` is a failed increment that must have been applied too for the set to fit. If replicas
+    /// diverged, `other_read` returned another sum.
     struct CounterCause {
         fault: CounterFault,
         increments: Vec<Op>,
@@ -98,7 +99,7 @@ impl CounterCause {
     }
 }
 
-/// What was known, what was then observed, and the bound that this violates.
+/// The sentence for a read outside the counter's bounds: the `earlier` read if any, the `bound`, and the wrong `read`.
 pub(super) fn out_of_bounds(
     text: &Narrator<'_, '_>,
     read: Op,
