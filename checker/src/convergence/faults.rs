@@ -79,7 +79,8 @@ impl<'h> Fault<'h> {
         self.effects.moves_clocks
     }
 
-    /// Whether it can destroy data stored on only one node, at some time between two positions.
+    /// Whether it can destroy data stored on only one node, at some time between two positions. A power loss, a
+    /// corruption and a replacement can. A kill cannot, unless the history records that effect for it.
     pub(crate) fn destroys_data(&self, from: usize, to: usize) -> bool {
         self.effects.destroys_data && self.is_active_between(from, to)
     }

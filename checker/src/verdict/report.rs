@@ -17,8 +17,8 @@ pub struct Report {
     /// The findings, in a deterministic order. Each may assume that the observations which earlier findings on its key
     /// excluded are left out of the history.
     pub findings: Vec<Finding>,
-    /// Findings beyond the limit of the list. They are diagnosed and counted, and one is listed only if its diagnosis
-    /// gives it a name that is not listed yet.
+    /// Findings beyond the limit of the list. They are diagnosed and counted, and one is listed only if no listed
+    /// finding has its `FindingClass`, for example because its diagnosis gave it a new name.
     pub unlisted: Vec<Finding>,
     /// By name, the number of findings that were counted but not diagnosed, while all diagnosed ones of that name got a
     /// more specific name. Their causes are unknown.

@@ -131,7 +131,8 @@ impl CaseRecord {
     }
 
     /// Updates a partial violation from the violation of a repeat. Only the same violation, or a whole one at an
-    /// earlier step, replaces it. Any other may be a different defect.
+    /// earlier step, replaces it, and only if it is equally severe. Any other may be a different defect. `repeats` is
+    /// how often a partial violation must recur to count as whole.
     fn complete_partial(&mut self, repeat: &Failure, repeats: u32) {
         let is_whole = self.is_whole(repeat, repeats);
         let Some(partial) = self.failure.as_mut().filter(|failure| failure.follows_undecided_step) else {

@@ -1,7 +1,8 @@
 //! Finds the traits that distinguish failing cases from passing ones.
 //!
 //! A rule is a conjunction of a few traits. Its cost is the number of bits needed to state the rule, plus the bits
-//! needed to say which of the matching cases fail. The rule with the lowest cost per failure takes its failures, and
+//! needed to say which of the matching cases fail. The best rule is the one with the most failures among those that
+//! cost at most `GOOD_BITS` per failure, or else the one with the lowest cost per failure. It takes its failures, and
 //! the search repeats until none is left: a greedy set cover by minimum description length (Quinlan, "MDL and
 //! categorical theories", 1995).
 //!

@@ -93,7 +93,8 @@ impl<'b> Contents<'b> {
     }
 }
 
-/// Whether the final responses agree. Linear in their number if they do, and otherwise also in the operations of the key.
+/// Whether the final responses in `end` agree. If they do not, `places`, which are all operations of the key, are
+/// searched for open writes that could explain the difference.
 pub(in crate::convergence) fn agreement(
     index: &VersionIndex<'_>,
     places: &[OpId],

@@ -140,7 +140,8 @@ impl Shape {
         }
     }
 
-    /// The entries that the explanation cites, which may be outside the certificate.
+    /// The entries that the explanation cites, which may be outside the certificate. Empty for the shapes that cite no
+    /// further entry, such as an aborted read.
     fn witnesses(&self) -> Vec<usize> {
         match self {
             Self::Stale(Stale { back, overwritten, .. }) => {

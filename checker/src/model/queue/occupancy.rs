@@ -8,12 +8,14 @@
 //! their shortest stays together, so the queue can be empty exactly when none stays.
 //!
 //! ```text
-//! enqueue 1   |--|
-//! dequeue → 1            |--|         stays:  |------|
-//! enqueue 2          |--|
-//! dequeue → 2                 |--|    stays:        |---|
-//! dequeue → null   |------|           possible?  yes, before 1 stays
-//! dequeue → null           |-|        possible?  no: always one of the two is inside
+//! enqueue 1         |--|
+//! dequeue → 1                  |--|
+//! 1 stays              |-------|
+//! enqueue 2                |--|
+//! dequeue → 2                       |--|
+//! 2 stays                     |-----|
+//! dequeue → null  |-------|               possible?  yes, before 1 stays
+//! dequeue → null             |----|       possible?  no: always one of the two is inside
 //! ```
 //!
 //! Each indeterminate dequeue may have removed one element that no dequeue returned. So the queue can be empty at a

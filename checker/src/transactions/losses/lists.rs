@@ -41,7 +41,8 @@ pub(super) fn missing(
     Some(missing)
 }
 
-/// The first append at the end of a read's list that began after an event.
+/// The first append that began after `event`, among those of the last `TAIL` elements that other transactions put
+/// in a read's list.
 pub(super) fn later_append(parsed: &ParsedHistory<'_>, read: u32, event: u32) -> Option<u32> {
     let read = &parsed.reads[read as usize];
     let elements = parsed.others(read);
