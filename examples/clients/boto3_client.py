@@ -68,6 +68,8 @@ def perform(f: str, key: str, value: Any) -> Any:
             return found if f == "read" else list(found or [])
         case "write":
             db.put_item(**TABLE, Item={"pk": key, "v": value})
+        case "delete":
+            db.delete_item(**item(key))
         case "cas":
             db.update_item(**replace(key, *value))
         case "add" | "increment":
@@ -97,7 +99,7 @@ def respond(f: str, key: str, value: Any) -> dict[str, Any]:
         return {"type": "fail" if isinstance(error, EndpointConnectionError) else "info", "error": f"{type(error).__name__}: {error}"}
 
 
-FUNCTIONS = "set-up tear-down read write cas add members increment transfer balances txn".split()
+FUNCTIONS = "set-up tear-down read write delete cas add members increment transfer balances txn".split()
 print(json.dumps({"type": "ready", "protocol": 1, "functions": FUNCTIONS}), flush=True)
 for request in map(json.loads, sys.stdin):
     response = respond(request["f"], request["key"], request["value"])

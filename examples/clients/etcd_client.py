@@ -38,6 +38,8 @@ def apply(f: str, key: str, value: Any) -> dict[str, Any]:
             return {"type": "fail", "error": "condition-failed"}
     elif f in ("write", "add"):
         post("put", key=encode(key if f == "write" else f"{key}/{value}"), value=encode(value))
+    elif f == "delete":
+        post("deleterange", **item)
     else:  # set-up and tear-down: delete the run's keys, which also waits for a leader
         post("deleterange", **children)
     return {"type": "ok"}
@@ -48,7 +50,7 @@ def expire(*_: object) -> None:
 
 
 signal.signal(signal.SIGALRM, expire)
-functions = ["set-up", "tear-down", "read", "write", "cas", "add", "members"]
+functions = ["set-up", "tear-down", "read", "write", "delete", "cas", "add", "members"]
 print(json.dumps({"type": "ready", "protocol": 1, "functions": functions}), flush=True)
 for request in map(json.loads, sys.stdin):
     f, may_apply = request["f"], False

@@ -1,4 +1,4 @@
-"""A growler client for ZooKeeper (needs kazoo): register and cas-register. Its reads are plain, so they may be stale."""
+"""A growler client for ZooKeeper (needs kazoo): register, cas-register and set. Its reads are plain, so they may be stale."""
 import json
 import logging
 import sys
@@ -48,11 +48,22 @@ def write(path: str, data: bytes) -> None:
             wait(zk.set_async(path, data))
 
 
+def members(path: str) -> list[int]:
+    try:
+        return [int(child) for child in wait(zk.get_children_async(path))]
+    except NoNodeError:
+        return []
+
+
 def apply(f: str, path: str, value: Any) -> dict[str, Any]:
     if f == "read":
         return {"type": "ok", "value": get(path)[0]}
+    if f == "members":
+        return {"type": "ok", "value": members(path)}
     if f == "write":
         write(path, str(value).encode())
+    elif f == "add":
+        wait(zk.create_async(f"{path}/{value}", makepath=True))
     elif f == "cas":
         (old, version), new = get(path), str(value[1]).encode()
         if old != value[0]:
@@ -66,13 +77,13 @@ def apply(f: str, path: str, value: Any) -> dict[str, Any]:
     return {"type": "ok"}
 
 
-print(json.dumps({"type": "ready", "protocol": 1, "functions": ["set-up", "read", "write", "cas"]}), flush=True)
+print(json.dumps({"type": "ready", "protocol": 1, "functions": ["set-up", "read", "write", "cas", "add", "members"]}), flush=True)
 for request in map(json.loads, sys.stdin):
     may_apply, deadline = False, time.monotonic() + init["timeout_ms"] / 1000
     try:
         # ZooKeeper orders the operations of one session, so growler must know when a new one begins.
         before = session()
-        may_apply = request["f"] != "read"
+        may_apply = request["f"] not in ("read", "members")
         response = apply(request["f"], f"{root}/{request.get('key')}", request.get("value")) | {"session": before}
         if session() != before:
             raise SessionExpiredError("either session may have served the request")

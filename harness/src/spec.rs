@@ -33,7 +33,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use growler_nemesis::internal::{CRASH_POINT, Property, Scenario, ScenarioSettings};
+use growler_nemesis::internal::{FaultFacts, Property, Scenario, ScenarioSettings};
 use growler_nemesis::{Plan, PlanRequest, Recipe};
 use growler_results::internal::Gate;
 use growler_workloads::internal::{CasePlan, Extent};
@@ -153,7 +153,9 @@ impl Faults {
     pub(crate) fn names_crash_point(&self) -> bool {
         let timed = self.plan.iter().flat_map(|plan| &plan.faults).map(|fault| &fault.detail);
         let steps = self.script().into_iter().flatten().flat_map(|scenario| &scenario.steps);
-        timed.chain(steps.map(|step| &step.detail)).any(|detail| !detail[CRASH_POINT].is_null())
+        timed
+            .chain(steps.map(|step| &step.detail))
+            .any(|detail| FaultFacts::of_detail(detail).crash.is_some())
     }
 }
 
@@ -215,8 +217,8 @@ impl TestSpec {
         request.window[1] += self.load.longest.map_or(0, |longest| nanoseconds(longest - self.load.time));
         request.kinds.retain(|kind| match script {
             Some(script) => script.iter().flat_map(Scenario::kinds).any(|used| used == kind),
-            // Joins and leaves depend on each other, so they stay timed, and overlap the scenarios.
-            None => !Property::UsesSpares.holds_for(kind),
+            // Somebody else's cluster gets only the few timed joins and leaves of a random plan.
+            None => self.target.is_ours() || !Property::UsesSpares.holds_for(kind),
         });
 
         let file = self.target.cluster();
@@ -226,7 +228,10 @@ impl TestSpec {
             load_start: main_start.saturating_sub(self.load.warm_up),
             earliest_end,
             is_brief: self.target.store().is_some() && self.load.time <= TIME_DEFAULT,
-            leaders: self.target.leaders(),
+            has_named_kinds: !self.options.faults.is_empty(),
+            reports_leaders: self.target.reports_leaders(),
+            spares: self.target.nodes().len() - self.target.founders().len(),
+            has_maintenance: !self.faults.maintenance.is_empty(),
             failover: self.target.limits().detection,
             learns_failover: file.is_some_and(|file| file.is_ours() && !file.sets_failover),
             is_external: !self.target.is_ours(),

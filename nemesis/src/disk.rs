@@ -32,7 +32,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use nix::unistd::mkdtemp;
@@ -43,8 +43,7 @@ use self::mount::Mount;
 use self::shared::Shared;
 use self::sites::SiteTable;
 use crate::cluster::file_patterns::FilePatterns;
-use crate::cluster::site::Site;
-use crate::cluster::trap::{CrashPoints, Trap};
+use crate::cluster::trap::{CrashPoints, SiteUse, Trap};
 use crate::cluster::undone::Undone;
 use crate::cluster::{ClusterError, Corruption, DiskErrors, Disks, NodeName, Unavailable};
 
@@ -150,7 +149,7 @@ impl Disks for FuseDisks {
 }
 
 impl CrashPoints for FuseDisks {
-    fn take_sites(&self) -> Vec<(Site, Instant)> {
+    fn take_sites(&self) -> Vec<SiteUse> {
         self.sites.take_used()
     }
 

@@ -6,6 +6,7 @@
 
 mod clock;
 mod custom;
+pub(crate) mod facts;
 pub(crate) mod outage;
 pub(crate) mod properties;
 pub(crate) mod disk {
@@ -16,7 +17,7 @@ pub(crate) mod disk {
 }
 mod domain;
 pub(crate) mod kind;
-mod membership;
+pub(crate) mod membership;
 pub(crate) mod network {
     pub(super) mod connection;
     pub(crate) mod cut_links;

@@ -2,14 +2,15 @@
 //!
 //! ```text
 //! observations ──► Scheduler ──► commands
-//!                    ├─ Agenda: which scenario is next (catalogue, crashes at disk calls, compositions, or a plan file)
+//!                    ├─ Goals: what the run should reach, what it has reached, and which scenario is next
+//!                    ├─ Leadership: whether the cluster has one leader, and which node is taken for it
 //!                    └─ Execution: the steps of one scenario (roles, conditions, deadlines)
 //! ```
 //!
 //! Nothing here has a clock, a task or I/O: the commands are a function of the seed, the observations and their times.
 //! `run::scenarios` connects the scheduler to a cluster.
 
-mod agenda;
+mod activity;
 pub(crate) mod catalogue;
 mod composition;
 mod condition;
@@ -17,7 +18,8 @@ pub(crate) mod crash_sites;
 pub(crate) mod disk_scenarios;
 mod execution;
 mod failover_time;
-mod leader_search;
+pub(crate) mod goals;
+pub(crate) mod lag;
 pub(crate) mod messages;
 pub(crate) mod omission;
 mod roles;
@@ -27,4 +29,5 @@ pub(crate) mod step;
 pub(crate) mod stored_plan;
 #[cfg(test)]
 mod tests;
+pub(crate) mod topology;
 mod view;

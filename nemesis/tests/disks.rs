@@ -398,7 +398,7 @@ async fn every_change_has_a_site_and_none_reaches_the_disk_of_a_dying_node() {
     fs::hard_link(disk.path("wal/01.log"), disk.path("link")).unwrap();
     fs::remove_file(disk.path("link")).unwrap();
 
-    let sites = Vec::from_iter(disk.disks.take_sites().iter().map(|(site, _)| site.to_string()));
+    let sites = Vec::from_iter(disk.disks.take_sites().iter().map(|used| used.site.to_string()));
     assert_eq!(
         sites.join(", "),
         "rename wal/*.log, sync wal/*.tmp, unlink link, truncate wal/*.log, create link, create wal, create wal/*.tmp, \

@@ -118,7 +118,4 @@ pub mod internal {
         pub use crate::verdict::nodes::{NodeVerdict, Readability, judge_nodes};
         pub use crate::verdict::service::ServiceVerdict;
     }
-
-    /// The faults whose effect outlasts their heal.
-    pub const LASTING_FAULTS: &[&str] = &crate::plan::LASTING;
 }

@@ -10,6 +10,8 @@
 //! A `grudge` or `links` decides what a fault hits: if `targets` disagrees, the run records the nodes that were hit, and
 //! the planned ones as `instead_of`. With a `crash_point`, it records the node that got there as `reached_by`.
 
+mod facts;
+
 use std::collections::BTreeSet;
 
 use growler_checker::history::{Event, EventType, Process};
@@ -17,6 +19,7 @@ use growler_checker::internal::CollectTree;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use self::facts::FaultFacts;
 use crate::history::timestamp;
 
 /// `plan.json`.
@@ -86,9 +89,6 @@ impl FaultOutcome {
 /// The kind of an annotation from `growler mark`.
 pub const TOLD: &str = "told";
 
-/// The name of the clients in a grudge.
-const CLIENTS: &str = "clients";
-
 impl PlanFile {
     /// The number of faults that took effect, the number of all faults, and the kinds that took effect, each with its
     /// [reach](FaultEntry::reach). Annotations do not count.
@@ -111,23 +111,11 @@ const CLIENT_LINKS: &str = " (client links only)";
 /// The nemesis' reason for skipping a fault that was not yet due when the run stopped.
 pub const NOT_REACHED: &str = "the run was stopped early, before its time had come";
 
-/// The faults whose effect outlasts their heal: they restart nodes, or change their data or the cluster's shape.
-pub(crate) const LASTING: [&str; 12] = [
-    "kill",
-    "shutdown",
-    "restart",
-    "upgrade",
-    "zone",
-    "cell",
-    "region",
-    "power-loss",
-    "corrupt",
-    "split",
-    "membership",
-    "replace",
-];
-
 impl FaultEntry {
+    pub(crate) fn facts(&self) -> FaultFacts<'_> {
+        FaultFacts::of(&self.fault, &self.detail, &self.evidence)
+    }
+
     /// Whether growler tried it, and has no evidence of its effect.
     pub(crate) fn is_unconfirmed(&self) -> bool {
         self.outcome == Some(FaultOutcome::Indeterminate) && self.fault != TOLD
@@ -139,21 +127,14 @@ impl FaultEntry {
         // Plans of 32d22bc and earlier have only the reason.
         let is_old_reason = || self.reason.as_deref() == Some(NOT_REACHED);
         self.outcome == Some(FaultOutcome::Skipped)
-            && self.evidence["reached"].as_bool().map_or_else(is_old_reason, |reached| !reached)
+            && self.facts().was_reached.map_or_else(is_old_reason, |reached| !reached)
     }
 
     /// Whether it affected only links between clients and nodes. Those are the only links that growler can break if it does
     /// not run the nodes.
     #[must_use]
     pub fn is_of_clients_only(&self) -> bool {
-        let clients = |name: &Value| name == CLIENTS;
-        let of_clients = |(node, others): (&String, &Value)| {
-            let others = others.as_array().map_or(&[][..], Vec::as_slice);
-            node == CLIENTS || (!others.is_empty() && others.iter().all(clients))
-        };
-        // A partition's cuts, and a delay's links.
-        let grudge = ["grudge", "links"].iter().find_map(|field| self.detail.get(field)?.as_object());
-        grudge.is_some_and(|grudge| !grudge.is_empty() && grudge.iter().all(of_clients))
+        self.facts().is_of_clients_only
     }
 
     /// The suffix for its name or targets: ` (client links only)`, or nothing.
@@ -166,7 +147,7 @@ impl FaultEntry {
     /// file damage or change.
     #[must_use]
     pub fn particular(&self) -> Option<&str> {
-        ["text", "name", "flaw", "damage", "change"].iter().find_map(|field| self.detail.get(field)?.as_str())
+        self.facts().variant
     }
 
     /// Its kind and variant: `custom split`.
@@ -184,23 +165,17 @@ impl FaultEntry {
 
     /// The disk call at which it struck: `before sync wal/*.log on n1`.
     pub(crate) fn crash_point(&self) -> Option<String> {
-        let node = self.detail["reached_by"].as_str()?;
-        let point = &self.detail["crash_point"];
-        let moment = point["moment"].as_str()?;
-        let call = point["call"].as_str()?;
-        let path = point["path"].as_str()?;
-        Some(format!("{moment} {call} {path} on {node}"))
+        self.facts().strike.map(|strike| strike.to_string())
     }
 
     /// Whether it ended a process of this node.
     pub(crate) fn has_killed(&self, node: &str) -> bool {
-        self.evidence["processes"][node]["alive_before"] == true
+        self.facts().killed.contains(&node)
     }
 
     /// Whether the disk of this node, or without one of any node, lost changes through it.
     pub(crate) fn has_undone(&self, node: Option<&str>) -> bool {
-        let undone = &self.evidence["undone"];
-        node.map_or(undone, |node| &undone[node]).is_object()
+        self.facts().undone.into_iter().any(|undone| node.is_none_or(|node| node == undone))
     }
 
     /// When it was active, ns since the run began. `None` if it never was. A fault that was never healed ends at
@@ -217,7 +192,7 @@ impl FaultEntry {
     /// invocation.
     pub(crate) fn tested_window(&self, events: &[Event]) -> Option<(u64, u64)> {
         let (start, end) = self.window(u64::MAX)?;
-        if !LASTING.contains(&self.fault.as_str()) {
+        if !self.facts().outlasts_heal {
             return Some((start, end));
         }
         let invocations =

@@ -126,6 +126,8 @@ fn overlapping_claims_differ_from_a_change_of_leader() {
         &bug_report,
         &["## Active faults", "n1 and n3 both claimed to lead p0; n1 was first seen", "- partition of n1"],
     );
+    leaders(&run, &[(0, &[old, new])]);
+    assert!(!cause(&run).contains("claimed to lead"), "the leaders of shards are no split brain");
     leaders(&run, &[(0, &[old]), (5_650, &[new])]);
     assert_in_order(&cause(&run), &["the leader of p0 changed from n3 to n1"]);
     leaders(&run, &[(0, &[old]), (1_000, &[old, new]), (2_000, &[new])]);

@@ -28,7 +28,7 @@ class Test:
     client: str = ""
     nodes: int | None = None
     corrupts: bool = False
-    # A value for `--var`. No test of a published bug may have one.
+    # A value for `--var`. In the test of a published bug, it may only keep another bug from ending the run.
     variable: str = ""
 
 
@@ -159,6 +159,29 @@ BUGS = {
         # The frame in which a node fails to read an empty transaction log.
         error="FileHeader.deserialize",
         caveat="every release fails in the same frame if a power loss has emptied an older log; this bug needs only a kill",
+    ),
+    12: Bug(
+        "ZOOKEEPER-4785",
+        Test(ZOOKEEPER, "set", variable="repair=yes"),
+        release=Release("zookeeper", "3.8.0", maven_central),
+        fix=Release("zookeeper", "3.9.4", maven_central),
+        symptoms=("lost-element",),
+    ),
+    13: Bug(
+        "etcd PR 11888",
+        Test(ETCD, "register"),
+        release=Release("etcd", "3.4.3", conda_forge),
+        fix=ETCD_3_4_23,
+        symptoms=("node-crashed",),
+        # Raft's panic if the log's commit index is beyond the snapshot and the entries.
+        error="is out of range",
+    ),
+    14: Bug(
+        "etcd #15271",
+        Test(ETCD, "log", client="etcd_watch_client.py"),
+        release=ETCD_3_4_23,
+        fix=Release("etcd", "3.5.30", go_module),
+        symptoms=("rewound-poll",),
     ),
 }
 

@@ -4,6 +4,7 @@
 //! Nothing here does I/O. An [`ExternalWorkload`] turns an operation into a [`Call`] of the [`protocol`], and the
 //! client's [`Reply`] into a completion.
 
+pub(crate) mod optional;
 mod portable;
 pub mod protocol;
 
@@ -19,6 +20,7 @@ use crate::builtin::{EXTERNAL_ONLY, WORKLOADS};
 use crate::descriptor::{Descriptor, External, Object, Scenario};
 use crate::registry::{UnknownWorkload, descriptor};
 use crate::workload::{Completion, Description, Generator, Invocation, Mode, Service, Shape};
+use optional::DELETE;
 use portable::Portable;
 use protocol::{Call, Reply, Returns};
 
@@ -103,11 +105,15 @@ impl ExternalWorkload {
     /// The source of operations.
     #[must_use]
     pub fn generator(&self) -> Box<dyn Generator> {
+        self.generator_for(false)
+    }
+
+    fn generator_for(&self, can_delete: bool) -> Box<dyn Generator> {
         let generator = match self.object {
             Object::Accounts => bank::external_generator(&self.shape, self.promise.as_deref()),
             _ => (self.generator)(&self.shape),
         };
-        Box::new(Portable::new(generator, self.shape.mode))
+        Box::new(Portable::new(generator, self.shape.mode, can_delete))
     }
 
     /// The checks of a history against `promise`.
@@ -194,6 +200,7 @@ impl ExternalWorkload {
             }
             (_, "read") => call("read", Returns::Integer),
             (_, "write") if op.value.is_i64() => call("write", Returns::Nothing),
+            (Object::Register, "write") if op.value.is_null() => call(DELETE, Returns::Nothing),
             (_, "cas") if op.value[1].is_i64() => call("cas", Returns::Nothing),
             (_, "transfer") => Call::new("transfer", None, op.value.clone(), Returns::Nothing),
             (_, "txn") => self.transaction(op.value.clone()),
@@ -281,6 +288,36 @@ mod tests {
                     let call = workload.call(&op).unwrap_or_else(|| panic!("{op:?}"));
                     assert!(description.needs.contains(&call.function()) && op.via.is_none(), "{op:?}");
                 }
+            }
+        }
+    }
+
+    #[test]
+    fn only_a_client_that_offers_delete_gets_any() {
+        let workload = ExternalWorkload::new("register", &shape()).unwrap();
+        for (offered, expected) in [("delete", true), ("cas", false)] {
+            let mut generator = optional::generator_for_client(&workload, &[offered.to_owned()]);
+            let delete = generator.witness().unwrap().delete.unwrap();
+            assert_eq!(workload.call(&delete).unwrap().function() == "delete", expected);
+        }
+    }
+
+    #[test]
+    fn every_workload_that_has_a_load_of_writes_sends_no_read_in_it() {
+        for (name, promise) in [
+            ("register", "linearizable"),
+            ("register", "eventual"),
+            ("set", "eventual"),
+            ("counter", "linearizable"),
+            ("log", "append-only"),
+        ] {
+            let workload =
+                ExternalWorkload::new(name, &Shape { mode: Mode::of(promise), ..shape() }).unwrap();
+            let mut generator = workload.generator();
+            let context = Context { time: std::time::Duration::ZERO, client: 0, nodes: 3 };
+            for _ in 0..100 {
+                let Next::Op(op) = generator.next_write(&context) else { panic!("{name}") };
+                assert!(["write", "add", "append"].contains(&op.f.as_str()), "{name}: {op:?}");
             }
         }
     }

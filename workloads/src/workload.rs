@@ -350,6 +350,12 @@ pub trait Generator: Send {
     /// The next operation for this worker.
     fn next(&mut self, context: &Context) -> Next;
 
+    /// As [`Generator::next`], while a node is to fall far behind: a write, if the workload can do without its reads for a
+    /// while. Not called after [`Generator::finish`].
+    fn next_write(&mut self, context: &Context) -> Next {
+        self.next(context)
+    }
+
     /// Tells the generator of an event as it was recorded: invocation or completion.
     fn update(&mut self, event: &Event);
 

@@ -4,12 +4,13 @@
 
 pub(super) mod disruptions;
 pub(super) mod host;
-mod maintenance;
+pub(super) mod maintenance;
+pub(super) mod omissions;
 
 use std::time::Duration;
 
 use growler_nemesis::cluster::Cluster;
-use growler_nemesis::internal::{Property, fit_to_agents};
+use growler_nemesis::internal::{FaultFacts, Property, fit_to_agents};
 use growler_nemesis::{Capability, Plan, PlannedFault};
 use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
@@ -134,7 +135,7 @@ impl ClusterFit {
     fn apply(&mut self, fault: &mut PlannedFault) {
         let Some(file) = self.target.cluster() else { return };
 
-        let is_per_node = fault.detail["name"].as_str().is_some_and(|name| file.has_per_node_fault(name));
+        let is_per_node = FaultFacts::of(fault).variant.is_some_and(|name| file.has_per_node_fault(&name));
         if needs(&fault.fault).contains(&Capability::Custom) && is_per_node && fault.targets.is_empty() {
             let founders: Vec<_> = file.nodes.iter().filter(|(_, node)| !node.is_spare).collect();
             fault.targets.extend(founders.choose(&mut self.rng).map(|(name, _)| (*name).clone()));

@@ -81,7 +81,8 @@ impl Run {
         let (bursts, surges) =
             self.start_extra_clients(&load, scene, main, readers, &mut workers, &mut halting)?;
         let main_end = surge::load_end(&self.spec, &plan, main_end);
-        let host = Host::of(self, &load, &bursts, warm_up_end);
+        let host = Host::of(self, &load, &bursts, scene.probes, warm_up_end);
+        let maintenance = host.as_ref().map(Host::maintenance).unwrap_or_default();
         let nemesis = self.new_nemesis(plan, scene).observed_by(bursts).controlling(surges);
         let in_force = nemesis.in_force();
 
@@ -106,7 +107,7 @@ impl Run {
         let has_fixed_end = self.spec.load.longest.is_none() && !self.spec.ends_with_cases();
         due.send_replace(has_fixed_end.then_some(main_end));
         let nemesis = self.spawn_nemesis(nemesis, host, next_index, warm_up_end, &control);
-        let maintenance = self.start_maintenance(scene.system, &scene.probes.roster);
+        let maintenance = self.start_maintenance(scene.system, &scene.probes.roster, &maintenance);
         let main = async { going && self.main_phase(main_end, &nemesis, scene, &load, &control).await };
         let (mut going, pacing) = scheduler_lag::measure(&load, main).await;
         drop(maintenance);

@@ -2,10 +2,9 @@
 
 use growler_checker::finding::Note;
 use growler_nemesis::Plan;
-use growler_nemesis::internal::discarded_anything;
+use growler_nemesis::internal::{FaultFacts, discarded_anything};
 use growler_results::internal::nodes::{NodeEvent, NodeVerdict, Time};
 use growler_results::internal::undone_before_outage;
-use serde_json::Value;
 
 /// The note on those that discarded nothing. A pass may mean that the system syncs, or that the fault missed its writes.
 pub(super) fn note(plan: &Plan) -> Option<Note> {
@@ -39,9 +38,7 @@ pub(super) fn before_outage(plan: &Plan, log: &[NodeEvent], nodes: &NodeVerdict)
 
 /// The end of the last fault that killed this node, or took changes from its disk.
 fn last_heal(plan: &Plan, node: &str) -> Option<Time> {
-    let has_hit = |evidence: &Value| {
-        evidence["processes"][node]["alive_before"] == true || evidence["undone"][node].is_object()
-    };
-    let kills = plan.faults.iter().filter(|fault| has_hit(&fault.evidence));
+    let has_hit = |facts: FaultFacts| facts.killed.contains(node) || facts.undone.contains(node);
+    let kills = plan.faults.iter().filter(|fault| has_hit(FaultFacts::of(fault)));
     kills.filter_map(|fault| fault.actual).map(|[_, healed]| Time::from_ns(healed)).max()
 }

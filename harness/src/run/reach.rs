@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use growler_checker::internal::CollectTree;
 use growler_nemesis::PlannedFault;
-use growler_nemesis::cluster::{CLIENTS, Grudge};
+use growler_nemesis::cluster::CLIENTS;
+use growler_nemesis::internal::FaultFacts;
 use growler_nemesis::stage::Capability;
 use growler_results::internal::nodes::Reach;
 
@@ -24,9 +25,7 @@ pub(super) fn of(fault: &PlannedFault, spec: &TestSpec) -> Reach {
 }
 
 fn of_network_fault(fault: &PlannedFault, has_peer_links: bool) -> Reach {
-    let named = fault.detail.get("links").or_else(|| fault.detail.get("grudge"));
-    let links: Grudge =
-        named.and_then(|links| serde_json::from_value(links.clone()).ok()).unwrap_or_default();
+    let links = FaultFacts::of(fault).links.unwrap_or_default();
 
     let mut nodes: BTreeSet<_> = fault.targets.iter().cloned().collect_tree();
     let mut may_hit_peers = links.is_empty();

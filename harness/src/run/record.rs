@@ -57,8 +57,8 @@ impl Run {
     pub(super) fn close_files(&mut self) -> bool {
         let mut errors = Vec::from_iter(self.recorder.finish().err().map(|e| e.to_string()));
         if let Some(Plan { seed, faults }) = self.notes.plan.clone() {
-            let ScenarioReport { scenarios, sites, .. } = self.notes.scenarios.clone();
-            let plan = &StoredPlan { seed, faults, scenarios, sites };
+            let ScenarioReport { scenarios, sites, goals, topology, .. } = self.notes.scenarios.clone();
+            let plan = &StoredPlan { seed, faults, scenarios, sites, goals, topology };
             errors
                 .extend(self.folder.write_json(&self.folder.plan_json(), plan).err().map(|e| e.to_string()));
         }

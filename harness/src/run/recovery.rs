@@ -66,6 +66,8 @@ pub(crate) struct Probes {
     pub(crate) direct_urls: BTreeMap<String, String>,
     pub(crate) clock: RunClock,
     pub(crate) deadline: Duration,
+    /// No deadline is earlier than this time. A node that has lagged for long may need as long again to catch up.
+    pub(crate) catch_up_end: Arc<Mutex<Duration>>,
     pub(crate) log: NodeLog,
 }
 
@@ -180,7 +182,8 @@ impl Probes {
         began: Time,
         cut_short: impl Future<Output = ()>,
     ) -> Round {
-        let deadline_ns = began.ns().saturating_add(nanoseconds(self.deadline));
+        let usual_deadline_ns = began.ns().saturating_add(nanoseconds(self.deadline));
+        let deadline_ns = usual_deadline_ns.max(nanoseconds(*self.catch_up_end.lock()));
         let nodes: Vec<_> = (0..self.nodes.len()).filter(|node| is_probed(&self.nodes[*node])).collect();
         let (attempts, mut pending) = self.start_probes(&nodes);
 

@@ -4,7 +4,9 @@ use std::ops::Range;
 use std::path::Path;
 
 use anyhow::{Context, anyhow, bail};
-use growler_nemesis::internal::{CRASH_POINT, Scenario, StoredPlan, check_log_trigger, detail_fields};
+use growler_nemesis::internal::{
+    CRASH_POINT, FaultFacts, Scenario, StoredPlan, check_log_trigger, detail_fields,
+};
 use growler_nemesis::{Capability, Plan, PlannedFault};
 use serde::Deserialize;
 use serde_json::Value;
@@ -19,7 +21,8 @@ use crate::mechanism::Mechanism;
 /// A plan that ends at such a time was not written in nanoseconds. `[0, 1]` is a way to write "at once".
 pub(crate) const WRONG_UNIT_NS: Range<u64> = 2..1_000_000;
 
-const PLAN_FIELDS: [&str; 6] = ["schema", "seed", "faults", "scenarios", "sites", "main_start_ns"];
+const PLAN_FIELDS: [&str; 8] =
+    ["schema", "seed", "faults", "scenarios", "sites", "goals", "topology", "main_start_ns"];
 const FAULT_FIELDS: [&str; 9] =
     ["fault", "targets", "detail", "planned", "when", "actual", "outcome", "reason", "evidence"];
 
@@ -104,14 +107,15 @@ fn check_fault(fault: &PlannedFault, kinds: &[String], target: &Target) -> Resul
     }
     check_log_trigger(&fault.detail, &target.nodes())?;
 
+    let facts = FaultFacts::of(fault);
     let has_disks = target.cluster().is_some_and(|file| file.uses(Mechanism::Disks));
-    if !fault.detail[CRASH_POINT].is_null() && !has_disks {
+    if facts.crash.is_some() && !has_disks {
         return Err(format!("`{CRASH_POINT}` needs `{}` in a cluster file", Mechanism::Disks.setting()));
     }
 
     let own = target.own_faults();
     if needs(&fault.fault).contains(&Capability::Custom)
-        && !own.iter().any(|name| fault.detail["name"] == *name)
+        && !facts.variant.is_some_and(|name| own.contains(&name))
     {
         return Err(format!("`name` must be one of the cluster file's faults: {}", own.join(", ")));
     }
@@ -171,9 +175,7 @@ fn unknown_fields(object: &Value, known: &[&str], place: &str) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use growler_nemesis::internal::Property;
     use growler_nemesis::{Capabilities, PlanRequest, faults, recipes};
-    use growler_results::internal::LASTING_FAULTS;
     use serde_json::json;
 
     use super::*;
@@ -209,19 +211,6 @@ mod tests {
             for plan in of_recipes.chain([Plan::random(&request)]) {
                 assert_eq!(ignored_fields(&json!(plan.unwrap())), [""; 0]);
             }
-        }
-    }
-
-    /// Reports have only the plan. They would call such a fault untested if no operation fell between its start and its heal.
-    #[test]
-    fn reports_know_every_fault_that_outlasts_its_heal() {
-        for kind in faults() {
-            assert_eq!(
-                LASTING_FAULTS.contains(&kind.name),
-                Property::OutlastsHeal.holds_for(kind.name),
-                "{}",
-                kind.name
-            );
         }
     }
 }

@@ -11,7 +11,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow, bail};
 use growler_checker::internal::ModelKind;
 use growler_nemesis::cluster::Unavailable;
-use growler_nemesis::internal::{Leaders, Property, with_implied};
+use growler_nemesis::internal::{Property, with_implied};
 use growler_nemesis::stage::Capability;
 use growler_nemesis::{DEFAULT_FAULTS, Recipe, recipes};
 use growler_store::node::Style;
@@ -153,7 +153,7 @@ fn fixed_plan(options: &TestOptions) -> anyhow::Result<Option<&Path>> {
 }
 
 fn check_min_failovers(options: &TestOptions, target: &Target) -> anyhow::Result<()> {
-    if options.min_failovers > Some(0) && target.leaders() != Leaders::Reported {
+    if options.min_failovers > Some(0) && !target.reports_leaders() {
         bail!(
             "--min-failovers: counting failovers needs a `leads` command or URL in a cluster file, or the bundled leader store"
         );

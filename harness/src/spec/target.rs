@@ -13,7 +13,7 @@ use std::time::Duration;
 use anyhow::bail;
 use growler_checker::internal::CollectTree;
 use growler_nemesis::Capabilities;
-use growler_nemesis::internal::{Leaders, Property};
+use growler_nemesis::internal::Property;
 use growler_results::test_file::TestFile;
 use growler_store::bugs::{self, Bug};
 use growler_store::node::{Limits, Style, complete_settings, limits, settings};
@@ -193,21 +193,15 @@ impl Target {
         self.store().is_some() || self.cluster().is_some_and(ClusterFile::is_ours)
     }
 
-    /// What sampling the nodes shows of their leaders. A log never retracts a line, so it is not sampled.
-    pub(crate) fn leaders(&self) -> Leaders {
+    /// Whether sampling the nodes shows their leaders. A log never retracts a line, so it is not sampled.
+    pub(crate) fn reports_leaders(&self) -> bool {
         let mut probes = self
             .cluster()
             .into_iter()
             .flat_map(|file| file.nodes.values())
             .filter_map(|node| node.leads.as_ref());
-        match self.store().map(|store| store.style) {
-            Some(Style::Leader) => Leaders::Reported,
-            Some(Style::Quorum) => Leaders::Absent,
-            None if probes.any(|leads| !matches!(leads, super::cluster::Condition::Log(_))) => {
-                Leaders::Reported
-            }
-            None => Leaders::Unknown,
-        }
+        let has_probe = probes.any(|leads| !matches!(leads, super::cluster::Condition::Log(_)));
+        has_probe || self.store().is_some_and(|store| store.style == Style::Leader)
     }
 
     pub(crate) fn capabilities(&self) -> Capabilities {

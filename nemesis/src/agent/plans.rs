@@ -1,10 +1,10 @@
 //! What each kind of fault needs from agents, and which part of a drawn fault they can inject.
 
-use serde::Deserialize;
 use serde_json::json;
 
 use super::protocol::Facility;
 use crate::cluster::{CLIENTS, Grudge, NodeName};
+use crate::fault::facts::FaultFacts;
 use crate::fault::kind::{OnLinks, OnProcesses};
 use crate::fault::registry::find;
 use crate::network::grudge::directions;
@@ -28,6 +28,9 @@ impl Facility {
     }
 }
 
+/// The fields of a packet fault that ask for more than a loss.
+const BEYOND_AGENTS: [&str; 4] = ["reorder", "duplicate", "delay_ms", "jitter_ms"];
+
 /// Splits links into those of clients, which go through the driver's proxies, and those between nodes.
 #[must_use]
 pub fn split_links(links: &Grudge) -> (Grudge, Grudge) {
@@ -44,13 +47,17 @@ pub fn split_links(links: &Grudge) -> (Grudge, Grudge) {
 /// Reduces a drawn fault to what will happen, so that the plan claims no more: agents only drop packets, and proxies see none.
 pub fn fit_to_agents(fault: &mut PlannedFault) {
     let Some(kind) = find(&fault.fault) else { return };
-    let Ok(links) = Grudge::deserialize(&fault.detail["links"]) else { return };
+    let Some(links) = FaultFacts::of(fault).links else { return };
     let (of_clients, of_peers) = split_links(&links);
 
     match kind.effects.links {
         OnLinks::Packets => {
             let loss = fault.detail["loss"].as_f64().unwrap_or(DEFAULT_LOSS);
-            fault.detail = json!({ "links": of_peers, "loss": loss });
+            if let Some(fields) = fault.detail.as_object_mut() {
+                fields.retain(|field, _| !BEYOND_AGENTS.contains(&field.as_str()));
+            }
+            fault.detail["links"] = json!(of_peers);
+            fault.detail["loss"] = json!(loss);
         }
         OnLinks::Delayed | OnLinks::Connections => fault.detail["links"] = json!(of_clients),
         OnLinks::Cut | OnLinks::None => (),
@@ -60,9 +67,7 @@ pub fn fit_to_agents(fault: &mut PlannedFault) {
 /// The nodes on whose leases an injected fault depends. A link is cut at its receiving end.
 pub(crate) fn leaseholders(fault: &PlannedFault) -> Vec<NodeName> {
     let facilities = Facility::needed_by(&fault.fault);
-    let links = fault.detail.get("grudge").or_else(|| fault.detail.get("links"));
-
-    match links.and_then(|links| Grudge::deserialize(links).ok()) {
+    match FaultFacts::of_detail(&fault.detail).links {
         _ if facilities.is_empty() => Vec::new(),
         Some(links) => split_links(&links).1.into_keys().collect(),
         None => fault.targets.clone(),

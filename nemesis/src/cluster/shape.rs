@@ -13,7 +13,8 @@ use super::{ClusterError, NodeName};
 /// Adds and removes nodes. In each call `members` are the other current members; some may be down.
 #[async_trait]
 pub trait Membership: Send + Sync {
-    /// Prepares a spare node, so that it joins when its process is started next.
+    /// Prepares a spare node, so that it joins when its process is started next. Only a plan that asks for a `rejoin` passes a
+    /// node that has left.
     ///
     /// # Errors
     /// When the cluster did not accept it.
@@ -55,7 +56,7 @@ pub trait Membership: Send + Sync {
         Duration::from_secs(60)
     }
 
-    /// A node has left and has been killed: nothing may start it again.
+    /// A node has left and has been killed: nothing but a join may start it again.
     fn departed(&self, node: &str) {
         let _ = node;
     }

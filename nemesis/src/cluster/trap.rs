@@ -14,8 +14,8 @@ const HOLD_MAX: Duration = Duration::from_secs(5);
 
 /// Control of the calls that nodes make to growler's disks, and of what a crash loses. No method blocks for long.
 pub trait CrashPoints: Send + Sync {
-    /// The sites that any node has used since the last call, each with its latest use.
-    fn take_sites(&self) -> Vec<(Site, Instant)>;
+    /// Each node's latest use of each site, since the last call.
+    fn take_sites(&self) -> Vec<SiteUse>;
 
     /// Shows the node's calls to this trap, instead of any earlier one.
     fn arm(&self, node: &str, trap: &Arc<Trap>);
@@ -35,6 +35,17 @@ pub trait CrashPoints: Send + Sync {
 
     /// What the node's disk lost last, unless that was taken already.
     fn take_undone(&self, node: &str) -> Option<Undone>;
+}
+
+/// A call that a node made to its disk.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SiteUse {
+    /// The call.
+    pub site: Site,
+    /// The node.
+    pub node: String,
+    /// When it was made.
+    pub time: Instant,
 }
 
 /// A crash that waits for its disk call. Several disks may share it.

@@ -42,7 +42,7 @@ impl Shared {
     pub(super) fn admit(&self, call: DiskCall, node: INodeNo, name: Option<&OsStr>) -> io::Result<()> {
         let mut path = self.with(|device| Ok(device.volume.tree.path(device.resolve(node)?)))?;
         path.extend(name);
-        let site = self.sites.note(Site::new(call, &path.to_string_lossy()));
+        let site = self.sites.note(Site::new(call, &path.to_string_lossy()), &self.node);
 
         let mut guard = self.device.lock();
         loop {

@@ -6,18 +6,21 @@ use std::time::Instant;
 use parking_lot::Mutex;
 
 use crate::cluster::site::{ANY, Site};
+use crate::cluster::trap::SiteUse;
 
 /// Names that are random without looking so must not fill the table. Beyond these limits, a new path counts as `*`.
 const SITES_PER_DIRECTORY: usize = 32;
 const SITES_MAX: usize = 512;
 
-/// Each site has the time of its latest use, until that is taken.
+/// Each node's latest use of one site, until that is taken.
+type Uses = BTreeMap<String, Instant>;
+
 #[derive(Debug, Default)]
-pub(super) struct SiteTable(Mutex<BTreeMap<Site, Option<Instant>>>);
+pub(super) struct SiteTable(Mutex<BTreeMap<Site, Uses>>);
 
 impl SiteTable {
     /// Records a use, and returns the site that it counts for.
-    pub(super) fn note(&self, mut site: Site) -> Site {
+    pub(super) fn note(&self, mut site: Site, node: &str) -> Site {
         let mut sites = self.0.lock();
         if !sites.contains_key(&site) {
             site = site.with_any_extension().filter(|general| sites.contains_key(general)).unwrap_or(site);
@@ -29,20 +32,21 @@ impl SiteTable {
             ANY.clone_into(&mut site.path);
         }
 
-        sites.insert(site.clone(), Some(Instant::now()));
+        sites.entry(site.clone()).or_default().insert(node.to_owned(), Instant::now());
         site
     }
 
-    pub(super) fn take_used(&self) -> Vec<(Site, Instant)> {
+    pub(super) fn take_used(&self) -> Vec<SiteUse> {
         let mut used = Vec::new();
-        for (site, latest) in self.0.lock().iter_mut() {
-            used.extend(latest.take().map(|time| (site.clone(), time)));
+        for (site, uses) in self.0.lock().iter_mut() {
+            let uses = std::mem::take(uses).into_iter();
+            used.extend(uses.map(|(node, time)| SiteUse { site: site.clone(), node, time }));
         }
         used
     }
 }
 
-fn is_directory_full(sites: &BTreeMap<Site, Option<Instant>>, new: &Site) -> bool {
+fn is_directory_full(sites: &BTreeMap<Site, Uses>, new: &Site) -> bool {
     let neighbours = sites.keys().filter(|site| site.call == new.call && directory(site) == directory(new));
     neighbours.count() >= SITES_PER_DIRECTORY
 }
@@ -65,14 +69,14 @@ mod tests {
     fn a_doubtful_extension_is_random_among_files_with_random_ones() {
         let table = SiteTable::default();
         let paths = ["data.db", "log.1", "log.db", "log.hffctt", "log.lock"]
-            .map(|path| table.note(Site::new(DiskCall::Sync, path)).path);
+            .map(|path| table.note(Site::new(DiskCall::Sync, path), "n1").path);
         assert_eq!(paths, ["data.db", "log.*", "log.*", "log.*", "log.lock"]);
     }
 
     #[test]
     fn random_names_leave_room_for_other_sites() {
         let table = SiteTable::default();
-        let note = |path: &str| table.note(Site::new(DiskCall::Create, path)).path;
+        let note = |path: &str| table.note(Site::new(DiskCall::Create, path), "n1").path;
 
         let paths: Vec<_> = (0..1000).map(|number| note(&format!("tmp/{}", word(number)))).collect();
         assert_eq!((paths[0].as_str(), paths[999].as_str()), ("tmp/g", "tmp/*"));

@@ -11,7 +11,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::sync::OwnedMutexGuard;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
@@ -28,7 +28,7 @@ use crate::stage::{Capability, Stage};
 pub(crate) const KIND: FaultKind = FaultKind {
     name: "membership",
     heal: "end-membership",
-    about: "adds the spare nodes one by one, then removes nodes, founders included; the changes last",
+    about: "adds the spare nodes one by one, and removes nodes, founders included; under scenarios, removed nodes rejoin",
     needs: &[Capability::Membership, Capability::Processes],
     effects: Effects { processes: OnProcesses::Retired, links: OnLinks::None, data: OnData::None },
     // `planner::membership` plans whole sequences of changes.
@@ -60,12 +60,18 @@ const DRAIN: Duration = Duration::from_millis(200);
 /// With fewer replicas, one lost disk is not a minority.
 const FEWEST_REPLICAS: usize = 3;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+/// A change of the membership.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-enum Change {
+pub enum Change {
+    /// A spare node joins.
     Join,
+    /// A member leaves.
     Leave,
-    #[serde(skip)]
+    /// A node that has left joins again, without its data.
+    Rejoin,
+    /// A member loses its data, and joins again. This is a kind of fault of its own.
+    #[serde(skip_deserializing)]
     Replace,
 }
 
@@ -94,9 +100,20 @@ enum Step {
 }
 
 impl Change {
+    /// The standing of the nodes that can make it, and their name in messages.
+    fn candidates(self) -> (Standing, &'static str) {
+        match self {
+            Self::Join => (Standing::Spare, "spare"),
+            Self::Rejoin => (Standing::Left, "former member"),
+            Self::Leave | Self::Replace => (Standing::Member, "member"),
+        }
+    }
+
     fn steps(self) -> &'static [Step] {
         match self {
-            Self::Join => &[Step::RequestJoin, Step::Start, Step::AwaitListed, Step::AwaitReplication],
+            Self::Join | Self::Rejoin => {
+                &[Step::RequestJoin, Step::Start, Step::AwaitListed, Step::AwaitReplication]
+            }
             Self::Leave => &[Step::RequestLeave, Step::AwaitUnlisted, Step::Depart],
             Self::Replace => {
                 &[Step::Kill, Step::Erase, Step::Start, Step::AwaitListed, Step::AwaitReplication]
@@ -282,11 +299,10 @@ async fn choose(
 ) -> Result<NodeName, String> {
     let (roster, cluster) = (stage.roster(), stage.cluster());
     let membership = cluster.membership().ok_or("the cluster's membership cannot change")?;
-    if let Some(node) = roster.with(&[Standing::Joining, Standing::Leaving]).first() {
+    if let Some(node) = unfinished_change(stage) {
         return Err(format!("the earlier change of {node} did not finish"));
     }
-    let (standing, what) =
-        if change == Change::Join { (Standing::Spare, "spare") } else { (Standing::Member, "member") };
+    let (standing, what) = change.candidates();
     let candidates = roster.with(&[standing]);
     let node = match target {
         Some(node) if candidates.iter().any(|candidate| candidate == node) => node.to_owned(),
@@ -294,8 +310,7 @@ async fn choose(
         None if candidates.is_empty() => return Err(format!("there is no {what}")),
         None => candidates[pick % candidates.len()].clone(),
     };
-    let cells = cluster.cells();
-    let size = roster.serving().iter().filter(|other| cells.get(*other) == cells.get(&node)).count();
+    let size = cell_size(stage, &node);
     match change {
         Change::Leave if size <= membership.minimum() => {
             Err(format!("without {node}, fewer than {} members would remain", membership.minimum()))
@@ -308,8 +323,33 @@ async fn choose(
             waited.map_err(|_| "the cluster was not fully replicated, so no disk was erased")??;
             Ok(node)
         }
-        Change::Join | Change::Leave => Ok(node),
+        Change::Join | Change::Leave | Change::Rejoin => Ok(node),
     }
+}
+
+/// The joins and leaves that the cluster could make now, each with its node.
+pub(crate) fn possible_changes(stage: &Stage) -> Vec<(Change, NodeName)> {
+    let membership = stage.cluster().membership().filter(|_| unfinished_change(stage).is_none());
+    let Some(membership) = membership else { return Vec::new() };
+
+    let mut changes = Vec::new();
+    for change in [Change::Join, Change::Leave, Change::Rejoin] {
+        let mut nodes = stage.roster().with(&[change.candidates().0]);
+        nodes.retain(|node| change != Change::Leave || cell_size(stage, node) > membership.minimum());
+        changes.extend(nodes.into_iter().map(|node| (change, node)));
+    }
+    changes
+}
+
+/// The node of a change that has begun and not finished.
+fn unfinished_change(stage: &Stage) -> Option<NodeName> {
+    stage.roster().with(&[Standing::Joining, Standing::Leaving]).into_iter().next()
+}
+
+/// How many members the node's cell has.
+fn cell_size(stage: &Stage, node: &str) -> usize {
+    let cells = stage.cluster().cells();
+    stage.roster().serving().iter().filter(|other| cells.get(*other) == cells.get(node)).count()
 }
 
 /// Waits until every partition can lose a replica.

@@ -1,5 +1,6 @@
 //! How a planned fault takes nodes out of their cluster.
 
+use super::facts::FaultFacts;
 use super::kind::{OnData, OnLinks, OnProcesses};
 use super::registry::find;
 use crate::cluster::{CLIENTS, Grudge};
@@ -42,7 +43,7 @@ fn cuts_peers(fault: &PlannedFault) -> bool {
 }
 
 fn grudge(fault: &PlannedFault) -> Grudge {
-    serde_json::from_value(fault.detail["grudge"].clone()).unwrap_or_default()
+    FaultFacts::of_detail(&fault.detail).links.unwrap_or_default()
 }
 
 /// Which nodes of a fault count against `max-unavailable`.

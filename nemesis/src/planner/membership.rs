@@ -14,6 +14,8 @@ use serde_json::json;
 
 use super::{PlanError, PlanRequest, schedule};
 use crate::cluster::{Cluster, Membership, NodeName};
+use crate::fault::facts::FaultFacts;
+use crate::fault::membership::Change;
 use crate::fault::registry::kinds::MEMBERSHIP;
 use crate::plan::{Plan, PlannedFault};
 
@@ -113,7 +115,7 @@ fn leavers(
 fn members(founders: &[NodeName], changes: &[PlannedFault], [begin, end]: [u64; 2]) -> Vec<NodeName> {
     let mut members = founders.to_vec();
     for change in changes {
-        if change.detail["change"] == "join" {
+        if FaultFacts::of(change).change == Some(Change::Join) {
             members.extend(change.targets.iter().filter(|_| change.planned[0] < end).cloned());
         } else if change.planned[1] <= begin {
             members.retain(|node| !change.targets.contains(node));

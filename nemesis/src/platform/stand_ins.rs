@@ -10,13 +10,11 @@ use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::process::Command;
 use std::sync::Arc;
-use std::time::Instant;
 
 use async_trait::async_trait;
 
 use crate::cluster::file_patterns::FilePatterns;
-use crate::cluster::site::Site;
-use crate::cluster::trap::{CrashPoints, Trap};
+use crate::cluster::trap::{CrashPoints, SiteUse, Trap};
 use crate::cluster::undone::Undone;
 use crate::cluster::{
     ClockSetting, Clocks, ClusterError, Corruption, DiskErrors, Disks, Grudge, Network, NodeName, Unavailable,
@@ -158,7 +156,7 @@ impl Disks for FuseDisks {
 }
 
 impl CrashPoints for FuseDisks {
-    fn take_sites(&self) -> Vec<(Site, Instant)> {
+    fn take_sites(&self) -> Vec<SiteUse> {
         match *self {}
     }
 

@@ -191,6 +191,10 @@ impl Executor {
         if let (Some(waiting), Some(fields)) = (waiting, evidence.value.as_object_mut()) {
             fields.insert("burst_waiting".to_owned(), waiting.into());
         }
+        // Reports have only the plan, and must know that operations after the heal still test such a fault.
+        if let Some(fields) = evidence.value.as_object_mut().filter(|_| kind.has(Property::OutlastsHeal)) {
+            fields.insert("outlasts_heal".to_owned(), true.into());
+        }
         planned.actual = Some([begun, self.stage.now()]);
         if is_recorded {
             let mut value = heal_value(index, planned);

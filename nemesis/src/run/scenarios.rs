@@ -10,14 +10,14 @@ use tokio::task::{Id, JoinSet};
 
 use super::executor::{Executed, Executor, Schedule, unreached};
 use super::{Nemesis, NemesisReport};
-use crate::cluster::trap::CrashPoints;
+use crate::cluster::trap::{CrashPoints, SiteUse};
+use crate::fault::membership::possible_changes;
+use crate::fault::properties::Property;
 use crate::plan::{Outcome, PlannedFault};
-use crate::scenario::crash_sites::SiteTally;
-use crate::scenario::messages::{Command, FaultNumber, Observation, ScenarioProgress, WitnessOrder};
-use crate::scenario::omission::Omission;
-use crate::scenario::scheduler::Scheduler;
+use crate::scenario::messages::{Command, FaultNumber, LoadMix, Observation, ScenarioProgress, WitnessOrder};
+use crate::scenario::scheduler::{ScenarioReport, Scheduler};
 use crate::scenario::settings::ScenarioSettings;
-use crate::scenario::step::{SCENARIO, Scenario};
+use crate::scenario::step::SCENARIO;
 
 /// The interval between decisions. A new leader commits many writes in a tenth of a second.
 const TICK: Duration = Duration::from_millis(5);
@@ -30,24 +30,17 @@ pub trait ScenarioHost: Send {
     /// Directs the load's witness keys.
     fn order(&mut self, order: WitnessOrder);
 
+    /// Sets what the workers send.
+    fn mix(&mut self, mix: LoadMix);
+
+    /// Starts the maintenance commands that are not running.
+    fn maintain(&mut self);
+
     /// A scenario begins.
     fn announce(&mut self, progress: ScenarioProgress);
 
     /// Fits a fault to the cluster before it is injected.
     fn fit(&mut self, fault: &mut PlannedFault);
-}
-
-/// What became of a run's scenarios.
-#[derive(Debug, Clone, Default)]
-pub struct ScenarioReport {
-    /// Those that began, in order.
-    pub scenarios: Vec<Scenario>,
-    /// Those that never ran to their end.
-    pub omissions: Vec<Omission>,
-    /// How many runs of a plan file's scenarios never began.
-    pub unreached: usize,
-    /// The sites of the nodes' disks.
-    pub sites: Vec<SiteTally>,
 }
 
 /// As [`Nemesis::run`], with scenarios beside the plan's timed faults.
@@ -65,6 +58,7 @@ pub async fn run_scenarios(
     let kinds = settings.request.kinds.clone();
     let mut driver = Driver {
         scheduler: Scheduler::new(settings),
+        changes_members: Property::UsesSpares.holds_for_any(&kinds),
         executor: Arc::clone(&nemesis.executor),
         host,
         next_index,
@@ -92,14 +86,12 @@ pub async fn run_scenarios(
         report.heal_errors.extend(executed.errors);
     }
 
-    let unreached = driver.scheduler.unreached();
-    let sites = driver.scheduler.sites();
-    let (scenarios, omissions) = driver.scheduler.finish();
-    (report, ScenarioReport { scenarios, omissions, unreached, sites })
+    (report, driver.scheduler.finish())
 }
 
 struct Driver {
     scheduler: Scheduler,
+    changes_members: bool,
     executor: Arc<Executor>,
     host: Box<dyn ScenarioHost>,
     next_index: Arc<AtomicUsize>,
@@ -137,6 +129,9 @@ impl Driver {
 
         let mut observations = self.host.observe();
         observations.push(Observation::Members(self.executor.stage.roster().serving()));
+        if self.changes_members {
+            observations.push(Observation::PossibleChanges(possible_changes(&self.executor.stage)));
+        }
         observations.extend(self.disk_calls());
         observations.extend(std::iter::from_fn(|| self.injected.try_recv().ok()));
         observations.extend(ends);
@@ -146,11 +141,15 @@ impl Driver {
     fn disk_calls(&self) -> Vec<Observation> {
         let stage = &self.executor.stage;
         let now = Duration::from_nanos(stage.now());
-        let used = stage.cluster().crash_points().map(CrashPoints::take_sites).unwrap_or_default();
-        let calls = used
-            .into_iter()
-            .map(|(site, time)| Observation::DiskCall { site, at: now.saturating_sub(time.elapsed()) });
-        calls.collect()
+        let mut used = stage.cluster().crash_points().map(CrashPoints::take_sites).unwrap_or_default();
+        used.sort_by_key(|one| one.time);
+
+        let observation = |SiteUse { site, node, time }| Observation::DiskCall {
+            site,
+            node,
+            at: now.saturating_sub(time.elapsed()),
+        };
+        used.into_iter().map(observation).collect()
     }
 
     fn take_ends(&mut self) -> Vec<Observation> {
@@ -172,14 +171,14 @@ impl Driver {
             Command::Inject(number, fault) => self.inject(number, *fault),
             Command::Heal(number) => drop(self.heals.remove(&number)),
             Command::Witness(order) => self.host.order(order),
+            Command::Mix(mix) => self.host.mix(mix),
+            Command::Maintain => self.host.maintain(),
             Command::Announce(progress) => self.host.announce(progress),
         }
     }
 
     fn inject(&mut self, number: FaultNumber, mut fault: PlannedFault) {
-        let scenario = fault.detail[SCENARIO].clone();
         self.host.fit(&mut fault);
-        fault.detail[SCENARIO] = scenario;
 
         let (heal, ordered) = watch::channel(());
         self.heals.insert(number, heal);

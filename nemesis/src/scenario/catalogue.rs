@@ -3,15 +3,20 @@
 //! A scenario makes a node lead by leaving it as the only one of a majority with the latest writes. If `power-loss` is
 //! enabled, it replaces half of the kills. The bundled store gets the last three only with a `--time` above 30 s.
 
+pub(crate) mod replicas;
+
 use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use self::replicas::REPLICA_SCENARIOS;
 use super::omission::Obstacle;
-use super::settings::{Leaders, ScenarioSettings};
+use super::settings::ScenarioSettings;
 use super::step::Role::{All, Follower, Followers, FormerLeader, Lagging, Leader, Minority};
 use super::step::Until::{Failover, FirstCommit, ManyWrites, Read, Serving, Writes};
 use super::step::{Scenario, Step};
+use super::topology::Topology;
+use crate::cluster::NodeName;
 use crate::fault::registry::kinds;
 use crate::stage::minority;
 
@@ -20,6 +25,7 @@ pub(super) const PAUSE: &str = kinds::PAUSE.name;
 pub(super) const KILL: &str = kinds::KILL.name;
 const CLOCK: &str = kinds::CLOCK.name;
 pub(super) const POWER_LOSS: &str = kinds::POWER_LOSS.name;
+const DELAY: &str = kinds::DELAY.name;
 const DISK_ERROR: &str = kinds::DISK_ERROR.name;
 
 /// Long enough for a few requests and heartbeats.
@@ -32,35 +38,61 @@ pub struct BuiltInScenario {
     pub name: &'static str,
     /// A description for users.
     pub about: &'static str,
+    group: Group,
     pub(super) needs_failover: bool,
     fewest_nodes: usize,
     /// The most nodes that it makes unavailable, of so many, if isolated ones count or not. They always do beside a crash,
     /// which may erase the only other copy in a system without disks.
     unavailable: fn(usize, bool) -> usize,
-    steps: fn(&Variant) -> Vec<Step>,
+    steps: fn(&Variant<'_>) -> Vec<Step>,
+}
+
+impl PartialEq for BuiltInScenario {
+    fn eq(&self, other: &Self) -> bool {
+        self.name == other.name
+    }
+}
+
+/// Decides how often and how early a scenario runs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Group {
+    Main,
+    /// A brief run leaves it out.
+    Further,
+    /// This group and the next two are meant for stores without a single leader.
+    Skew,
+    Absence,
+    Timing,
+}
+
+/// What a run asks of a goal.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Demand {
+    /// How often it must be reached. With none, the run does not pursue it.
+    pub(super) needed: u32,
+    /// The time of one try for what it is likely to find, where 2 is usual. The goal with the least cost so far goes next.
+    pub(super) cost: u32,
 }
 
 /// What differs between the runs of one scenario.
-struct Variant {
+struct Variant<'a> {
+    settings: &'a ScenarioSettings,
+    /// The members, in a random order.
+    nodes: &'a [NodeName],
     /// `kill` or `power-loss`.
     crash: &'static str,
     /// Whether optional restarts happen.
     restarts: bool,
-    has_power_loss: bool,
-    /// Whether all nodes may be out at once.
-    allows_all_out: bool,
     round: usize,
     can_fail_over: bool,
-    is_brief: bool,
-    /// The bound on the time of a failover.
-    failover: Duration,
 }
 
-/// All built-in scenarios.
+/// The scenarios that depose, restart and elect leaders.
 pub const SCENARIOS: &[BuiltInScenario] = &[
     BuiltInScenario {
         name: "isolate-leader",
         about: "isolates the leader, and heals soon after its successor's first writes",
+        group: Group::Main,
         needs_failover: true,
         fewest_nodes: 2,
         unavailable: |_, counts_isolated| usize::from(counts_isolated),
@@ -69,6 +101,7 @@ pub const SCENARIOS: &[BuiltInScenario] = &[
     BuiltInScenario {
         name: "pause-isolated-leader",
         about: "pauses and isolates the leader, and resumes it before the heal",
+        group: Group::Main,
         needs_failover: true,
         fewest_nodes: 2,
         unavailable: |_, _| 1,
@@ -84,6 +117,7 @@ pub const SCENARIOS: &[BuiltInScenario] = &[
     BuiltInScenario {
         name: "rewind-isolated-leader",
         about: "isolates the leader and sets all clocks back, so that its lease seems to last",
+        group: Group::Main,
         needs_failover: true,
         fewest_nodes: 2,
         unavailable: |_, counts_isolated| usize::from(counts_isolated),
@@ -101,6 +135,7 @@ pub const SCENARIOS: &[BuiltInScenario] = &[
     BuiltInScenario {
         name: "full-restart",
         about: "kills all nodes, and brings the former leader back last",
+        group: Group::Main,
         needs_failover: false,
         fewest_nodes: 1,
         unavailable: |nodes, _| nodes,
@@ -110,6 +145,7 @@ pub const SCENARIOS: &[BuiltInScenario] = &[
         name: "old-leader-returns",
         about: "lets an isolated leader gather writes, kills the others at their first commit, and brings the old \
                 leader back first",
+        group: Group::Main,
         needs_failover: true,
         fewest_nodes: 3,
         unavailable: |nodes, _| nodes,
@@ -118,6 +154,7 @@ pub const SCENARIOS: &[BuiltInScenario] = &[
     BuiltInScenario {
         name: "lagging-follower-leads",
         about: "lets a follower fall far behind and catch up, and then makes it lead, sometimes after a restart",
+        group: Group::Main,
         needs_failover: true,
         fewest_nodes: 3,
         unavailable: |nodes, counts_isolated| if counts_isolated { 2 * minority(nodes) } else { 0 },
@@ -126,6 +163,7 @@ pub const SCENARIOS: &[BuiltInScenario] = &[
     BuiltInScenario {
         name: "kill-leader",
         about: "kills the leader, and restarts it after the failover",
+        group: Group::Main,
         needs_failover: true,
         fewest_nodes: 2,
         unavailable: |_, _| 1,
@@ -134,6 +172,7 @@ pub const SCENARIOS: &[BuiltInScenario] = &[
     BuiltInScenario {
         name: "pause-leader",
         about: "pauses the leader, and resumes it after the failover",
+        group: Group::Main,
         needs_failover: true,
         fewest_nodes: 2,
         unavailable: |_, _| 1,
@@ -142,6 +181,7 @@ pub const SCENARIOS: &[BuiltInScenario] = &[
     BuiltInScenario {
         name: "deposed-leader-leads",
         about: "lets an isolated leader gather writes, sometimes restarts it, and makes it lead again after the heal",
+        group: Group::Further,
         needs_failover: true,
         fewest_nodes: 3,
         unavailable: |nodes, counts_isolated| if counts_isolated { 2 * minority(nodes) } else { 0 },
@@ -150,6 +190,7 @@ pub const SCENARIOS: &[BuiltInScenario] = &[
     BuiltInScenario {
         name: "deposed-leader-restarts",
         about: "lets an isolated leader gather writes, restarts it soon after the heal, and makes it lead again",
+        group: Group::Further,
         needs_failover: true,
         fewest_nodes: 3,
         unavailable: |nodes, _| nodes,
@@ -161,10 +202,11 @@ pub const SCENARIOS: &[BuiltInScenario] = &[
     BuiltInScenario {
         name: "pause-followers",
         about: "pauses all followers until the leader has given up on its writes, which may still commit",
+        group: Group::Further,
         needs_failover: true,
         fewest_nodes: 2,
         unavailable: |nodes, _| nodes - 1,
-        steps: |variant| vec![Step::inject(PAUSE, Followers).hold(variant.failover)],
+        steps: |variant| vec![Step::inject(PAUSE, Followers).hold(variant.settings.failover)],
     },
 ];
 
@@ -173,6 +215,7 @@ pub const DISK_ERROR_SCENARIOS: &[BuiltInScenario] = &[
     BuiltInScenario {
         name: "failed-write",
         about: "fails some writes, and then cuts the power",
+        group: Group::Main,
         needs_failover: false,
         fewest_nodes: 1,
         unavailable: |_, _| 1,
@@ -181,6 +224,7 @@ pub const DISK_ERROR_SCENARIOS: &[BuiltInScenario] = &[
     BuiltInScenario {
         name: "failed-sync",
         about: "fails some syncs, and then cuts the power",
+        group: Group::Main,
         needs_failover: false,
         fewest_nodes: 1,
         unavailable: |_, _| 1,
@@ -189,6 +233,7 @@ pub const DISK_ERROR_SCENARIOS: &[BuiltInScenario] = &[
     BuiltInScenario {
         name: "slow-sync",
         about: "delays syncs, and cuts the power during one",
+        group: Group::Main,
         needs_failover: false,
         fewest_nodes: 1,
         unavailable: |_, _| 1,
@@ -204,32 +249,29 @@ pub fn built_in_scenarios(
     settings: &ScenarioSettings,
 ) -> impl Iterator<Item = &'static BuiltInScenario> + use<> {
     let on_disks = if settings.has_kind(DISK_ERROR) { DISK_ERROR_SCENARIOS } else { &[] };
-    on_disks.iter().chain(SCENARIOS)
+    on_disks.iter().chain(SCENARIOS).chain(REPLICA_SCENARIOS)
 }
 
-/// A brief run has only so many of the scenarios.
-const MAIN_SCENARIOS: usize = 8;
-
 /// Frequent errors meet an idle node too. Rare ones let a node get further between two.
-fn eio_every(variant: &Variant) -> u64 {
+fn eio_every(variant: &Variant<'_>) -> u64 {
     [3, 10, 30][variant.round % 3]
 }
 
 /// The power fails before the heal, whose restart would let a node repair or sync its files.
-fn failing_disk(variant: &Variant, detail: Value) -> Vec<Step> {
+fn failing_disk(variant: &Variant<'_>, detail: Value) -> Vec<Step> {
     // Replication would hide what a single node loses, but only a single node shows what the others do about it.
-    let takes_all = variant.allows_all_out && variant.round.is_multiple_of(2);
+    let takes_all = variant.settings.allows_all_out() && variant.round.is_multiple_of(2);
     let [first, again] = if takes_all { [All, All] } else { [Leader, Lagging] };
 
     let mut steps = vec![Step::inject(DISK_ERROR, first).with(detail).hold(DISK_ERROR_TIME)];
-    if variant.has_power_loss {
+    if variant.settings.has_kind(POWER_LOSS) {
         // The nodes restart on a working disk, so that nothing excuses a failed recovery.
         steps.extend([Step::inject(POWER_LOSS, again).hold(MOMENT), Step::heal(DISK_ERROR)]);
     }
     steps
 }
 
-fn full_restart(&Variant { crash, can_fail_over, is_brief, .. }: &Variant) -> Vec<Step> {
+fn full_restart(&Variant { crash, can_fail_over, settings, .. }: &Variant<'_>) -> Vec<Step> {
     if !can_fail_over {
         return vec![Step::inject(crash, All).hold(MOMENT)];
     }
@@ -237,14 +279,14 @@ fn full_restart(&Variant { crash, can_fail_over, is_brief, .. }: &Variant) -> Ve
     let mut steps =
         vec![Step::inject(crash, Followers), Step::inject(crash, Leader), Step::heal(crash).until(Failover)];
     // It returns to an election, which it must lose although it led before the others' restart.
-    if !is_brief {
+    if !settings.is_brief {
         steps.extend([Step::wait(Read), Step::inject(crash, Leader), Step::heal(crash).until(Writes)]);
     }
     steps
 }
 
 /// The old leader has the longer log, and one follower has the newer one. Only the follower may win.
-fn old_leader_returns(&Variant { crash, restarts, .. }: &Variant) -> Vec<Step> {
+fn old_leader_returns(&Variant { crash, restarts, .. }: &Variant<'_>) -> Vec<Step> {
     let mut steps = vec![
         Step::inject(PARTITION, Leader).until(FirstCommit),
         Step::inject(crash, Followers),
@@ -258,14 +300,14 @@ fn old_leader_returns(&Variant { crash, restarts, .. }: &Variant) -> Vec<Step> {
     steps
 }
 
-fn lagging_follower_leads(&Variant { crash, restarts, .. }: &Variant) -> Vec<Step> {
+fn lagging_follower_leads(&Variant { crash, restarts, .. }: &Variant<'_>) -> Vec<Step> {
     let mut steps = vec![Step::inject(PARTITION, Follower).until(ManyWrites)];
     steps.extend(elect_lagging(restarts.then_some(crash)));
     steps
 }
 
 /// Only a leader shows its own state, and this one has had to drop the writes that it never committed.
-fn deposed_leader_leads(&Variant { crash, restarts, .. }: &Variant) -> Vec<Step> {
+fn deposed_leader_leads(&Variant { crash, restarts, .. }: &Variant<'_>) -> Vec<Step> {
     let mut steps = vec![Step::inject(PARTITION, Leader).until(FirstCommit)];
     if restarts {
         steps.extend([Step::inject(crash, Lagging), Step::heal(crash)]);
@@ -274,14 +316,15 @@ fn deposed_leader_leads(&Variant { crash, restarts, .. }: &Variant) -> Vec<Step>
     steps
 }
 
-/// Lets an isolated node catch up. A minority then misses some commits, and the other nodes that have them are cut off. In the
-/// remaining majority, only that node can win.
+/// Lets an isolated node catch up, and makes it lead.
 fn elect_lagging(restart: Option<&str>) -> Vec<Step> {
-    let mut steps = vec![
-        Step::heal(PARTITION).until(Serving),
-        Step::inject(PARTITION, Minority).until(Writes),
-        Step::inject(PARTITION, Minority),
-    ];
+    [vec![Step::heal(PARTITION).until(Serving)], make_lagging_lead(restart)].concat()
+}
+
+/// A minority misses some commits, and the other nodes that have them are cut off. In the remaining majority, only the node that
+/// had lagged can win.
+pub(super) fn make_lagging_lead(restart: Option<&str>) -> Vec<Step> {
+    let mut steps = vec![Step::inject(PARTITION, Minority).until(Writes), Step::inject(PARTITION, Minority)];
     if let Some(crash) = restart {
         steps.extend([Step::inject(crash, Lagging), Step::heal(crash)]);
     }
@@ -290,55 +333,90 @@ fn elect_lagging(restart: Option<&str>) -> Vec<Step> {
 }
 
 impl BuiltInScenario {
-    /// Its steps in this round, counted from zero.
+    /// Its steps in the first round.
     #[must_use]
-    pub fn scenario(&self, settings: &ScenarioSettings, round: usize, expects_failover: bool) -> Scenario {
-        let nodes = settings.request.nodes.len();
-        let crashes: Vec<_> = [KILL, POWER_LOSS].into_iter().filter(|kind| settings.has_kind(kind)).collect();
-        // Neighbours in the catalogue differ, so that one round has both kinds.
-        let place = self.place();
-        // The last ones begin with their restart, so that the first round restarts a node while it is isolated.
-        let round = round + usize::from(place >= MAIN_SCENARIOS);
-
-        let variant = Variant {
-            failover: settings.failover,
-            is_brief: settings.is_brief,
-            crash: crashes.get((round + place) % crashes.len().max(1)).unwrap_or(&KILL),
-            restarts: round % 2 == 1 && !crashes.is_empty() && settings.allows_all_out(),
-            has_power_loss: settings.has_kind(POWER_LOSS),
-            allows_all_out: settings.allows_all_out(),
-            round,
-            can_fail_over: expects_failover && nodes >= 3 && settings.leaders != Leaders::Absent,
-        };
-        Scenario::new(self.name, (self.steps)(&variant))
+    pub fn example(&self, settings: &ScenarioSettings) -> Scenario {
+        self.scenario(settings, 0, true, &settings.request.nodes)
     }
 
-    fn place(&self) -> usize {
-        SCENARIOS.iter().position(|other| other.name == self.name).unwrap_or(0)
+    /// Its steps in this round, counted from zero. Steps that name nodes take the first of `nodes`.
+    pub(super) fn scenario(
+        &self,
+        settings: &ScenarioSettings,
+        round: usize,
+        expects_failover: bool,
+        nodes: &[NodeName],
+    ) -> Scenario {
+        let crashes: Vec<_> = [KILL, POWER_LOSS].into_iter().filter(|kind| settings.has_kind(kind)).collect();
+        // Neighbours in the catalogue differ, so that one round has both kinds.
+        let place = SCENARIOS.iter().position(|other| other.name == self.name).unwrap_or(0);
+        // The later ones begin with their restart, so that the first round restarts a node while it is isolated.
+        let variant_number = round + usize::from(self.group != Group::Main);
+
+        let variant = Variant {
+            settings,
+            nodes,
+            crash: crashes.get((variant_number + place) % crashes.len().max(1)).unwrap_or(&KILL),
+            restarts: variant_number % 2 == 1 && !crashes.is_empty() && settings.allows_all_out(),
+            round: variant_number,
+            can_fail_over: expects_failover && nodes.len() >= 3,
+        };
+        let mut steps = (self.steps)(&variant);
+
+        // Commands run throughout, but a short fault may fall between two of them.
+        let first_wait = steps.iter_mut().find(|step| step.inject.is_some() && step.until.is_some());
+        if let Some(step) = first_wait.filter(|_| round % 2 == 1) {
+            step.maintain = settings.has_maintenance && !settings.is_external;
+        }
+        Scenario::new(self.name, steps)
+    }
+
+    /// Whether a run to which it applies should have scenarios. The others only add to such a run.
+    #[must_use]
+    pub fn is_basic(&self) -> bool {
+        matches!(self.group, Group::Main | Group::Further)
+    }
+
+    pub(super) fn demand(&self, topology: Option<Topology>, is_brief: bool) -> Demand {
+        let has_leader = topology.is_none_or(|topology| topology == Topology::OneLeader);
+        let (needed, cost) = match (self.group, has_leader) {
+            (Group::Main | Group::Further, true) => (2, 2),
+            (Group::Main | Group::Further, false) => (if is_brief { 1 } else { 2 }, 2),
+            (_, true) if is_brief => (0, 3),
+            // Only after the first scenario, which shows the topology.
+            (Group::Skew, true) if topology.is_some() => (1, 1),
+            (_, true) => (1, 3),
+            (Group::Skew | Group::Absence, false) => (2, 1),
+            (Group::Timing, false) => (if is_brief { 1 } else { 2 }, 2),
+        };
+        Demand { needed, cost }
     }
 
     /// Why it does not apply to this run, if it does not.
     #[must_use]
     pub fn obstacle(&self, settings: &ScenarioSettings) -> Option<Obstacle> {
         let request = &settings.request;
-        if self.needs_failover && settings.leaders == Leaders::Absent {
-            return Some(Obstacle::Leaderless);
-        }
-        if settings.is_brief && self.place() >= MAIN_SCENARIOS {
+        if settings.is_brief && self.group == Group::Further {
             return Some(Obstacle::BriefRun);
+        }
+        if settings.is_external && !self.is_basic() {
+            return Some(Obstacle::External);
         }
         if request.nodes.len() < self.fewest_nodes {
             return Some(Obstacle::Nodes(self.fewest_nodes));
         }
 
-        let scenario = self.scenario(settings, 0, true);
-        let mut used = [PARTITION, PAUSE, KILL, CLOCK]
-            .into_iter()
-            .filter(|kind| scenario.kinds().any(|used| used == *kind));
-        if let Some(kind) = used.clone().find(|kind| !settings.has_kind(kind)) {
+        let scenario = self.example(settings);
+        let used = [PARTITION, PAUSE, KILL, CLOCK, DELAY].into_iter();
+        let mut missing =
+            used.filter(|kind| scenario.kinds().any(|used| used == *kind) && !settings.may_inject(kind));
+        if let Some(kind) = missing
+            .clone()
+            .find(|kind| !settings.has_kind(kind) && (*kind != DELAY || settings.has_named_kinds))
+        {
             return Some(Obstacle::Kind(kind));
         }
-        if used.any(|kind| kind == PARTITION) && !request.can.peer_links {
+        if missing.next().is_some() {
             return Some(Obstacle::Links);
         }
         let unavailable = (self.unavailable)(request.nodes.len(), settings.is_external);

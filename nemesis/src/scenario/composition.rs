@@ -1,15 +1,21 @@
-//! Random scenarios: chains of outages, and the episodes of the random planner as steps.
+//! Random scenarios: chains of outages, changes of membership, and the episodes of the random planner as steps.
 
 use std::time::Duration;
 
 use rand::RngExt;
 use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
+use serde_json::json;
 
 use super::catalogue::{KILL, PARTITION, PAUSE, POWER_LOSS};
 use super::settings::ScenarioSettings;
 use super::step::{Nodes, Role, Scenario, Step, Until};
+use crate::cluster::NodeName;
+use crate::fault::membership::Change;
+use crate::fault::registry::kinds::MEMBERSHIP;
 use crate::plan::PlannedFault;
+
+pub(super) const CHAIN: &str = "random-chain";
 
 /// Takes two to four nodes out, one after the other. Each returns as the next one leaves, so that it is needed at once.
 /// None if no such fault is enabled.
@@ -18,9 +24,8 @@ pub(super) fn chain(
     long_hold: Duration,
     rng: &mut ChaCha8Rng,
 ) -> Option<Scenario> {
-    let can = settings.request.can;
     let mut kinds = vec![PARTITION, PAUSE, KILL, POWER_LOSS];
-    kinds.retain(|kind| settings.has_kind(kind) && (*kind != PARTITION || can.peer_links));
+    kinds.retain(|kind| settings.may_inject(kind));
 
     let mut steps: Vec<Step> = Vec::new();
     let mut previous = None;
@@ -43,7 +48,31 @@ pub(super) fn chain(
             _ => steps.push(last.until(until)),
         }
     }
-    Some(Scenario::new("random-chain", steps))
+    Some(Scenario::new(CHAIN, steps))
+}
+
+/// A node joins or leaves. If it is `disturbed`, a member is out meanwhile. The scenario ends when the change is complete.
+pub(super) fn member_change(
+    (change, node): &(Change, NodeName),
+    is_disturbed: bool,
+    settings: &ScenarioSettings,
+    long_hold: Duration,
+    rng: &mut ChaCha8Rng,
+) -> Scenario {
+    let mut steps = vec![Step::at(MEMBERSHIP.name, node).with(json!({ "change": change }))];
+    let mut outages = vec![PARTITION, PAUSE, KILL, POWER_LOSS];
+    outages.retain(|kind| settings.may_inject(kind) && is_disturbed && settings.allows_all_out());
+
+    if let Some(outage) = outages.choose(rng) {
+        let role = if rng.random_bool(0.5) { Role::Leader } else { Role::Follower };
+        steps.extend([Step::inject(outage, role).hold(long_hold), Step::heal(outage)]);
+    }
+    Scenario::new(&change_name(*change), steps)
+}
+
+/// `membership-leave`.
+pub(super) fn change_name(change: Change) -> String {
+    format!("{}-{}", MEMBERSHIP.name, json!(change).as_str().unwrap_or_default())
 }
 
 /// Steps that inject and heal these faults at their planned times. Their kinds differ.

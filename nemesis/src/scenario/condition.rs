@@ -10,6 +10,9 @@ use crate::cluster::NodeName;
 const FEW_WRITES: usize = 3;
 const MANY_WRITES: usize = 1_000;
 
+/// Common logs keep 5,000 or 10,000 entries for a node that lags, and send a snapshot beyond that.
+const LONG_LAG_WRITES: usize = 12_000;
+
 /// `many-writes` settles for what it has after this time, unless the step has a deadline of its own.
 pub(super) const MANY_WRITES_TIME: Duration = Duration::from_secs(5);
 
@@ -42,6 +45,9 @@ pub(super) enum Successor {
     Missing,
     /// Claims cannot tell. If writes go on for this long, no failover is coming.
     Unknown(Duration),
+    /// The cluster has no single leader, so writes may go on. The fault is held for this long all the same, since a part of the
+    /// cluster may be failing over.
+    Unneeded(Duration),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -72,7 +78,7 @@ impl Wait {
         let waited = now.saturating_sub(self.since);
         let is_late = waited >= self.deadline;
         let has_written = self.first_write.is_some();
-        let has_resumed = self.first_write.is_some_and(|after| after >= INTERRUPTION + 2 * self.usual);
+        let has_resumed = self.has_resumed();
 
         let is_met = match (self.until, successor) {
             (Until::Failover | Until::FirstCommit, Successor::Unknown(hold))
@@ -81,11 +87,15 @@ impl Wait {
                 return if is_late || waited >= hold { Status::Uninterrupted } else { Status::Pending };
             }
             (Until::Failover | Until::FirstCommit, Successor::Claims) => has_written,
+            (Until::Failover | Until::FirstCommit, Successor::Unneeded(hold)) => {
+                has_written && (is_late || waited >= hold)
+            }
             // Clients may still reach the old leader through the other nodes.
             (Until::Failover, Successor::Missing) => false,
             (Until::Failover | Until::FirstCommit, _) => has_resumed,
             (Until::Writes, _) => self.writes >= FEW_WRITES,
             (Until::ManyWrites, _) => self.writes >= if is_late { FEW_WRITES } else { MANY_WRITES },
+            (Until::LongLag, _) => self.writes >= if is_late { FEW_WRITES } else { LONG_LAG_WRITES },
             // A follower that serves no client shows itself only to the probes.
             (Until::Serving, _) => self.awaited.is_empty() || self.has_recovered(view),
             (Until::Read, _) => !view.load.is_reading_witnesses,
@@ -96,6 +106,11 @@ impl Wait {
             (false, true) => Status::Expired,
             (false, false) => Status::Pending,
         }
+    }
+
+    /// Whether writes were interrupted, and have begun again.
+    pub(super) fn has_resumed(&self) -> bool {
+        self.first_write.is_some_and(|after| after >= INTERRUPTION + 2 * self.usual)
     }
 
     /// The probes begin at the heal, a moment before the wait.

@@ -1,7 +1,4 @@
-//! The sites of the nodes' disks, and how often each has been tried.
-//!
-//! A crash aims at the least-tried site that recurs. It also strikes at any rare or new site that has had no crash, since
-//! waiting for one of those would take too long.
+//! The sites of the nodes' disks: during which activities each is used, and how often a crash has struck there.
 //!
 //! A site's path has `*` for numbers and random parts, and a rename has its new name. Up to 512 sites are learned as the
 //! nodes run.
@@ -12,25 +9,17 @@
 //! To follow a crash at a disk call, read this module (which site), `process/crash_point.rs` (the wait), `disk/shared.rs`
 //! and `cluster/trap.rs` (the hold), `stage/crashes.rs` (the kill).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use rand::rngs::ChaCha8Rng;
-use rand::seq::IndexedRandom;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
-use crate::cluster::site::{CrashPoint, DiskCall, Site};
-use crate::fault::process::crash_point::{WAIT_MS, crash_site, has_struck};
+use super::activity::Activity;
+use crate::cluster::site::{DiskCall, Site};
+use crate::fault::facts::CrashAim;
 
-/// What the cluster was doing when it used a site.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Activity {
-    /// Before the load, when no fault can strike.
-    FirstStart,
-    Service,
-    Recovery,
-}
+/// The most crashes that interrupt one catch-up.
+const CATCH_UP_CRASHES_MAX: usize = 6;
 
 /// What a run did at one site.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,90 +44,102 @@ struct Record {
     under_load: bool,
     before_load: bool,
     last_use: Duration,
-    /// Whether it is expected in service, and in a recovery. A whole wait without it ends that, until its next use.
-    in_service: bool,
-    in_recovery: bool,
+    /// The activities during which it is expected. A crash that waits for it in vain removes one, until its next such use.
+    activities: BTreeSet<Activity>,
     strikes: u32,
     misses: u32,
-}
-
-impl Record {
-    fn tries(&self) -> u32 {
-        self.strikes + self.misses
-    }
-
-    fn recurs_in(&self, activity: Activity) -> bool {
-        if activity == Activity::Recovery { self.in_recovery } else { self.in_service }
-    }
+    misses_in_a_row: usize,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct CrashSites(BTreeMap<Site, Record>);
+pub(super) struct CrashSites {
+    records: BTreeMap<Site, Record>,
+    /// The sites that a node used after a long lag, from the first new one on, in order. With each, whether it was new then.
+    long_catch_up: Vec<(Site, bool)>,
+}
 
 impl CrashSites {
-    pub(super) fn note_use(&mut self, site: Site, activity: Activity, at: Duration) {
-        let record = self.0.entry(site).or_default();
+    /// Returns whether this is the site's first use under load.
+    pub(super) fn note_use(&mut self, site: &Site, activity: Activity, at: Duration) -> bool {
+        let record = self.records.entry(site.clone()).or_default();
+        let is_new = !record.under_load;
         record.last_use = at;
         record.under_load |= activity != Activity::FirstStart;
         record.before_load |= activity == Activity::FirstStart;
-        record.in_service |= activity == Activity::Service;
-        record.in_recovery |= activity == Activity::Recovery;
+
+        record.activities.insert(activity);
+
+        let is_next_step = is_new || !self.long_catch_up.is_empty();
+        if activity == Activity::LongCatchUp
+            && is_next_step
+            && self.long_catch_up.iter().all(|(known, _)| known != site)
+        {
+            self.long_catch_up.push((site.clone(), is_new));
+        }
+        is_new && record.under_load
     }
 
-    /// Counts an injected fault, if this detail has a crash point.
-    pub(super) fn note_fault(&mut self, detail: &Value, activity: Activity, now: Duration) {
-        let Some(aim) = crash_site(detail) else { return };
-        let record = self.0.entry(aim.clone()).or_default();
-        if has_struck(detail) {
+    /// Counts a crash that was injected now. Its scenario has repeated the activity `provocation`, if any.
+    pub(super) fn note_crash(&mut self, crash: &CrashAim, provocation: Option<Activity>, now: Duration) {
+        let record = self.records.entry(crash.site.clone()).or_default();
+        if crash.has_struck {
             record.strikes += 1;
+            record.misses_in_a_row = 0;
             return;
         }
+        record.misses += 1;
+        record.misses_in_a_row += 1;
 
-        // A single event, such as an election, uses many sites. Each would cost another wait.
-        let waited = Duration::from_millis(detail[WAIT_MS].as_u64().unwrap_or(u64::MAX));
-        for (site, record) in &mut self.0 {
-            let was_idle = record.last_use < now.saturating_sub(waited);
-            record.misses += u32::from(*site == aim || (was_idle && record.recurs_in(activity)));
-            record.in_service &= !was_idle;
-            record.in_recovery &= !was_idle || activity != Activity::Recovery;
+        // One event uses many sites. If it has not happened, each of them would cost another wait in vain.
+        let Some(activity) = provocation else { return };
+        let wait_began = now.saturating_sub(crash.wait.unwrap_or(now));
+        for (site, record) in &mut self.records {
+            if *site == crash.site || record.last_use < wait_began {
+                record.activities.remove(&activity);
+            }
         }
     }
 
-    /// The point for the next crash during this activity.
-    pub(super) fn least_tried(&self, activity: Activity, rng: &mut ChaCha8Rng) -> Option<CrashPoint> {
-        let mut sites = Vec::from_iter(self.0.iter().filter(|(_, record)| record.recurs_in(activity)));
-        let first = sites.iter().map(|(site, record)| rank(site, record, activity)).min()?;
-        sites.retain(|(site, record)| rank(site, record, activity) == first);
-
-        let (site, record) = sites.choose(rng)?;
-        Some(site.point(record.strikes))
+    /// The activities during which this site is expected, in the order of preference.
+    pub(super) fn activities(&self, site: &Site) -> impl Iterator<Item = Activity> {
+        self.records.get(site).into_iter().flat_map(|record| record.activities.iter().copied())
     }
 
-    /// The sites that a crash must not take in passing: they have had one, or will get one in their turn.
+    /// How many crashes have waited for this site in vain since its last strike.
+    pub(super) fn misses_in_a_row(&self, site: &Site) -> usize {
+        self.records.get(site).map_or(0, |record| record.misses_in_a_row)
+    }
+
+    pub(super) fn strikes(&self, site: &Site) -> u32 {
+        self.records.get(site).map_or(0, |record| record.strikes)
+    }
+
+    /// The sites that a crash must not take in passing: they have had one, or will get one in their turn. That leaves those that
+    /// are new, or too rare to wait for.
     pub(super) fn spared(&self) -> Vec<&Site> {
-        let spared = self.0.iter().filter(|(_, record)| record.strikes > 0 || record.in_service);
-        spared.map(|(site, _)| site).collect()
+        let is_spared = |record: &Record| {
+            record.strikes > 0 || record.activities.iter().any(|activity| *activity < Activity::LongCatchUp)
+        };
+        self.records.iter().filter(|(_, record)| is_spared(record)).map(|(site, _)| site).collect()
     }
 
-    /// Whether only a crash during a recovery can reach the least-tried site.
-    pub(super) fn is_recovery_due(&self) -> bool {
-        let service = self.fewest_tries(Activity::Service).unwrap_or(u32::MAX);
-        self.fewest_tries(Activity::Recovery).is_some_and(|recovery| recovery < service)
-    }
-
-    pub(super) fn has_untried(&self) -> bool {
-        [Activity::Service, Activity::Recovery]
-            .into_iter()
-            .any(|activity| self.fewest_tries(activity) == Some(0))
-    }
-
-    fn fewest_tries(&self, activity: Activity) -> Option<u32> {
-        self.0.values().filter(|record| record.recurs_in(activity)).map(Record::tries).min()
+    /// Where to interrupt the catch-up after a long lag, in order. Empty if it used no new site.
+    ///
+    /// Known sites that follow a new one are among them, since a call may mean something else there. Of those, writes and syncs
+    /// are too frequent to mark a step of the catch-up.
+    pub(super) fn steps_of_long_catch_up(&self) -> Vec<&Site> {
+        let marks_step = |site: &Site, is_new: bool| match site.call {
+            DiskCall::Write => false,
+            DiskCall::Sync => is_new,
+            _ => is_new || !self.activities(site).eq([Activity::Maintenance, Activity::LongCatchUp]),
+        };
+        let steps = self.long_catch_up.iter().filter(|(site, is_new)| marks_step(site, *is_new));
+        steps.map(|(site, _)| site).take(CATCH_UP_CRASHES_MAX).collect()
     }
 
     pub(super) fn tallies(&self) -> Vec<SiteTally> {
         let mut tallies = Vec::new();
-        for (site, &Record { under_load, before_load, strikes, misses, .. }) in &self.0 {
+        for (site, &Record { under_load, before_load, strikes, misses, .. }) in &self.records {
             tallies.push(SiteTally {
                 site: site.clone(),
                 under_load,
@@ -149,9 +150,4 @@ impl CrashSites {
         }
         tallies
     }
-}
-
-/// The lowest comes first. A recovery is best spent on a site that no other crash can reach.
-fn rank(site: &Site, record: &Record, activity: Activity) -> (u32, bool, DiskCall) {
-    (record.tries(), activity == Activity::Recovery && record.in_service, site.call)
 }

@@ -1,4 +1,6 @@
 //! The scenarios of clusters with disks: crashes at disk calls, and corruption.
+//!
+//! A crash does not wait for a rare call. Its scenario arms it, and repeats the activity during which a node made that call.
 
 use std::time::Duration;
 
@@ -6,10 +8,14 @@ use rand::RngExt;
 use rand::rngs::ChaCha8Rng;
 use serde_json::json;
 
-use super::catalogue::{KILL, PARTITION, PAUSE, POWER_LOSS};
-use super::crash_sites::{Activity, CrashSites};
-use super::settings::{Leaders, ScenarioSettings};
-use super::step::{Nodes, Role, Scenario, Step, Until};
+use super::activity::Activity;
+use super::catalogue::{KILL, PAUSE, POWER_LOSS};
+use super::crash_sites::CrashSites;
+use super::settings::ScenarioSettings;
+use super::step::Role::{All, Follower, FormerLeader, Lagging, Leader, Minority};
+use super::step::Until::{Failover, Read, Serving, Writes};
+use super::step::{Nodes, Role, Scenario, Step};
+use crate::cluster::site::{CrashPoint, Moment, Site};
 use crate::draw::pick;
 use crate::fault::disk::power_loss::{OR_KILL, TEAR};
 use crate::fault::process::crash_point::{CRASH_POINT, SPARED_SITES, WAIT_MS};
@@ -21,18 +27,23 @@ pub(super) const CORRUPT: &str = kinds::CORRUPT.name;
 /// How long a crash waits for a site that recurs.
 pub(super) const SITE_WAIT: Duration = Duration::from_secs(3);
 
+/// The time in which nodes that have just returned must elect a leader, in failovers. They may have to reconnect first.
+const SLOW_ELECTION: u32 = 3;
+
 /// A scenario that is drawn anew for each run of it.
 #[derive(Debug)]
-pub struct DiskScenario {
+pub struct DrawnScenario {
     /// Its name.
     pub name: &'static str,
     /// A description for users.
     pub about: &'static str,
+    /// Whether it needs growler's disks.
+    pub needs_disks: bool,
     /// It needs one of these kinds of fault.
-    kinds: &'static [&'static str],
+    pub(super) kinds: &'static [&'static str],
 }
 
-impl DiskScenario {
+impl DrawnScenario {
     /// Whether these kinds of fault allow it.
     #[must_use]
     pub fn applies_to(&self, kinds: &[String]) -> bool {
@@ -40,122 +51,200 @@ impl DiskScenario {
     }
 }
 
-const CRASH: DiskScenario = DiskScenario {
+const CRASH: DrawnScenario = DrawnScenario {
     name: "crash-at-disk-call",
-    about: "crashes one node, or as many as allowed, just before or after the least-tried disk call",
+    about: "crashes one node, or as many as allowed, just before or after a disk call of the load or of a maintenance command",
+    needs_disks: true,
     kinds: &[KILL, POWER_LOSS],
 };
 
-const DOUBLE_CRASH: DiskScenario = DiskScenario {
+const DOUBLE_CRASH: DrawnScenario = DrawnScenario {
     name: "crash-in-recovery",
-    about: "does the same, and strikes again at a disk call of the recovery",
+    about: "restarts a node, and crashes it at a disk call of its start",
+    needs_disks: true,
     kinds: CRASH.kinds,
 };
 
-const CORRUPTION: DiskScenario = DiskScenario {
+const CRASH_IN_CATCH_UP: DrawnScenario = DrawnScenario {
+    name: "crash-in-catch-up",
+    about: "keeps a follower out, often through an election, crashes it as it catches up, and takes the old leader away",
+    needs_disks: true,
+    kinds: CRASH.kinds,
+};
+
+const CRASH_IN_ELECTION: DrawnScenario = DrawnScenario {
+    name: "crash-in-election",
+    about: "takes the leader away, and crashes another node at a disk call of the election",
+    needs_disks: true,
+    kinds: CRASH.kinds,
+};
+
+pub(super) const CORRUPTION: DrawnScenario = DrawnScenario {
     name: "corrupted-node-leads",
     about: "corrupts a node, often after a graceful stop, gives the others time to catch up, and starts an election; needs `leads`",
+    needs_disks: true,
     kinds: &[CORRUPT],
 };
 
 /// All of them.
-pub const DISK_SCENARIOS: &[DiskScenario] = &[CRASH, DOUBLE_CRASH, CORRUPTION];
+pub const DISK_SCENARIOS: &[DrawnScenario] =
+    &[CRASH, DOUBLE_CRASH, CRASH_IN_CATCH_UP, CRASH_IN_ELECTION, CORRUPTION];
 
-pub(super) fn can_crash(settings: &ScenarioSettings) -> bool {
-    CRASH.applies_to(&settings.request.kinds)
+/// The kind of a crash at a disk call. Many sites get only one crash, and a power loss shows more.
+pub(super) fn crash_kind(settings: &ScenarioSettings) -> Option<&'static str> {
+    [POWER_LOSS, KILL].into_iter().find(|kind| settings.has_kind(kind))
 }
 
-/// Draws crashes at the least-tried sites.
+/// Draws crashes at disk calls.
 pub(super) struct Crashes<'a> {
     pub(super) settings: &'a ScenarioSettings,
     pub(super) sites: &'a CrashSites,
-    /// Those of `kill` and `power-loss` that it may use.
-    pub(super) kinds: &'a [String],
-    /// How long one waits for its site.
+    pub(super) nodes: usize,
+    /// The time of a failover.
+    pub(super) failover: Duration,
+    pub(super) expects_failover: bool,
+    pub(super) has_leader: bool,
+    /// How long a crash waits for a site that recurs.
     pub(super) wait: Duration,
 }
 
 impl Crashes<'_> {
-    /// None without such a kind, or if no site is known to recur in service.
-    pub(super) fn single(&self, rng: &mut ChaCha8Rng) -> Option<Scenario> {
-        let role = self.role(rng);
-        let step = Step { nodes: role.map(Nodes::Role), ..self.step(Activity::Service, rng)? };
-        Some(Scenario::new(CRASH.name, vec![step]))
+    /// The activity that a crash at this site repeats. None if no scenario can repeat any of the site's.
+    ///
+    /// A call may only have coincided with an activity, so each miss passes the turn to the next.
+    pub(super) fn provocation(&self, site: &Site) -> Option<Activity> {
+        let has_outage = self.settings.outage().is_some() && self.nodes >= 2;
+        let repeatable = self.sites.activities(site).filter(|activity| match activity {
+            Activity::Service | Activity::Maintenance | Activity::Start => true,
+            Activity::CatchUp => has_outage,
+            Activity::Election => has_outage && self.expects_failover && self.settings.allows_all_out(),
+            Activity::LongCatchUp | Activity::FirstStart => false,
+        });
+        let repeatable = Vec::from_iter(repeatable);
+        let turn = self.sites.misses_in_a_row(site).checked_rem(repeatable.len())?;
+        Some(repeatable[turn])
     }
 
-    /// None without such a kind, or if no site is known to recur in a recovery.
-    pub(super) fn double(&self, rng: &mut ChaCha8Rng) -> Option<Scenario> {
-        let second = self.step(Activity::Recovery, rng)?;
-        let role = self.role(rng);
-        let first = match self.step(Activity::Service, rng) {
-            Some(step) => Step { nodes: role.map(Nodes::Role), ..step },
-            None => Step::inject(second.inject.as_ref()?, Role::Leader),
+    /// The scenario of a crash at this site, after so many earlier ones.
+    pub(super) fn at(&self, site: &Site, tries: u32, rng: &mut ChaCha8Rng) -> Option<Scenario> {
+        let activity = self.provocation(site)?;
+        let point = self.point(site, activity);
+        let mut crash = self.step(&point, activity, rng)?;
+        crash.detail[SPARED_SITES] = json!(self.sites.spared());
+
+        let (scenario, steps) = match activity {
+            Activity::Start => (DOUBLE_CRASH, self.in_start(crash, rng)?),
+            Activity::CatchUp => (CRASH_IN_CATCH_UP, self.in_catch_up(crash, tries.is_multiple_of(2))?),
+            Activity::Election => (CRASH_IN_ELECTION, self.in_election(crash)?),
+            Activity::Maintenance => (CRASH, vec![Step::default().maintaining(true), crash]),
+            _ => (CRASH, vec![Step { nodes: self.role(rng).map(Nodes::Role), ..crash }]),
         };
-
-        let heal = Step { heal: first.inject.clone(), ..Step::default() };
-        let again = if first.nodes == Some(Nodes::Role(Role::All)) { Role::All } else { Role::Lagging };
-        Some(Scenario::new(DOUBLE_CRASH.name, vec![first, heal, second.on(again)]))
+        Some(Scenario::new(scenario.name, steps))
     }
 
-    /// None stands for the first node that reaches the point. Under a light load, that is mostly the leader.
-    fn role(&self, rng: &mut ChaCha8Rng) -> Option<Role> {
-        let request = &self.settings.request;
-        let allows_minority = (2..=request.can.most_away).contains(&minority(request.nodes.len()));
-        match rng.random_range(0..6) {
-            _ if request.nodes.len() == 1 => None,
-            // Replication would hide what a single node loses.
-            0..2 if self.settings.allows_all_out() => Some(Role::All),
-            0..2 if allows_minority => Some(Role::Minority),
-            2 => Some(Role::Follower),
-            _ => None,
+    /// A catch-up or an election is slow to repeat, so its first crash must leave a new state: it comes after the call.
+    fn point(&self, site: &Site, activity: Activity) -> CrashPoint {
+        let strikes = self.sites.strikes(site);
+        let point = site.point(strikes);
+        match activity {
+            Activity::CatchUp | Activity::Election if strikes == 0 => {
+                CrashPoint { moment: Moment::After, ..point }
+            }
+            Activity::CatchUp | Activity::Election if strikes == 1 => {
+                CrashPoint { moment: Moment::Before, ..point }
+            }
+            _ => point,
         }
     }
 
-    fn step(&self, activity: Activity, rng: &mut ChaCha8Rng) -> Option<Step> {
-        let point = self.sites.least_tried(activity, rng)?;
-        let allows = |kind: &str| self.kinds.iter().any(|allowed| allowed == kind);
-        // Many sites get only one crash, and a power loss shows more.
-        let kind = [POWER_LOSS, KILL].into_iter().find(|kind| allows(kind))?;
+    /// A crash of the first node that reaches this point during this activity.
+    pub(super) fn step(&self, point: &CrashPoint, activity: Activity, rng: &mut ChaCha8Rng) -> Option<Step> {
+        let kind = crash_kind(self.settings)?;
+        let is_provoked = !matches!(activity, Activity::Service | Activity::Maintenance);
+        let wait = if is_provoked { self.failover + self.wait } else { self.wait };
 
-        let start = if activity == Activity::Recovery { self.settings.failover } else { Duration::ZERO };
-        let mut detail = json!({
-            CRASH_POINT: point,
-            SPARED_SITES: self.sites.spared(),
-            WAIT_MS: (start + self.wait).as_millis() as u64,
-            "pick": pick(rng),
-        });
+        let mut detail = json!({ CRASH_POINT: point, WAIT_MS: wait.as_millis() as u64, "pick": pick(rng) });
         if kind == POWER_LOSS && (point.follows_unsynced_call() || rng.random_bool(0.25)) {
             detail[TEAR] = json!(rng.random::<u32>());
         }
-        if kind == POWER_LOSS && allows(KILL) {
+        if kind == POWER_LOSS && self.settings.has_kind(KILL) {
             detail[OR_KILL] = json!(true);
         }
         Some(Step { inject: Some(kind.to_owned()), detail, ..Step::default() })
     }
+
+    fn in_start(&self, crash: Step, rng: &mut ChaCha8Rng) -> Option<Vec<Step>> {
+        let kind = crash.inject.clone()?;
+        let first = self.role(rng).unwrap_or(Leader);
+        let again = if first == All { All } else { Lagging };
+        let first = if first == Minority { Leader } else { first };
+        Some(vec![Step::inject(&kind, first), Step::heal(&kind), crash.on(again)])
+    }
+
+    /// A node that recorded a new term before its entries would win the last election without them. For that, the third node
+    /// must miss the term: it is out while the other two elect.
+    fn in_catch_up(&self, crash: Step, with_election: bool) -> Option<Vec<Step>> {
+        let outage = self.settings.outage()?;
+        let kind = crash.inject.clone()?;
+        let can_elect =
+            self.has_leader && self.expects_failover && self.settings.allows_all_out() && self.nodes >= 3;
+        let with_election = with_election && can_elect && self.nodes == 3;
+
+        let away = Step::inject(outage, Follower).until(Writes);
+        let mut steps = match with_election {
+            true => vec![away, Step::inject(outage, Follower).hold(self.failover)],
+            false => vec![away.hold(self.failover)],
+        };
+        steps.extend([Step::heal(outage), crash.on(Lagging)]);
+        if can_elect {
+            steps.extend([Step::inject(outage, FormerLeader), Step::heal(&kind).on(Lagging)]);
+            steps.extend(with_election.then(|| Step::heal(outage)));
+            steps.extend([Step::wait(Failover).within(SLOW_ELECTION * self.failover), Step::wait(Read)]);
+        }
+        Some(steps)
+    }
+
+    fn in_election(&self, crash: Step) -> Option<Vec<Step>> {
+        // A leader that goes on running might make the call first.
+        let outage = if self.settings.has_kind(PAUSE) { PAUSE } else { self.settings.outage()? };
+        let restart =
+            Step::heal(crash.inject.as_ref()?).until(Failover).within(SLOW_ELECTION * self.failover);
+        Some(vec![Step::inject(outage, Leader), crash, restart, Step::wait(Read)])
+    }
+
+    /// None stands for the first node that reaches the point. Under a light load, that is mostly the leader.
+    fn role(&self, rng: &mut ChaCha8Rng) -> Option<Role> {
+        let allows_minority = (2..=self.settings.request.can.most_away).contains(&minority(self.nodes));
+        match rng.random_range(0..6) {
+            _ if self.nodes == 1 => None,
+            // Replication would hide what a single node loses.
+            0..2 if self.settings.allows_all_out() => Some(All),
+            0..2 if allows_minority => Some(Minority),
+            2 => Some(Follower),
+            _ => None,
+        }
+    }
+}
+
+/// Whether a fault can start an election, and something would show that a damaged node has caused an outage by leading.
+pub(super) fn can_elect_corrupted(settings: &ScenarioSettings) -> bool {
+    settings.has_kind(CORRUPT) && settings.outage().is_some() && settings.reports_leaders
 }
 
 /// A damaged node shows its files only when it leads. No node is made to lag, since the only intact copy of a write could
 /// then be outvoted. Growler cannot see a node's log, so one that serves gets the time of a failover to catch up.
-///
-/// None if no fault can start an election, or if nothing would show that the damaged node has caused an outage by leading.
 pub(super) fn corruption(
     mut corrupt: Step,
     settings: &ScenarioSettings,
     rng: &mut ChaCha8Rng,
 ) -> Option<Scenario> {
-    let mut kinds = [PARTITION, PAUSE, KILL].into_iter().filter(|kind| settings.has_kind(kind));
-    let outage = kinds.find(|kind| *kind != PARTITION || settings.request.can.peer_links)?;
-    if settings.leaders != Leaders::Reported {
-        return None;
-    }
-
     corrupt.detail["graceful"] = json!(rng.random_bool(0.7));
     let steps = vec![
         corrupt,
-        Step::heal(CORRUPT).until(Until::Writes),
-        Step::wait(Until::Serving).hold(settings.failover),
-        Step::inject(outage, Role::Leader).until(Until::Failover),
-        Step::wait(Until::Read),
+        Step::heal(CORRUPT).until(Writes),
+        Step::wait(Serving).hold(settings.failover),
+        Step::inject(settings.outage()?, Leader).until(Failover),
+        Step::wait(Read),
     ];
     Some(Scenario::new(CORRUPTION.name, steps))
 }

@@ -3,17 +3,24 @@
 //! A step acts, waits until its action is done, waits for its condition, and holds. Some steps begin together.
 //! Whatever ends a scenario early heals all its faults.
 
+pub(super) mod fault;
+mod waiting;
+
 use std::time::Duration;
 
-use super::condition::{MANY_WRITES_TIME, Status, Successor, Wait};
+use self::fault::Fault;
+use self::waiting::{deadline, is_prepared};
+use super::condition::{Status, Wait};
 use super::failover_time::FailoverTime;
-use super::messages::{Command, Observation, WitnessOrder, nanoseconds};
+use super::messages::{Command, LoadMix, Observation, nanoseconds};
 use super::roles::Roles;
 use super::settings::ScenarioSettings;
-use super::step::{Nodes, SCENARIO, Scenario, ScenarioOutcome, Step, Until};
+use super::step::{SCENARIO, Scenario, ScenarioOutcome, Step, Until};
+use super::topology::{Guess, Writes};
 use super::view::View;
 use crate::cluster::NodeName;
-use crate::fault::outage::{Outage, Unavailability};
+use crate::fault::facts::FaultFacts;
+use crate::fault::outage::Unavailability;
 
 /// The longest wait for the witnesses that precede the first fault.
 const PREPARATION: Duration = Duration::from_millis(500);
@@ -31,14 +38,16 @@ pub(super) struct Context<'a> {
 pub(super) struct Execution {
     scenario: Scenario,
     roles: Roles,
-    /// Whether the scenario runs again if its leader turns out to be none.
-    may_retry: bool,
+    pub(super) guess: Guess,
     pub(super) faults: Vec<Fault>,
     step: usize,
     phase: Phase,
     /// Whether the leader was out when the step began to wait.
     awaits_successor: bool,
-    has_missed_leader: bool,
+    /// What the first wait for a failover showed, if only the leader was out.
+    pub(super) without_leader: Option<Writes>,
+    /// Whether a node has served again after a long lag.
+    pub(super) has_caught_up: bool,
     /// How long the first write before the faults took to come.
     preparation: Duration,
 }
@@ -53,53 +62,24 @@ enum Phase {
     Ending,
 }
 
-#[derive(Debug)]
-pub(super) struct Fault {
-    pub(super) kind: String,
-    step: usize,
-    nodes: Option<Nodes>,
-    targets: Vec<NodeName>,
-    is_outage: bool,
-    unavailability: Unavailability,
-    ordered: Duration,
-    pub(super) injected: Option<Duration>,
-    heal_ordered: Option<Duration>,
-    /// Known once it has ended.
-    pub(super) took_effect: Option<bool>,
-}
-
-impl Fault {
-    fn has_ended(&self) -> bool {
-        self.took_effect.is_some()
-    }
-
-    /// Whether it stays until a step heals it.
-    fn is_held(&self) -> bool {
-        self.heal_ordered.is_none() && !self.has_ended()
-    }
-
-    fn healing_since(&self) -> Option<Duration> {
-        self.heal_ordered.filter(|_| !self.has_ended())
-    }
-}
-
 impl Execution {
     pub(super) fn begin(
         mut scenario: Scenario,
         roles: Roles,
-        may_retry: bool,
+        guess: Guess,
         context: &mut Context<'_>,
     ) -> Self {
         scenario.actual = Some([nanoseconds(context.now); 2]);
         let mut execution = Self {
             scenario,
             roles,
-            may_retry,
+            guess,
             faults: Vec::new(),
             step: 0,
             phase: Phase::Ready,
             awaits_successor: false,
-            has_missed_leader: false,
+            without_leader: None,
+            has_caught_up: false,
             preparation: Duration::ZERO,
         };
         execution.phase = Phase::Preparing(execution.wait(Until::Writes, PREPARATION, context));
@@ -107,6 +87,9 @@ impl Execution {
     }
 
     pub(super) fn observe(&mut self, observation: &Observation, now: Duration) {
+        if let Observation::Served(served) = observation {
+            self.faults.iter_mut().for_each(|fault| fault.observe(served));
+        }
         match (observation, &mut self.phase) {
             (Observation::Served(served), Phase::Preparing(wait) | Phase::Waiting(wait)) => {
                 wait.observe(served, now);
@@ -115,6 +98,7 @@ impl Execution {
                 let fault = &mut self.faults[*fault];
                 fault.injected = Some(now);
                 fault.targets.clone_from(targets);
+                fault.facts = FaultFacts::of_detail(detail);
 
                 if self.scenario.steps[fault.step].has_crash_point() {
                     self.scenario.record_crash(fault.step, kind, targets, detail);
@@ -130,8 +114,13 @@ impl Execution {
         }
     }
 
-    pub(super) fn has_healed(&self) -> bool {
-        self.faults.iter().any(|fault| fault.heal_ordered.is_some())
+    /// Whether the leader is out, and no successor has shown yet.
+    pub(super) fn lacks_leader(&self) -> bool {
+        self.out().contains(&self.roles.leader)
+    }
+
+    pub(super) fn is_waiting_for(&self, until: Until) -> bool {
+        matches!(&self.phase, Phase::Waiting(wait) if wait.until == until)
     }
 
     /// Goes on as far as the observations allow.
@@ -147,6 +136,9 @@ impl Execution {
         if self.scenario.outcome.is_some() {
             return;
         }
+        if self.is_waiting_for(Until::LongLag) {
+            context.commands.push(Command::Mix(LoadMix::Usual));
+        }
         self.scenario.outcome = Some(outcome);
         self.phase = Phase::Ending;
         self.close_step(context.now);
@@ -161,13 +153,14 @@ impl Execution {
         let outcome = self.scenario.outcome.filter(|_| self.faults.iter().all(Fault::has_ended))?;
         let is_void =
             self.faults.is_empty() || self.faults.iter().any(|fault| fault.took_effect == Some(false));
+        let has_missed_leader = self.guess == Guess::Last && self.without_leader == Some(Writes::WentOn);
         Some(Scenario {
             actual: self.scenario.actual.map(|[began, _]| [began, nanoseconds(now)]),
             outcome: Some(match outcome {
                 ScenarioOutcome::Completed | ScenarioOutcome::Deadline if is_void => {
                     ScenarioOutcome::NoEffect
                 }
-                ScenarioOutcome::Completed if self.has_missed_leader => ScenarioOutcome::Uninterrupted,
+                ScenarioOutcome::Completed if has_missed_leader => ScenarioOutcome::Uninterrupted,
                 other => other,
             }),
             ..self.scenario.clone()
@@ -216,7 +209,7 @@ impl Execution {
             }
             Phase::Waiting(wait) => match wait.status(now, successor, context.view) {
                 Status::Pending => return false,
-                status => self.end_wait(status, now - wait.since, successor, context),
+                status => self.end_wait(status, successor, context),
             },
             Phase::Holding { until } if now >= *until => {
                 self.close_step(now);
@@ -226,21 +219,6 @@ impl Execution {
             _ => return false,
         }
         true
-    }
-
-    fn successor(&mut self, context: &Context<'_>) -> Successor {
-        if self.roles.follow(context.view, &self.out()) {
-            Successor::Claims
-        } else if self.roles.partition.is_some() {
-            Successor::Missing
-        } else if self.may_retry && self.tests_leader() {
-            // A wrong guess is healed before its node starts an election.
-            Successor::Unknown(Duration::ZERO)
-        } else {
-            // An external node's fault must leave time for the remaining steps.
-            let share = if context.settings.is_external { 0.7 } else { 1.0 };
-            Successor::Unknown(context.failover.long_hold().mul_f64(share))
-        }
     }
 
     fn current(&self) -> &Step {
@@ -305,18 +283,7 @@ impl Execution {
         planned.detail[SCENARIO] = self.scenario.name.clone().into();
         planned.planned = [context.now, context.now + self.longest_fault(context)].map(nanoseconds);
 
-        let fault = Fault {
-            kind: planned.fault.clone(),
-            step: self.step,
-            nodes: step.nodes.clone(),
-            targets: planned.targets.clone(),
-            is_outage: Outage::of(&planned).is_some(),
-            unavailability: Unavailability::of(&planned, context.settings.is_external),
-            ordered: context.now,
-            injected: None,
-            heal_ordered: None,
-            took_effect: None,
-        };
+        let fault = Fault::ordered(&planned, self.step, step.nodes.clone(), context);
         if !self.has_room_for(&fault, context) {
             return self.end(ScenarioOutcome::MaxUnavailable, context);
         }
@@ -329,7 +296,7 @@ impl Execution {
     fn longest_fault(&self, context: &Context<'_>) -> Duration {
         let steps =
             self.scenario.steps[self.step..].iter().take_while(|step| step.heal != self.current().inject);
-        steps.map(|step| deadline(step, context.failover, true) + step.hold.unwrap_or_default()).sum()
+        steps.map(|step| deadline(step, context, true) + step.hold.unwrap_or_default()).sum()
     }
 
     /// Whether `max-unavailable` allows this fault beside the active ones.
@@ -366,110 +333,4 @@ impl Execution {
         let grace = context.failover.long_hold().min(context.settings.start_deadline / 10);
         !is_injecting && (!is_healing || (yields && waited >= grace))
     }
-
-    /// Returns false if there is a condition: the load has yet to get its order.
-    fn begin_wait(&mut self, context: &mut Context<'_>) -> bool {
-        let step = self.current();
-        let Some(until) = step.until else {
-            if step.hold.is_some() {
-                context.commands.push(Command::Witness(WitnessOrder::Write));
-            }
-            self.hold(context.now);
-            return true;
-        };
-
-        self.awaits_successor =
-            matches!(until, Until::Failover | Until::FirstCommit) && self.out().contains(&self.roles.leader);
-        let deadline = deadline(self.current(), context.failover, self.tests_leader());
-        self.phase = Phase::Waiting(self.wait(until, deadline, context));
-        false
-    }
-
-    fn wait(&self, until: Until, deadline: Duration, context: &mut Context<'_>) -> Wait {
-        context.commands.push(Command::Witness(match until {
-            Until::Read => WitnessOrder::Read,
-            Until::FirstCommit => WitnessOrder::Flood,
-            _ => WitnessOrder::Write,
-        }));
-
-        let out = self.out();
-        let mut awaited =
-            self.scenario.steps.get(self.step).map(|step| step.targets.clone()).unwrap_or_default();
-        if awaited.is_empty() {
-            awaited.extend(context.view.members.iter().filter(|node| !out.contains(node)).cloned());
-        }
-        let partition =
-            self.roles.partition.as_ref().and_then(|name| context.view.written_name(name)).cloned();
-        Wait {
-            until,
-            since: context.now,
-            deadline,
-            out,
-            partition,
-            awaited,
-            usual: self.preparation,
-            writes: 0,
-            first_write: None,
-        }
-    }
-
-    /// Whether the step waits for a failover with only the leader out. Only then does the wait say something about that node, and
-    /// about the time of a failover.
-    fn tests_leader(&self) -> bool {
-        let mut outages = self.faults.iter().filter(|fault| fault.is_outage);
-        let first = outages.clone().next().map(|fault| &fault.targets);
-        self.awaits_successor && outages.all(|fault| fault.is_held() && Some(&fault.targets) == first)
-    }
-
-    fn end_wait(
-        &mut self,
-        status: Status,
-        waited: Duration,
-        successor: Successor,
-        context: &mut Context<'_>,
-    ) {
-        let tests_leader = self.tests_leader();
-        match status {
-            Status::Expired => {
-                if tests_leader {
-                    context.failover.note_deadline(waited);
-                }
-                return self.end(ScenarioOutcome::Deadline, context);
-            }
-            Status::Uninterrupted if tests_leader && self.may_retry => {
-                return self.end(ScenarioOutcome::NotLeader, context);
-            }
-            // The steps go on, since a fast failover looks the same.
-            Status::Uninterrupted if tests_leader => self.has_missed_leader = true,
-            Status::Met if tests_leader && successor != Successor::Missing => {
-                context.failover.note_failover(waited);
-            }
-            _ => (),
-        }
-
-        if self.awaits_successor {
-            self.roles.guess_successor(&self.out());
-        }
-        self.hold(context.now);
-    }
-
-    fn hold(&mut self, now: Duration) {
-        self.phase = Phase::Holding { until: now + self.current().hold.unwrap_or_default() };
-    }
-}
-
-/// An external cluster that is already stalled gets more time, since no later fault could be blamed for its outage.
-fn is_prepared(wait: &Wait, context: &Context<'_>) -> bool {
-    let is_stalled = context.settings.is_external && wait.writes == 0;
-    let has_time = context.now < wait.since + context.failover.deadline();
-    wait.status(context.now, Successor::Missing, context.view) != Status::Pending && !(is_stalled && has_time)
-}
-
-fn deadline(step: &Step, failover: &FailoverTime, tests_leader: bool) -> Duration {
-    step.deadline.unwrap_or(match step.until {
-        None => Duration::ZERO,
-        Some(Until::Failover | Until::FirstCommit) if tests_leader => failover.failover_deadline(),
-        Some(Until::ManyWrites) => failover.deadline().min(failover.window).min(MANY_WRITES_TIME),
-        Some(_) => failover.deadline(),
-    })
 }

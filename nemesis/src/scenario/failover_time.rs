@@ -33,8 +33,7 @@ pub(super) struct FailoverTime {
 
 impl FailoverTime {
     pub(super) fn new(settings: &ScenarioSettings) -> Self {
-        let [start, end] = settings.request.window;
-        let share = Duration::from_nanos(end - start).mul_f64(FIRST_WAIT_SHARE);
+        let share = settings.limit().mul_f64(FIRST_WAIT_SHARE);
         Self {
             first_wait: FIRST_WAIT.min(share).max(settings.fault_window()),
             bound: settings.failover,
@@ -64,6 +63,11 @@ impl FailoverTime {
     /// Whether the scenarios that need a failover are worth running.
     pub(super) fn is_expected(&self) -> bool {
         self.has_seen_one() || !self.has_waited_in_vain
+    }
+
+    /// The longest time that a failover takes, as far as is known.
+    pub(super) fn bound(&self) -> Duration {
+        self.bound
     }
 
     /// The deadline of a step.

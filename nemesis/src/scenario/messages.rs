@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use crate::cluster::NodeName;
 use crate::cluster::site::Site;
+use crate::fault::membership::Change;
 use crate::plan::PlannedFault;
 
 /// Counts the faults of one scenario.
@@ -28,9 +29,14 @@ pub enum Observation {
     },
     Load(LoadState),
     Members(Vec<NodeName>),
-    /// The latest use of a site, by any node.
+    /// The changes of membership that the cluster could make now, each with its node.
+    PossibleChanges(Vec<(Change, NodeName)>),
+    /// A maintenance command is running.
+    Maintaining,
+    /// A node's latest use of a site.
     DiskCall {
         site: Site,
+        node: NodeName,
         at: Duration,
     },
     Injected {
@@ -91,13 +97,21 @@ pub enum WitnessOrder {
     Read,
 }
 
+/// What the workers send.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LoadMix {
+    Usual,
+    /// Writes, and only to the nodes that are not out, so that those fall behind as fast as possible.
+    OnlyWrites,
+}
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ScenarioProgress {
     /// The scenario that begins.
     pub name: String,
-    /// How many of the required scenarios have begun.
-    pub begun: usize,
-    pub required: usize,
+    /// How many of the run's goals are met, and how many it has so far.
+    pub met: usize,
+    pub goals: usize,
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -106,6 +120,8 @@ pub(crate) enum Command {
     Inject(FaultNumber, Box<PlannedFault>),
     Heal(FaultNumber),
     Witness(WitnessOrder),
+    Mix(LoadMix),
+    Maintain,
     Announce(ScenarioProgress),
 }
 

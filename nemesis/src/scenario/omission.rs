@@ -1,19 +1,19 @@
-//! Why a scenario was not tested.
+//! Why a goal was not reached.
 
 use std::fmt;
 
 use super::step::{Scenario, ScenarioOutcome, Step};
 
-/// A scenario that never ran to its end.
+/// A goal that was never reached.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Omission {
     /// Its name.
-    pub scenario: String,
+    pub goal: String,
     /// Why.
     pub obstacle: Obstacle,
 }
 
-/// What kept a scenario from running, or from running to its end.
+/// What kept a goal's scenario from running, or from reaching it.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Obstacle {
     /// This kind of fault is not enabled.
@@ -24,8 +24,12 @@ pub enum Obstacle {
     Nodes(usize),
     /// It takes more nodes out than the cluster allows.
     MaxUnavailable,
-    /// The system has no leaders.
-    Leaderless,
+    /// Somebody else runs the nodes.
+    External,
+    /// No node made the disk call again while a crash waited for it, or no scenario can provoke the call.
+    RareCall,
+    /// No node could make the change of membership.
+    NoCandidate,
     /// The run has only the main scenarios.
     BriefRun,
     /// The wait for the first failover was in vain.
@@ -45,24 +49,17 @@ pub enum Obstacle {
 }
 
 impl Obstacle {
-    /// What stopped the runs of one scenario, or `unreached` if none says. None if one of them was completed.
-    pub(super) fn of_runs<'a>(runs: impl Iterator<Item = &'a Scenario>, unreached: Self) -> Option<Self> {
-        let mut obstacle = unreached;
-        for run in runs {
-            let last_step = run.steps.iter().rfind(|step| step.actual.is_some());
-            obstacle = match (run.outcome, last_step) {
-                (Some(ScenarioOutcome::Completed), _) => return None,
-                (Some(ScenarioOutcome::Deadline), Some(step)) if obstacle != Self::NoFailover => {
-                    Self::Deadline(Box::new(step.clone()))
-                }
-                (Some(ScenarioOutcome::Uninterrupted), _) => Self::Uninterrupted,
-                (Some(ScenarioOutcome::NoEffect), _) => Self::NoEffect,
-                (Some(ScenarioOutcome::MaxUnavailable), _) => Self::MaxUnavailable,
-                (Some(ScenarioOutcome::OutOfTime), Some(_)) if obstacle == Self::OutOfTime => Self::CutShort,
-                _ => obstacle,
-            };
+    /// What stopped this run of a scenario. None if it was completed, or never began a step.
+    pub(super) fn of_run(run: &Scenario) -> Option<Self> {
+        let last_step = run.steps.iter().rfind(|step| step.actual.is_some());
+        match run.outcome? {
+            ScenarioOutcome::Completed | ScenarioOutcome::NotLeader => None,
+            ScenarioOutcome::Deadline => last_step.map(|step| Self::Deadline(Box::new(step.clone()))),
+            ScenarioOutcome::Uninterrupted => Some(Self::Uninterrupted),
+            ScenarioOutcome::NoEffect => Some(Self::NoEffect),
+            ScenarioOutcome::MaxUnavailable => Some(Self::MaxUnavailable),
+            ScenarioOutcome::OutOfTime => last_step.map(|_| Self::CutShort),
         }
-        Some(obstacle)
     }
 }
 
@@ -73,7 +70,9 @@ impl fmt::Display for Obstacle {
             Self::Links => write!(f, "growler cannot cut the links between these nodes"),
             Self::Nodes(needed) => write!(f, "there are fewer than {needed} nodes"),
             Self::MaxUnavailable => write!(f, "`max-unavailable` is too low"),
-            Self::Leaderless => write!(f, "the system has no leader"),
+            Self::External => write!(f, "growler does not run these nodes"),
+            Self::RareCall => write!(f, "no node repeated the call in time"),
+            Self::NoCandidate => write!(f, "no node could make that change"),
             Self::BriefRun => write!(f, "it needs a longer --time"),
             Self::NoFailover => {
                 write!(f, "no new leader acknowledged a write during the wait for the first failover")

@@ -24,17 +24,21 @@ impl Roles {
     pub(super) fn draw(view: &View, turn: usize, rng: &mut ChaCha8Rng) -> Self {
         let partition = view.led_partitions().choose(rng).copied();
         let claimants = partition.map(|partition| view.claimants(partition)).unwrap_or_default();
-        let leader = claimants.choose(rng).copied().unwrap_or(&view.members[turn % view.members.len()]);
+        let Some(leader) = claimants.choose(rng) else { return Self::in_turn(view, turn, rng) };
 
+        let partition = partition.filter(|_| claimants.len() == 1).cloned();
+        Self { partition, ..Self::around(leader, view, rng) }
+    }
+
+    /// Takes the member that `turn` selects for the leader, whatever the claims say.
+    pub(super) fn in_turn(view: &View, turn: usize, rng: &mut ChaCha8Rng) -> Self {
+        Self::around(&view.members[turn % view.members.len()], view, rng)
+    }
+
+    fn around(leader: &NodeName, view: &View, rng: &mut ChaCha8Rng) -> Self {
         let mut order = view.members.clone();
         order.shuffle(rng);
-        Self {
-            order,
-            leader: leader.clone(),
-            former_leader: leader.clone(),
-            lagging: None,
-            partition: partition.filter(|_| claimants.len() == 1).cloned(),
-        }
+        Self { order, leader: leader.clone(), former_leader: leader.clone(), lagging: None, partition: None }
     }
 
     /// Follows the claims of the nodes that are not `out`. Returns whether one of those claims to lead.

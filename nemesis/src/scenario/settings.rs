@@ -4,9 +4,11 @@ use std::time::Duration;
 
 use super::step::Scenario;
 use crate::draw::PlanRequest;
+use crate::fault::registry::kinds::{DELAY, KILL, PARTITION, PAUSE, POWER_LOSS};
 
 /// The parameters of a run of scenarios.
 #[derive(Debug, Clone)]
+#[allow(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct ScenarioSettings {
     /// The seed, the kinds and the cluster. Its window is the longest main phase.
     pub request: PlanRequest,
@@ -18,8 +20,14 @@ pub struct ScenarioSettings {
     pub earliest_end: Option<Duration>,
     /// Whether the further scenarios are left out, so that two rounds take less than a minute.
     pub is_brief: bool,
-    /// What is known of the leaders.
-    pub leaders: Leaders,
+    /// Whether the user named the kinds of fault. They then share the time, and no other kind is used.
+    pub has_named_kinds: bool,
+    /// Whether the nodes say what they lead.
+    pub reports_leaders: bool,
+    /// How many nodes wait to join the cluster.
+    pub spares: usize,
+    /// Whether the run has maintenance commands.
+    pub has_maintenance: bool,
     /// The longest time that a failover takes.
     pub failover: Duration,
     /// Whether `failover` is only a default, which the first failover may raise.
@@ -32,20 +40,29 @@ pub struct ScenarioSettings {
     pub recovery: Duration,
 }
 
-/// What is known of a cluster's leaders.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Leaders {
-    /// The nodes say what they lead.
-    Reported,
-    /// Any node may lead, or several, or none.
-    Unknown,
-    /// The system has none.
-    Absent,
-}
-
 impl ScenarioSettings {
     pub(super) fn has_kind(&self, kind: &str) -> bool {
         self.request.kinds.iter().any(|enabled| enabled == kind)
+    }
+
+    /// Whether scenarios may inject this kind. The default faults include delays, but never require them.
+    pub(super) fn may_inject(&self, kind: &str) -> bool {
+        let is_implied = kind == DELAY.name && !self.has_named_kinds && self.has_kind(PARTITION.name);
+        let lacks_links = [PARTITION.name, DELAY.name].contains(&kind) && !self.request.can.peer_links;
+        (self.has_kind(kind) || is_implied) && !lacks_links
+    }
+
+    /// The kind of fault that keeps a node away from its peers: the one that disturbs it least.
+    pub(super) fn outage(&self) -> Option<&'static str> {
+        [PARTITION.name, PAUSE.name, KILL.name, POWER_LOSS.name]
+            .into_iter()
+            .find(|kind| self.may_inject(kind))
+    }
+
+    /// The longest main phase.
+    pub(super) fn limit(&self) -> Duration {
+        let [start, end] = self.request.window;
+        Duration::from_nanos(end - start)
     }
 
     pub(super) fn allows_all_out(&self) -> bool {

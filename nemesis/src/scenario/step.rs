@@ -1,5 +1,7 @@
 //! A scenario as data: what a plan file says, and what `plan.json` records of its run.
 
+mod duration_text;
+
 use std::fmt;
 use std::time::Duration;
 
@@ -57,6 +59,9 @@ pub struct Step {
     /// The detail of the injected fault. Without one, a partition cuts the nodes off from the others, and clocks go back by 30 s.
     #[serde(skip_serializing_if = "Value::is_null")]
     pub detail: Value,
+    /// Whether it starts the maintenance commands, once its fault is injected or healed.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub maintain: bool,
     /// The condition to wait for.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub until: Option<Until>,
@@ -133,6 +138,9 @@ pub enum Until {
     Writes,
     /// A thousand writes are acknowledged, or as many as fit before the deadline.
     ManyWrites,
+    /// The load sends only writes until 12,000 are acknowledged, or as many as fit before the deadline. By default, that is a
+    /// third of the run's limit.
+    LongLag,
     /// The step's nodes, or else all that are not out, serve requests.
     Serving,
     /// The witness keys have been read.
@@ -150,7 +158,7 @@ pub enum ScenarioOutcome {
     Deadline,
     /// Writes went on without the node that was taken for the leader, so the scenario ran again on the next node.
     NotLeader,
-    /// The same, and no node was left to try. Nothing shows that a failover happened.
+    /// The same, and no node was left to try. The cluster has no single leader, or its failover is too fast to show.
     Uninterrupted,
     /// A fault was skipped or ended by itself, or nothing shows its effect.
     NoEffect,
@@ -270,6 +278,22 @@ impl Step {
 
     pub(crate) fn until(self, until: Until) -> Self {
         Self { until: Some(until), ..self }
+    }
+
+    pub(crate) fn at(kind: &str, node: &NodeName) -> Self {
+        Self {
+            inject: Some(kind.to_owned()),
+            nodes: Some(Nodes::Named(vec![node.clone()])),
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn within(self, deadline: Duration) -> Self {
+        Self { deadline: Some(deadline), ..self }
+    }
+
+    pub(crate) fn maintaining(self, maintain: bool) -> Self {
+        Self { maintain, ..self }
     }
 
     /// In whole milliseconds, which keeps plans readable.
@@ -412,6 +436,9 @@ impl fmt::Display for Step {
         if let Ok(point) = CrashPoint::deserialize(&self.detail[CRASH_POINT]) {
             write!(f, " {} {}", name_of(&point.moment), point.site().to_string().escape_debug())?;
         }
+        if self.maintain {
+            write!(f, " with maintenance")?;
+        }
         if let Some(until) = &self.until {
             write!(f, " until {}", name_of(until))?;
         }
@@ -425,40 +452,4 @@ impl fmt::Display for Step {
 /// As a plan file spells it.
 fn name_of(variant: &impl Serialize) -> String {
     serde_json::json!(variant).as_str().unwrap_or_default().to_owned()
-}
-
-mod duration_text {
-    use std::time::Duration;
-
-    use jiff::SignedDuration;
-    use serde::{Deserialize, Deserializer, Serialize, Serializer};
-    use serde_json::Value;
-
-    /// Sums of durations must fit in 64 bits of nanoseconds.
-    const LONGEST: Duration = Duration::from_secs(365 * 86_400);
-
-    pub(super) fn serialize<S: Serializer>(
-        time: &Option<Duration>,
-        serializer: S,
-    ) -> Result<S::Ok, S::Error> {
-        time.map(|time| format!("{time:?}")).serialize(serializer)
-    }
-
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(
-        deserializer: D,
-    ) -> Result<Option<Duration>, D::Error> {
-        let Some(written) = Option::<Value>::deserialize(deserializer)? else { return Ok(None) };
-        let error =
-            || serde::de::Error::custom(format!(r#"{written} is not a duration, such as "2s" or "1.5m""#));
-        written.as_str().and_then(parse).map(Some).ok_or_else(error)
-    }
-
-    fn parse(text: &str) -> Option<Duration> {
-        // `1,500ms` has two readings.
-        if text.contains(',') {
-            return None;
-        }
-        let signed: SignedDuration = text.trim().parse().ok()?;
-        Some(Duration::try_from(signed).ok()?.min(LONGEST))
-    }
 }

@@ -3,7 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use super::crash_sites::SiteTally;
+use super::goals::record::GoalRecord;
 use super::step::{SCENARIO, Scenario, ScenarioOutcome};
+use super::topology::Topology;
 use crate::plan::{PlannedFault, TOLD};
 
 /// The faults of a run.
@@ -22,6 +24,12 @@ pub struct StoredPlan {
     /// The disk sites that the nodes used, and the crashes there.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sites: Vec<SiteTally>,
+    /// What the scenarios set out to reach, and how far they got. A replay ignores it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub goals: Vec<GoalRecord>,
+    /// What the run observed of the cluster's leaders. A replay observes that anew.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub topology: Option<Topology>,
 }
 
 impl StoredPlan {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::messages::{LoadState, Observation, Served};
 use crate::cluster::NodeName;
+use crate::fault::membership::Change;
 
 /// A server may name a new partition in each response.
 const PARTITIONS_MAX: usize = 1024;
@@ -12,6 +13,7 @@ const PARTITIONS_MAX: usize = 1024;
 #[derive(Debug, Default)]
 pub(super) struct View {
     pub(super) members: Vec<NodeName>,
+    pub(super) possible_changes: Vec<(Change, NodeName)>,
     /// The nodes that claim to lead each partition.
     claims: BTreeMap<String, Vec<NodeName>>,
     /// The partitions that have acknowledged a write.
@@ -52,7 +54,9 @@ impl View {
             }
             Observation::Load(load) => self.load = load,
             Observation::Members(members) => self.members = members,
+            Observation::PossibleChanges(changes) => self.possible_changes = changes,
             Observation::Served(_)
+            | Observation::Maintaining
             | Observation::DiskCall { .. }
             | Observation::Injected { .. }
             | Observation::Ended { .. } => (),

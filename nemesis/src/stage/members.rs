@@ -21,7 +21,7 @@ impl Stage {
             disks.sync(node).await?;
         }
         self.process_control(node)?.start(node).await?;
-        (life.absent, life.killed) = (false, false);
+        (life.absent, life.killed, life.leaving) = (false, false, false);
         Ok(())
     }
 

@@ -97,7 +97,8 @@ impl<'a> Situation<'a> {
         };
         // The last tenures end with the run, and a crash may be noticed later.
         let within = (from.min(end_ns), to.min(end_ns));
-        let leadership = Leadership::during(&contents.leaders, &partitions, within);
+        let mut leadership = Leadership::during(&contents.leaders, &partitions, within);
+        leadership.retain(|one| !is_shared(contents, one.partition));
         let wrong = details.wrong.and_then(|index| contents.operation(index));
         let new_tenure = wrong.and_then(|wrong| new_tenure(&contents.leaders, &leadership, wrong));
         let knows_all_faults = contents.knows_all_faults();
@@ -219,7 +220,7 @@ impl<'a> Situation<'a> {
     /// The scenarios of the faults in its span, or else that of the last fault before it.
     fn scenario_clause(&self) -> Option<String> {
         let before = self.healed.first().filter(|_| self.active.is_empty()).map(|(fault, _)| fault);
-        let names = self.active.iter().chain(before).filter_map(|fault| fault.detail["scenario"].as_str());
+        let names = self.active.iter().chain(before).filter_map(|fault| fault.facts().scenario);
         let mut names: Vec<_> = names.map(|name| displayed(name, TITLE_CHARS_MAX)).collect();
         names.dedup();
 
@@ -302,6 +303,18 @@ fn new_tenure<'a>(
 
     let mut own = tenures.iter().filter(is_concerned).filter(|tenure| Some(&*tenure.node) == wrong.node());
     own.find(|tenure| follows_another(tenures, tenure) && tenure.from_ns.abs_diff(responded_ns) < SOON_NS)
+}
+
+/// Whether several nodes claimed to lead it before any fault. They then lead different shards, which is no split brain.
+fn is_shared(contents: &Contents<'_>, partition: &str) -> bool {
+    let main = contents.test.as_ref().and_then(|test| PhaseKind::Main.find(&test.timings));
+    let Some(main) = main else { return false };
+    let first_fault_ns =
+        contents.faults().filter_map(|fault| fault.window(u64::MAX)).map(|(start, _)| start).min();
+    let calm_ns = first_fault_ns.unwrap_or(main.start_ns);
+
+    let tenures = contents.leaders.iter().filter(|tenure| tenure.partition == partition);
+    tenures.filter(|tenure| (tenure.from_ns..tenure.to_ns).contains(&calm_ns)).count() > 1
 }
 
 /// The first leader that polls find may have led for long.

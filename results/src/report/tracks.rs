@@ -183,8 +183,7 @@ fn marks(windows: &[((u64, u64), &FaultEntry)], axis: Axis) -> Value {
 
 fn about_fault(fault: &FaultEntry, run_ns: u64) -> String {
     let reason = fault.reason.as_ref().map(|why| format!(" ({why})")).unwrap_or_default();
-    let scenario =
-        fault.detail["scenario"].as_str().map(|name| format!("; scenario {name}")).unwrap_or_default();
+    let scenario = fault.facts().scenario.map(|name| format!("; scenario {name}")).unwrap_or_default();
     format!("{}: {}{reason}{scenario}", fault_sentence(fault, run_ns), outcome_name(fault))
 }
 

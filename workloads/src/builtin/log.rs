@@ -1,5 +1,6 @@
 //! The workload `log`: clients append unique integers to a few logs, and each polls on from the last offset that it saw.
-//! At the end, every log is polled from its start.
+//! Sometimes it takes over the offset of a client that is ahead, as in a consumer group, although its own node may not have got
+//! so far. At the end, every log is polled from its start.
 //!
 //! Logs never retire: their check needs no search, and a consumer should follow one log across faults.
 
@@ -31,6 +32,9 @@ pub(crate) static LOG: ExternalOnly = ExternalOnly {
 const FUNCTIONS: &[&str] = &["append", POLL];
 
 const LOGS_MAX: usize = 4;
+
+/// One poll in so many begins at the furthest offset of any client. A client may have to subscribe again for that.
+const TAKEOVER_EVERY: u32 = 20;
 
 struct Log {
     key: Key,
@@ -68,12 +72,22 @@ impl LogGenerator {
     }
 
     fn operation(&mut self, client: u64) -> Invocation {
-        let log = &self.logs[self.rng.random_range(0..self.logs.len())];
+        let place = self.rng.random_range(0..self.logs.len());
         if self.rng.random() {
-            return poll(&log.key, log.positions.get(&client).copied().unwrap_or(0));
+            return self.append(place);
         }
+
+        let log = &mut self.logs[place];
+        if self.rng.random_ratio(1, TAKEOVER_EVERY) {
+            let furthest = log.positions.values().copied().max().unwrap_or(0);
+            log.positions.insert(client, furthest);
+        }
+        poll(&log.key, log.positions.get(&client).copied().unwrap_or(0))
+    }
+
+    fn append(&mut self, place: usize) -> Invocation {
         self.last_value += 1;
-        invocation("append", self.last_value.into()).on(log.key.clone())
+        invocation("append", self.last_value.into()).on(self.logs[place].key.clone())
     }
 }
 
@@ -102,6 +116,11 @@ impl Generator for LogGenerator {
         };
         let next = self.final_polls.next(context, || self.logs.iter().map(replay).collect());
         next.unwrap_or_else(|| Next::Op(self.operation(context.client)))
+    }
+
+    fn next_write(&mut self, _: &Context) -> Next {
+        let place = self.rng.random_range(0..self.logs.len());
+        Next::Op(self.append(place))
     }
 
     fn update(&mut self, event: &Event) {

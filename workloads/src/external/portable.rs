@@ -8,21 +8,23 @@ use crate::workload::{Context, Generator, Invocation, Mode, Next, Witness};
 /// Values that replace deletes start here: above those of the generators, and within 32 bits.
 const FIRST_VALUE: i64 = 1_000_000_000;
 
-/// A generator without deletes, and with one way to send each function.
+/// A generator with one way to send each function, and without the deletes that the client cannot make.
 pub(super) struct Portable {
     inner: Box<dyn Generator>,
     mode: Mode,
+    /// Whether the client offers `delete`. That has no condition.
+    can_delete: bool,
     last_value: i64,
 }
 
 impl Portable {
-    pub(super) fn new(inner: Box<dyn Generator>, mode: Mode) -> Self {
-        Self { inner, mode, last_value: FIRST_VALUE }
+    pub(super) fn new(inner: Box<dyn Generator>, mode: Mode, can_delete: bool) -> Self {
+        Self { inner, mode, can_delete, last_value: FIRST_VALUE }
     }
 
     fn restrict(&mut self, mut op: Invocation) -> Invocation {
         let written = match op.f.as_str() {
-            "write" => Some(&mut op.value),
+            "write" if !self.can_delete => Some(&mut op.value),
             "cas" => op.value.get_mut(1),
             _ => None,
         };
@@ -35,14 +37,24 @@ impl Portable {
         let via = op.via.take().filter(|via| *via == FINAL);
         Invocation { via, context: None, consistency, ..op }
     }
+
+    fn restrict_next(&mut self, next: Next) -> Next {
+        match next {
+            Next::Op(op) => Next::Op(self.restrict(op)),
+            other => other,
+        }
+    }
 }
 
 impl Generator for Portable {
     fn next(&mut self, context: &Context) -> Next {
-        match self.inner.next(context) {
-            Next::Op(op) => Next::Op(self.restrict(op)),
-            other => other,
-        }
+        let next = self.inner.next(context);
+        self.restrict_next(next)
+    }
+
+    fn next_write(&mut self, context: &Context) -> Next {
+        let next = self.inner.next_write(context);
+        self.restrict_next(next)
     }
 
     fn update(&mut self, event: &Event) {

@@ -117,6 +117,12 @@ impl Generator for ElementsGenerator {
         Next::Op(Invocation { key: Some(key), node: Some(node), ..op })
     }
 
+    fn next_write(&mut self, context: &Context) -> Next {
+        let node = self.hops.node(context, &mut self.rng);
+        let key = self.keys.pick(&mut self.rng).key.clone();
+        Next::Op(Invocation { node: Some(node), ..self.add(&key).on(key) })
+    }
+
     fn update(&mut self, event: &Event) {
         self.keys.update(event);
         self.open.update(event);

@@ -86,6 +86,8 @@ pub(crate) struct External {
     started: Mutex<Vec<(usize, Shared, bool)>>,
     /// Whether the client may have something to tear down.
     is_set_up: bool,
+    /// The functions that the first client process listed. A client in Rust lists none.
+    functions: Vec<String>,
     probes: AtomicU64,
     hindrances: Mutex<Hindrances>,
     clock: RunClock,
@@ -133,6 +135,7 @@ impl External {
             orders_sessions: spec.promise == "sequential",
             started: Mutex::default(),
             is_set_up: false,
+            functions: Vec::new(),
             probes: AtomicU64::new(0),
             hindrances: Mutex::default(),
             clock: run.clock,
@@ -247,6 +250,7 @@ impl Driver for External {
         // One first: it shows a mistake in the command once, and may have to compile.
         start(&pool.probers[nodes[0]]).await?;
         self.is_set_up = true;
+        self.functions = pool.probers[nodes[0]].lock().await.listed_functions().to_vec();
         if pool.probers[nodes[0]].lock().await.offers("set-up") {
             self.insist(&nodes, pool.launcher.patience, || Call::bare("set-up")).await?;
         }
@@ -363,7 +367,7 @@ impl Driver for External {
     }
 
     fn generator(&self) -> Box<dyn Generator> {
-        self.pool.workload.generator()
+        self.pool.workload.generator(&self.functions)
     }
 
     fn hindrance(&self, node: Option<&str>, round: &Round) -> Option<String> {

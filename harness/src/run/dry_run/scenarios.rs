@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
-use growler_nemesis::internal::{DISK_SCENARIOS, Omission, Scenario, built_in_scenarios};
+use growler_nemesis::internal::{
+    DISK_SCENARIOS, DrawnScenario, LAG_SCENARIOS, Omission, Scenario, built_in_scenarios,
+};
 
-use crate::run::faults::disruptions::omission_notes;
+use crate::run::faults::omissions;
 use crate::spec::{TestSpec, missing_crash_points};
 use crate::terminal::is_verbose;
 
@@ -20,20 +22,28 @@ pub(super) fn lines(spec: &TestSpec) -> Vec<String> {
     lines.push(format!("scenarios, in rounds with random ones{hint}:"));
 
     let settings = spec.scenario_settings(Duration::ZERO);
-    let mut omissions = Vec::new();
+    let mut ruled_out = Vec::new();
     for built_in in built_in_scenarios(&settings) {
+        let condition =
+            if settings.is_brief && !built_in.is_basic() { " (if no single node leads)" } else { "" };
         match built_in.obstacle(&settings) {
-            Some(obstacle) => omissions.push(Omission { scenario: built_in.name.to_owned(), obstacle }),
-            None if is_verbose() => lines.push(with_steps(&built_in.scenario(&settings, 0, true))),
-            None => lines.push(format!("  {}: {}", built_in.name, built_in.about)),
+            Some(obstacle) => ruled_out.push(Omission { goal: built_in.name.to_owned(), obstacle }),
+            None if is_verbose() => lines.push(with_steps(&built_in.example(&settings)) + condition),
+            None => lines.push(format!("  {}: {}{condition}", built_in.name, built_in.about)),
         }
     }
-    if spec.target.cluster().is_some_and(|file| file.has_crash_points) {
-        let on_disks = DISK_SCENARIOS.iter().filter(|scenario| scenario.applies_to(&spec.faults.kinds));
-        lines.extend(on_disks.map(|scenario| format!("  {}: {}", scenario.name, scenario.about)));
+
+    let has_crash_points = spec.target.cluster().is_some_and(|file| file.has_crash_points);
+    let mut drawn: Vec<&DrawnScenario> = Vec::new();
+    if settings.obstacle_to_long_lag().is_none() {
+        drawn.extend(LAG_SCENARIOS.iter().filter(|scenario| has_crash_points || !scenario.needs_disks));
     }
+    drawn.extend(DISK_SCENARIOS.iter().filter(|_| has_crash_points));
+    drawn.retain(|scenario| scenario.applies_to(&spec.faults.kinds));
+    lines.extend(drawn.iter().map(|scenario| format!("  {}: {}", scenario.name, scenario.about)));
+
     lines.extend(missing_crash_points(spec));
-    lines.extend(omission_notes(&omissions, spec));
+    lines.extend(omissions::lines(&ruled_out, spec));
     lines
 }
 

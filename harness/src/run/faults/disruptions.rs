@@ -1,28 +1,20 @@
 //! What a run's faults provoked, and the notes on what they left untested.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
-use growler_nemesis::internal::{
-    DiskCall, Leaders, Obstacle, Omission, Property, ScenarioOutcome, ScenarioReport, SiteTally, Until,
-    has_struck,
-};
+use growler_nemesis::internal::{Change, FaultFacts, Property, ScenarioOutcome, ScenarioReport, Topology};
 use growler_nemesis::run::Outage;
 use growler_nemesis::{Outcome, Plan, PlannedFault};
 use growler_results::internal::nodes::{FailoverCount, NodeEvent, Time};
 use growler_results::test_file::Disruptions;
 
-use super::maintenance;
+use super::{maintenance, omissions};
 use crate::spec::TestSpec;
-use crate::spec::hint::proposal;
 use crate::terminal::counted;
 
 /// For a run that lost data, and in which all nodes were dead at once.
 pub(crate) const IN_MEMORY: &str = "the faults killed all nodes at once; if this system keeps its data only in memory, set \
                                     `max-unavailable` in the cluster file to a minority";
-
-/// How many sites a note names.
-const SITES_NAMED: usize = 3;
 
 /// The faults of a run that is over.
 pub(crate) struct FaultRecord<'a> {
@@ -53,10 +45,11 @@ impl FaultRecord<'_> {
 
         let sites = &self.scenarios.sites;
         disruptions.crash_points =
-            self.outages().filter(|(fault, _)| has_struck(&fault.detail)).count() as u64;
+            self.outages().filter(|(fault, _)| FaultFacts::of(fault).struck_site().is_some()).count() as u64;
         disruptions.needs_crash_point = self.spec.faults.names_crash_point();
         disruptions.sites_struck = sites.iter().filter(|tally| tally.strikes > 0).count() as u64;
         disruptions.sites_seen = sites.iter().filter(|tally| tally.under_load).count() as u64;
+        disruptions.longest_lag = self.scenarios.longest_lag;
         disruptions.maintenance = maintenance::successes(self.spec, self.log);
 
         let hits_nodes = self.spec.target.endpoints().is_none() && self.outages().next().is_some();
@@ -73,11 +66,10 @@ impl FaultRecord<'_> {
         }
 
         let mut notes = Vec::from_iter(self.untested_failover());
-        let (disabled, others): (Vec<_>, Vec<_>) =
-            self.scenarios.omissions.iter().cloned().partition(|one| missing_kind(one).is_some());
-        notes.extend(omission_notes(&others, self.spec));
-        notes.extend(disabled_note(&disabled));
-        notes.extend(site_notes(&self.scenarios.sites));
+        notes.extend(omissions::note(&self.scenarios.omissions, self.spec));
+        if self.spec.faults.script().is_some() {
+            notes.extend(omissions::site_notes(&self.scenarios.sites));
+        }
         notes.extend(maintenance::notes(self.spec, self.log));
         if self.scenarios.unreached > 0 {
             notes.push(format!(
@@ -89,8 +81,7 @@ impl FaultRecord<'_> {
     }
 
     fn failovers(&self) -> Option<u64> {
-        (self.spec.target.leaders() == Leaders::Reported)
-            .then(|| FailoverCount::since(self.main_start).of(self.log))?
+        self.spec.target.reports_leaders().then(|| FailoverCount::since(self.main_start).of(self.log))?
     }
 
     /// The faults that took nodes out, each with its start and its end.
@@ -122,7 +113,7 @@ impl FaultRecord<'_> {
             self.plan.faults.iter().filter(|fault| fault.actual.is_some_and(|[start, _]| start <= at_ns));
         for change in changes.filter(|fault| Property::UsesSpares.holds_for(&fault.fault)) {
             members.retain(|node| !change.targets.contains(node));
-            if change.detail["change"] == "join" {
+            if FaultFacts::of(change).change != Some(Change::Leave) {
                 members.extend(change.targets.iter().cloned());
             }
         }
@@ -132,6 +123,9 @@ impl FaultRecord<'_> {
     fn untested_failover(&self) -> Option<String> {
         let file = self.spec.target.cluster().filter(|file| file.nodes.len() > 1)?;
         self.outages().next()?;
+        if self.scenarios.topology.is_some_and(|topology| topology != Topology::OneLeader) {
+            return None;
+        }
         let Some(failovers) = self.failovers() else {
             let note = "failovers were not counted: that needs a `leads` command or URL in the cluster file, which holds for one node at a time";
             return self.spec.faults.scenarios.is_some().then(|| note.to_owned());
@@ -180,93 +174,6 @@ impl FaultRecord<'_> {
     }
 }
 
-/// The sites for which crashes waited, and at which none struck. One that no node used comes from a plan, and may be misspelt.
-fn site_notes(sites: &[SiteTally]) -> Vec<String> {
-    let missed = sites.iter().filter(|tally| tally.not_reached > 0 && tally.strikes == 0);
-    let (late, unused): (Vec<_>, Vec<_>) = missed.partition(|tally| tally.under_load);
-
-    let mut notes = Vec::new();
-    if !late.is_empty() {
-        let mut names = Vec::from_iter(late.iter().take(SITES_NAMED).map(|tally| tally.site.to_string()));
-        names.extend(
-            (late.len() > SITES_NAMED).then(|| format!("{} more in plan.json", late.len() - SITES_NAMED)),
-        );
-        notes.push(format!(
-            "disk sites not reached in time, so the crash came by the clock: {}",
-            names.join(", ")
-        ));
-    }
-
-    let used =
-        Vec::from_iter(sites.iter().filter(|tally| tally.under_load).map(|tally| tally.site.to_string()));
-    let used = Vec::from_iter(used.iter().map(String::as_str));
-    for tally in unused.iter().take(SITES_NAMED) {
-        notes.push(unused_site_note(tally, &used));
-    }
-    notes
-}
-
-/// `used` are the sites that the nodes used under load.
-fn unused_site_note(tally: &SiteTally, used: &[&str]) -> String {
-    let site = tally.site.to_string();
-    if tally.before_load {
-        return format!(
-            "the nodes used the disk site `{site}` only before the load, so the crash came by the clock"
-        );
-    }
-    let exception = if tally.site.call == DiskCall::Write {
-        ", unless through mmap, which has no crash points"
-    } else {
-        ""
-    };
-    format!(
-        "no node used the disk site `{site}`{exception}, so the crash came by the clock; {}",
-        proposal(&site, used)
-    )
-}
-
 fn are_all_dead(members: &[String], kills: &[(&PlannedFault, u64)]) -> bool {
     members.iter().all(|node| kills.iter().any(|(kill, _)| kill.targets.contains(node)))
-}
-
-fn missing_kind(omission: &Omission) -> Option<&'static str> {
-    if let Obstacle::Kind(kind) = omission.obstacle { Some(kind) } else { None }
-}
-
-/// One line for all scenarios that the choice of faults rules out. A dry run names them.
-fn disabled_note(omissions: &[Omission]) -> Option<String> {
-    let kinds = BTreeSet::from_iter(omissions.iter().filter_map(missing_kind));
-    let kinds = Vec::from_iter(kinds).join(", ");
-    let scenarios = counted(omissions.len(), "scenario");
-    (!omissions.is_empty()).then(|| format!("not tested: {scenarios}, for lack of these faults: {kinds}"))
-}
-
-/// A line for each obstacle, with its scenarios. Those that the system's nature rules out get none.
-pub(crate) fn omission_notes(omissions: &[Omission], spec: &TestSpec) -> Vec<String> {
-    let is_replicated = spec.target.nodes().len() > 1;
-    let mut groups: Vec<(String, Vec<&str>)> = Vec::new();
-    for Omission { scenario, obstacle } in omissions {
-        let why = match obstacle {
-            Obstacle::Leaderless | Obstacle::BriefRun => continue,
-            Obstacle::Nodes(_) if !is_replicated => continue,
-            Obstacle::Deadline(step) if step.deadline.is_none() && spec.target.cluster().is_some() => {
-                let awaits_failover = matches!(step.until, Some(Until::Failover | Until::FirstCommit));
-                let what = if awaits_failover {
-                    "no new leader acknowledged a write in time".to_owned()
-                } else {
-                    obstacle.to_string()
-                };
-                format!("{what}; a higher `failover` waits longer")
-            }
-            _ => obstacle.to_string(),
-        };
-        match groups.iter_mut().find(|(known, _)| *known == why) {
-            Some((_, scenarios)) => scenarios.push(scenario),
-            None => groups.push((why, vec![scenario])),
-        }
-    }
-    groups
-        .iter()
-        .map(|(why, scenarios)| format!("not tested: {}, because {why}", scenarios.join(", ")))
-        .collect()
 }

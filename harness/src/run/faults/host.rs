@@ -5,18 +5,20 @@ use std::time::Duration;
 
 use growler_nemesis::PlannedFault;
 use growler_nemesis::internal::{
-    LoadState, Observation, ScenarioHost, ScenarioProgress, Served, WitnessOrder,
+    LoadMix, LoadState, Observation, ScenarioHost, ScenarioProgress, Served, WitnessOrder,
 };
 use growler_results::internal::nodes::{FailoverCount, NodeEvent, Round, Time};
 use tokio::sync::mpsc::UnboundedReceiver;
 
 use super::ClusterFit;
+use super::maintenance::MaintenanceControl;
 use crate::clock::nanoseconds;
 use crate::run::Run;
 use crate::run::load::Load;
 use crate::run::load::burst::Bursts;
 use crate::run::progress::Progress;
 use crate::run::recording::node_log::NodeLog;
+use crate::run::recovery::Probes;
 
 pub(crate) struct Host {
     load: Arc<Load>,
@@ -29,6 +31,10 @@ pub(crate) struct Host {
     min_failovers: u64,
     progress: Progress,
     fit: ClusterFit,
+    maintenance: Arc<MaintenanceControl>,
+    probes: Probes,
+    /// When the load of a long lag began.
+    lag_start: Duration,
 }
 
 impl Host {
@@ -37,6 +43,7 @@ impl Host {
         run: &Run,
         load: &Arc<Load>,
         bursts: &Arc<Bursts>,
+        probes: &Probes,
         main_start: Duration,
     ) -> Option<Self> {
         run.spec.faults.scenarios.as_ref()?;
@@ -50,7 +57,14 @@ impl Host {
             min_failovers: run.spec.options.min_failovers.unwrap_or(0),
             progress: run.progress.clone(),
             fit: ClusterFit::new(&run.spec),
+            maintenance: Arc::default(),
+            probes: probes.clone(),
+            lag_start: Duration::ZERO,
         })
+    }
+
+    pub(in crate::run) fn maintenance(&self) -> Arc<MaintenanceControl> {
+        Arc::clone(&self.maintenance)
     }
 }
 
@@ -63,6 +77,7 @@ impl ScenarioHost for Host {
             events[first..].iter().filter_map(observation).collect()
         });
         observations.extend(std::iter::from_fn(|| self.served.try_recv().ok()).map(Observation::Served));
+        observations.extend(self.maintenance.is_running().then_some(Observation::Maintaining));
         observations.push(Observation::Load(LoadState {
             is_reading_witnesses: self.bursts.witnesses.is_reading(),
             is_ahead_of_rate: self.load.is_ahead_of_rate(),
@@ -77,6 +92,22 @@ impl ScenarioHost for Host {
 
     fn order(&mut self, order: WitnessOrder) {
         self.bursts.witnesses.order(order);
+    }
+
+    fn mix(&mut self, mix: LoadMix) {
+        self.load.set_long_lag(mix == LoadMix::OnlyWrites);
+
+        let now = self.probes.clock.elapsed();
+        match mix {
+            LoadMix::OnlyWrites => self.lag_start = now,
+            LoadMix::Usual => {
+                *self.probes.catch_up_end.lock() = now + (now - self.lag_start) + self.probes.deadline
+            }
+        }
+    }
+
+    fn maintain(&mut self) {
+        self.maintenance.start_now();
     }
 
     fn announce(&mut self, progress: ScenarioProgress) {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use growler_nemesis::Roster;
 use growler_nemesis::cluster::{Cluster, NodeName, ProcessState};
@@ -9,6 +10,7 @@ use growler_results::internal::nodes::{NodeEvent, Period};
 use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
+use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
 use crate::clock::RunClock;
@@ -17,11 +19,30 @@ use crate::run::recording::node_log::NodeLog;
 use crate::spec::{Maintenance, TestSpec};
 use crate::target::{Maintainer, System};
 
+/// Lets scenarios see and start the maintenance commands.
+#[derive(Debug, Default)]
+pub(in crate::run) struct MaintenanceControl {
+    running: AtomicUsize,
+    due: Notify,
+}
+
+impl MaintenanceControl {
+    pub(super) fn is_running(&self) -> bool {
+        self.running.load(Ordering::Relaxed) > 0
+    }
+
+    /// Ends the pause of each command that is not running.
+    pub(super) fn start_now(&self) {
+        self.due.notify_waiters();
+    }
+}
+
 /// The runs of one command.
 struct Routine {
     name: String,
     command: Maintenance,
     maintainer: Maintainer,
+    control: Arc<MaintenanceControl>,
     cluster: Arc<dyn Cluster>,
     roster: Roster,
     log: NodeLog,
@@ -31,7 +52,12 @@ struct Routine {
 
 impl Run {
     /// Dropping the tasks ends the commands.
-    pub(in crate::run) fn start_maintenance(&self, system: &System, roster: &Roster) -> JoinSet<()> {
+    pub(in crate::run) fn start_maintenance(
+        &self,
+        system: &System,
+        roster: &Roster,
+        control: &Arc<MaintenanceControl>,
+    ) -> JoinSet<()> {
         let mut tasks = JoinSet::new();
         let Some(cluster) = system.own_cluster() else { return tasks };
 
@@ -41,6 +67,7 @@ impl Run {
                 name,
                 command,
                 maintainer: cluster.maintainer(),
+                control: Arc::clone(control),
                 cluster: cluster.cluster(),
                 roster: roster.clone(),
                 log: self.node_log.clone(),
@@ -58,11 +85,15 @@ impl Routine {
         loop {
             if let Some(node) = self.running_members().choose(&mut self.rng).cloned() {
                 let from = self.clock.now();
+                self.control.running.fetch_add(1, Ordering::Relaxed);
                 let error = self.maintainer.run(&self.name, &self.command.run, &node).await.err();
+                self.control.running.fetch_sub(1, Ordering::Relaxed);
+
                 let period = Period { from, until: Some(self.clock.now()) };
                 self.log.append(NodeEvent::Maintenance { name: self.name.clone(), node, period, error });
             }
-            tokio::time::sleep(self.command.pause().mul_f64(self.rng.random_range(0.5..1.5))).await;
+            let pause = self.command.pause().mul_f64(self.rng.random_range(0.5..1.5));
+            let _ = tokio::time::timeout(pause, self.control.due.notified()).await;
         }
     }
 

@@ -19,6 +19,8 @@ pub(crate) struct Outages {
     active: BTreeMap<FaultId, (Outage, Vec<usize>)>,
     /// The region of each node, if there are regions. No client leaves its own.
     pub(crate) regions: Vec<String>,
+    /// Whether the nodes that are out are to fall far behind. All their clients then leave.
+    pub(crate) is_long_lag: bool,
 }
 
 impl Outages {
@@ -53,7 +55,7 @@ impl Outages {
         // The first client of each node never leaves: evidence of a fault and the availability report need its requests.
         let rank = client / nodes.max(1);
         let leaves = |outage| if outage == Outage::CutOff { rank % LEAVES_CUT_OFF == 1 } else { rank > 0 };
-        if !self.of(node).any(|(_, outage)| leaves(outage)) {
+        if !self.of(node).any(|(_, outage)| self.is_long_lag || leaves(outage)) {
             return node;
         }
         let nearby = (0..nodes).filter(|other| self.regions.get(*other) == self.regions.get(node));

@@ -1,6 +1,6 @@
 //! Keeps the load away from nodes that are not members, and the final reads from corrupted nodes.
 
-use growler_workloads::workload::{Context, Generator, Next};
+use growler_workloads::workload::{Context, Next};
 
 /// Shows a generator a cluster that consists of the remaining nodes. The default hides none.
 #[derive(Debug, Default)]
@@ -15,10 +15,10 @@ impl Rerouting {
         Self { remaining: (!lost.is_empty() && !remaining.is_empty()).then_some(remaining) }
     }
 
-    /// The generator's next operation, addressed to a remaining node.
-    pub(crate) fn next(&self, generator: &mut dyn Generator, context: &Context) -> Next {
-        let Some(remaining) = &self.remaining else { return generator.next(context) };
-        let mut next = generator.next(&Context { nodes: remaining.len(), ..*context });
+    /// The operation that `generate` gives, addressed to a remaining node.
+    pub(crate) fn next(&self, generate: impl FnOnce(&Context) -> Next, context: &Context) -> Next {
+        let Some(remaining) = &self.remaining else { return generate(context) };
+        let mut next = generate(&Context { nodes: remaining.len(), ..*context });
         if let Next::Op(op) = &mut next {
             op.node = Some(remaining[op.node.unwrap_or(context.client as usize) % remaining.len()]);
         }

@@ -38,6 +38,11 @@ impl Load {
         completion
     }
 
+    /// Whether the workers send only writes, and only to the nodes that are not out.
+    pub(crate) fn set_long_lag(&self, is_long_lag: bool) {
+        self.source.lock().outages.is_long_lag = is_long_lag;
+    }
+
     /// Whether it matters which node a generator chooses.
     fn has_choice(&self) -> bool {
         self.route.is_owed_by_each_node(Service::StrongRead)
@@ -51,10 +56,13 @@ impl Load {
 
     /// A worker's next operation, with its node.
     pub(super) fn next_routed(&self, source: &mut Source, context: &Context, home: usize) -> Next {
-        let mut next = match self.has_choice() {
-            true => source.rerouting.next(&mut *source.generator, context),
-            false => source.generator.next(context),
+        let only_writes = source.outages.is_long_lag && !source.is_ending;
+        let generator = &mut source.generator;
+        let mut generate = |context: &Context| {
+            if only_writes { generator.next_write(context) } else { generator.next(context) }
         };
+        let mut next =
+            if self.has_choice() { source.rerouting.next(generate, context) } else { generate(context) };
         if let Some(stale_finals) = source.stale_finals.as_mut().filter(|_| source.is_ending) {
             next = stale_finals.next(context, next);
         }

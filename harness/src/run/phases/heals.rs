@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use growler_nemesis::cluster::{ClusterError, ProcessState};
+use growler_nemesis::internal::FaultFacts;
 use growler_nemesis::{NOT_REACHED, NemesisReport, Outcome, Plan};
 use growler_results::internal::nodes::{NodeEvent, Period, Time};
 use growler_results::visible::without_secrets;
@@ -111,9 +112,8 @@ impl Run {
 
 /// The end of the heal of the node's last kill, if that left it without a process.
 fn failed_restart(node: &str, plan: &Plan) -> Option<Time> {
-    let all =
-        plan.faults.iter().filter_map(|fault| Some((fault.actual?, &fault.evidence["processes"][node])));
-    let kills = all.filter(|(_, process)| process["alive_before"] == true);
-    let ([_, healed], process) = kills.max_by_key(|(times, _)| *times)?;
-    (!process["pid_before"].is_null() && process["pid_after"].is_null()).then(|| Time::from_ns(healed))
+    let all = plan.faults.iter().filter_map(|fault| Some((fault.actual?, FaultFacts::of(fault))));
+    let kills = all.filter(|(_, facts)| facts.killed.contains(node));
+    let ([_, healed], facts) = kills.max_by_key(|(times, _)| *times)?;
+    facts.left_down.contains(node).then(|| Time::from_ns(healed))
 }

@@ -14,7 +14,7 @@
 //! `--fault-window` and `--min-availability` select a random plan too. `--plan scenarios` overrides the default in audits
 //! and watches, and with those options, `--slo`, `--baseline` or a cap.
 //!
-//! To follow a scenario, read this module (whether), `scenario/agenda.rs` (which), `scenario/execution.rs` (its steps),
+//! To follow a scenario, read this module (whether), `scenario/goals/choice.rs` (which), `scenario/execution.rs` (its steps),
 //! `faults/host.rs` (observations), `load/witnesses.rs`.
 
 use std::path::Path;
@@ -127,7 +127,8 @@ fn must_overlap_changes(spec: &TestSpec) -> bool {
 
 fn has_applicable_scenario(spec: &TestSpec) -> bool {
     let settings = spec.scenario_settings(Duration::ZERO);
-    built_in_scenarios(&settings).any(|scenario| scenario.obstacle(&settings).is_none())
+    built_in_scenarios(&settings)
+        .any(|scenario| scenario.is_basic() && scenario.obstacle(&settings).is_none())
 }
 
 fn choose_duration(spec: &mut TestSpec) {

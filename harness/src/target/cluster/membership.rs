@@ -77,6 +77,14 @@ impl Nodes {
         Ok(())
     }
 
+    async fn erase(&self, node: &str) -> Result<(), ClusterError> {
+        let data = self.place(node)?.data.clone();
+        // The directory may be a file system that this process serves.
+        let emptied = tokio::task::spawn_blocking(move || empty(Path::new(&data))).await;
+        let emptied = emptied.unwrap_or_else(|e| Err(e.into()));
+        emptied.map_err(|e| error("erase", node, &e.to_string()))
+    }
+
     /// Runs a command for some running member.
     async fn ask(&self, action: &'static str, command: Option<&String>) -> Result<Output, ClusterError> {
         let command =
@@ -90,6 +98,11 @@ impl Nodes {
 impl Membership for Nodes {
     async fn join(&self, node: &str, members: &[NodeName]) -> Result<(), ClusterError> {
         self.runner.interventions.begin(Some(node), Action::Join, Instant::now());
+        if self.runner.is_leaving(node) {
+            self.erase(node).await?;
+            self.runner.interventions.end(Some(node), &Action::Leave);
+            self.runner.expect_return(node);
+        }
         self.prepare_start(self.change("join", self.file.membership.join.as_ref(), node, members).await?)
     }
 
@@ -105,11 +118,7 @@ impl Membership for Nodes {
 
     async fn replace(&self, node: &str, members: &[NodeName]) -> Result<(), ClusterError> {
         self.runner.interventions.begin(Some(node), Action::Replace, Instant::now());
-        let data = self.place(node)?.data.clone();
-        // The directory may be a file system that this process serves.
-        let emptied = tokio::task::spawn_blocking(move || empty(Path::new(&data))).await;
-        let emptied = emptied.unwrap_or_else(|e| Err(e.into()));
-        emptied.map_err(|e| error("erase", node, &e.to_string()))?;
+        self.erase(node).await?;
         self.prepare_start(
             self.change("replace", self.file.membership.replace.as_ref(), node, members).await?,
         )

@@ -46,17 +46,6 @@ struct Fields {
     pick: usize,
 }
 
-/// The site of the crash point in a fault's detail.
-pub(crate) fn crash_site(detail: &Value) -> Option<Site> {
-    CrashPoint::deserialize(&detail[CRASH_POINT]).ok().map(|point| point.site())
-}
-
-/// Whether an injected fault with this detail struck at its crash point.
-#[must_use]
-pub fn has_struck(detail: &Value) -> bool {
-    !detail[REACHED_BY].is_null()
-}
-
 /// The crash point of one fault.
 pub(crate) struct Aim {
     point: CrashPoint,

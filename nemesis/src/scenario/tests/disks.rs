@@ -1,13 +1,16 @@
 //! Crash points and corruption in the scheduler's decisions.
 
-use rand::SeedableRng;
 use serde_json::json;
 
 use super::simulation::{Outcome, SECOND, Simulation};
 use crate::cluster::site::{DiskCall, Site};
+use crate::fault::facts::CrashAim;
 use crate::plan::PlannedFault;
-use crate::scenario::crash_sites::{Activity, CrashSites};
+use crate::scenario::activity::Activity;
+use crate::scenario::crash_sites::CrashSites;
+use crate::scenario::omission::Obstacle;
 use crate::scenario::step::ScenarioOutcome::{Completed, MaxUnavailable};
+use crate::scenario::step::Step;
 use crate::scenario::stored_plan::StoredPlan;
 
 fn with_disks(nodes: usize, kinds: &str) -> Simulation {
@@ -16,7 +19,7 @@ fn with_disks(nodes: usize, kinds: &str) -> Simulation {
         (DiskCall::Sync, "log", Activity::Service),
         (DiskCall::Rename, "snapshot", Activity::Service),
         (DiskCall::Unlink, "rare", Activity::Service),
-        (DiskCall::Truncate, "log", Activity::Recovery),
+        (DiskCall::Truncate, "log", Activity::Start),
         (DiskCall::Create, "config", Activity::FirstStart),
     ];
     let sites = sites.map(|(call, path, activity)| (Site::new(call, path), activity));
@@ -41,18 +44,17 @@ fn points(outcome: &Outcome) -> Vec<String> {
 fn the_least_tried_site_is_struck_first_and_then_at_its_other_moment() {
     let outcome = with_disks(1, "kill,power-loss").run();
     assert_eq!(
-        points(&outcome)[..7],
+        points(&outcome)[..6],
         [
             "before rename snapshot",
             "before sync log",
             "before unlink rare",
-            "before write log",
             "before truncate log",
-            "after rename snapshot",
-            "after sync log"
+            "before write log",
+            "after rename snapshot"
         ]
     );
-    assert_eq!(crashes(&outcome)[4].detail["scenario"], "crash-in-recovery");
+    assert_eq!(crashes(&outcome)[3].detail["scenario"], "crash-in-recovery");
 
     for tally in &outcome.sites {
         let found = (tally.under_load, tally.strikes > 0, tally.not_reached > 0);
@@ -66,12 +68,12 @@ fn the_least_tried_site_is_struck_first_and_then_at_its_other_moment() {
 }
 
 #[test]
-fn most_crashes_have_a_point_and_some_take_all_nodes() {
+fn many_crashes_have_a_point_and_some_take_all_nodes() {
     for kinds in ["partition,kill,pause,clock,power-loss", "power-loss"] {
         let outcome = with_disks(3, kinds).run();
         let crashes = crashes(&outcome);
 
-        assert!(2 * crashes.len() > outcome.count("kill") + outcome.count("power-loss"), "{kinds}");
+        assert!(3 * crashes.len() > outcome.count("kill") + outcome.count("power-loss"), "{kinds}");
         assert!([1, 3].iter().all(|count| crashes.iter().any(|fault| fault.targets.len() == *count)));
         assert!(crashes.iter().all(|fault| kinds.contains(&fault.fault)));
     }
@@ -120,17 +122,59 @@ fn a_short_run_and_a_store_that_writes_only_when_it_starts_have_crash_points() {
 #[test]
 fn one_wait_in_vain_gives_up_on_all_sites_that_did_not_recur() {
     let mut sites = CrashSites::default();
-    for (path, second) in [("one", 1), ("two", 1), ("log", 9)] {
-        let call = if path == "log" { DiskCall::Write } else { DiskCall::Rename };
-        sites.note_use(Site::new(call, path), Activity::Service, second * SECOND);
+    let [one, two, log] = ["one", "two", "log"].map(|path| Site::new(DiskCall::Rename, path));
+    for (site, second) in [(&one, 1), (&two, 1), (&log, 9)] {
+        sites.note_use(site, Activity::Service, second * SECOND);
     }
-    let rng = &mut SeedableRng::seed_from_u64(1);
-    let missed = json!({"crash_point": sites.least_tried(Activity::Service, rng), "wait_ms": 3000});
-    sites.note_fault(&missed, Activity::Service, 10 * SECOND);
+    let missed = CrashAim { site: one, has_struck: false, wait: Some(3 * SECOND) };
+    sites.note_crash(&missed, Some(Activity::Service), 10 * SECOND);
 
-    assert_eq!(sites.least_tried(Activity::Service, rng).unwrap().path, "log");
-    assert_eq!(Vec::from_iter(sites.tallies().iter().map(|tally| tally.not_reached)), [1, 1, 0]);
-    assert_eq!(sites.spared(), [&Site::new(DiskCall::Write, "log")]);
+    assert_eq!(sites.activities(&two).count(), 0);
+    assert_eq!(sites.spared(), [&log]);
+}
+
+#[test]
+fn a_crash_repeats_the_activity_that_makes_its_call() {
+    for (activity, name, expected) in [
+        (Activity::Maintenance, "crash-at-disk-call", "wait with maintenance; kill before rename epoch"),
+        (Activity::Start, "crash-in-recovery", "kill all; heal kill; kill all before rename epoch"),
+        (
+            Activity::Election,
+            "crash-in-election",
+            "pause leader; kill after rename epoch; heal kill until failover within 9s; wait until read",
+        ),
+        (
+            Activity::CatchUp,
+            "crash-in-catch-up",
+            "partition follower until writes; partition follower and hold 3s; heal partition; kill lagging after rename epoch; \
+             partition former-leader; heal kill lagging; heal partition; wait until failover within 9s; wait until read",
+        ),
+    ] {
+        let sites = vec![(Site::new(DiskCall::Rename, "epoch"), activity)];
+        let outcome = Simulation { sites, ..Simulation::new(3, 1) }.run();
+
+        let run = outcome.completed(name).next().unwrap_or_else(|| panic!("{name}"));
+        assert_eq!(Vec::from_iter(run.steps.iter().map(ToString::to_string)).join("; "), expected);
+        assert!(outcome.goal("a crash at `rename epoch`").reached > 0, "{name}");
+    }
+}
+
+#[test]
+fn a_long_lag_is_repeated_only_to_crash_at_the_new_sites_of_its_catch_up() {
+    let mut simulation = with_disks(3, "partition,kill");
+    let usual = simulation.run();
+    assert_eq!(usual.completed("crashes-after-long-lag").count(), 0);
+    assert_eq!(usual.obstacle("a crash at `unlink rare`"), Some(&Obstacle::RareCall));
+
+    simulation.sites.retain(|(site, _)| site.path != "rare");
+    let catch_up = [(DiskCall::Sync, "received"), (DiskCall::Write, "log"), (DiskCall::Rename, "snapshot")];
+    simulation.sites.extend(catch_up.map(|(call, path)| (Site::new(call, path), Activity::LongCatchUp)));
+    let mut outcome = simulation.run();
+
+    outcome.faults.retain(|fault| fault.detail["scenario"] == "crashes-after-long-lag");
+    assert_eq!(points(&outcome), ["before sync received", "before rename snapshot"]);
+    assert!(outcome.faults.iter().all(|fault| fault.targets == outcome.faults[0].targets));
+    assert_eq!(outcome.goal("a crash at `sync received`").reached, 1);
 }
 
 #[test]
@@ -177,18 +221,15 @@ fn a_corrupted_node_stands_for_election_beside_nodes_that_have_caught_up() {
 
 #[test]
 fn a_crash_that_becomes_a_kill_is_healed_and_recorded_as_one() {
-    let outcome = with_disks(1, "kill,power-loss").run();
-    let double = Vec::from_iter(outcome.scenarios.iter().filter(|one| one.name == "crash-in-recovery"));
+    let mut simulation = with_disks(3, "partition,kill,power-loss");
+    simulation.sites.push((Site::new(DiskCall::Rename, "epoch"), Activity::CatchUp));
+    let outcome = simulation.run();
 
-    assert!(
-        double
-            .iter()
-            .any(|run| run.steps[0].inject.as_deref() == Some("kill") && run.steps[0].has_crash_point())
-    );
-    for run in double {
-        assert_eq!(run.steps[1].heal, run.steps[0].inject);
-        assert_eq!(run.steps[1].targets, ["n1"]);
-    }
+    let run = outcome.completed("crash-in-catch-up").next().unwrap();
+    let crash = run.steps.iter().position(Step::has_crash_point).unwrap();
+    let restart = &run.steps[crash + 2];
+    assert_eq!(run.steps[crash].inject.as_deref(), Some("kill"));
+    assert_eq!((restart.heal.as_deref(), &restart.targets), (Some("kill"), &run.steps[crash].targets));
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! A cluster that elects the node with the newest log, on a virtual clock.
+//! A cluster that elects the node with the newest log, or needs no leader, on a virtual clock.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -6,17 +6,26 @@ use std::time::Duration;
 use crate::cluster::NodeName;
 use crate::cluster::site::{CrashPoint, Site};
 use crate::draw::{Capabilities, PlanRequest};
+use crate::fault::facts::FaultFacts;
+use crate::fault::membership::Change;
 use crate::fault::outage::Outage;
+use crate::fault::properties::Property;
 use crate::plan::PlannedFault;
-use crate::scenario::crash_sites::{Activity, SiteTally};
-use crate::scenario::messages::{Command, LoadState, Observation, Served, nanoseconds};
+use crate::scenario::activity::Activity;
+use crate::scenario::crash_sites::SiteTally;
+use crate::scenario::goals::record::GoalRecord;
+use crate::scenario::messages::{Command, LoadMix, LoadState, Observation, Served, nanoseconds};
 use crate::scenario::omission::Omission;
-use crate::scenario::scheduler::Scheduler;
-use crate::scenario::settings::{Leaders, ScenarioSettings};
+use crate::scenario::scheduler::{ScenarioReport, Scheduler};
+use crate::scenario::settings::ScenarioSettings;
 use crate::scenario::step::Scenario;
+use crate::scenario::topology::Topology;
 
 pub(super) const TICK: Duration = Duration::from_millis(20);
 pub(super) const SECOND: Duration = Duration::from_secs(1);
+
+/// How many times as many writes a load of only writes has.
+const WRITES_ONLY_FACTOR: usize = 4;
 
 pub(super) struct Simulation {
     pub(super) settings: ScenarioSettings,
@@ -29,14 +38,19 @@ pub(super) struct Simulation {
     pub(super) recovers: bool,
     /// Whether a node that returns takes the lead.
     pub(super) usurps: bool,
-    /// The sites that the nodes use, and when.
+    /// Whether every node takes writes alone. If the nodes report leaders, each claims to be one.
+    pub(super) is_leaderless: bool,
+    /// The sites that the nodes use, and when. A node uses those of one activity in this order.
     pub(super) sites: Vec<(Site, Activity)>,
 }
 
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Outcome {
     pub(super) scenarios: Vec<Scenario>,
+    pub(super) goals: Vec<GoalRecord>,
     pub(super) omissions: Vec<Omission>,
+    pub(super) topology: Option<Topology>,
+    pub(super) longest_lag: u64,
     /// With the times of their injections and heals.
     pub(super) faults: Vec<PlannedFault>,
     /// The winner of each election, by its time.
@@ -54,6 +68,13 @@ struct Cluster {
     election_began: Duration,
     /// When each node last took part in a commit.
     logs: BTreeMap<NodeName, Duration>,
+    has_only_writes: bool,
+    /// The nodes that were out under a load of only writes, and have not caught up.
+    far_behind: BTreeSet<NodeName>,
+    /// What each node that has returned does next, and when.
+    returns: BTreeMap<NodeName, (Activity, Duration)>,
+    is_maintained: bool,
+    left: Vec<NodeName>,
     observations: Vec<Observation>,
     outcome: Outcome,
 }
@@ -78,7 +99,10 @@ impl Simulation {
             load_start: TICK,
             earliest_end: Some(30 * SECOND),
             is_brief: false,
-            leaders: Leaders::Reported,
+            has_named_kinds: true,
+            reports_leaders: true,
+            spares: 0,
+            has_maintenance: false,
             failover: 3 * SECOND,
             learns_failover: true,
             is_external: false,
@@ -93,6 +117,7 @@ impl Simulation {
             stopped_at: 400 * SECOND,
             recovers: true,
             usurps: false,
+            is_leaderless: false,
             sites: Vec::new(),
         }
     }
@@ -113,11 +138,19 @@ impl Simulation {
         let mut cluster = Cluster::default();
         let mut healed = None;
         self.set_leader(&mut cluster, Some("n1".to_owned()));
+        for node in
+            self.settings.request.nodes.iter().filter(|_| self.is_leaderless && self.settings.reports_leaders)
+        {
+            cluster
+                .observations
+                .push(Observation::Leads { node: node.clone(), partitions: vec![String::new()] });
+        }
 
         while !scheduler.is_done() {
             cluster.now += TICK;
             self.serve(&mut cluster);
-            self.use_disks(&mut cluster, healed.is_some());
+            self.use_disks(&mut cluster);
+            self.list_members(&mut cluster);
             if let Some(began) = healed.take_if(|_| cluster.active.is_empty() && cluster.leader.is_some()) {
                 cluster.observations.push(Observation::Probed {
                     began,
@@ -142,15 +175,29 @@ impl Simulation {
         }
 
         assert!(cluster.active.is_empty(), "{:?} was not healed", cluster.active);
-        let sites = scheduler.sites();
-        let (scenarios, omissions) = scheduler.finish();
-        Outcome { scenarios, omissions, sites, end: cluster.now, ..cluster.outcome }
+        let ScenarioReport { scenarios, goals, omissions, sites, topology, longest_lag, .. } =
+            scheduler.finish();
+        Outcome {
+            scenarios,
+            goals,
+            omissions,
+            sites,
+            topology,
+            longest_lag,
+            end: cluster.now,
+            ..cluster.outcome
+        }
     }
 
     fn carry_out(&self, cluster: &mut Cluster, command: Command) {
         match command {
             Command::Inject(number, mut fault) => {
-                self.crash_at_point(&mut fault);
+                self.crash_at_point(&mut fault, cluster);
+                match FaultFacts::of(&fault).change {
+                    Some(Change::Leave) => cluster.left.extend(fault.targets.clone()),
+                    Some(_) => cluster.left.retain(|node| !fault.targets.contains(node)),
+                    None => (),
+                }
                 cluster.observations.push(Observation::injected(number, &fault));
                 cluster.active.insert(number, *fault);
             }
@@ -160,36 +207,84 @@ impl Simulation {
                     .observations
                     .push(Observation::Ended { fault: number, took_effect: fault.fault != self.void_kind });
                 fault.planned[1] = nanoseconds(cluster.now);
+                for node in fault.targets.iter().filter(|_| Outage::of(&fault).is_some()) {
+                    let activity = match Property::Kills.holds_for(&fault.fault) {
+                        _ if cluster.far_behind.contains(node) => Activity::LongCatchUp,
+                        true => Activity::Start,
+                        false => Activity::CatchUp,
+                    };
+                    cluster.returns.insert(node.clone(), (activity, cluster.now + 5 * TICK));
+                }
                 if self.usurps {
                     self.set_leader(cluster, fault.targets.first().cloned());
                 }
                 cluster.outcome.faults.push(fault);
             }
+            Command::Mix(mix) => cluster.has_only_writes = mix == LoadMix::OnlyWrites,
+            Command::Maintain => cluster.is_maintained = true,
             Command::Witness(_) | Command::Announce(_) => (),
         }
     }
 
-    fn use_disks(&self, cluster: &mut Cluster, is_recovering: bool) {
-        for (site, activity) in self.sites.clone() {
-            let at = match activity {
-                Activity::FirstStart => Duration::ZERO,
-                Activity::Recovery if !is_recovering => continue,
-                _ => cluster.now,
-            };
-            cluster.observations.push(Observation::DiskCall { site, at });
+    /// The cluster keeps three members.
+    fn list_members(&self, cluster: &mut Cluster) {
+        let mut members = self.settings.request.nodes.clone();
+        members.retain(|node| !cluster.left.contains(node));
+
+        let leaves = members.iter().filter(|_| members.len() > 3).map(|node| (Change::Leave, node.clone()));
+        let rejoins = cluster.left.iter().map(|node| (Change::Rejoin, node.clone()));
+        cluster.observations.push(Observation::PossibleChanges(leaves.chain(rejoins).collect()));
+        cluster.observations.push(Observation::Members(members));
+    }
+
+    fn use_disks(&self, cluster: &mut Cluster) {
+        let nodes = &self.settings.request.nodes;
+        let mut doings = Vec::from_iter(nodes.iter().map(|node| (node.clone(), Activity::Service)));
+        doings.push((nodes[0].clone(), Activity::FirstStart));
+        if std::mem::take(&mut cluster.is_maintained) || cluster.now == SECOND / 5 {
+            cluster.observations.push(Observation::Maintaining);
+            doings.push((nodes[0].clone(), Activity::Maintenance));
+        }
+        if cluster.leader.is_none() && cluster.now == cluster.election_began + TICK {
+            doings.extend(nodes.iter().map(|node| (node.clone(), Activity::Election)));
+        }
+        for (node, (activity, _)) in cluster.returns.extract_if(.., |_, (_, due)| *due <= cluster.now) {
+            cluster.far_behind.remove(&node);
+            doings.push((node, activity));
+        }
+
+        for (node, doing) in doings {
+            let at = if doing == Activity::FirstStart { Duration::ZERO } else { cluster.now };
+            for (site, _) in self.sites.iter().filter(|(_, activity)| *activity == doing) {
+                cluster.observations.push(Observation::DiskCall {
+                    site: site.clone(),
+                    node: node.clone(),
+                    at,
+                });
+            }
         }
     }
 
-    /// A site whose path is `rare` is never reached.
-    fn crash_at_point(&self, fault: &mut PlannedFault) {
+    /// A crash reaches its site only during one of the site's activities, and never one whose path is `rare`.
+    fn crash_at_point(&self, fault: &mut PlannedFault, cluster: &mut Cluster) {
         let Ok(point) = serde_json::from_value::<CrashPoint>(fault.detail["crash_point"].clone()) else {
             return;
         };
         if fault.targets.is_empty() {
             fault.targets.extend(self.settings.request.nodes.last().cloned());
         }
+        let returning = cluster.returns.remove(&fault.targets[0]).map(|(activity, _)| activity);
+        let is_under_way = |activity: Activity| match activity {
+            Activity::Service => true,
+            Activity::Maintenance => cluster.is_maintained,
+            Activity::Election => !cluster.active.is_empty(),
+            _ => returning == Some(activity),
+        };
+        let is_reached =
+            self.sites.iter().any(|(site, activity)| *site == point.site() && is_under_way(*activity));
+
         fault.detail.as_object_mut().unwrap().remove("spared_sites");
-        if point.path != "rare" {
+        if is_reached && point.path != "rare" {
             fault.detail["reached_by"] = fault.targets[0].clone().into();
             fault.detail.as_object_mut().unwrap().remove("wait_ms");
             if fault.detail["or_kill"] == true && point.follows_unsynced_call() {
@@ -207,9 +302,12 @@ impl Simulation {
         let present: Vec<_> = nodes.iter().filter(|node| !out.contains(*node)).collect();
         cluster.outcome.most_out = cluster.outcome.most_out.max(out.len());
 
-        if 2 * present.len() <= nodes.len()
-            || cluster.leader.as_ref().is_some_and(|leader| out.contains(leader))
-        {
+        if cluster.has_only_writes {
+            cluster.far_behind.extend(out.iter().cloned());
+        }
+
+        let has_lost_leader = cluster.leader.as_ref().is_some_and(|leader| out.contains(leader));
+        if !self.is_leaderless && (2 * present.len() <= nodes.len() || has_lost_leader) {
             self.set_leader(cluster, None);
             cluster.election_began = cluster.now;
         } else if cluster.leader.is_some() {
@@ -221,7 +319,8 @@ impl Simulation {
                     is_write: true,
                     invoked: cluster.now,
                 };
-                cluster.observations.push(Observation::Served(served));
+                let writes = if cluster.has_only_writes { WRITES_ONLY_FACTOR } else { 1 };
+                cluster.observations.extend(vec![Observation::Served(served); writes]);
             }
         } else if cluster.now >= cluster.election_began + self.election.unwrap_or_default() {
             let candidates = present.into_iter().filter(|node| self.election.is_some() || *node == "n1");
@@ -232,7 +331,7 @@ impl Simulation {
     fn set_leader(&self, cluster: &mut Cluster, leader: Option<NodeName>) {
         let former = std::mem::replace(&mut cluster.leader, leader.clone());
         cluster.outcome.leaders.extend(leader.clone().map(|node| (nanoseconds(cluster.now), node)));
-        if self.settings.leaders == Leaders::Reported {
+        if self.settings.reports_leaders && !self.is_leaderless {
             cluster
                 .observations
                 .extend(former.map(|node| Observation::Leads { node, partitions: Vec::new() }));

@@ -285,7 +285,8 @@ fn judge_foreign_node(exit: &Exit, fault: Option<&str>) -> Judgement {
 fn expects(intervention: &Intervention, exit: &Exit) -> bool {
     match (&intervention.action, intervention.period.until) {
         (Action::Join | Action::Leave, None) => true,
-        (Action::Join | Action::Replace, Some(ready)) => exit.noticed <= ready,
+        // A leave ends only when its node joins again.
+        (Action::Join | Action::Replace | Action::Leave, Some(ended)) => exit.noticed <= ended,
         _ => false,
     }
 }

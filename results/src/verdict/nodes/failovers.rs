@@ -32,19 +32,24 @@ pub struct Disruptions {
     pub sites_struck: u64,
     /// How many disk sites the nodes used under load. Only a run with scenarios counts sites.
     pub sites_seen: u64,
+    /// The most writes that were acknowledged while one fault of a scenario kept a node out.
+    pub longest_lag: u64,
     /// How often each maintenance command succeeded.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub maintenance: BTreeMap<String, u64>,
 }
 
 impl Disruptions {
-    /// `9 failovers, 2 full restarts, in 14 scenarios`.
+    /// `9 failovers, 2 full restarts, in 14 scenarios, with a lag of up to 316 writes`.
     pub(crate) fn describe(&self) -> String {
         let mut parts = Vec::from_iter(self.failovers.map(|count| counted(count, "failover")));
         parts.push(counted(self.full_restarts, "full restart"));
         parts.extend(self.describe_crashes());
         if self.scenarios > 0 {
             parts.push(format!("in {}", counted(self.scenarios, "scenario")));
+        }
+        if self.longest_lag > 0 {
+            parts.push(format!("with a lag of up to {}", counted(self.longest_lag, "write")));
         }
         parts.join(", ")
     }

@@ -106,6 +106,12 @@ impl Generator for CounterGenerator {
         self.final_phase.next(context).unwrap_or_else(|| Next::Op(self.operation()))
     }
 
+    fn next_write(&mut self, _: &Context) -> Next {
+        let place = self.rng.random_range(0..self.counters.len());
+        let by = self.rng.random_range(1..=MOST);
+        Next::Op(invocation("add", by.into()).on(self.take(place)))
+    }
+
     fn update(&mut self, event: &Event) {
         if let Some(key) = event.key.as_ref().filter(|_| event.kind != EventType::Invoke && event.f == "add")
         {

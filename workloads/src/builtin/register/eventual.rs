@@ -163,6 +163,13 @@ impl Generator for EventualGenerator {
         Next::Op(Invocation { key: Some(key), node: Some(node), ..op })
     }
 
+    fn next_write(&mut self, context: &Context) -> Next {
+        let node = self.hops.node(context, &mut self.rng);
+        let key = self.key(context.client, false);
+        let write = self.write(context.client, &key);
+        Next::Op(Invocation { node: Some(node), ..write.on(key) })
+    }
+
     fn update(&mut self, event: &Event) {
         self.keys.update(event);
         self.open.update(event);

@@ -117,6 +117,11 @@ impl Generator for RegisterGenerator {
         Next::Op(op.on(key))
     }
 
+    fn next_write(&mut self, _: &Context) -> Next {
+        let key = self.keys.pick(&mut self.rng).key.clone();
+        Next::Op(self.chooser.write().on(key))
+    }
+
     fn update(&mut self, event: &Event) {
         self.keys.update(event);
         self.chooser.update(event);

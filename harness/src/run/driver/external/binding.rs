@@ -10,6 +10,7 @@ use growler_checker::verdict::Check;
 use growler_workloads::external::protocol::{Call, Reply};
 use growler_workloads::external::{ExternalWorkload, error_name, unsuccessful};
 use growler_workloads::generator::{FinalReads, KeyPool, invocation};
+use growler_workloads::internal::generator_for_client;
 use growler_workloads::workload::{Completion, Context, Generator, Invocation, Next, Service, Shape};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
@@ -19,7 +20,8 @@ use crate::run::driver::Criteria;
 
 /// A workload in terms of calls. The methods are those of [`ExternalWorkload`].
 pub(super) trait Binding: Criteria {
-    fn generator(&self) -> Box<dyn Generator>;
+    /// `functions` are those that the client lists.
+    fn generator(&self, functions: &[String]) -> Box<dyn Generator>;
     fn services(&self) -> &'static [Service];
     fn probe(&self, service: Service, key: String) -> Call;
     fn call(&self, op: &Invocation) -> Option<Call>;
@@ -27,8 +29,8 @@ pub(super) trait Binding: Criteria {
 }
 
 impl Binding for ExternalWorkload {
-    fn generator(&self) -> Box<dyn Generator> {
-        Self::generator(self)
+    fn generator(&self, functions: &[String]) -> Box<dyn Generator> {
+        generator_for_client(self, functions)
     }
 
     fn services(&self) -> &'static [Service] {
@@ -69,7 +71,7 @@ pub(super) struct CustomWorkload {
 }
 
 impl Binding for CustomWorkload {
-    fn generator(&self) -> Box<dyn Generator> {
+    fn generator(&self, _: &[String]) -> Box<dyn Generator> {
         Box::new(ModelGenerator {
             model: self.model.clone(),
             rng: ChaCha8Rng::seed_from_u64(self.shape.seed),

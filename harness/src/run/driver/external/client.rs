@@ -203,6 +203,10 @@ impl Client {
         self.linked.is_some() || self.functions.iter().any(|offered| offered == f)
     }
 
+    pub(super) fn listed_functions(&self) -> &[String] {
+        &self.functions
+    }
+
     /// Sends one call, once.
     pub(super) async fn call(&mut self, call: &Call, within: Duration) -> Result<Reply, ClientError> {
         let reply = match &mut self.linked {

@@ -151,6 +151,11 @@ impl CommandRunner {
         record.was_restarted = false;
     }
 
+    /// A node that has left joins again.
+    pub(in crate::target::cluster) fn expect_return(&self, node: &str) {
+        self.record(node).is_leaving = false;
+    }
+
     pub(in crate::target::cluster) fn is_leaving(&self, node: &str) -> bool {
         self.record(node).is_leaving
     }

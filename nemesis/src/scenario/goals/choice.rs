@@ -1,0 +1,118 @@
+//! Chooses the goal that the next scenario serves. The first rule that yields a goal applies:
+//!
+//! 1. When time is short, a goal whose first step injects a kind of fault that has yet to take effect.
+//! 2. A goal that uses a neglected kind: one that has yet to take effect, or one that the user named and that has had less than
+//!    half of an equal share of the time.
+//! 3. A disk site, if crashes at sites have had less than a third of the time. Many bugs show only in some crashes at their site.
+//! 4. A goal that is not met.
+//! 5. Once all are met: random scenarios, and in between any goal again.
+//!
+//! Within a rule, the goal that is least met for its cost wins. Among equals, crashes at disk sites share the time with the
+//! other scenarios, which keep their order.
+
+use std::time::Duration;
+
+use rand::RngExt;
+use rand::rngs::ChaCha8Rng;
+use rand::seq::IndexedRandom;
+
+use super::aim::{Aim, Situation};
+use super::{Goal, Goals};
+use crate::fault::properties::Property;
+
+/// The least comes first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    /// What the goal will have cost after its next try.
+    cost: u32,
+    /// The time that crashes at sites have had, or else that of the other scenarios.
+    time_of_family: Duration,
+    is_site: bool,
+    /// Its place in the list. Sites with the same call share one.
+    place: usize,
+}
+
+impl Goals {
+    pub(super) fn choose(&self, situation: &Situation<'_>, rng: &mut ChaCha8Rng) -> Option<usize> {
+        let neglected = self.neglected_kinds(situation);
+        let serves_neglected = |goal: &Goal| {
+            let kinds = goal.aim.injected_kinds(goal.tries, situation);
+            let soon_enough = if situation.is_urgent { 1 } else { kinds.len() };
+            kinds.iter().take(soon_enough).any(|kind| neglected.contains(&kind.as_str()))
+        };
+
+        let of_neglected =
+            (!neglected.is_empty()).then(|| self.best(serves_neglected, situation, rng)).flatten();
+        of_neglected
+            .or_else(|| self.choose_neglected_site(situation, rng))
+            .or_else(|| self.best(|goal| !goal.is_met(situation), situation, rng))
+            .or_else(|| self.choose_surplus(situation, rng))
+    }
+
+    /// A restart cannot be cut short, and a slow one fills a short run. So kinds that outlast their heal wait for the others.
+    fn neglected_kinds(&self, situation: &Situation<'_>) -> Vec<&str> {
+        let mut kinds = Vec::from_iter(self.owed_kinds());
+        if kinds.is_empty() && situation.settings.has_named_kinds {
+            let named = self.all.iter().filter(|goal| !goal.is_given_up()).filter_map(|goal| goal.aim.kind());
+            let least = self.spent.total / (2 * situation.settings.request.kinds.len() as u32).max(1);
+            return named
+                .filter(|kind| self.spent.on_kinds.get(*kind).is_none_or(|time| *time < least))
+                .collect();
+        }
+
+        if !kinds.iter().all(|kind| Property::OutlastsHeal.holds_for(kind)) {
+            kinds.retain(|kind| !Property::OutlastsHeal.holds_for(kind));
+        }
+        kinds
+    }
+
+    fn choose_neglected_site(&self, situation: &Situation<'_>, rng: &mut ChaCha8Rng) -> Option<usize> {
+        let are_neglected = 3 * self.spent.on_sites < self.spent.total;
+        self.best(|goal| are_neglected && matches!(goal.aim, Aim::Site(_)), situation, rng)
+    }
+
+    fn choose_surplus(&self, situation: &Situation<'_>, rng: &mut ChaCha8Rng) -> Option<usize> {
+        let position = |aim: Aim| {
+            self.all.iter().position(|goal| goal.aim == aim && goal.aim.obstacle(situation).is_none())
+        };
+        let chosen = match rng.random_range(0..4) {
+            0 => self.best(|_| true, situation, rng),
+            1 => position(Aim::Chain).filter(|index| !self.all[*index].is_given_up()),
+            _ => None,
+        };
+        let episode = position(Aim::Episode).filter(|_| self.episodes.is_some());
+        chosen.or(episode).or_else(|| self.best(|_| true, situation, rng))
+    }
+
+    /// The best of the wanted goals that a scenario could serve now.
+    fn best(
+        &self,
+        is_wanted: impl Fn(&Goal) -> bool,
+        situation: &Situation<'_>,
+        rng: &mut ChaCha8Rng,
+    ) -> Option<usize> {
+        let goals =
+            self.all.iter().enumerate().filter(|(_, goal)| goal.can_be_served(situation) && is_wanted(goal));
+        let mut ranked = Vec::from_iter(goals.map(|(index, _)| (self.rank(index, situation), index)));
+
+        let (least, _) = *ranked.iter().min()?;
+        ranked.retain(|(rank, _)| *rank == least);
+        ranked.choose(rng).map(|(_, index)| *index)
+    }
+
+    fn rank(&self, index: usize, situation: &Situation<'_>) -> Rank {
+        let goal = &self.all[index];
+        let cost = (goal.tries.max(goal.reached) + 1).saturating_mul(goal.aim.demand(situation).cost);
+        match &goal.aim {
+            Aim::Site(site) => {
+                Rank { cost, time_of_family: self.spent.on_sites, is_site: true, place: site.call as usize }
+            }
+            _ => Rank {
+                cost,
+                time_of_family: self.spent.total - self.spent.on_sites,
+                is_site: false,
+                place: index,
+            },
+        }
+    }
+}
