@@ -36,6 +36,8 @@ fn generate(name: &str) -> String {
         ["faults"] => catalogues::faults(),
         ["plans"] => catalogues::plans(),
         ["scenarios"] => catalogues::scenarios(),
+        ["replica-scenarios"] => catalogues::replica_scenarios(),
+        ["lag-scenarios"] => catalogues::lag_scenarios(),
         ["disk-error-scenarios"] => catalogues::disk_error_scenarios(),
         ["disk-scenarios"] => catalogues::disk_scenarios(),
         ["data-models"] => catalogues::data_models(),

@@ -1,5 +1,8 @@
 //! The tables of everything that has a descriptor, from `growler list --json`.
 
+use growler_nemesis::internal::{
+    DISK_ERROR_SCENARIOS, DISK_SCENARIOS, LAG_SCENARIOS, REPLICA_SCENARIOS, SCENARIOS,
+};
 use serde_json::Value;
 
 use super::markdown::{code, prose, table};
@@ -61,18 +64,27 @@ pub(super) fn plans() -> String {
 }
 
 pub(super) fn scenarios() -> String {
-    let all = growler_nemesis::internal::SCENARIOS.iter();
-    table(["scenario", "what it does"], all.map(|one| [format!("`{}`", one.name), one.about.to_owned()]))
+    scenario_table(SCENARIOS.iter().map(|one| (one.name, one.about)))
+}
+
+pub(super) fn replica_scenarios() -> String {
+    scenario_table(REPLICA_SCENARIOS.iter().map(|one| (one.name, one.about)))
+}
+
+pub(super) fn lag_scenarios() -> String {
+    scenario_table(LAG_SCENARIOS.iter().map(|one| (one.name, one.about)))
 }
 
 pub(super) fn disk_scenarios() -> String {
-    let all = growler_nemesis::internal::DISK_SCENARIOS.iter();
-    table(["scenario", "what it does"], all.map(|one| [format!("`{}`", one.name), one.about.to_owned()]))
+    scenario_table(DISK_SCENARIOS.iter().map(|one| (one.name, one.about)))
 }
 
 pub(super) fn disk_error_scenarios() -> String {
-    let all = growler_nemesis::internal::DISK_ERROR_SCENARIOS.iter();
-    table(["scenario", "what it does"], all.map(|one| [format!("`{}`", one.name), one.about.to_owned()]))
+    scenario_table(DISK_ERROR_SCENARIOS.iter().map(|one| (one.name, one.about)))
+}
+
+fn scenario_table(all: impl Iterator<Item = (&'static str, &'static str)>) -> String {
+    table(["scenario", "what it does"], all.map(|(name, about)| [format!("`{name}`"), about.to_owned()]))
 }
 
 pub(super) fn data_models() -> String {

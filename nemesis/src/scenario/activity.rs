@@ -33,6 +33,13 @@ pub(super) enum Activity {
     FirstStart,
 }
 
+impl Activity {
+    /// Whether it goes on without a fault.
+    pub(super) fn is_calm(self) -> bool {
+        matches!(self, Self::Service | Self::Maintenance)
+    }
+}
+
 /// The activities that are under way, each with its end.
 #[derive(Debug, Default)]
 pub(super) struct Activities {
@@ -56,14 +63,20 @@ impl Activities {
             self.election = now + AFTERMATH;
         }
 
-        let end = now + failover.max(RETURN_MIN);
         if execution.is_waiting_for(Until::Serving) {
-            let unfinished = self.returns.values_mut().filter(|(_, until)| *until >= now);
-            unfinished.for_each(|(_, until)| *until = end);
+            self.prolong_returns(now);
         }
+        let end = now + failover.max(RETURN_MIN);
         for fault in execution.faults.iter().filter(|fault| fault.healing_since().is_some()) {
             let Some(activity) = after_heal(fault) else { continue };
             self.returns.extend(fault.targets.iter().map(|node| (node.clone(), (activity, end))));
+        }
+    }
+
+    /// Called while some node may not serve yet.
+    pub(super) fn prolong_returns(&mut self, now: Duration) {
+        for (_, until) in self.returns.values_mut().filter(|(_, until)| *until >= now) {
+            *until = (now + RETURN_MIN).max(*until);
         }
     }
 

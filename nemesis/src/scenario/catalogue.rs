@@ -371,6 +371,10 @@ impl BuiltInScenario {
         Scenario::new(self.name, steps)
     }
 
+    pub(super) fn is_main(&self) -> bool {
+        self.group == Group::Main
+    }
+
     /// Whether a run to which it applies should have scenarios. The others only add to such a run.
     #[must_use]
     pub fn is_basic(&self) -> bool {

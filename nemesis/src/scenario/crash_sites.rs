@@ -18,6 +18,9 @@ use super::activity::Activity;
 use crate::cluster::site::{DiskCall, Site};
 use crate::fault::facts::CrashAim;
 
+/// With fewer uses in calm times, those may only be the late calls of an election or a catch-up.
+const STEADY_USES: u32 = 10;
+
 /// The most crashes that interrupt one catch-up.
 const CATCH_UP_CRASHES_MAX: usize = 6;
 
@@ -46,6 +49,8 @@ struct Record {
     last_use: Duration,
     /// The activities during which it is expected. A crash that waits for it in vain removes one, until its next such use.
     activities: BTreeSet<Activity>,
+    /// How often it was seen while no node returned, and none was elected.
+    calm_uses: u32,
     strikes: u32,
     misses: u32,
     misses_in_a_row: usize,
@@ -68,6 +73,7 @@ impl CrashSites {
         record.before_load |= activity == Activity::FirstStart;
 
         record.activities.insert(activity);
+        record.calm_uses = record.calm_uses.saturating_add(activity.is_calm().into());
 
         let is_next_step = is_new || !self.long_catch_up.is_empty();
         if activity == Activity::LongCatchUp
@@ -101,8 +107,13 @@ impl CrashSites {
     }
 
     /// The activities during which this site is expected, in the order of preference.
-    pub(super) fn activities(&self, site: &Site) -> impl Iterator<Item = Activity> {
-        self.records.get(site).into_iter().flat_map(|record| record.activities.iter().copied())
+    pub(super) fn activities(&self, site: &Site) -> Vec<Activity> {
+        let Some(record) = self.records.get(site) else { return Vec::new() };
+        let mut activities = Vec::from_iter(record.activities.iter().copied());
+        if record.calm_uses < STEADY_USES {
+            activities.sort_by_key(|activity| activity.is_calm());
+        }
+        activities
     }
 
     /// How many crashes have waited for this site in vain since its last strike.
@@ -131,10 +142,18 @@ impl CrashSites {
         let marks_step = |site: &Site, is_new: bool| match site.call {
             DiskCall::Write => false,
             DiskCall::Sync => is_new,
-            _ => is_new || !self.activities(site).eq([Activity::Maintenance, Activity::LongCatchUp]),
+            _ => is_new || !self.is_of_maintenance(site),
         };
         let steps = self.long_catch_up.iter().filter(|(site, is_new)| marks_step(site, *is_new));
         steps.map(|(site, _)| site).take(CATCH_UP_CRASHES_MAX).collect()
+    }
+
+    /// Whether only a maintenance command uses it, which may have run during a long catch-up.
+    fn is_of_maintenance(&self, site: &Site) -> bool {
+        let others = BTreeSet::from_iter(
+            self.activities(site).into_iter().filter(|one| *one != Activity::LongCatchUp),
+        );
+        others == BTreeSet::from([Activity::Maintenance])
     }
 
     pub(super) fn tallies(&self) -> Vec<SiteTally> {

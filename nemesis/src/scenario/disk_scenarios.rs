@@ -114,7 +114,7 @@ impl Crashes<'_> {
     /// A call may only have coincided with an activity, so each miss passes the turn to the next.
     pub(super) fn provocation(&self, site: &Site) -> Option<Activity> {
         let has_outage = self.settings.outage().is_some() && self.nodes >= 2;
-        let repeatable = self.sites.activities(site).filter(|activity| match activity {
+        let repeatable = self.sites.activities(site).into_iter().filter(|activity| match activity {
             Activity::Service | Activity::Maintenance | Activity::Start => true,
             Activity::CatchUp => has_outage,
             Activity::Election => has_outage && self.expects_failover && self.settings.allows_all_out(),
@@ -160,8 +160,12 @@ impl Crashes<'_> {
     /// A crash of the first node that reaches this point during this activity.
     pub(super) fn step(&self, point: &CrashPoint, activity: Activity, rng: &mut ChaCha8Rng) -> Option<Step> {
         let kind = crash_kind(self.settings)?;
-        let is_provoked = !matches!(activity, Activity::Service | Activity::Maintenance);
-        let wait = if is_provoked { self.failover + self.wait } else { self.wait };
+        let wait = match activity {
+            _ if activity.is_calm() => self.wait,
+            // A node that returns may wait for its old connections to time out first.
+            Activity::CatchUp | Activity::LongCatchUp => 2 * self.failover + self.wait,
+            _ => self.failover + self.wait,
+        };
 
         let mut detail = json!({ CRASH_POINT: point, WAIT_MS: wait.as_millis() as u64, "pick": pick(rng) });
         if kind == POWER_LOSS && (point.follows_unsynced_call() || rng.random_bool(0.25)) {

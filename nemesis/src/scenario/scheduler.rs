@@ -180,6 +180,7 @@ impl Scheduler {
             _ if is_stopped => self.state = State::Done,
             // An external cluster always gets its time to recover.
             State::Recovering { injected, since } => {
+                self.known.activities.prolong_returns(now);
                 let is_over = self.known.view.probed >= injected
                     || now.saturating_sub(since + AGREEMENT) > self.known.settings.recovery;
                 if is_over || (is_due && !self.known.settings.is_external) {

@@ -135,12 +135,15 @@ impl Aim {
 
     /// Those that are known before the run, in the order in which equals are served.
     pub(super) fn built_in(settings: &ScenarioSettings, variants: Vec<(String, String)>) -> Vec<Self> {
-        let mut aims = Vec::from_iter(built_in_scenarios(settings).map(Self::BuiltIn));
+        let (main, others): (Vec<_>, Vec<_>) = built_in_scenarios(settings).partition(|one| one.is_main());
+        let mut aims = Vec::from_iter(main.into_iter().map(Self::BuiltIn));
+        // The lag and its repetition are long, and must not begin too late for the run's limit.
+        aims.extend([Self::LongLag, Self::CrashesAfterLongLag]);
+        aims.extend(others.into_iter().map(Self::BuiltIn));
         if settings.has_kind(MEMBERSHIP.name) {
             aims.extend([Change::Join, Change::Leave, Change::Rejoin].map(Self::Change));
         }
         aims.extend(can_elect_corrupted(settings).then_some(Self::Corruption));
-        aims.extend([Self::LongLag, Self::CrashesAfterLongLag]);
 
         // An external node, or one of a limited cluster, gets the time to recover before the next one is taken out.
         let can_chain = settings.request.nodes.len() >= 3
@@ -193,7 +196,7 @@ impl Aim {
         let (needed, cost) = match self {
             Self::BuiltIn(built_in) => return built_in.demand(topology, settings.is_brief),
             Self::Written { runs, .. } => (*runs, 2),
-            Self::LongLag => (1, 2),
+            Self::LongLag => (1, if situation.crashes().has_leader { 2 } else { 3 }),
             Self::CrashesAfterLongLag => {
                 let is_due = crash_kind(settings).is_some() && !sites.steps_of_long_catch_up().is_empty();
                 (u32::from(is_due), 1)
@@ -205,7 +208,8 @@ impl Aim {
             Self::Change(_) => (2, 2),
             Self::Site(site) => {
                 let activity = situation.crashes().provocation(site);
-                let is_slow = matches!(activity, Some(Activity::CatchUp | Activity::Election));
+                let is_slow =
+                    matches!(activity, Some(Activity::CatchUp | Activity::Election | Activity::Start));
                 let commits = matches!(site.call, DiskCall::Rename | DiskCall::Sync);
                 (1, if is_slow && !commits { 3 } else { 2 })
             }

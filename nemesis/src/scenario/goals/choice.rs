@@ -1,8 +1,8 @@
 //! Chooses the goal that the next scenario serves. The first rule that yields a goal applies:
 //!
 //! 1. When time is short, a goal whose first step injects a kind of fault that has yet to take effect.
-//! 2. A goal that uses a neglected kind: one that has yet to take effect, or one that the user named and that has had less than
-//!    half of an equal share of the time.
+//! 2. A goal that uses a neglected kind: one that has yet to take effect, or one that the user added to the default ones and
+//!    that is short of its share of the time.
 //! 3. A disk site, if crashes at sites have had less than a third of the time. Many bugs show only in some crashes at their site.
 //! 4. A goal that is not met.
 //! 5. Once all are met: random scenarios, and in between any goal again.
@@ -19,6 +19,8 @@ use rand::seq::IndexedRandom;
 use super::aim::{Aim, Situation};
 use super::{Goal, Goals};
 use crate::fault::properties::Property;
+use crate::fault::registry::DEFAULT_FAULTS;
+use crate::scenario::catalogue::POWER_LOSS;
 
 /// The least comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -53,17 +55,24 @@ impl Goals {
     fn neglected_kinds(&self, situation: &Situation<'_>) -> Vec<&str> {
         let mut kinds = Vec::from_iter(self.owed_kinds());
         if kinds.is_empty() && situation.settings.has_named_kinds {
-            let named = self.all.iter().filter(|goal| !goal.is_given_up()).filter_map(|goal| goal.aim.kind());
-            let least = self.spent.total / (2 * situation.settings.request.kinds.len() as u32).max(1);
-            return named
-                .filter(|kind| self.spent.on_kinds.get(*kind).is_none_or(|time| *time < least))
-                .collect();
+            return self.kinds_short_of_time(situation.settings.request.kinds.len());
         }
 
         if !kinds.iter().all(|kind| Property::OutlastsHeal.holds_for(kind)) {
             kinds.retain(|kind| !Property::OutlastsHeal.holds_for(kind));
         }
         kinds
+    }
+
+    /// Those that have had less than half of an equal share among so many. The default kinds need no such floor, since most goals
+    /// use them.
+    fn kinds_short_of_time(&self, shares: usize) -> Vec<&str> {
+        let least = self.spent.total / (2 * shares as u32).max(1);
+        let is_default = |kind: &str| DEFAULT_FAULTS.contains(&kind) || kind == POWER_LOSS;
+        let is_short = |kind: &str| self.spent.on_kinds.get(kind).is_none_or(|time| *time < least);
+
+        let kinds = self.all.iter().filter(|goal| !goal.is_given_up()).filter_map(|goal| goal.aim.kind());
+        kinds.filter(|kind| !is_default(kind) && is_short(kind)).collect()
     }
 
     fn choose_neglected_site(&self, situation: &Situation<'_>, rng: &mut ChaCha8Rng) -> Option<usize> {

@@ -49,12 +49,12 @@ fn the_least_tried_site_is_struck_first_and_then_at_its_other_moment() {
             "before rename snapshot",
             "before sync log",
             "before unlink rare",
-            "before truncate log",
             "before write log",
+            "before truncate log",
             "after rename snapshot"
         ]
     );
-    assert_eq!(crashes(&outcome)[3].detail["scenario"], "crash-in-recovery");
+    assert_eq!(crashes(&outcome)[4].detail["scenario"], "crash-in-recovery");
 
     for tally in &outcome.sites {
         let found = (tally.under_load, tally.strikes > 0, tally.not_reached > 0);
@@ -129,7 +129,7 @@ fn one_wait_in_vain_gives_up_on_all_sites_that_did_not_recur() {
     let missed = CrashAim { site: one, has_struck: false, wait: Some(3 * SECOND) };
     sites.note_crash(&missed, Some(Activity::Service), 10 * SECOND);
 
-    assert_eq!(sites.activities(&two).count(), 0);
+    assert_eq!(sites.activities(&two), []);
     assert_eq!(sites.spared(), [&log]);
 }
 
@@ -153,7 +153,7 @@ fn a_crash_repeats_the_activity_that_makes_its_call() {
         let sites = vec![(Site::new(DiskCall::Rename, "epoch"), activity)];
         let outcome = Simulation { sites, ..Simulation::new(3, 1) }.run();
 
-        let run = outcome.completed(name).next().unwrap_or_else(|| panic!("{name}"));
+        let run = outcome.scenarios.iter().find(|one| one.name == name).unwrap_or_else(|| panic!("{name}"));
         assert_eq!(Vec::from_iter(run.steps.iter().map(ToString::to_string)).join("; "), expected);
         assert!(outcome.goal("a crash at `rename epoch`").reached > 0, "{name}");
     }
