@@ -66,7 +66,8 @@ pub(crate) struct Probes {
     pub(crate) direct_urls: BTreeMap<String, String>,
     pub(crate) clock: RunClock,
     pub(crate) deadline: Duration,
-    /// No deadline is earlier than this time. A node that has lagged for long may need as long again to catch up.
+    /// The deadline of the recovery from a long lag, until a round of probes has decided that. The node may need as long again
+    /// to catch up.
     pub(crate) catch_up_end: Arc<Mutex<Duration>>,
     pub(crate) log: NodeLog,
 }
@@ -196,6 +197,9 @@ impl Probes {
             () = tokio::time::sleep(left) => None,
         };
         drop(pending);
+        if cut_short.is_none() && deadline_ns > usual_deadline_ns {
+            *self.catch_up_end.lock() = Duration::ZERO;
+        }
 
         let probes = attempts.iter().map(|attempts| attempts.lock().probe.clone()).collect();
         let mut round = Round { occasion, began, deadline: Time::from_ns(deadline_ns), cut_short, probes };

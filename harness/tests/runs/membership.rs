@@ -75,6 +75,9 @@ impl Membership for Fake {
         self.listed.lock().remove(node);
         self.kill(node).await
     }
+    fn can_rejoin(&self, node: &str) -> bool {
+        node == "n4"
+    }
     async fn members(&self) -> Result<Option<Vec<NodeName>>, ClusterError> {
         Ok(Some(self.listed.lock().iter().cloned().collect()))
     }
@@ -110,6 +113,23 @@ async fn a_random_plan_grows_to_seven_and_shrinks_to_four_under_kills() {
     let listed = fake.listed.lock().clone();
     assert!(listed.len() == 4 && !names(1..=3).iter().all(|founder| listed.contains(founder)), "{listed:?}");
     assert_eq!(*fake.running.lock(), listed, "only members run");
+}
+
+#[tokio::test]
+async fn a_node_that_has_left_rejoins_only_if_its_cluster_allows_that() {
+    for (node, expected) in [("n4", None), ("n5", Some("n5 cannot join this cluster again"))] {
+        let change = |(change, turn): (&str, u64)| {
+            let start = turn * 100_000_000;
+            json!({"fault": "membership", "targets": [node], "detail": {"change": change}, "planned": [start, start + 1]})
+        };
+        let faults = [("join", 0), ("leave", 1), ("rejoin", 2)].map(change);
+        let fake = fake();
+        let report = carry_out(&fake, serde_json::from_value(json!({ "faults": faults })).unwrap()).await;
+
+        assert_eq!(report.plan.faults[2].reason.as_deref(), expected);
+        assert_eq!(fake.running.lock().contains(node), expected.is_none());
+        assert_eq!(report.crashed, []);
+    }
 }
 
 #[tokio::test]

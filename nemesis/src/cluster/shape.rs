@@ -13,8 +13,8 @@ use super::{ClusterError, NodeName};
 /// Adds and removes nodes. In each call `members` are the other current members; some may be down.
 #[async_trait]
 pub trait Membership: Send + Sync {
-    /// Prepares a spare node, so that it joins when its process is started next. Only a plan that asks for a `rejoin` passes a
-    /// node that has left.
+    /// Prepares a spare node, so that it joins when its process is started next. The same for a node that has left, if
+    /// [`Membership::can_rejoin`] allows it.
     ///
     /// # Errors
     /// When the cluster did not accept it.
@@ -25,6 +25,12 @@ pub trait Membership: Send + Sync {
     /// # Errors
     /// When the cluster did not accept the request.
     async fn leave(&self, node: &str, members: &[NodeName]) -> Result<(), ClusterError>;
+
+    /// Whether this node may join again after it has left. [`Membership::join`] then erases its data.
+    fn can_rejoin(&self, node: &str) -> bool {
+        let _ = node;
+        false
+    }
 
     /// Whether [`Membership::replace`] is supported.
     fn can_replace(&self) -> bool {

@@ -315,6 +315,9 @@ async fn choose(
         Change::Leave if size <= membership.minimum() => {
             Err(format!("without {node}, fewer than {} members would remain", membership.minimum()))
         }
+        Change::Rejoin if !membership.can_rejoin(&node) => {
+            Err(format!("{node} cannot join this cluster again"))
+        }
         Change::Replace if size < FEWEST_REPLICAS => {
             Err(format!("{node} is not a minority of {size} members"))
         }
@@ -332,13 +335,31 @@ pub(crate) fn possible_changes(stage: &Stage) -> Vec<(Change, NodeName)> {
     let membership = stage.cluster().membership().filter(|_| unfinished_change(stage).is_none());
     let Some(membership) = membership else { return Vec::new() };
 
-    let mut changes = Vec::new();
-    for change in [Change::Join, Change::Leave, Change::Rejoin] {
-        let mut nodes = stage.roster().with(&[change.candidates().0]);
-        nodes.retain(|node| change != Change::Leave || cell_size(stage, node) > membership.minimum());
-        changes.extend(nodes.into_iter().map(|node| (change, node)));
+    let roster = stage.roster();
+    let mut former = roster.with(&[Standing::Left]);
+    let has_lost_one = former.iter().any(|node| !membership.can_rejoin(node));
+    former.retain(|node| membership.can_rejoin(node));
+
+    // Only one node leaves for good: a cluster that allows no rejoin may not show when the others have taken over its data.
+    let mut leavers = roster.with(&[Standing::Member]);
+    leavers.retain(|node| cell_size(stage, node) > membership.minimum());
+    leavers.retain(|node| membership.can_rejoin(node) || !has_lost_one);
+    if leavers.iter().any(|node| shares_zone(stage, node)) {
+        leavers.retain(|node| shares_zone(stage, node));
     }
-    changes
+
+    let all =
+        [(Change::Join, roster.with(&[Standing::Spare])), (Change::Leave, leavers), (Change::Rejoin, former)];
+    all.into_iter().flat_map(|(change, nodes)| nodes.into_iter().map(move |node| (change, node))).collect()
+}
+
+/// Whether another member of the node's cell is in its zone.
+fn shares_zone(stage: &Stage, node: &NodeName) -> bool {
+    let cells = stage.cluster().cells();
+    let zones = stage.cluster().zones();
+    let is_neighbour =
+        |other: &NodeName| cells.get(other) == cells.get(node) && zones.get(other) == zones.get(node);
+    stage.roster().serving().iter().any(|other| other != node && is_neighbour(other))
 }
 
 /// The node of a change that has begun and not finished.

@@ -15,7 +15,7 @@ use super::settings::ScenarioSettings;
 use super::step::Role::{All, Follower, Followers, FormerLeader, Lagging, Leader, Minority};
 use super::step::Until::{Failover, FirstCommit, ManyWrites, Read, Serving, Writes};
 use super::step::{Scenario, Step};
-use super::topology::Topology;
+use super::topology::{Topology, may_have_one_leader};
 use crate::cluster::NodeName;
 use crate::fault::registry::kinds;
 use crate::stage::minority;
@@ -382,7 +382,7 @@ impl BuiltInScenario {
     }
 
     pub(super) fn demand(&self, topology: Option<Topology>, is_brief: bool) -> Demand {
-        let has_leader = topology.is_none_or(|topology| topology == Topology::OneLeader);
+        let has_leader = may_have_one_leader(topology);
         let (needed, cost) = match (self.group, has_leader) {
             (Group::Main | Group::Further, true) => (2, 2),
             (Group::Main | Group::Further, false) => (if is_brief { 1 } else { 2 }, 2),

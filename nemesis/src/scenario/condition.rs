@@ -76,7 +76,8 @@ impl Wait {
 
     pub(super) fn status(&self, now: Duration, successor: Successor, view: &View) -> Status {
         let waited = now.saturating_sub(self.since);
-        let is_late = waited >= self.deadline;
+        let is_catching_up = self.until == Until::Serving && now < view.catch_up_deadline;
+        let is_late = waited >= self.deadline && !is_catching_up;
         let has_written = self.first_write.is_some();
         let has_resumed = self.has_resumed();
 

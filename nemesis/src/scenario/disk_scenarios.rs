@@ -113,7 +113,7 @@ impl Crashes<'_> {
     ///
     /// A call may only have coincided with an activity, so each miss passes the turn to the next.
     pub(super) fn provocation(&self, site: &Site) -> Option<Activity> {
-        let has_outage = self.settings.outage().is_some() && self.nodes >= 2;
+        let has_outage = self.outage().is_some() && self.nodes >= 2;
         let repeatable = self.sites.activities(site).into_iter().filter(|activity| match activity {
             Activity::Service | Activity::Maintenance | Activity::Start => true,
             Activity::CatchUp => has_outage,
@@ -188,15 +188,15 @@ impl Crashes<'_> {
     /// A node that recorded a new term before its entries would win the last election without them. For that, the third node
     /// must miss the term: it is out while the other two elect.
     fn in_catch_up(&self, crash: Step, with_election: bool) -> Option<Vec<Step>> {
-        let outage = self.settings.outage()?;
+        let outage = self.outage()?;
         let kind = crash.inject.clone()?;
         let can_elect =
             self.has_leader && self.expects_failover && self.settings.allows_all_out() && self.nodes >= 3;
         let with_election = with_election && can_elect && self.nodes == 3;
 
-        let away = Step::inject(outage, Follower).until(Writes);
+        let away = Step::inject(outage, Follower);
         let mut steps = match with_election {
-            true => vec![away, Step::inject(outage, Follower).hold(self.failover)],
+            true => vec![away.until(Writes), Step::inject(outage, Follower).hold(self.failover)],
             false => vec![away.hold(self.failover)],
         };
         steps.extend([Step::heal(outage), crash.on(Lagging)]);
@@ -210,10 +210,15 @@ impl Crashes<'_> {
 
     fn in_election(&self, crash: Step) -> Option<Vec<Step>> {
         // A leader that goes on running might make the call first.
-        let outage = if self.settings.has_kind(PAUSE) { PAUSE } else { self.settings.outage()? };
+        let outage = if self.settings.has_kind(PAUSE) { PAUSE } else { self.outage()? };
         let restart =
             Step::heal(crash.inject.as_ref()?).until(Failover).within(SLOW_ELECTION * self.failover);
         Some(vec![Step::inject(outage, Leader), crash, restart, Step::wait(Read)])
+    }
+
+    /// A fault that keeps a node away and alive. A heal could not tell a kill from the crash.
+    fn outage(&self) -> Option<&'static str> {
+        self.settings.outage().filter(|kind| !CRASH.kinds.contains(kind))
     }
 
     /// None stands for the first node that reaches the point. Under a light load, that is mostly the leader.

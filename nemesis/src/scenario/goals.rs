@@ -100,8 +100,10 @@ impl Goal {
     /// Why it was never reached. None if it was.
     fn why_not(&self, situation: &Situation<'_>) -> Option<Obstacle> {
         let unserved = if situation.is_broken { Obstacle::NotRecovered } else { Obstacle::OutOfTime };
-        let known = self.aim.lasting_obstacle(situation.settings).or_else(|| self.aim.obstacle(situation));
-        (self.reached == 0).then(|| known.or_else(|| self.obstacle.clone()).unwrap_or(unserved))
+        let present = self.aim.lasting_obstacle(situation.settings).or_else(|| self.aim.obstacle(situation));
+        // A deadline at the first failover is the reason for this obstacle, and no other.
+        let past = self.obstacle.clone().filter(|_| present != Some(Obstacle::NoFailover));
+        (self.reached == 0).then(|| past.or(present).unwrap_or(unserved))
     }
 }
 
@@ -176,7 +178,7 @@ impl Goals {
             match goal.aim.scenario(goal.tries, situation, self.episodes.as_mut(), rng) {
                 Some(scenario) => return Some(scenario),
                 None if goal.is_given_up() => break,
-                None => goal.note_failure(Obstacle::NoEffect),
+                None => goal.note_failure(Obstacle::NoCandidate),
             }
         }
         None

@@ -87,6 +87,5 @@ fn fall_behind(settings: &ScenarioSettings, outage: &str) -> Vec<Step> {
 
 /// A node may serve before it has caught up, so it gets the time of a failover too.
 fn catch_up(heal: Step, crashes: &Crashes<'_>) -> Step {
-    let deadline = crashes.settings.recovery.saturating_mul(2);
-    heal.until(Serving).within(deadline).hold(crashes.failover)
+    heal.until(Serving).within(crashes.settings.recovery).hold(crashes.failover)
 }

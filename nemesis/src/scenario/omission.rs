@@ -26,9 +26,11 @@ pub enum Obstacle {
     MaxUnavailable,
     /// Somebody else runs the nodes.
     External,
-    /// No node made the disk call again while a crash waited for it, or no scenario can provoke the call.
+    /// No node made the disk call again while a crash waited for it.
     RareCall,
-    /// No node could make the change of membership.
+    /// No scenario of this run can provoke the disk call.
+    Unprovoked,
+    /// No node could take the fault, such as a change of membership.
     NoCandidate,
     /// The run has only the main scenarios.
     BriefRun,
@@ -72,7 +74,8 @@ impl fmt::Display for Obstacle {
             Self::MaxUnavailable => write!(f, "`max-unavailable` is too low"),
             Self::External => write!(f, "growler does not run these nodes"),
             Self::RareCall => write!(f, "no node repeated the call in time"),
-            Self::NoCandidate => write!(f, "no node could make that change"),
+            Self::NoCandidate => write!(f, "no node was eligible"),
+            Self::Unprovoked => write!(f, "no scenario can make a node repeat the call"),
             Self::BriefRun => write!(f, "it needs a longer --time"),
             Self::NoFailover => {
                 write!(f, "no new leader acknowledged a write during the wait for the first failover")

@@ -181,8 +181,8 @@ impl Scheduler {
             // An external cluster always gets its time to recover.
             State::Recovering { injected, since } => {
                 self.known.activities.prolong_returns(now);
-                let is_over = self.known.view.probed >= injected
-                    || now.saturating_sub(since + AGREEMENT) > self.known.settings.recovery;
+                let deadline = (since + self.known.settings.recovery).max(self.known.view.catch_up_deadline);
+                let is_over = self.known.view.probed >= injected || now > deadline + AGREEMENT;
                 if is_over || (is_due && !self.known.settings.is_external) {
                     commands.push(Command::Witness(WitnessOrder::Read));
                     self.state = State::Resting { since: now };

@@ -200,7 +200,7 @@ impl Scenario {
         if !self.steps.iter().any(Step::has_missed_point) {
             return;
         }
-        for step in self.steps.iter_mut().filter(|step| step.inject.is_some() && !step.targets.is_empty()) {
+        for step in self.steps.iter_mut().filter(|step| !step.targets.is_empty()) {
             step.nodes = Some(Nodes::Named(step.targets.clone()));
             if step.has_missed_point()
                 && let Some(fields) = step.detail.as_object_mut()

@@ -29,6 +29,10 @@ pub enum Topology {
     NoSingleLeader,
 }
 
+pub(super) fn may_have_one_leader(observed: Option<Topology>) -> bool {
+    observed.is_none_or(|topology| topology == Topology::OneLeader)
+}
+
 /// What a scenario does about writes that go on without its leader, where no claim shows a successor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Guess {
@@ -76,7 +80,7 @@ impl Leadership {
     }
 
     pub(super) fn lacks_single_leader(&self) -> bool {
-        self.topology().is_some_and(|topology| topology != Topology::OneLeader)
+        !may_have_one_leader(self.topology())
     }
 
     /// Whether the last scenario guessed wrongly, and should run again.
@@ -109,7 +113,7 @@ impl Leadership {
             (Some(Writes::WentOn), Guess::Last) => {
                 self.failed_searches += u32::from(self.is_exhausted(nodes))
             }
-            (Some(Writes::Stopped), _) => self.interruptions += 1,
+            (Some(Writes::Stopped), Guess::Retried | Guess::Last) => self.interruptions += 1,
             _ => (),
         }
         self.wrong_guesses = 0;

@@ -65,7 +65,7 @@ impl FaultRecord<'_> {
             return Vec::new();
         }
 
-        let mut notes = Vec::from_iter(self.untested_failover());
+        let mut notes = Vec::from_iter(self.failover_note());
         notes.extend(omissions::note(&self.scenarios.omissions, self.spec));
         if self.spec.faults.script().is_some() {
             notes.extend(omissions::site_notes(&self.scenarios.sites));
@@ -120,11 +120,18 @@ impl FaultRecord<'_> {
         members
     }
 
-    fn untested_failover(&self) -> Option<String> {
+    fn failover_note(&self) -> Option<String> {
         let file = self.spec.target.cluster().filter(|file| file.nodes.len() > 1)?;
         self.outages().next()?;
-        if self.scenarios.topology.is_some_and(|topology| topology != Topology::OneLeader) {
-            return None;
+        let observed = match self.scenarios.topology {
+            Some(Topology::SeveralLeaders) => Some("several nodes claimed to lead at once"),
+            Some(Topology::NoSingleLeader) => Some("writes went on without each node"),
+            Some(Topology::OneLeader) | None => None,
+        };
+        if let Some(observed) = observed {
+            return Some(format!(
+                "{observed}, so the scenarios took each node out in turn, for the time of `failover`"
+            ));
         }
         let Some(failovers) = self.failovers() else {
             let note = "failovers were not counted: that needs a `leads` command or URL in the cluster file, which holds for one node at a time";

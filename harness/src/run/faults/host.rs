@@ -77,6 +77,7 @@ impl ScenarioHost for Host {
             events[first..].iter().filter_map(observation).collect()
         });
         observations.extend(std::iter::from_fn(|| self.served.try_recv().ok()).map(Observation::Served));
+        observations.push(Observation::CatchUpDeadline(*self.probes.catch_up_end.lock()));
         observations.extend(self.maintenance.is_running().then_some(Observation::Maintaining));
         observations.push(Observation::Load(LoadState {
             is_reading_witnesses: self.bursts.witnesses.is_reading(),

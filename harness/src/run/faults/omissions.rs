@@ -126,3 +126,25 @@ fn unused_site_note(tally: &SiteTally, used: &[&str]) -> String {
         proposal(&site, used)
     )
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::spec::Arguments;
+
+    #[test]
+    fn one_line_has_every_reason_that_a_user_can_act_on() {
+        let spec = TestSpec::of(&Arguments::of("--seed 1").unwrap().options().unwrap()).unwrap();
+        let omission = |goal: &str, obstacle| Omission { goal: goal.to_owned(), obstacle };
+        let mut omissions =
+            Vec::from(["a", "b", "c", "d", "e"].map(|goal| omission(goal, Obstacle::OutOfTime)));
+        omissions.push(omission("f", Obstacle::Kind("delay")));
+        omissions.push(omission("g", Obstacle::NoEffect));
+        omissions.push(omission("h", Obstacle::BriefRun));
+
+        let expected = "not reached: a, b, c and 2 more goals, because the run ended first; g, because a fault had no effect; \
+                        1 scenario, for lack of these faults: delay";
+        assert_eq!(note(&omissions, &spec).unwrap(), expected);
+        assert_eq!(note(&omissions[7..], &spec), None);
+    }
+}

@@ -229,6 +229,10 @@ impl Membership for LocalCluster {
         Ok(())
     }
 
+    fn can_rejoin(&self, _node: &str) -> bool {
+        true
+    }
+
     fn can_replace(&self) -> bool {
         true
     }

@@ -112,6 +112,15 @@ impl Membership for Nodes {
         self.change("leave", self.file.membership.leave.as_ref(), node, members).await.map(drop)
     }
 
+    /// Without a list of members, nothing shows that a node has its data. Without `replace`, a founder's `run` need not expect
+    /// `joining`, and might found a second cluster.
+    fn can_rejoin(&self, node: &str) -> bool {
+        let commands = &self.file.membership;
+        let lists_members = commands.members.is_some() || commands.placement.is_some();
+        let expects_joining = self.file.nodes[node].is_spare || self.can_replace();
+        self.file.is_ours() && commands.join.is_some() && lists_members && expects_joining
+    }
+
     fn can_replace(&self) -> bool {
         self.file.membership.replace.is_some()
     }

@@ -48,7 +48,7 @@ pub const REPLICA_SCENARIOS: &[BuiltInScenario] = &[
     },
     BuiltInScenario {
         name: "uneven-links",
-        about: "slows most links of two nodes, so that a write reaches its replicas at different times",
+        about: "slows most links of two nodes, so that a write reaches its replicas at different times, and sometimes kills all",
         group: Group::Timing,
         needs_failover: false,
         fewest_nodes: 3,
@@ -98,15 +98,19 @@ fn away_during_deletes(&Variant { settings, crash, restarts, .. }: &Variant<'_>)
     steps
 }
 
-/// The first node sees a write of the second early, and is slow to pass it on.
-fn uneven_links(variant: &Variant<'_>) -> Vec<Step> {
+/// The first node sees a write of the second early, and is slow to pass it on. A crash then meets operations that only some
+/// replicas have finished.
+fn uneven_links(&Variant { settings, nodes, crash, restarts, .. }: &Variant<'_>) -> Vec<Step> {
     let mut links = Grudge::new();
-    for (place, sender) in variant.nodes.iter().enumerate().take(2) {
-        for receiver in &variant.nodes[place + 1..] {
+    for (place, sender) in nodes.iter().enumerate().take(2) {
+        for receiver in &nodes[place + 1..] {
             links.entry(receiver.clone()).or_default().insert(sender.clone());
         }
     }
-    vec![slow(&links).hold(variant.settings.failover * 2)]
+
+    let mut steps = vec![slow(&links).hold(settings.failover * 2)];
+    steps.extend(restarts.then(|| Step::inject(crash, All).hold(MOMENT)));
+    steps
 }
 
 /// The partition drops what is under way, which a kill alone would still deliver.

@@ -26,7 +26,7 @@ use crate::scenario::messages::nanoseconds;
 use crate::scenario::omission::Obstacle;
 use crate::scenario::settings::ScenarioSettings;
 use crate::scenario::step::{Scenario, ScenarioOutcome};
-use crate::scenario::topology::Topology;
+use crate::scenario::topology::{Topology, may_have_one_leader};
 use crate::scenario::view::View;
 
 /// A state that is worth reaching.
@@ -87,7 +87,7 @@ impl Situation<'_> {
             nodes: self.view.members.len(),
             failover: self.failover,
             expects_failover: self.expects_failover,
-            has_leader: self.topology.is_none_or(|topology| topology == Topology::OneLeader),
+            has_leader: may_have_one_leader(self.topology),
             wait: if self.is_urgent { SITE_WAIT.min(self.long_hold) } else { SITE_WAIT },
         }
     }
@@ -135,10 +135,12 @@ impl Aim {
 
     /// Those that are known before the run, in the order in which equals are served.
     pub(super) fn built_in(settings: &ScenarioSettings, variants: Vec<(String, String)>) -> Vec<Self> {
-        let (main, others): (Vec<_>, Vec<_>) = built_in_scenarios(settings).partition(|one| one.is_main());
+        let (main, mut others): (Vec<_>, Vec<_>) =
+            built_in_scenarios(settings).partition(|one| one.is_main());
         let mut aims = Vec::from_iter(main.into_iter().map(Self::BuiltIn));
         // The lag and its repetition are long, and must not begin too late for the run's limit.
         aims.extend([Self::LongLag, Self::CrashesAfterLongLag]);
+        others.sort_by_key(|one| one.is_basic());
         aims.extend(others.into_iter().map(Self::BuiltIn));
         if settings.has_kind(MEMBERSHIP.name) {
             aims.extend([Change::Join, Change::Leave, Change::Rejoin].map(Self::Change));
@@ -238,7 +240,9 @@ impl Aim {
             Self::Change(change) => {
                 situation.changes(Some(*change)).is_empty().then_some(Obstacle::NoCandidate)
             }
-            Self::Site(site) => situation.crashes().provocation(site).is_none().then_some(Obstacle::RareCall),
+            Self::Site(site) => {
+                situation.crashes().provocation(site).is_none().then_some(Obstacle::Unprovoked)
+            }
             _ => None,
         }
     }

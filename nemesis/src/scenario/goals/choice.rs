@@ -30,6 +30,7 @@ struct Rank {
     /// The time that crashes at sites have had, or else that of the other scenarios.
     time_of_family: Duration,
     is_site: bool,
+    tries: u32,
     /// Its place in the list. Sites with the same call share one.
     place: usize,
 }
@@ -113,13 +114,18 @@ impl Goals {
         let goal = &self.all[index];
         let cost = (goal.tries.max(goal.reached) + 1).saturating_mul(goal.aim.demand(situation).cost);
         match &goal.aim {
-            Aim::Site(site) => {
-                Rank { cost, time_of_family: self.spent.on_sites, is_site: true, place: site.call as usize }
-            }
+            Aim::Site(site) => Rank {
+                cost,
+                time_of_family: self.spent.on_sites,
+                is_site: true,
+                tries: goal.tries,
+                place: site.call as usize,
+            },
             _ => Rank {
                 cost,
                 time_of_family: self.spent.total - self.spent.on_sites,
                 is_site: false,
+                tries: goal.tries,
                 place: index,
             },
         }
