@@ -53,8 +53,8 @@ impl Progress {
 
     fn scenario(&self) -> String {
         match &*self.scenario.borrow() {
-            Some(ScenarioProgress { name, met, goals }) => {
-                format!("  goals {met}/{goals}: {}", name.escape_debug())
+            Some(ScenarioProgress { name, percent_met }) => {
+                format!("  goals {percent_met} % met, in {}", name.escape_debug())
             }
             None => String::new(),
         }

@@ -149,10 +149,16 @@ impl Goals {
         }
     }
 
-    /// How many goals are met, and how many the run has.
-    pub(super) fn progress(&self, situation: &Situation<'_>) -> (usize, usize) {
-        let goals = self.all.iter().filter(|goal| goal.applies(situation));
-        (goals.clone().filter(|goal| goal.is_met(situation)).count(), goals.count())
+    /// How far the goals are met. One that is needed twice counts twice.
+    pub(super) fn percent_met(&self, situation: &Situation<'_>) -> u64 {
+        let mut all_needed = 0;
+        let mut all_reached = 0;
+        for goal in self.all.iter().filter(|goal| goal.applies(situation)) {
+            let needed = goal.aim.demand(situation).needed;
+            all_needed += u64::from(needed);
+            all_reached += u64::from(goal.reached.min(needed));
+        }
+        100 * all_reached / all_needed.max(1)
     }
 
     /// How many runs of a plan file's scenarios have not begun.

@@ -111,9 +111,8 @@ pub enum LoadMix {
 pub struct ScenarioProgress {
     /// The scenario that begins.
     pub name: String,
-    /// How many of the run's goals are met, and how many it has so far.
-    pub met: usize,
-    pub goals: usize,
+    /// How far the run's goals are met. It may fall, since each new disk site is a goal.
+    pub percent_met: u64,
 }
 
 #[derive(Debug, Clone, PartialEq)]

@@ -44,7 +44,7 @@ pub enum Obstacle {
     NoEffect,
     /// The cluster did not recover from earlier faults.
     NotRecovered,
-    /// The run ended while it was under way. Its faults may still have caused a finding.
+    /// The run ended while it was under way, or needed its time for other kinds of fault. Its faults may still have caused a finding.
     CutShort,
     /// The run ended first.
     OutOfTime,
@@ -86,7 +86,7 @@ impl fmt::Display for Obstacle {
             }
             Self::NoEffect => write!(f, "a fault had no effect"),
             Self::NotRecovered => write!(f, "the cluster did not recover from earlier faults"),
-            Self::CutShort => write!(f, "the run ended between the first step and the last"),
+            Self::CutShort => write!(f, "time ran out between the first step and the last"),
             Self::OutOfTime => write!(f, "the run ended first"),
         }
     }

@@ -287,8 +287,8 @@ impl Scheduler {
         let has_time = self.has_time(now);
         let (roles, guess) = self.known.leadership.cast(&self.known.view, has_time, &mut self.rng);
 
-        let (met, goals) = self.goals.progress(&self.known.situation(None));
-        commands.push(Command::Announce(ScenarioProgress { name: scenario.name.clone(), met, goals }));
+        let percent_met = self.goals.percent_met(&self.known.situation(None));
+        commands.push(Command::Announce(ScenarioProgress { name: scenario.name.clone(), percent_met }));
 
         let Knowledge { settings, view, failover, .. } = &mut self.known;
         let context = &mut Context { now, settings, view, failover, commands };

@@ -66,7 +66,7 @@ impl FaultRecord<'_> {
         }
 
         let mut notes = Vec::from_iter(self.failover_note());
-        notes.extend(omissions::note(&self.scenarios.omissions, self.spec));
+        notes.extend(omissions::note(&self.scenarios.omissions, self.scenarios.topology, self.spec));
         if self.spec.faults.script().is_some() {
             notes.extend(omissions::site_notes(&self.scenarios.sites));
         }
@@ -125,16 +125,14 @@ impl FaultRecord<'_> {
         self.outages().next()?;
         let observed = match self.scenarios.topology {
             Some(Topology::SeveralLeaders) => Some("several nodes claimed to lead at once"),
-            Some(Topology::NoSingleLeader) => Some("writes went on without each node"),
+            Some(Topology::NoSingleLeader) => Some("no node's absence stopped the writes at once"),
             Some(Topology::OneLeader) | None => None,
         };
         if let Some(observed) = observed {
-            return Some(format!(
-                "{observed}, so the scenarios took each node out in turn, for the time of `failover`"
-            ));
+            return Some(format!("{observed}, so the scenarios took each node for the leader in turn"));
         }
         let Some(failovers) = self.failovers() else {
-            let note = "failovers were not counted: that needs a `leads` command or URL in the cluster file, which holds for one node at a time";
+            let note = "failovers were not counted: if only one node leads at a time, give the cluster file a `leads` command or URL";
             return self.spec.faults.scenarios.is_some().then(|| note.to_owned());
         };
         if failovers > 0 {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use growler_nemesis::internal::{DiskCall, Obstacle, Omission, SiteTally, Until};
+use growler_nemesis::internal::{DiskCall, Obstacle, Omission, SiteTally, Topology, Until};
 
 use crate::spec::TestSpec;
 use crate::spec::hint::proposal;
@@ -15,11 +15,13 @@ const GOALS_NAMED: usize = 3;
 const SITES_NAMED: usize = 3;
 
 /// One line for all of them. `plan.json` has each, and a dry run names those that the choice of faults rules out.
-pub(super) fn note(omissions: &[Omission], spec: &TestSpec) -> Option<String> {
-    let (disabled, others): (Vec<_>, Vec<_>) = omissions.iter().partition(|one| missing_kind(one).is_some());
+pub(super) fn note(omissions: &[Omission], topology: Option<Topology>, spec: &TestSpec) -> Option<String> {
+    let (disabled, mut others): (Vec<_>, Vec<_>) =
+        omissions.iter().partition(|one| missing_kind(one).is_some());
+    others.sort_by_key(|one| matches!(one.obstacle, Obstacle::CutShort | Obstacle::OutOfTime));
 
     let mut parts = Vec::new();
-    for (why, goals) in by_reason(others, spec) {
+    for (why, goals) in by_reason(others, topology, spec) {
         parts.push(format!("{}, because {why}", abridged(&goals)));
     }
     if !disabled.is_empty() {
@@ -32,7 +34,7 @@ pub(super) fn note(omissions: &[Omission], spec: &TestSpec) -> Option<String> {
 
 /// A dry run's line for each obstacle, with all its scenarios.
 pub(in crate::run) fn lines(omissions: &[Omission], spec: &TestSpec) -> Vec<String> {
-    let groups = by_reason(omissions, spec).into_iter();
+    let groups = by_reason(omissions, None, spec).into_iter();
     groups.map(|(why, goals)| format!("not tested: {}, because {why}", goals.join(", "))).collect()
 }
 
@@ -51,11 +53,12 @@ fn missing_kind(omission: &Omission) -> Option<&'static str> {
 
 fn by_reason<'a>(
     omissions: impl IntoIterator<Item = &'a Omission>,
+    topology: Option<Topology>,
     spec: &TestSpec,
 ) -> Vec<(String, Vec<&'a str>)> {
     let mut groups: Vec<(String, Vec<&str>)> = Vec::new();
     for Omission { goal, obstacle } in omissions {
-        let Some(why) = reason(obstacle, spec) else { continue };
+        let Some(why) = reason(obstacle, topology, spec) else { continue };
         match groups.iter_mut().find(|(known, _)| *known == why) {
             Some((_, goals)) => goals.push(goal),
             None => groups.push((why, vec![goal])),
@@ -65,21 +68,31 @@ fn by_reason<'a>(
 }
 
 /// None if the nature of the target rules the goal out.
-fn reason(obstacle: &Obstacle, spec: &TestSpec) -> Option<String> {
+fn reason(obstacle: &Obstacle, topology: Option<Topology>, spec: &TestSpec) -> Option<String> {
     match obstacle {
         Obstacle::External | Obstacle::BriefRun => None,
         Obstacle::Nodes(_) if spec.target.nodes().len() == 1 => None,
-        Obstacle::Deadline(step) if step.deadline.is_none() && spec.target.cluster().is_some() => {
-            let awaits_failover = matches!(step.until, Some(Until::Failover | Until::FirstCommit));
-            let what = if awaits_failover {
-                "no new leader acknowledged a write in time".to_owned()
-            } else {
-                obstacle.to_string()
-            };
-            Some(format!("{what} (a higher `failover` waits longer)"))
+        // The steps of a plan file are the user's own words.
+        Obstacle::Deadline(step) if spec.faults.script().is_none() || step.deadline.is_none() => {
+            let has_leader = topology.is_none_or(|topology| topology == Topology::OneLeader);
+            let what =
+                missed_condition(step.until, has_leader).map_or_else(|| obstacle.to_string(), str::to_owned);
+            let is_adjustable = has_leader && step.deadline.is_none() && spec.target.cluster().is_some();
+            Some(if is_adjustable { format!("{what} (a higher `failover` waits longer)") } else { what })
         }
         _ => Some(obstacle.to_string()),
     }
+}
+
+fn missed_condition(until: Option<Until>, has_leader: bool) -> Option<&'static str> {
+    Some(match until? {
+        Until::Failover | Until::FirstCommit if has_leader => "no new leader acknowledged a write in time",
+        Until::Failover | Until::FirstCommit | Until::Writes | Until::ManyWrites | Until::LongLag => {
+            "the other nodes acknowledged no write while a node was out"
+        }
+        Until::Serving => "a node did not serve again in time",
+        Until::Read => "the latest writes could not be read back in time",
+    })
 }
 
 /// The sites for which a plan's crashes waited, and at which none struck. One that no node used may be misspelt.
@@ -142,9 +155,9 @@ mod tests {
         omissions.push(omission("g", Obstacle::NoEffect));
         omissions.push(omission("h", Obstacle::BriefRun));
 
-        let expected = "not reached: a, b, c and 2 more goals, because the run ended first; g, because a fault had no effect; \
+        let expected = "not reached: g, because a fault had no effect; a, b, c and 2 more goals, because the run ended first; \
                         1 scenario, for lack of these faults: delay";
-        assert_eq!(note(&omissions, &spec).unwrap(), expected);
-        assert_eq!(note(&omissions[7..], &spec), None);
+        assert_eq!(note(&omissions, None, &spec).unwrap(), expected);
+        assert_eq!(note(&omissions[7..], None, &spec), None);
     }
 }
