@@ -357,7 +357,7 @@ async fn an_upgrade_goes_from_node_to_node_and_back() {
     let turns =
         ["upgrade", "downgrade"].into_iter().flat_map(|how| ["n1", "n2", "n3"].map(|node| swap(how, node)));
     assert_eq!(fake.done(), turns.flatten().collect::<Vec<_>>());
-    assert_eq!(report.plan.faults[0].evidence, json!({ "upgraded": 3 }));
+    assert_eq!(report.plan.faults[0].evidence, json!({ "upgraded": 3, "outlasts_heal": true }));
 }
 
 #[tokio::test]
@@ -366,7 +366,7 @@ async fn a_node_that_could_not_be_stopped_for_its_upgrade_is_not_rolled_back() {
     fake.breaks(|broken| &broken.no_kill);
     let (report, _) = carry_out(&fake, plan(vec![planned("upgrade", &["n1"], Value::Null, [0, 100])])).await;
     assert!(report.heal_errors.is_empty() && fake.is_healed(), "{report:?}");
-    assert_eq!(report.plan.faults[0].evidence, json!({ "upgraded": 0 }));
+    assert_eq!(report.plan.faults[0].evidence, json!({ "upgraded": 0, "outlasts_heal": true }));
 }
 
 #[tokio::test]

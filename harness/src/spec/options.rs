@@ -177,7 +177,7 @@ pub(crate) struct TestOptions {
 
     /// Duration of the load, including warm-up [default: until it has tested enough, or 30s]
     ///
-    /// Without it, a test of nodes that growler runs lasts from 30 s to 5 min: see docs/reference/faults.md#duration.
+    /// Without it, a test of nodes that growler runs lasts from 30 s to 5 min: see docs/reference/faults.md#goals-and-duration.
     #[arg(long, value_parser = duration, value_name = "TIME")]
     #[arg(help_heading = LOAD)]
     pub(crate) time: Option<Duration>,

@@ -8,17 +8,17 @@ use growler_nemesis::internal::{
     LoadMix, LoadState, Observation, ScenarioHost, ScenarioProgress, Served, WitnessOrder,
 };
 use growler_results::internal::nodes::{FailoverCount, NodeEvent, Round, Time};
+use parking_lot::Mutex;
 use tokio::sync::mpsc::UnboundedReceiver;
 
 use super::ClusterFit;
 use super::maintenance::MaintenanceControl;
-use crate::clock::nanoseconds;
+use crate::clock::{RunClock, nanoseconds};
 use crate::run::Run;
 use crate::run::load::Load;
 use crate::run::load::burst::Bursts;
 use crate::run::progress::Progress;
 use crate::run::recording::node_log::NodeLog;
-use crate::run::recovery::Probes;
 
 pub(crate) struct Host {
     load: Arc<Load>,
@@ -32,7 +32,10 @@ pub(crate) struct Host {
     progress: Progress,
     fit: ClusterFit,
     maintenance: Arc<MaintenanceControl>,
-    probes: Probes,
+    clock: RunClock,
+    recovery: Duration,
+    /// The deadline of the probes after a long lag.
+    catch_up_end: Arc<Mutex<Duration>>,
     /// When the load of a long lag began.
     lag_start: Duration,
 }
@@ -43,7 +46,7 @@ impl Host {
         run: &Run,
         load: &Arc<Load>,
         bursts: &Arc<Bursts>,
-        probes: &Probes,
+        catch_up_end: &Arc<Mutex<Duration>>,
         main_start: Duration,
     ) -> Option<Self> {
         run.spec.faults.scenarios.as_ref()?;
@@ -58,7 +61,9 @@ impl Host {
             progress: run.progress.clone(),
             fit: ClusterFit::new(&run.spec),
             maintenance: Arc::default(),
-            probes: probes.clone(),
+            clock: run.clock,
+            recovery: run.spec.recovery,
+            catch_up_end: Arc::clone(catch_up_end),
             lag_start: Duration::ZERO,
         })
     }
@@ -77,7 +82,7 @@ impl ScenarioHost for Host {
             events[first..].iter().filter_map(observation).collect()
         });
         observations.extend(std::iter::from_fn(|| self.served.try_recv().ok()).map(Observation::Served));
-        observations.push(Observation::CatchUpDeadline(*self.probes.catch_up_end.lock()));
+        observations.push(Observation::CatchUpDeadline(*self.catch_up_end.lock()));
         observations.extend(self.maintenance.is_running().then_some(Observation::Maintaining));
         observations.push(Observation::Load(LoadState {
             is_reading_witnesses: self.bursts.witnesses.is_reading(),
@@ -98,12 +103,10 @@ impl ScenarioHost for Host {
     fn mix(&mut self, mix: LoadMix) {
         self.load.set_long_lag(mix == LoadMix::OnlyWrites);
 
-        let now = self.probes.clock.elapsed();
+        let now = self.clock.elapsed();
         match mix {
             LoadMix::OnlyWrites => self.lag_start = now,
-            LoadMix::Usual => {
-                *self.probes.catch_up_end.lock() = now + (now - self.lag_start) + self.probes.deadline
-            }
+            LoadMix::Usual => *self.catch_up_end.lock() = now + (now - self.lag_start) + self.recovery,
         }
     }
 

@@ -136,17 +136,17 @@ fn one_wait_in_vain_gives_up_on_all_sites_that_did_not_recur() {
 #[test]
 fn a_crash_repeats_the_activity_that_makes_its_call() {
     for (activity, name, expected) in [
-        (Activity::Maintenance, "crash-at-disk-call", "wait with maintenance; kill before rename epoch"),
-        (Activity::Start, "crash-in-recovery", "kill all; heal kill; kill all before rename epoch"),
+        (Activity::Maintenance, "crash-at-disk-call", "wait with maintenance; kill at rename epoch"),
+        (Activity::Start, "crash-in-recovery", "kill all; heal kill; kill all at rename epoch"),
         (
             Activity::Election,
             "crash-in-election",
-            "pause leader; kill after rename epoch; heal kill until failover within 9s; wait until read",
+            "pause leader; kill at rename epoch; heal kill until failover within 9s; wait until read",
         ),
         (
             Activity::CatchUp,
             "crash-in-catch-up",
-            "partition follower until writes; partition follower and hold 3s; heal partition; kill lagging after rename epoch; \
+            "partition follower until writes; partition follower and hold 3s; heal partition; kill lagging at rename epoch; \
              partition former-leader; heal kill lagging; heal partition; wait until failover within 9s; wait until read",
         ),
     ] {
@@ -154,7 +154,11 @@ fn a_crash_repeats_the_activity_that_makes_its_call() {
         let outcome = Simulation { sites, ..Simulation::new(3, 1) }.run();
 
         let run = outcome.scenarios.iter().find(|one| one.name == name).unwrap_or_else(|| panic!("{name}"));
-        assert_eq!(Vec::from_iter(run.steps.iter().map(ToString::to_string)).join("; "), expected);
+        let steps = Vec::from_iter(run.steps.iter().map(ToString::to_string)).join("; ");
+        assert_eq!(steps.replace(" before ", " at ").replace(" after ", " at "), expected);
+
+        let is_slow = matches!(activity, Activity::Election | Activity::CatchUp);
+        assert_eq!(points(&outcome)[0].starts_with("after"), is_slow, "{name}");
         assert!(outcome.goal("a crash at `rename epoch`").reached > 0, "{name}");
     }
 }

@@ -320,7 +320,7 @@ fn only_a_remote_exit_that_nothing_else_explains_is_a_crash() {
         (OfStartedNode, open(Action::Join), None, "pass"),
         (OfStartedNode, open(Action::Leave), None, "pass"),
         (OfStartedNode, ended(Action::Leave), None, "pass"),
-        (OfStartedNode, vec![intervention("n1", Action::Leave, 0, Some(1))], None, CRASH),
+        (OfStartedNode, vec![intervention("n1", Action::Leave, -2, Some(-1))], None, CRASH),
         (OfStartedNode, open(Action::Replace), None, OUTSIDE),
         (OfStartedNode, ended(Action::Replace), None, "pass"),
         (Unconfirmed, ended(Action::Join), None, OUTSIDE),
