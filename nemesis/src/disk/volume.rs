@@ -110,9 +110,9 @@ impl Volume {
             backing.set_len(id, len)?;
             inode.flushes_on_close |= len == 0 && len_before > 0;
             if len <= len_before {
-                inode.set_len(len)
+                inode.set_len(len);
             } else {
-                inode.len = len
+                inode.len = len;
             }
             Ok(())
         })

@@ -111,7 +111,7 @@ impl Leadership {
         match (writes, guess) {
             (Some(Writes::WentOn), Guess::Retried) => return self.wrong_guesses += 1,
             (Some(Writes::WentOn), Guess::Last) => {
-                self.failed_searches += u32::from(self.is_exhausted(nodes))
+                self.failed_searches += u32::from(self.is_exhausted(nodes));
             }
             (Some(Writes::Stopped), Guess::Retried | Guess::Last) => self.interruptions += 1,
             _ => (),

@@ -91,6 +91,11 @@ impl Oracle {
         }
     }
 
+    fn reshape(&mut self, id: u64, content: Vec<u8>) {
+        self.reshaped.insert(id);
+        self.change(id, content);
+    }
+
     fn change(&mut self, id: u64, content: Vec<u8>) {
         self.files.get_mut(&id).unwrap().push(content);
         self.open_syncs.iter_mut().filter(|sync| sync.id == id).for_each(|sync| sync.later_contents += 1);
@@ -210,8 +215,7 @@ fn run(steps: Vec<Step>, limit: Option<usize>) {
                 volume.resize(id, len as u64).unwrap();
                 let mut content = oracle.content(id);
                 content.resize(len, 0);
-                oracle.reshaped.insert(id);
-                oracle.change(id, content);
+                oracle.reshape(id, content);
             }
             Step::Sync(file) => {
                 let Some(id) = now[file] else { continue };
@@ -225,8 +229,7 @@ fn run(steps: Vec<Step>, limit: Option<usize>) {
                 volume.zero(id, at as u64..(at + len) as u64).unwrap();
                 let mut content = oracle.content(id);
                 content.iter_mut().skip(at).take(len).for_each(|byte| *byte = 0);
-                oracle.reshaped.insert(id);
-                oracle.change(id, content);
+                oracle.reshape(id, content);
             }
             Step::SyncDirectory => {
                 sync(&mut volume, ROOT);

@@ -127,7 +127,7 @@ impl Execution {
         match until {
             Until::LongLag => context.commands.push(Command::Mix(LoadMix::Usual)),
             Until::Serving => {
-                self.has_caught_up |= self.faults.iter().any(|fault| fault.is_long_lag && fault.has_ended())
+                self.has_caught_up |= self.faults.iter().any(|fault| fault.is_long_lag && fault.has_ended());
             }
             _ => (),
         }
