@@ -389,7 +389,8 @@ impl BuiltInScenario {
             (_, true) if is_brief => (0, 3),
             // Only after the first scenario, which shows the topology.
             (Group::Skew, true) if topology.is_some() => (1, 1),
-            (_, true) => (1, 3),
+            // After the second round of the others, which find more on such a cluster.
+            (_, true) => (1, 5),
             (Group::Skew | Group::Absence, false) => (2, 1),
             (Group::Timing, false) => (if is_brief { 1 } else { 2 }, 2),
         };

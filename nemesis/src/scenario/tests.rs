@@ -189,7 +189,7 @@ fn a_limited_cluster_has_no_crash_beside_an_isolation() {
 fn a_fault_without_effect_is_drawn_again_twice() {
     let outcome = Simulation { void_kind: "delay", ..Simulation::new(3, 1) }.with_kinds("kill,delay").run();
     let names: Vec<_> = outcome.scenarios[..4].iter().map(|one| one.name.as_str()).collect();
-    assert_eq!(names, ["uneven-links", "random-delay", "uneven-links", "full-restart"]);
+    assert_eq!(names, ["random-delay", "uneven-links", "random-delay", "full-restart"]);
     assert_eq!(outcome.obstacle("delay"), Some(&Obstacle::NoEffect));
 }
 

@@ -204,7 +204,10 @@ impl Aim {
                 (u32::from(is_due), 1)
             }
             Self::Corruption => (2, 2),
-            Self::Chain | Self::Episode | Self::Variant { .. } => (u32::from(!settings.is_brief), 3),
+            Self::Chain | Self::Episode | Self::Variant { .. } => {
+                // With a leader, the second round of the built-in scenarios finds more.
+                (u32::from(!settings.is_brief), if may_have_one_leader(topology) { 5 } else { 3 })
+            }
             Self::Kind(_) => (1, 3),
             Self::Change(Change::Join) => (settings.spares as u32, 2),
             Self::Change(_) => (2, 2),
