@@ -117,7 +117,11 @@ impl Generator for RegisterGenerator {
         Next::Op(op.on(key))
     }
 
-    fn next_write(&mut self, _: &Context) -> Next {
+    fn next_write(&mut self, context: &Context) -> Next {
+        // Without old images, so many unread writes would lower the run's sensitivity until it is vacuous.
+        if self.chooser.reads_more {
+            return self.next(context);
+        }
         let key = self.keys.pick(&mut self.rng).key.clone();
         Next::Op(self.chooser.write().on(key))
     }
