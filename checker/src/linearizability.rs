@@ -160,7 +160,7 @@ impl Check for Linearizable {
             let its = plan.found.iter().filter(|anomaly| anomaly.key.as_ref() == key);
             object.set_all_aside(its.flat_map(|anomaly| &anomaly.dropped));
         }
-        Some(sensitivity::measure(&objects, self.engine, plan))
+        Some(sensitivity::measure(history, &objects, self.engine, plan))
     }
 }
 

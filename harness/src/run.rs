@@ -124,6 +124,8 @@ struct Notes {
     /// What the nemesis did.
     plan: Option<Plan>,
     scenarios: ScenarioReport,
+    /// When the workers sent only writes, in nanoseconds.
+    long_lags: Vec<std::ops::Range<u64>>,
 }
 
 /// Checks that the faults of a spec can be planned. Gives [`faults::plan`], as if the main phase began at once.

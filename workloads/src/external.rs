@@ -305,6 +305,7 @@ mod tests {
     #[test]
     fn every_workload_that_has_a_load_of_writes_sends_no_read_in_it() {
         for (name, promise) in [
+            ("register", "linearizable"),
             ("register", "eventual"),
             ("set", "eventual"),
             ("counter", "linearizable"),

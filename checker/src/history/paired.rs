@@ -5,6 +5,7 @@
 //! rejects a malformed history.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
 use super::version_index::{Rules, VersionIndex};
@@ -22,6 +23,8 @@ pub struct History<'h> {
     pub(crate) understood: OnceLock<&'static str>,
     /// The process whose operations only state initial values.
     pub(crate) initial_process: Option<u64>,
+    /// The times, in nanoseconds, during which the load deliberately sent no reads.
+    write_only_periods: Vec<Range<u64>>,
 }
 
 impl<'h> History<'h> {
@@ -41,6 +44,25 @@ impl<'h> History<'h> {
         initial_process: Option<u64>,
     ) -> Self {
         Self { events, operations: operations.into(), initial_process, ..Self::default() }
+    }
+
+    /// The same history, with the times during which the load deliberately sent no reads. No verdict of a check depends on them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_write_only_periods(&self, write_only_periods: Vec<Range<u64>>) -> Self {
+        Self {
+            events: self.events,
+            operations: Arc::clone(&self.operations),
+            understood: self.understood.clone(),
+            initial_process: self.initial_process,
+            write_only_periods,
+            ..Self::default()
+        }
+    }
+
+    /// Whether the operation began while the load deliberately sent no reads.
+    pub(crate) fn is_in_write_only_period(&self, operation: &Operation<'_>) -> bool {
+        self.write_only_periods.iter().any(|period| period.contains(&operation.invocation.time))
     }
 
     /// The events, including those of the nemesis.

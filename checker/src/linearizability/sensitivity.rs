@@ -18,6 +18,9 @@
 //! Linearizability is local, so only the affected key is checked again, in O(n log n). [`verdict`] gives the result, and the
 //! reason for a miss. Positions are sampled from the whole history, one at random in each of as many strata as faults. Keys
 //! without a witness (an allowed anomaly, or an undecided check) are skipped.
+//!
+//! Operations in a period of only writes get no faults. Such a period exists to let a follower fall behind. Its writes overwrite
+//! each other unread, and they are so many that they would hide how sensitive the rest of the run was.
 
 mod mutations;
 mod verdict;
@@ -35,6 +38,7 @@ use super::register::solve::Engine;
 use super::{Limits, entries_of, in_parallel, share};
 use crate::collections::ids::Id;
 use crate::collections::index_sort::IndexSort;
+use crate::history::History;
 use crate::sensitivity::{self as sampling, Reason, Rng, Sensitivity, SensitivityPlan, tallies};
 use crate::verdict::Budget;
 
@@ -61,13 +65,22 @@ struct SelectedFault {
 /// `Ok` if the fault was detected, or else the reason why not.
 type Outcome = Result<(), &'static Reason>;
 
-pub(crate) fn measure(objects: &[Object<'_>], engine: Engine, plan: &SensitivityPlan<'_>) -> Sensitivity {
+pub(crate) fn measure(
+    history: &History<'_>,
+    objects: &[Object<'_>],
+    engine: Engine,
+    plan: &SensitivityPlan<'_>,
+) -> Sensitivity {
     let images = Images::of(objects);
     let budget = Budget::default();
     let all = entries_of(objects);
     let limits = |object: &Object<'_>| share(&budget, object.entries.len(), all);
     let subjects = in_parallel(objects.iter(), |object| Subject::new(object, engine, limits(object)));
-    let subjects: Vec<Subject<'_, '_>> = subjects.into_iter().flatten().collect();
+    let mut subjects: Vec<Subject<'_, '_>> = subjects.into_iter().flatten().collect();
+    for subject in &mut subjects {
+        subject.skip_write_only_periods(history);
+    }
+
     let mut kinds = FaultKind::all().map(|kind| {
         let places = subjects.iter().map(|subject| subject.places[kind.number()].len() as u64).sum();
         sampling::Sampled { name: kind.name(), places, picked: Vec::new() }
@@ -120,6 +133,14 @@ impl<'o, 'h> Subject<'o, 'h> {
         let writes = mutations::writes(&object.entries);
         let places = FaultKind::all().map(|kind| mutations::places(&object.entries, &writes, &witness, kind));
         Some(Self { object, whole, engine, witness, places })
+    }
+
+    fn skip_write_only_periods(&mut self, history: &History<'_>) {
+        let operation_at =
+            |place: &Position| self.object.operation(self.witness.order[place.index()].index());
+        for places in &mut self.places {
+            places.retain(|place| !history.is_in_write_only_period(operation_at(place)));
+        }
     }
 
     fn outcome(&self, pick: SelectedFault, images: &Images<'_>, seed: u64) -> Outcome {

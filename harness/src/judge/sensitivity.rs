@@ -9,6 +9,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::Instant;
 
 use growler_checker::anomaly::{FRACTURED_READ, LOST_UPDATE, LOST_WRITE, STALE_READ};
@@ -42,21 +43,26 @@ fn is_skipped_for_tests(checked: &Checked, run: &RecordedRun) -> bool {
 }
 
 /// [`measure`] for a history of any length. If all checks treat keys independently, one batch stands for a long one.
+///
+/// `long_lags` are the times during which the workers sent only writes.
 pub(crate) fn measure_loaded(
     plan: &Plan,
     loaded: Loaded,
     mut found: BTreeMap<String, Vec<Anomaly>>,
+    long_lags: Vec<Range<u64>>,
     seed: u64,
     until: Instant,
 ) -> Result<BTreeMap<String, Sensitivity>, String> {
     let Some(long) = loaded.long() else {
-        return Ok(measure(&plan.checks, loaded.history, &found, seed, until));
+        let history = loaded.history.with_write_only_periods(long_lags);
+        return Ok(measure(&plan.checks, &history, &found, seed, until));
     };
     let is_divisible =
         Divisibility::of(&plan.checks, &plan.model, Some(loaded.history.events())) == Divisibility::Full;
     let batches = if is_divisible { long.batches().unwrap_or_default() } else { &[] };
     let events = load_measured(long, batches, plan, loaded.history)?;
     let history = History::new(&events).map_err(|error| error.to_string())?;
+    let history = history.with_write_only_periods(long_lags);
 
     let is_loaded = |index: &u64| events.binary_search_by_key(index, |event| event.index).is_ok();
     found.values_mut().for_each(|all| all.retain(|anomaly| anomaly.ops.iter().all(is_loaded)));

@@ -269,7 +269,8 @@ impl Ending {
         let found = checks.map(|(name, check)| (name, check.anomalies)).collect_tree();
         let seed = spec.seeds.stream("sensitivity");
         let until = pace.measured_by();
-        let step = move || sensitivity::measure_loaded(&plan(), loaded, found, seed, until);
+        let long_lags = self.load.long_lags.clone();
+        let step = move || sensitivity::measure_loaded(&plan(), loaded, found, long_lags, seed, until);
         let measured = tokio::select! {
             measured = self.guard.run("measuring sensitivity failed", step) => measured,
             () = interrupt.wait() => return,

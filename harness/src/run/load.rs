@@ -97,6 +97,8 @@ struct Source {
     scheduled: ScheduledEvents,
     rerouting: Rerouting,
     outages: Outages,
+    /// When the workers sent only writes, in nanoseconds. A period that goes on ends at the maximum.
+    long_lags: Vec<std::ops::Range<u64>>,
     minimums: Minimums,
     /// None if stale final reads are not repeated.
     stale_finals: Option<StaleFinals>,
@@ -153,6 +155,7 @@ impl Load {
                 scheduled: ScheduledEvents::default(),
                 rerouting: Rerouting::default(),
                 outages: Outages::default(),
+                long_lags: Vec::new(),
                 minimums: Minimums::default(),
                 stale_finals: None,
                 is_ending: false,

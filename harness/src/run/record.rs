@@ -1,5 +1,6 @@
 //! The record in which a run's load ends. With the history and the options, it is all that the verdict depends on.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use growler_checker::finding::Note;
@@ -38,6 +39,8 @@ pub(super) struct LoadRecord {
     /// The requested kinds of fault, and what the nemesis did.
     pub(super) faults: Vec<String>,
     pub(super) plan: Option<Plan>,
+    /// When the workers sent only writes, in nanoseconds.
+    pub(super) long_lags: Vec<Range<u64>>,
     pub(super) min_ok: u64,
     /// Whether clients contended for keys on purpose.
     pub(super) races: bool,
@@ -143,6 +146,7 @@ impl Run {
             functions: self.driver.iter().flat_map(|driver| driver.functions()).map(str::to_owned).collect(),
             faults: spec.faults.kinds.clone(),
             plan: self.notes.plan.clone(),
+            long_lags: self.notes.long_lags.clone(),
             min_ok: spec.min_ok(),
             races: spec.load.concurrency > 1 && self.driver.as_ref().is_some_and(|driver| driver.races()),
             has_rate: spec.load.rate.is_some(),

@@ -170,6 +170,22 @@ fn a_lost_update_shows_where_two_say_that_they_replaced_the_same() {
 }
 
 #[test]
+fn the_unread_writes_of_a_long_lag_do_not_lower_the_sensitivity() {
+    let usual = history().write(0, 1).read(0, 1).write(0, 2).read(0, 2);
+    let events = (3..=10).fold(usual, |history, value| history.write(0, value)).read(0, 10).events();
+    let lag = events[8].time..events[24].time;
+
+    let history = History::new(&events).unwrap().with_write_only_periods(Vec::from([lag]));
+    let outside = Linearizable::cas_register().sensitivity(&history, &SensitivityPlan::new(1)).unwrap();
+
+    let counts = |measured: &Sensitivity| {
+        (measured.kinds["lost-write"].refuted, measured.kinds["lost-write"].injected)
+    };
+    assert_eq!(counts(&measured(&events)), (3, 10));
+    assert_eq!(counts(&outside), (2, 2));
+}
+
+#[test]
 fn a_delete_undone_shows_to_whoever_looks_before_the_next_write() {
     let undone = |events: HistoryBuilder| tally(&events.events(), "delete-undone");
     let deleted = || history().write(0, 1).write(0, ());

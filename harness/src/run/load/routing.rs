@@ -40,7 +40,20 @@ impl Load {
 
     /// Whether the workers send only writes, and only to the nodes that are not out.
     pub(crate) fn set_long_lag(&self, is_long_lag: bool) {
-        self.source.lock().outages.is_long_lag = is_long_lag;
+        let mut source = self.source.lock();
+        source.outages.is_long_lag = is_long_lag;
+
+        let now_ns = self.clock.now_ns();
+        if is_long_lag {
+            source.long_lags.push(now_ns..u64::MAX);
+        } else if let Some(latest) = source.long_lags.last_mut() {
+            latest.end = latest.end.min(now_ns);
+        }
+    }
+
+    /// When the workers sent only writes, in nanoseconds.
+    pub(crate) fn long_lags(&self) -> Vec<std::ops::Range<u64>> {
+        self.source.lock().long_lags.clone()
     }
 
     /// Whether it matters which node a generator chooses.

@@ -117,11 +117,7 @@ impl Generator for RegisterGenerator {
         Next::Op(op.on(key))
     }
 
-    fn next_write(&mut self, context: &Context) -> Next {
-        // Without old images, so many unread writes would lower the run's sensitivity until it is vacuous.
-        if self.chooser.reads_more {
-            return self.next(context);
-        }
+    fn next_write(&mut self, _: &Context) -> Next {
         let key = self.keys.pick(&mut self.rng).key.clone();
         Next::Op(self.chooser.write().on(key))
     }
