@@ -78,7 +78,7 @@ pub mod internal {
     pub use crate::dynamodb::auth::profile::configured_endpoints;
     pub use crate::dynamodb::fault_proxy::{FaultProxy, Upstream};
     pub use crate::dynamodb::transport::aws_host::is_aws_host;
-    pub use crate::external::optional::generator_for_client;
+    pub use crate::external::optional::{DELETE, generator_for_client};
     pub use crate::generator::stale_finals::StaleFinals;
     pub use crate::generator::written_once::keys_written_once;
     pub use crate::probe::single_node::create_canary_at;

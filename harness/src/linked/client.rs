@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use growler_workloads::internal::DELETE;
 use serde_json::Value;
 
 /// Any error of a [`Client`]. Reports count errors by their first word.
@@ -15,6 +16,9 @@ pub type ClientError = Box<dyn std::error::Error + Send + Sync>;
 pub trait Client: Send + Sync + 'static {
     /// One worker's connection to one node.
     type Connection: Send + 'static;
+
+    /// Whether [`Self::invoke`] handles `delete`, which removes a register. Only then are deleted values tested.
+    const OFFERS_DELETE: bool = false;
 
     /// Opens a connection before an operation. After an error or a timeout, the operation is `fail`: it was never sent.
     fn connect(&self, node: &Node) -> impl Future<Output = Result<Self::Connection, ClientError>> + Send;
@@ -84,6 +88,8 @@ pub enum Response {
 /// A [`Client`] of any type.
 #[async_trait]
 pub(crate) trait AnyClient: Send + Sync {
+    /// The optional functions of the protocol that it handles.
+    fn optional_functions(&self) -> Vec<String>;
     async fn connect(self: Arc<Self>, node: &Node) -> Result<Box<dyn AnyConnection>, ClientError>;
 }
 
@@ -97,6 +103,10 @@ pub(crate) trait AnyConnection: Send {
 
 #[async_trait]
 impl<C: Client> AnyClient for C {
+    fn optional_functions(&self) -> Vec<String> {
+        Vec::from_iter(C::OFFERS_DELETE.then(|| DELETE.to_owned()))
+    }
+
     async fn connect(self: Arc<Self>, node: &Node) -> Result<Box<dyn AnyConnection>, ClientError> {
         let connection = Client::connect(&*self, node).await?;
         Ok(Box::new(Connected { client: self, connection }))

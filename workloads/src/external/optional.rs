@@ -4,7 +4,7 @@ use super::ExternalWorkload;
 use crate::workload::Generator;
 
 /// Removes a register. The history records it as a write of null.
-pub(super) const DELETE: &str = "delete";
+pub const DELETE: &str = "delete";
 
 /// The source of operations for a client that offers these functions. Optional ones widen the load.
 #[must_use]

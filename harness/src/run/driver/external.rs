@@ -86,7 +86,7 @@ pub(crate) struct External {
     started: Mutex<Vec<(usize, Shared, bool)>>,
     /// Whether the client may have something to tear down.
     is_set_up: bool,
-    /// The functions that the first client process listed. A client in Rust lists none.
+    /// The functions that the first client process listed. A client in Rust lists only optional ones.
     functions: Vec<String>,
     probes: AtomicU64,
     hindrances: Mutex<Hindrances>,

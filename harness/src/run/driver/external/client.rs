@@ -138,7 +138,11 @@ impl Client {
                     launcher.name.clone(),
                 )
             }),
-            functions: Vec::new(),
+            functions: launcher
+                .source
+                .linked()
+                .map(|linked| linked.client.optional_functions())
+                .unwrap_or_default(),
             last_id: 0,
             session: launcher.sessions.fresh(),
             back_off: BACK_OFF.0,
