@@ -10,6 +10,7 @@
 //! Where the system may not be to blame, the verdict is `environment` instead: a heal failed, the disk was full, or
 //! somebody else may have stopped the node. A busy machine can excuse an outage too. Nothing excuses wrong data.
 
+mod crash_causes;
 mod crashes;
 pub(crate) mod failovers;
 mod outages;

@@ -25,6 +25,7 @@ use std::time::Duration;
 
 use growler_checker::finding::{Note, NoteKind};
 
+use super::crash_causes::{self, Cause};
 use super::{Cover, Downtime, Excuse, Log, NodeVerdict};
 use crate::text::words::{counted, seconds};
 use crate::verdict::Crash;
@@ -42,9 +43,8 @@ const REAPED_WITHIN: Duration = Duration::from_millis(250);
 /// What one event means for its run.
 #[derive(Debug)]
 enum Judgement {
-    /// With a clause that begins with "it".
-    Crash(String),
-    /// The same, but a disk fault allows it.
+    Crash(Cause),
+    /// A crash that a disk fault allows, with a clause that begins with "it".
     Allowed(String),
     /// The node may be down through no fault of its own, which excuses its outage. This text and the next follow its name.
     Undecided(String),
@@ -75,16 +75,20 @@ pub(super) fn judge<'a>(
         let interventions: Vec<_> = on_node.collect();
         let failures = log.events.iter().filter_map(|event| failure(event, node, &interventions, log));
 
+        let mut crash_times = Vec::new();
+        let mut causes = Vec::new();
         let mut allowed = Vec::new();
         let mut restarts = 0_u64;
         for Failure { at, down, judgement } in failures {
             match judgement {
-                Judgement::Crash(reason) => {
+                Judgement::Crash(cause) => {
                     if let Some(excuse) = excuses.iter().find(|excuse| covers_crash(excuse, node, at)) {
+                        let reason = crash_causes::sentence(node, &[cause]);
                         verdict.add_excused(excuse, &format!("node {node} crashed: {reason}"));
                         continue;
                     }
-                    add_crash(verdict, Crash { node: node.clone(), at_ns: at.ns(), reason });
+                    crash_times.push(at.ns());
+                    causes.push(cause);
                     downtimes.extend(down.map(|period| Downtime { node, period }));
                 }
                 Judgement::Allowed(what) => allowed.push(what),
@@ -105,6 +109,14 @@ pub(super) fn judge<'a>(
             }
         }
 
+        // Several events may show one crash, each with a part of its cause.
+        if let Some(at_ns) = crash_times.into_iter().min() {
+            verdict.crashes.push(Crash {
+                node: node.clone(),
+                at_ns,
+                reason: crash_causes::sentence(node, &causes),
+            });
+        }
         if restarts > 0 {
             let restarts = counted(restarts, "restart");
             verdict.add_note(Note::remark(format!(
@@ -135,7 +147,7 @@ fn failure(event: &NodeEvent, name: &str, interventions: &[&Intervention], log: 
             if node == name && log.controller(node) != Controller::Agent =>
         {
             let down = Some(Period { from: *at, until: None });
-            Some(Failure { at: *at, down, judgement: Judgement::Crash(reason.clone()) })
+            Some(Failure { at: *at, down, judgement: Judgement::Crash(Cause::Reported(reason.clone())) })
         }
         NodeEvent::FailedStart { node, at, reason } if node == name => {
             let judgement = Judgement::Allowed(format!("it failed to start ({reason})"));
@@ -145,7 +157,7 @@ fn failure(event: &NodeEvent, name: &str, interventions: &[&Intervention], log: 
             let judgement = if has_disk_fault(interventions, *at, Duration::ZERO) {
                 Judgement::Allowed(format!("its log contains `{line}`"))
             } else {
-                Judgement::Crash(format!("its log contains `{line}`: see nodes/{node}/node.log"))
+                Judgement::Crash(Cause::Logged(format!("its log contains `{line}`")))
             };
             Some(Failure { at: *at, down: None, judgement })
         }
@@ -187,7 +199,7 @@ fn judge_exit(exit: &Exit, interventions: &[&Intervention], log: &Log<'_>) -> Ju
     } else if during.iter().any(|intervention| intervention.action == Action::Replace) {
         Judgement::Expected
     } else {
-        Judgement::Crash(format!("it exited with {status}; its log is nodes/{}/node.log", exit.node))
+        Judgement::Crash(Cause::Logged(format!("it exited with {status}")))
     }
 }
 
@@ -221,7 +233,8 @@ fn judge_process_end(end: &ProcessEnd, interventions: &[&Intervention], log: &Lo
     if end.node_down.is_some() && !is_overdue {
         Judgement::Note(format!("lacked its process `{program}` when it went down"))
     } else if log.setting.are_watched && is_overdue {
-        Judgement::Crash(format!("it lost its process `{program}`, and none replaced it within `deadline`"))
+        let clause = format!("it lost its process `{program}`, and none replaced it within `deadline`");
+        Judgement::Crash(Cause::Seen(clause))
     } else {
         Judgement::StillDown(format!(
             "has lacked its process `{program}` since {}; somebody may have stopped that",
@@ -264,13 +277,14 @@ fn ended_fault(intervention: &Intervention) -> Option<(&str, Time)> {
 /// `fault` is the custom fault during which it exited, with its end.
 fn judge_started_node(exit: &Exit, fault: Option<(&str, Time)>, log: &Log<'_>) -> Judgement {
     let Some((name, ended)) = fault else {
-        return Judgement::Crash("it exited although growler had not stopped it".to_owned());
+        return Judgement::Crash(Cause::Seen("it exited although growler had not stopped it".to_owned()));
     };
 
     if exit.returned.is_none() && log.end().is_none_or(|end| end.since(ended) < log.setting.deadline) {
         return Judgement::StillDown(format!("went down during the fault {name}, and was not back yet"));
     }
-    Judgement::Crash(format!("it went down during the fault {name}, and was not back within `deadline`"))
+    let clause = format!("it went down during the fault {name}, and was not back within `deadline`");
+    Judgement::Crash(Cause::Seen(clause))
 }
 
 fn judge_foreign_node(exit: &Exit, fault: Option<&str>) -> Judgement {
@@ -316,24 +330,6 @@ fn explain(exit: &Exit, intervention: &Intervention, deadline: Duration) -> Opti
 
 fn has_returned(exit: &Exit, ended: Time, limit: Duration) -> bool {
     exit.returned.is_some_and(|returned| returned.since(ended) <= limit)
-}
-
-/// Several events may show one crash, each with a part of its cause.
-fn add_crash(verdict: &mut NodeVerdict, crash: Crash) {
-    let Some(known) = verdict.crashes.iter_mut().find(|known| known.node == crash.node) else {
-        return verdict.crashes.push(crash);
-    };
-
-    known.at_ns = known.at_ns.min(crash.at_ns);
-    if !known.reason.contains(&crash.reason) {
-        known.reason = format!("{}; {}", without_log(&known.reason), crash.reason);
-    }
-}
-
-/// The reason for a crash without its closing reference to the log, which the next reason repeats.
-fn without_log(reason: &str) -> &str {
-    let references = ["; see /", "; its log is nodes/"].iter().filter_map(|start| reason.rfind(start));
-    &reason[..references.max().unwrap_or(reason.len())]
 }
 
 fn add_possible_crash(verdict: &mut NodeVerdict, node: &str, what: &str) {

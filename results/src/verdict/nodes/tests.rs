@@ -340,7 +340,7 @@ fn the_events_of_one_crash_are_one_finding_at_its_earliest_time() {
         at: at(100),
         reason: "no start; see /a/node.log".to_owned(),
     };
-    let reason = "no start; it exited with an unknown status; its log is nodes/n1/node.log".to_owned();
+    let reason = "it exited with an unknown status; no start; see /a/node.log".to_owned();
     let crashes = Story::new(Local).with(found).fails("n1", Exits).judged().crashes;
     assert_eq!(crashes, [Crash { node: "n1".to_owned(), at_ns: at(45).ns(), reason }]);
 }

@@ -1,0 +1,33 @@
+//! The causes of a node's crash, and the sentence that lists them.
+
+/// What one event says about a crash. Each has a clause that begins with "it" or "its".
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Cause {
+    /// Growler observed it, and has no log of it.
+    Seen(String),
+    /// Growler observed it, and the node's log in the run's directory says more.
+    Logged(String),
+    /// The error of a start that failed. It ends with its own reference to a log.
+    Reported(String),
+}
+
+/// Each distinct cause once, and one reference to the log at the end.
+pub(super) fn sentence(node: &str, causes: &[Cause]) -> String {
+    let mut observed = Vec::new();
+    let mut reported = Vec::new();
+    for cause in causes {
+        let (list, clause) = match cause {
+            Cause::Seen(clause) | Cause::Logged(clause) => (&mut observed, clause),
+            Cause::Reported(clause) => (&mut reported, clause),
+        };
+        if !list.contains(clause) {
+            list.push(clause.clone());
+        }
+    }
+
+    let is_logged = causes.iter().any(|cause| matches!(cause, Cause::Logged(_)));
+    if is_logged && reported.is_empty() {
+        observed.push(format!("its log is nodes/{node}/node.log"));
+    }
+    [observed, reported].concat().join("; ")
+}
