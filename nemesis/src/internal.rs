@@ -50,4 +50,4 @@ pub use crate::scenario::scheduler::ScenarioReport;
 pub use crate::scenario::settings::ScenarioSettings;
 pub use crate::scenario::step::{Nodes, Role, SCENARIO, Scenario, ScenarioOutcome, Step, Until};
 pub use crate::scenario::stored_plan::StoredPlan;
-pub use crate::scenario::topology::Topology;
+pub use crate::scenario::topology::{Topology, may_have_one_leader};

@@ -26,9 +26,10 @@ use crate::planner::Episodes;
 /// A goal is given up after so many failures in a row.
 const FAILURES_MAX: u32 = 3;
 
-/// The time that a scenario counts for. A short one is followed by a recovery. A long one, such as a long lag, must not make the
-/// rest of the run repay it.
+/// The least time that a scenario adds to `TimeSpent`. Even the shortest one is followed by a recovery.
 const CHARGE_MIN: Duration = Duration::from_secs(1);
+
+/// The most time that a scenario adds. Otherwise one long lag would leave every other share of the time far behind.
 const CHARGE_MAX: Duration = Duration::from_secs(10);
 
 struct Goal {
@@ -101,7 +102,7 @@ impl Goal {
     fn why_not(&self, situation: &Situation<'_>) -> Option<Obstacle> {
         let unserved = if situation.is_broken { Obstacle::NotRecovered } else { Obstacle::OutOfTime };
         let present = self.aim.lasting_obstacle(situation.settings).or_else(|| self.aim.obstacle(situation));
-        // A deadline at the first failover is the reason for this obstacle, and no other.
+        // A cluster that does not fail over also misses the deadlines of scenarios. Report that cause, not those deadlines.
         let past = self.obstacle.clone().filter(|_| present != Some(Obstacle::NoFailover));
         (self.reached == 0).then(|| past.or(present).unwrap_or(unserved))
     }

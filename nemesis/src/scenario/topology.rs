@@ -29,7 +29,9 @@ pub enum Topology {
     NoSingleLeader,
 }
 
-pub(super) fn may_have_one_leader(observed: Option<Topology>) -> bool {
+/// Whether the cluster has one leader, or its topology is not known yet.
+#[must_use]
+pub fn may_have_one_leader(observed: Option<Topology>) -> bool {
     observed.is_none_or(|topology| topology == Topology::OneLeader)
 }
 

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use growler_nemesis::internal::{DiskCall, Obstacle, Omission, SiteTally, Topology, Until};
+use growler_nemesis::internal::{
+    DiskCall, Obstacle, Omission, SiteTally, Topology, Until, may_have_one_leader,
+};
 
 use crate::spec::TestSpec;
 use crate::spec::hint::proposal;
@@ -74,7 +76,7 @@ fn reason(obstacle: &Obstacle, topology: Option<Topology>, spec: &TestSpec) -> O
         Obstacle::Nodes(_) if spec.target.nodes().len() == 1 => None,
         // The steps of a plan file are the user's own words.
         Obstacle::Deadline(step) if spec.faults.script().is_none() || step.deadline.is_none() => {
-            let has_leader = topology.is_none_or(|topology| topology == Topology::OneLeader);
+            let has_leader = may_have_one_leader(topology);
             let what =
                 missed_condition(step.until, has_leader).map_or_else(|| obstacle.to_string(), str::to_owned);
             let is_adjustable = has_leader && step.deadline.is_none() && spec.target.cluster().is_some();

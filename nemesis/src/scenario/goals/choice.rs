@@ -48,7 +48,7 @@ impl Goals {
             (!neglected.is_empty()).then(|| self.best(serves_neglected, situation, rng)).flatten();
         of_neglected
             .or_else(|| self.choose_neglected_site(situation, rng))
-            .or_else(|| self.best(|goal| !goal.is_met(situation), situation, rng))
+            .or_else(|| self.best(|goal| goal.is_open(situation), situation, rng))
             .or_else(|| self.choose_surplus(situation, rng))
     }
 
@@ -78,7 +78,8 @@ impl Goals {
 
     fn choose_neglected_site(&self, situation: &Situation<'_>, rng: &mut ChaCha8Rng) -> Option<usize> {
         let are_neglected = 3 * self.spent.on_sites < self.spent.total;
-        self.best(|goal| are_neglected && matches!(goal.aim, Aim::Site(_)), situation, rng)
+        let is_site = |goal: &Goal| matches!(goal.aim, Aim::Site(_));
+        are_neglected.then(|| self.best(is_site, situation, rng)).flatten()
     }
 
     fn choose_surplus(&self, situation: &Situation<'_>, rng: &mut ChaCha8Rng) -> Option<usize> {
