@@ -82,6 +82,7 @@ pub mod internal {
     pub use crate::accounting::impossible_values::without_impossible_values;
     pub use crate::collections::histogram::{Histogram, Ranks};
     pub use crate::verdict::collector::KEPT as FINDINGS_KEPT;
+    pub use crate::verdict::stats::{Stat, Stats};
     /// What reports draw of a finding.
     pub mod details {
         pub use crate::evaluation::details::*;

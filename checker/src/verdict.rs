@@ -13,6 +13,7 @@ mod reach;
 mod report;
 #[cfg(feature = "schema")]
 pub(crate) mod schema;
+pub(crate) mod stats;
 pub(crate) mod status;
 pub(crate) mod summands;
 

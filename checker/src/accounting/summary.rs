@@ -6,6 +6,7 @@ use crate::history::{History, Operation, Outcome, TRANSACTION, objects_of};
 use crate::invariants::transfers;
 use crate::model::descriptor::{Descriptor, Replicated};
 use crate::verdict::Report;
+use crate::verdict::stats::{Stat, Stats};
 
 /// A valid result, and what was checked.
 pub(super) struct Pass<'a, 'h> {
@@ -15,16 +16,16 @@ pub(super) struct Pass<'a, 'h> {
 }
 
 impl Pass<'_, '_> {
-    fn count(&self, stat: &str) -> Option<u64> {
-        self.report.stats.get(stat).and_then(Value::as_u64)
+    fn count(&self, stat: Stat) -> Option<u64> {
+        self.report.stats.number(stat)
     }
 
-    fn is_zero(&self, stat: &str) -> bool {
+    fn is_zero(&self, stat: Stat) -> bool {
         self.count(stat) == Some(0)
     }
 
     /// The sentence with its count, unless that is zero.
-    fn counted(&self, stat: &str, sentence: &str) -> Option<String> {
+    fn counted(&self, stat: Stat, sentence: &str) -> Option<String> {
         self.count(stat).filter(|&count| count > 0).map(|count| format!("{sentence}: {count}"))
     }
 
@@ -51,29 +52,29 @@ fn has_strong_read(transaction: &Operation<'_>) -> bool {
 }
 
 pub(super) fn no_floor(pass: &Pass<'_, '_>) -> Option<&'static str> {
-    let has_floor = pass.report.stats.contains_key("floor");
+    let has_floor = pass.report.stats.has(Stat::FLOOR);
     (!has_floor).then_some("only measured; --min-availability sets a floor")
 }
 
 pub(super) fn no_bound(pass: &Pass<'_, '_>) -> Option<&'static str> {
-    pass.count("max_ns").is_none().then_some("only measured; --max-staleness sets a bound")
+    pass.count(Stat::MAX_NS).is_none().then_some("only measured; --max-staleness sets a bound")
 }
 
 pub(super) fn no_writes(pass: &Pass<'_, '_>) -> Option<&'static str> {
-    pass.is_zero("keys_judged").then_some("no key was written")
+    pass.is_zero(Stat::KEYS_JUDGED).then_some("no key was written")
 }
 
 pub(super) fn no_deletes(pass: &Pass<'_, '_>) -> Option<&'static str> {
-    let has_none = pass.is_zero("deletes") && pass.count("removes").unwrap_or(0) == 0;
+    let has_none = pass.is_zero(Stat::DELETES) && pass.count(Stat::REMOVES).unwrap_or(0) == 0;
     if has_none {
         return Some("no item was deleted, and no element was removed from a set");
     }
-    pass.is_zero("keys_ordered")
+    pass.is_zero(Stat::KEYS_ORDERED)
         .then_some("without versions or --ordered-writes, a delete may lose to any write")
 }
 
 pub(super) fn no_vectors(pass: &Pass<'_, '_>) -> Option<&'static str> {
-    let has_none = pass.count("unversioned_elements").is_none() && !pass.has_success(has_vector);
+    let has_none = pass.count(Stat::UNVERSIONED_ELEMENTS).is_none() && !pass.has_success(has_vector);
     has_none.then_some("the responses carry no version vectors")
 }
 
@@ -82,11 +83,11 @@ pub(super) fn no_timestamps(pass: &Pass<'_, '_>) -> Option<&'static str> {
 }
 
 pub(super) fn no_values(pass: &Pass<'_, '_>) -> Option<&'static str> {
-    pass.is_zero("values").then_some("no response showed a value")
+    pass.is_zero(Stat::VALUES).then_some("no response showed a value")
 }
 
 pub(super) fn no_balances(pass: &Pass<'_, '_>) -> Option<&'static str> {
-    pass.is_zero("balances_compared")
+    pass.is_zero(Stat::BALANCES_COMPARED)
         .then_some("no account was read twice, and its initial balance is unknown")
 }
 
@@ -106,14 +107,15 @@ pub(super) fn nothing_to_order(pass: &Pass<'_, '_>) -> Option<&'static str> {
 
 pub(super) fn unseen_state(pass: &Pass<'_, '_>) -> Vec<String> {
     let mut spots = Vec::new();
-    spots.extend(pass.counted("keys_unread", "keys without a final read are not checked for convergence"));
+    spots
+        .extend(pass.counted(Stat::KEYS_UNREAD, "keys without a final read are not checked for convergence"));
     if pass.model.replicated == Some(Replicated::Register) {
         spots.extend(pass.counted(
-            "keys_unversioned",
+            Stat::KEYS_UNVERSIONED,
             "overwritten keys without versions are not checked for lost writes",
         ));
     }
-    if pass.report.stats.get("replica_coverage").and_then(Value::as_str) == Some("unknown") {
+    if pass.report.stats.value(Stat::REPLICA_COVERAGE).and_then(Value::as_str) == Some("unknown") {
         spots.push(
             "the final state comes from ordinary reads; a replica that they did not reach may differ"
                 .to_owned(),
@@ -131,7 +133,7 @@ pub(super) fn indeterminate_drain(pass: &Pass<'_, '_>) -> Vec<String> {
 }
 
 pub(super) fn removed_elements(pass: &Pass<'_, '_>) -> Vec<String> {
-    Vec::from_iter(pass.counted("removed", "elements that a `remove` names are not checked for loss"))
+    Vec::from_iter(pass.counted(Stat::REMOVED, "elements that a `remove` names are not checked for loss"))
 }
 
 pub(super) fn unseen_transfers(pass: &Pass<'_, '_>) -> Vec<String> {
@@ -139,7 +141,7 @@ pub(super) fn unseen_transfers(pass: &Pass<'_, '_>) -> Vec<String> {
 }
 
 pub(super) fn no_snapshots(pass: &Pass<'_, '_>) -> Vec<String> {
-    if pass.is_zero("snapshots") {
+    if pass.is_zero(Stat::SNAPSHOTS) {
         return vec!["no read was a snapshot, so no total was checked".to_owned()];
     }
     Vec::new()

@@ -28,6 +28,7 @@ use crate::finding::Finding;
 use crate::finding::facts::eventual::EventualFacts;
 use crate::history::{Event, History, Operation, POLL, Process};
 use crate::verdict::collector::Findings;
+use crate::verdict::stats::Stat;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
 /// The name that stands for all clients in a grudge, which maps each node to those that it is cut off from.
@@ -275,7 +276,7 @@ impl<'e> Count<'e> {
         findings.stat("sides", sides.collect::<Vec<_>>());
         findings.stat("judged_sides", judged_sides);
         if let Some(floor) = floor.filter(|floor| floor.share > 0.0) {
-            findings.stat("floor", floor.share);
+            findings.stat(Stat::FLOOR.name(), floor.share);
         }
         let sum = |share: Share| json!({"operations": share.operations, "served": share.served});
         findings.stat("settled", json!({"majority": sum(self.majority), "minority": sum(self.minority)}));

@@ -70,6 +70,7 @@ use crate::history::{History, Outcome, elements};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
 use crate::verdict::interim::Interim;
+use crate::verdict::stats::Stat;
 use crate::verdict::summands::Counted;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
@@ -360,12 +361,12 @@ impl Audit<'_, '_> {
         report_unproved(history, self.rules, "writes that are lost", counts.unproved, &mut self.findings);
         let coverage =
             if counts.judged > 0 && counts.by_replicas == counts.judged { "all" } else { "unknown" };
-        self.findings.stat("replica_coverage", coverage);
-        self.findings.stat("keys", counts.keys);
-        self.findings.stat("keys_judged", counts.judged);
-        self.findings.stat("keys_unread", counts.unread);
+        self.findings.stat(Stat::REPLICA_COVERAGE.name(), coverage);
+        self.findings.stat(Stat::KEYS.name(), counts.keys);
+        self.findings.stat(Stat::KEYS_JUDGED.name(), counts.judged);
+        self.findings.stat(Stat::KEYS_UNREAD.name(), counts.unread);
         self.findings.stat("keys_undecided", counts.undecided);
-        self.findings.stat("keys_unversioned", counts.unversioned);
+        self.findings.stat(Stat::KEYS_UNVERSIONED.name(), counts.unversioned);
         self.times.record(&mut self.findings);
         let mut report = self.findings.report_to(interim);
         // Losses with a more specific name are lost writes too.

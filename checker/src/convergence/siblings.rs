@@ -46,6 +46,7 @@ use crate::history::version_index::{
 use crate::history::{History, Operation, Outcome};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
+use crate::verdict::stats::Stat;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
 /// The check of siblings. Its name in verdicts is `siblings`.
@@ -106,7 +107,7 @@ impl Check for Siblings {
             }
         }
         if elements > 0 {
-            audit.findings.stat("unversioned_elements", elements);
+            audit.findings.stat(Stat::UNVERSIONED_ELEMENTS.name(), elements);
         }
         super::stats::record(&audit.counts, &mut audit.findings);
         audit.findings.report()

@@ -56,6 +56,7 @@ use crate::history::version_index::{Action, KeyId, LifeId, OpId, Order, Rules, V
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
 use crate::verdict::interim::Interim;
+use crate::verdict::stats::Stat;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
 use distribution::Distribution;
 use write_index::{Column, ColumnId};
@@ -324,7 +325,7 @@ impl<'b, 'h> Audit<'b, 'h> {
         let by_kind = Value::Object(kinds.collect());
         findings.stat("by", by_kind);
         let Some(bound_ns) = self.max_ns else { return findings.report_to(interim) };
-        findings.stat("max_ns", bound_ns);
+        findings.stat(Stat::MAX_NS.name(), bound_ns);
         findings.stat("too_stale", self.too_stale.len());
         self.too_stale.index_sort_by_key(|&(behind, place)| (std::cmp::Reverse(behind.time_ns), place));
         let mut missed = Tally::default();

@@ -5,6 +5,7 @@ use serde_json::{Map, Value, json};
 
 use crate::history::version_index::{Action, Entry, Order, Rules, VersionIndex};
 use crate::verdict::collector::Findings;
+use crate::verdict::stats::Stat;
 
 /// The number of operations checked, and of those that violated the guarantee.
 #[derive(Debug, Clone, Copy, Default)]
@@ -49,9 +50,9 @@ pub(super) fn summarize(index: &VersionIndex<'_>, rules: Rules, findings: &mut F
         |counted: fn(&Entry<'_>) -> bool| json!(index.entries.iter().filter(|&entry| counted(entry)).count());
     let reads = count(|entry| entry.act == Action::Read && entry.is_ok());
     let writes = count(|entry| entry.act.writes() && entry.is_ok());
-    findings.stat("keys", index.keys.len());
+    findings.stat(Stat::KEYS.name(), index.keys.len());
     findings.stat("orders", orders);
-    findings.stat("reads", reads);
+    findings.stat(Stat::READS.name(), reads);
     findings.stat("sessions", index.sessions.len());
-    findings.stat("writes", writes);
+    findings.stat(Stat::WRITES.name(), writes);
 }

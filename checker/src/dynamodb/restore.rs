@@ -30,6 +30,7 @@ use crate::finding::Op;
 use crate::finding::facts::copies::Restore;
 use crate::history::{History, Operation, Outcome};
 use crate::verdict::collector::Findings;
+use crate::verdict::stats::Stat;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
 pub(crate) use format::is_contents;
 pub use format::{BACKUP, Contents, RESTORE, RESTORE_STEP, Request, Source};
@@ -139,7 +140,7 @@ impl Check for Restores {
         }
         findings.stat("restores_usable", usable);
         findings.stat("restores_incomplete", errors.values().sum::<u64>());
-        findings.stat("restores", rows);
+        findings.stat(Stat::RESTORES.name(), rows);
         findings.report()
     }
 }

@@ -8,6 +8,7 @@ use crate::finding::facts::dynamodb::{CallFacts, CallRule, DynamodbFacts};
 use crate::finding::{Finding, Op};
 use crate::history::{Key, Operation};
 use crate::verdict::collector::Findings;
+use crate::verdict::stats::Stat;
 
 /// Harmless deviations from DynamoDB's responses, each with the position of its call.
 pub(super) type Deviations = BTreeSet<(usize, &'static str)>;
@@ -104,6 +105,6 @@ pub(super) fn apply<'o, 'h: 'o>(
             findings.add(finding);
         }
     }
-    findings.stat("operations", count);
+    findings.stat(Stat::OPERATIONS.name(), count);
     findings
 }

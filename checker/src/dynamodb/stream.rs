@@ -26,6 +26,7 @@ use crate::finding::wording::{listed, shown};
 use crate::history::{History, Key, Operation, Outcome, POLL};
 use crate::sensitivity::{INDETERMINATE, Sampled, Sensitivity, SensitivityPlan, tallies};
 use crate::verdict::collector::Findings;
+use crate::verdict::stats::Stat;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
 pub use changes::CLOSING_AGAIN;
 use changes::{Delivery, Writes, finding};
@@ -151,7 +152,7 @@ impl Stream {
         log.check_metadata(&misplaced, &mut findings);
         lineage::check(&log.deliveries, &misplaced, &mut findings);
         findings.stat("records", log.deliveries.len());
-        findings.stat("keys", log.items.len());
+        findings.stat(Stat::KEYS.name(), log.items.len());
         let undelivered = format!("{} acknowledged changes that the stream had not delivered", pending.len());
         match log.final_polls.last().filter(|poll| !poll.was_capped()) {
             _ if pending.is_empty() => {}

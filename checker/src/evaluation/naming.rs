@@ -6,8 +6,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::Value;
-
 use super::part;
 use crate::dynamodb::diagnosis::diagnose_findings;
 use crate::dynamodb::has_calls;
@@ -15,6 +13,7 @@ use crate::finding::Finding;
 use crate::finding::class::FindingClass;
 use crate::history::History;
 use crate::verdict::Report;
+use crate::verdict::stats::Stats;
 
 /// Renames a report's findings after their causes, and updates its counts. `refine` runs after the diagnosis of the API
 /// calls, and may rename and add findings.
@@ -55,8 +54,7 @@ fn recount(report: &mut Report, before: &BTreeMap<String, u64>, listed: usize) {
     // A check that lists all of its findings does not count them.
     if after != *before && before.keys().any(|name| report.stats.contains_key(name)) {
         for (name, built) in before {
-            let only_counted =
-                report.stats.get(name).and_then(Value::as_u64).unwrap_or(0).saturating_sub(*built);
+            let only_counted = report.stats.count_of_anomaly(name).unwrap_or(0).saturating_sub(*built);
             if only_counted > 0 && !after.contains_key(name) {
                 *report.undiagnosed.entry(name.clone()).or_default() += only_counted;
             }

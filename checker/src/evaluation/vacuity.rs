@@ -7,6 +7,7 @@ use crate::accounting::impossible_values;
 use crate::model::descriptor_of;
 use crate::promise::checks_for;
 use crate::verdict::Report;
+use crate::verdict::stats::{Stat, Stats};
 
 /// Checks that examine responses under every consistency model, and so cannot stand in for its main check.
 const SECONDARY: [&str; 6] =
@@ -39,8 +40,8 @@ impl Vacuity {
         if reports.iter().any(|(name, other)| is_primary(name) && other.unchecked.is_none()) {
             return None;
         }
-        let ignored = ["ignored_eventual_reads", "ignored_replica_reads"].into_iter();
-        let ignored_reads = ignored.filter_map(|name| report.stats.get(name)?.as_u64()).sum();
+        let ignored = [Stat::IGNORED_EVENTUAL_READS, Stat::IGNORED_REPLICA_READS].into_iter();
+        let ignored_reads = ignored.filter_map(|stat| report.stats.number(stat)).sum();
         let promise =
             Some("eventual").filter(|promise| ignored_reads > 0 && checks_for(model, promise).is_ok());
         let needs = descriptor_of(model).test_needs;

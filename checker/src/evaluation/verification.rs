@@ -11,6 +11,7 @@ use crate::evidence::{certificate, dependencies, provenance};
 use crate::finding::{Note, NoteKind, Verification};
 use crate::history::{Event, History};
 use crate::verdict::Report;
+use crate::verdict::stats::Stat;
 
 type Verifier = fn(&[Event], &str, &[Anomaly]) -> Vec<Result<(), CertificateFault>>;
 
@@ -63,7 +64,8 @@ pub(super) fn verify(
             }
         };
     }
-    let counts = [("certificates_confirmed", confirmed), ("certificates_undecided", undecided)];
+    let counts =
+        [(Stat::CERTIFICATES_CONFIRMED.name(), confirmed), (Stat::CERTIFICATES_UNDECIDED.name(), undecided)];
     report.stats.extend(counts.map(|(name, count)| (name.to_owned(), count.into())));
     let more = wrong.len().saturating_sub(DESCRIBED);
     defects.extend(wrong.into_iter().take(DESCRIBED));

@@ -37,6 +37,7 @@ use crate::finding::{Finding, Op};
 use crate::history::{History, Operation, Outcome};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
+use crate::verdict::stats::Stat;
 use crate::verdict::{Budget, Check, Report, judge_by_examining};
 
 /// What each account holds.
@@ -216,9 +217,9 @@ impl Check for Bank {
         }
         let ledger = self.ledger(operations);
         let mut findings = ledger.audit_all(operations).findings;
-        findings.stat("reads", reads(operations).count());
+        findings.stat(Stat::READS.name(), reads(operations).count());
         let snapshots = reads(operations).filter(|read| is_snapshot(read)).count();
-        findings.stat("snapshots", snapshots);
+        findings.stat(Stat::SNAPSHOTS.name(), snapshots);
         if snapshots == 1 && ledger.source.is_some() {
             findings
                 .blind_spot("no snapshot could be compared with an earlier total, so no total was checked");

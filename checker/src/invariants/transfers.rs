@@ -72,6 +72,7 @@ use crate::history::{History, Operation};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
 use crate::verdict::interim::Interim;
+use crate::verdict::stats::Stat;
 use crate::verdict::{Budget, Check, CheckResult, Report};
 
 /// The step limit of the search: a base amount, and an additional amount per transfer and strong read.
@@ -149,7 +150,7 @@ impl Transfers {
             Bounds::check(&self.initial, &transfers, &strong, |_, _| true);
         let mut findings = Findings::new();
         findings.stat("balances", balances);
-        findings.stat("balances_compared", compared);
+        findings.stat(Stat::BALANCES_COMPARED.name(), compared);
         let accounts = self.accounts(&possible, &strong);
         let mut whole = self.whole(&accounts, &transfers, &strong);
         let attempts: Vec<_> = operations.iter().filter_map(Transfer::sent).collect();
@@ -191,7 +192,7 @@ impl Transfers {
         };
         let mut swept = searches.explain(&whole, &mut left);
         let torn = if has_torn { take_torn(&whole, &mut swept) } else { BTreeSet::new() };
-        findings.stat("steps", steps - left.steps);
+        findings.stat(Stat::STEPS.name(), steps - left.steps);
 
         let end = swept.end;
         match end {
@@ -321,8 +322,8 @@ fn gave_up_at(read: &Operation<'_>) -> String {
 
 fn note_indeterminate(late: usize, unseen: usize, findings: &mut Findings) {
     if late + unseen > 0 {
-        findings.stat("indeterminate_late", late);
-        findings.stat("indeterminate_unseen", unseen);
+        findings.stat(Stat::INDETERMINATE_LATE.name(), late);
+        findings.stat(Stat::INDETERMINATE_UNSEEN.name(), unseen);
     }
 }
 
@@ -330,7 +331,7 @@ fn note_indeterminate(late: usize, unseen: usize, findings: &mut Findings) {
 fn note_unread(transfers: &[Transfer<'_>], last: Option<usize>, findings: &mut Findings) {
     let unread = transfers.iter().filter(|transfer| transfer.ended() > last).count();
     if unread > 0 {
-        findings.stat("transfers_unread", unread);
+        findings.stat(Stat::TRANSFERS_UNREAD.name(), unread);
     }
 }
 
@@ -399,7 +400,7 @@ fn sweep_each<'a, 'h>(
         let swept = searches.explain(&problem, &mut budget);
         let end = swept.end;
         if swept.faults.is_empty() && swept.refuted.is_none() && matches!(end, End::Stopped(_)) {
-            return findings.stat("accounts_only_bounded", accounts.len() - done);
+            return findings.stat(Stat::ACCOUNTS_ONLY_BOUNDED.name(), accounts.len() - done);
         }
         causes.add(&problem, Some(account), swept);
         if !matches!(end, End::Explained { .. }) {

@@ -13,6 +13,7 @@ use crate::finding::facts::object::ObjectFacts;
 use crate::finding::wording::named;
 use crate::finding::{Finding, Op};
 use crate::history::{Key, Moment};
+use crate::verdict::stats::Stat;
 use crate::verdict::{Dropped, Facet, Facets, Reach, Report, Validity};
 
 #[derive(Debug)]
@@ -177,24 +178,24 @@ fn merge_all(objects: &[&dyn CheckedObject], reports: Vec<ObjectReport>) -> Repo
     }
     let spans = || objects.iter().flat_map(|object| object.spans());
     let stats = [
-        ("keys", objects.len() as u64),
-        ("operations", spans().count() as u64),
+        (Stat::KEYS.name(), objects.len() as u64),
+        (Stat::OPERATIONS.name(), spans().count() as u64),
         ("indeterminate", spans().filter(|span| span.indeterminate).count() as u64),
-        ("keys_invalid", invalid),
+        (Stat::KEYS_INVALID.name(), invalid),
         ("keys_unknown", result.unknown.len() as u64),
-        ("steps", steps),
-        ("certificate_steps", certificate_steps),
+        (Stat::STEPS.name(), steps),
+        (Stat::CERTIFICATE_STEPS.name(), certificate_steps),
     ];
     result.stats.extend(stats.map(|(name, count)| (name.to_owned(), Value::from(count))));
     if invalid > 0 && result.facets.is_some() {
         let counts = [
-            ("reads", observed.reads),
-            ("reads_left", left.reads),
-            ("writes", observed.writes),
-            ("writes_left", left.writes),
-            ("conditions_held", observed.held),
-            ("conditions_refused", observed.refused),
-            ("images", observed.images),
+            (Stat::READS.name(), observed.reads),
+            (Stat::READS_LEFT.name(), left.reads),
+            (Stat::WRITES.name(), observed.writes),
+            (Stat::WRITES_LEFT.name(), left.writes),
+            (Stat::CONDITIONS_HELD.name(), observed.held),
+            (Stat::CONDITIONS_REFUSED.name(), observed.refused),
+            (Stat::IMAGES.name(), observed.images),
         ];
         result.stats.extend(counts.map(|(name, count)| (name.to_owned(), Value::from(count))));
     }

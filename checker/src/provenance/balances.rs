@@ -22,6 +22,7 @@ use crate::invariants::transfers::KnownCauses;
 use crate::provenance::causes::sums::Sums;
 use crate::verdict::Report;
 use crate::verdict::collector::Findings;
+use crate::verdict::stats::Stat;
 
 /// Checks all balances that were read.
 pub(super) fn examine(operations: &[Operation<'_>], initial: Option<&Balances>) -> Report {
@@ -76,7 +77,7 @@ pub(super) fn examine(operations: &[Operation<'_>], initial: Option<&Balances>) 
         let ops = source.into_iter().chain([operation.index]).collect();
         findings.add(Finding::new(name, operation.key(), ops, facts).caused_by(cause));
     }
-    findings.stat("values", balances().count());
+    findings.stat(Stat::VALUES.name(), balances().count());
     findings.report()
 }
 

@@ -13,6 +13,7 @@ use crate::history::{Event, Key, OpId, Operation, Outcome};
 use crate::provenance::causes::{Cause, Causes, Exclusion};
 use crate::verdict;
 use crate::verdict::collector::Findings;
+use crate::verdict::stats::Stat;
 
 /// A value that a response observed.
 #[derive(Debug, Clone, Copy)]
@@ -60,7 +61,7 @@ impl<'o, 'h> Report<'o, 'h> {
             let proof = vec![self.operations[cause.responses[0]].index];
             self.findings.add_with(cause.name, || cause.finding(self.operations, proof));
         }
-        self.findings.stat("values", self.judged);
+        self.findings.stat(Stat::VALUES.name(), self.judged);
         self.findings.report()
     }
 

@@ -30,6 +30,7 @@ use crate::linearizability::Linearizable;
 use crate::linearizability::budget::{StepCost, shrinking_steps};
 use crate::verdict::collector::Findings;
 use crate::verdict::interim::Interim;
+use crate::verdict::stats::Stat;
 use crate::verdict::{Budget, Check, Report, Validity, judge_by_examining};
 
 /// The most violations that are searched for.
@@ -55,7 +56,7 @@ impl Check for Sequential {
             Err(error) => return Report::undecided(error.to_string()),
         };
         let mut findings = Findings::new();
-        findings.stat("keys", objects.len());
+        findings.stat(Stat::KEYS.name(), objects.len());
         let mut steps = Steps::new(&objects, history.initial_process);
         findings.stat("processes", steps.processes());
         let unchecked =
@@ -99,7 +100,7 @@ impl Check for Sequential {
                 }
             }
         }
-        findings.stat("steps", budget.steps - left.steps);
+        findings.stat(Stat::STEPS.name(), budget.steps - left.steps);
         report(findings)
     }
 }

@@ -1,6 +1,7 @@
 //! The lines of a run's checks and objectives, and the figures that show how much it tested.
 
 use growler_checker::internal::CheckStatus;
+use growler_checker::internal::Stats;
 use growler_checker::sensitivity::is_judged;
 use growler_checker::verdict::CheckResult;
 
@@ -61,7 +62,7 @@ fn outcome(results: &Results, check: &CheckResult) -> String {
 
 /// What follows the outcome of the check `convergence` if it passed. Empty otherwise.
 fn time_to_converge(check: &CheckResult) -> String {
-    let time_ns = time_to_converge_ns(|name| check.stats.get(name));
+    let time_ns = time_to_converge_ns(|stat| check.stats.value(stat));
     let time_ns = time_ns.filter(|_| CheckStatus::of(check) == CheckStatus::Passed);
     time_ns
         .map(|ns| format!(", converged within {} of the last write or heal", duration(ns)))

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::finding::{Finding, Severity};
+use growler_checker::internal::Stats;
 use growler_checker::internal::{CollectTree, FindingClass, IndexSort, Report};
 use growler_checker::verdict::Anomaly;
 use serde_json::Value;
@@ -101,5 +102,5 @@ pub(super) fn total<'s>(
     listed: usize,
     stats: impl Iterator<Item = &'s BTreeMap<String, Value>>,
 ) -> u64 {
-    stats.filter_map(|stats| stats.get(name)?.as_u64()).fold(listed as u64, u64::max)
+    stats.filter_map(|stats| stats.count_of_anomaly(name)).fold(listed as u64, u64::max)
 }

@@ -21,6 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::finding::{Finding, Note, Severity};
 use growler_checker::internal::{CollectTree, Report};
+use growler_checker::internal::{Stat, Stats};
 use growler_checker::sensitivity::{Sensitivity, shows_as};
 use growler_checker::verdict::{Anomaly, CheckResult, Validity};
 use serde::{Deserialize, Serialize};
@@ -150,8 +151,8 @@ pub(crate) fn counts_by_name(check: &CheckResult) -> BTreeMap<&str, u64> {
 #[must_use]
 #[doc(hidden)]
 pub fn on_keys(check: &CheckResult) -> String {
-    let count = |name| check.stats.get(name).and_then(serde_json::Value::as_u64).unwrap_or(0);
-    match (count("keys_invalid"), count("keys")) {
+    let count = |stat| check.stats.number(stat).unwrap_or(0);
+    match (count(Stat::KEYS_INVALID), count(Stat::KEYS)) {
         (0, _) | (_, 0 | 1) => String::new(),
         (invalid, keys) => format!(" on {invalid} of {keys} keys"),
     }

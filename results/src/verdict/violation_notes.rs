@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::finding::Finding;
 use growler_checker::internal::Report;
+use growler_checker::internal::{Stat, Stats};
 use growler_checker::verdict::{Facets, Validity};
 
 use super::findings::total;
@@ -15,12 +16,13 @@ use crate::text::words::{count, counted, join_and};
 /// For an invalid check of single items: which kinds of observation are wrong on their own, and which are right.
 pub(super) fn facets(check: &Report) -> Option<String> {
     let Facets { reads, conditions, images } = check.facets.filter(|_| check.valid == Validity::Invalid)?;
-    let all = stat(check, "keys").unwrap_or_default();
-    let conditions_seen = stat(check, "conditions_held").max(stat(check, "conditions_refused"));
+    let all = check.stats.number(Stat::KEYS).unwrap_or_default();
+    let conditions_seen =
+        check.stats.number(Stat::CONDITIONS_HELD).max(check.stats.number(Stat::CONDITIONS_REFUSED));
     let kinds = [
-        ("reads", reads, stat(check, "reads")),
+        ("reads", reads, check.stats.number(Stat::READS)),
         ("conditions", conditions, conditions_seen),
-        ("images", images, stat(check, "images")),
+        ("images", images, check.stats.number(Stat::IMAGES)),
     ];
     // A kind that the history lacks is valid, but not known to be right.
     let examined =
@@ -57,16 +59,12 @@ const HELD_FOR_EACH_REFUSED: u64 = 20;
 /// A note that the server ignores conditions, which single findings do not show.
 pub(super) fn ignores_conditions(check: &Report) -> Option<String> {
     let is_wrong = check.facets?.conditions.valid == Validity::Invalid;
-    let (held, refused) = (stat(check, "conditions_held")?, stat(check, "conditions_refused")?);
+    let (held, refused) =
+        (check.stats.number(Stat::CONDITIONS_HELD)?, check.stats.number(Stat::CONDITIONS_REFUSED)?);
     (is_wrong && held >= HELD_FOR_EACH_REFUSED * refused.max(1)).then(|| {
         let (held, all) = (count(held), count(held + refused));
         format!("this server seems to ignore ConditionExpression: {held} of {all} conditions passed")
     })
-}
-
-/// A number from a check's stats.
-fn stat(check: &Report, name: &str) -> Option<u64> {
-    check.stats.get(name)?.as_u64()
 }
 
 /// The number of allowed or expected findings of each name.
@@ -98,15 +96,17 @@ pub(super) fn hidden_by_known(reports: &BTreeMap<String, Report>) -> impl Iterat
 
 /// The reasons, if allowed anomalies excluded most reads or writes, so that too few were checked.
 pub(super) fn too_little_left(check: &Report) -> Vec<String> {
-    let short =
-        [("reads", "reads_left"), ("writes", "writes_left")].into_iter().filter_map(|(name, left)| {
-            let (all, left) = (stat(check, name)?, stat(check, left)?);
+    let short = [(Stat::READS, Stat::READS_LEFT), (Stat::WRITES, Stat::WRITES_LEFT)].into_iter().filter_map(
+        |(all, left)| {
+            let name = all.name();
+            let (all, left) = (check.stats.number(all)?, check.stats.number(left)?);
             let (all_told, left_told) = (count(all), count(left));
             (left * 2 < all).then(|| {
                 format!(
                     "only {left_told} of {all_told} {name} remain to be checked beside the allowed anomalies"
                 )
             })
-        });
+        },
+    );
     short.collect()
 }

@@ -8,6 +8,7 @@ use crate::collections::index_sort::IndexSort;
 use crate::convergence::final_reads::Reader;
 use crate::history::version_index::{OpId, VersionIndex};
 use crate::verdict::collector::Findings;
+use crate::verdict::stats::Stat;
 
 const NANOSECONDS_PER_MS: u64 = 1_000_000;
 
@@ -44,8 +45,8 @@ impl Times {
     pub(in crate::convergence) fn record(&self, findings: &mut Findings) {
         findings.distribution("converged_ms", &self.converged_ms);
         if !self.converged_ms.is_empty() {
-            findings.stat("quiet_at_ns", self.quiet_at_ns);
-            findings.stat("agreed_at_ns", self.agreed_at_ns);
+            findings.stat(Stat::QUIET_AT_NS.name(), self.quiet_at_ns);
+            findings.stat(Stat::AGREED_AT_NS.name(), self.agreed_at_ns);
         }
     }
 }

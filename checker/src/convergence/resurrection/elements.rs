@@ -23,6 +23,7 @@ use crate::finding::wording::{named, shown};
 use crate::history::Operation;
 use crate::history::version_index::{Moment, OpId, Order, Rules, VersionIndex};
 use crate::verdict::collector::Findings;
+use crate::verdict::stats::Stat;
 use crate::verdict::summands::Counted;
 
 fn elements<'h>(read: &Operation<'h>) -> &'h [Value] {
@@ -223,7 +224,7 @@ impl<'b, 'h> Sets<'b, 'h> {
     /// Counts and shows the elements that are back with an explanation.
     pub(super) fn summarize(self, findings: &mut Findings) {
         if self.removes > 0 {
-            findings.stat("removes", self.removes);
+            findings.stat(Stat::REMOVES.name(), self.removes);
         }
         if !self.explained.is_empty() {
             findings.stat("elements_back", self.explained.values().map(|(count, _)| count).sum::<u64>());

@@ -18,6 +18,7 @@ use crate::history::{History, Key, Operation, Outcome};
 use crate::verdict::Report;
 use crate::verdict::collector::Findings;
 use crate::verdict::interim::Interim;
+use crate::verdict::stats::Stat;
 use crate::verdict::summands::Counted;
 
 /// An element that a read should not have had, or not twice.
@@ -239,7 +240,7 @@ impl Audit {
             ("lost", lost),
             ("never_read", totals.never_read),
             ("stale", totals.stale),
-            ("removed", totals.removed),
+            (Stat::REMOVED.name(), totals.removed),
             ("held_by_a_replica", totals.held),
             ("lost_in_replicas", totals.lost_in_replicas),
         ];

@@ -21,6 +21,7 @@ use crate::collections::collect_tree::CollectTree;
 use crate::convergence::faults::{Fault, faults};
 use crate::history::{History, Key};
 use crate::verdict::collector::Findings;
+use crate::verdict::stats::Stat;
 use crate::verdict::summands::Points;
 
 /// The number of losses that are listed with a clock fault, and also without one. All are counted.
@@ -124,7 +125,7 @@ impl<'h> Figures<'h> {
             }
             rows.push(row);
         }
-        findings.stat("lag", rows);
+        findings.stat(Stat::LAG.name(), rows);
 
         for (name, losses) in ["conflicts_without_skew", "conflicts_with_skew"].into_iter().zip(self.losses) {
             let Losses { to_concurrent, to_earlier, listed } = losses;

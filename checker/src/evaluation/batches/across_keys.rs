@@ -23,6 +23,7 @@ use crate::finding::{Facts, Finding, Narrator, Op};
 use crate::history::{Event, EventType, pair};
 use crate::model::descriptor::ModelKind;
 use crate::transactions::Objects;
+use crate::verdict::stats::{Stat, Stats};
 use crate::verdict::{Report, Validity};
 
 /// The largest footprint of the keys with findings that are checked again together.
@@ -100,15 +101,18 @@ fn recheck_together(run: &mut Run<'_, '_>, check: &str, sum: &mut Sum) -> Result
     // Replace the findings, and the stats that depend on them.
     let are_counts_new = lists_every_key(check) || has_unproven_loss;
     let is_replaced = |name: &str| {
-        let counts_findings = anomaly::find(name).is_some() || name == "certificate_steps";
-        name.starts_with("certificates_") || (counts_findings && are_counts_new)
+        let counts_findings = anomaly::find(name).is_some() || name == Stat::CERTIFICATE_STEPS.name();
+        let counts_certificates =
+            [Stat::CERTIFICATES_CONFIRMED, Stat::CERTIFICATES_UNDECIDED].map(Stat::name).contains(&name);
+        counts_certificates || (counts_findings && are_counts_new)
     };
     report.stats.retain(|name, _| !is_replaced(name));
     for (all, left) in LEFT {
         if let Some(excluded) = excluded(&new, all, left) {
-            report
-                .stats
-                .insert(left.to_owned(), stat(report, all).unwrap_or(0).saturating_sub(excluded).into());
+            report.stats.insert(
+                left.name().to_owned(),
+                report.stats.number(all).unwrap_or(0).saturating_sub(excluded).into(),
+            );
         }
     }
     report.stats.extend(new.stats.into_iter().filter(|(name, _)| is_replaced(name)));
@@ -178,14 +182,10 @@ fn cite_other_keys(report: &mut Report, tally: &Tally, storage: &dyn Storage) ->
 }
 
 /// Pairs of stat names: the count of all observations, and the count of those that no finding excluded.
-const LEFT: [(&str, &str); 2] = [("reads", "reads_left"), ("writes", "writes_left")];
+const LEFT: [(Stat, Stat); 2] = [(Stat::READS, Stat::READS_LEFT), (Stat::WRITES, Stat::WRITES_LEFT)];
 
-fn stat(report: &Report, name: &str) -> Option<u64> {
-    report.stats.get(name)?.as_u64()
-}
-
-fn excluded(report: &Report, all: &str, left: &str) -> Option<u64> {
-    Some(stat(report, all)?.saturating_sub(stat(report, left)?))
+fn excluded(report: &Report, all: Stat, left: Stat) -> Option<u64> {
+    Some(report.stats.number(all)?.saturating_sub(report.stats.number(left)?))
 }
 
 /// Replaces the report's counts of observations with those of the whole history. The merged counts are too low, because
@@ -193,14 +193,15 @@ fn excluded(report: &Report, all: &str, left: &str) -> Option<u64> {
 fn count_observations(tally: &Tally, report: &mut Report) {
     let mut counts = tally.observations;
     // Operations that the check saw beyond the tally's are the writes of initial values.
-    counts[1] += stat(report, "operations").unwrap_or(0).saturating_sub(tally.entries);
+    counts[1] += report.stats.number(Stat::OPERATIONS).unwrap_or(0).saturating_sub(tally.entries);
 
     for ((all, left), count) in LEFT.into_iter().zip(counts) {
-        report
-            .stats
-            .insert(left.to_owned(), count.saturating_sub(excluded(report, all, left).unwrap_or(0)).into());
+        report.stats.insert(
+            left.name().to_owned(),
+            count.saturating_sub(excluded(report, all, left).unwrap_or(0)).into(),
+        );
     }
-    report
-        .stats
-        .extend(OBSERVATIONS.into_iter().zip(counts).map(|(name, count)| (name.to_owned(), count.into())));
+    report.stats.extend(
+        OBSERVATIONS.into_iter().zip(counts).map(|(stat, count)| (stat.name().to_owned(), count.into())),
+    );
 }

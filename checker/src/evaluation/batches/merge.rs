@@ -2,8 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::Value;
-
 use super::stats;
 use crate::accounting::blind_spots;
 use crate::accounting::checks::lists_every_key;
@@ -16,6 +14,7 @@ use crate::finding::class::FindingClass;
 use crate::history::{History, Key};
 use crate::transactions::{self, composition};
 use crate::verdict::collector::{LISTED, REASONS};
+use crate::verdict::stats::Stats;
 use crate::verdict::summands::Evidence;
 use crate::verdict::{Report, Validity};
 
@@ -72,7 +71,7 @@ impl Sum {
             keys.extend(unlisted.map(|at| operations[at].key().cloned()));
         }
         for (name, total) in &mut totals {
-            *total = report.stats.get(name).and_then(Value::as_u64).unwrap_or(0).max(*total);
+            *total = report.stats.count_of_anomaly(name).unwrap_or(0).max(*total);
         }
 
         let faulty_batches = usize::from(!keys.is_empty());

@@ -8,15 +8,16 @@ use crate::collections::index_sort::IndexSort;
 use crate::dynamodb::global_table::{LOSSES_LISTED, pair_of_regions};
 use crate::evaluation::Finished;
 use crate::verdict::Report;
+use crate::verdict::stats::{Stat, Stats};
 
 pub(super) fn add(Finished { report, summands, .. }: &mut Finished, more: &mut Finished) {
     let other = &mut more.report;
     // The coverage of replicas says nothing without a key that was checked.
-    let is_idle = |report: &Report| report.stats.get("keys_judged").is_some_and(|keys| *keys == 0);
+    let is_idle = |report: &Report| report.stats.number(Stat::KEYS_JUDGED) == Some(0);
     if is_idle(other) {
-        other.stats.remove("replica_coverage");
+        other.stats.remove(Stat::REPLICA_COVERAGE.name());
     } else if is_idle(report) {
-        report.stats.remove("replica_coverage");
+        report.stats.remove(Stat::REPLICA_COVERAGE.name());
     }
     for (name, value) in std::mem::take(&mut other.stats) {
         add_value(&name, report.stats.entry(name.clone()).or_default(), value);

@@ -9,10 +9,11 @@ use serde_json::Value;
 use crate::history::{Operation, Outcome};
 use crate::linearizability::register::object::{Action, Entry, Object};
 use crate::verdict::Facet;
+use crate::verdict::stats::Stat;
 
 /// The stats that count observations.
-pub(super) const OBSERVATIONS: [&str; 5] =
-    ["reads", "writes", "conditions_held", "conditions_refused", "images"];
+pub(super) const OBSERVATIONS: [Stat; 5] =
+    [Stat::READS, Stat::WRITES, Stat::CONDITIONS_HELD, Stat::CONDITIONS_REFUSED, Stat::IMAGES];
 
 /// 8 MiB, which gives about 1 % of false positives after five million writes.
 const FILTER_WORDS: usize = 1 << 20;

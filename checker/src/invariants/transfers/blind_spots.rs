@@ -3,17 +3,19 @@
 //! The notes are derived from the report's stats, so that they give the totals when the reports of several banks are
 //! merged.
 
-use serde_json::Value;
-
-use super::funds::ONLY_BOUNDED;
 use crate::finding::{Note, NoteKind};
 use crate::history::History;
+use crate::verdict::stats::{Stat, Stats};
 use crate::verdict::{CheckResult, Report};
 
 pub(crate) fn blind_spots(report: &Report) -> Vec<String> {
-    let [late, unseen, bounded, unread] =
-        ["indeterminate_late", "indeterminate_unseen", "accounts_only_bounded", "transfers_unread"]
-            .map(|stat| report.stats.get(stat).and_then(Value::as_u64).unwrap_or(0));
+    let [late, unseen, bounded, unread] = [
+        Stat::INDETERMINATE_LATE,
+        Stat::INDETERMINATE_UNSEEN,
+        Stat::ACCOUNTS_ONLY_BOUNDED,
+        Stat::TRANSFERS_UNREAD,
+    ]
+    .map(|stat| report.stats.number(stat).unwrap_or(0));
 
     let mut spots = Vec::new();
     if late + unseen > 0 {
@@ -28,7 +30,7 @@ pub(crate) fn blind_spots(report: &Report) -> Vec<String> {
              ran out of its budget"
         ));
     }
-    if report.stats.contains_key(ONLY_BOUNDED) {
+    if report.stats.has(Stat::FUNDS_ONLY_BOUNDED) {
         spots.push(
             "overdrafts between snapshots were checked only against bounds, because the search ran out of its budget"
                 .to_owned(),

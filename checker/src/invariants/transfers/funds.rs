@@ -19,9 +19,7 @@ use crate::finding::{Finding, Op};
 use crate::history::Operation;
 use crate::verdict::Budget;
 use crate::verdict::collector::Findings;
-
-/// The stat that counts the banks whose search gave up.
-pub(super) const ONLY_BOUNDED: &str = "funds_only_bounded";
+use crate::verdict::stats::Stat;
 
 /// The step limit for both searches together: a base amount, and an additional amount per transfer.
 const STEPS: (u64, u64) = (500_000, 2_000);
@@ -62,7 +60,7 @@ pub(super) fn check(
         Funds::Doubtful => findings.undecided(
             "in real time a transfer overdraws its account, and the search found no other order within its budget".to_owned(),
         ),
-        Funds::Unknown => findings.stat(ONLY_BOUNDED, 1_u64),
+        Funds::Unknown => findings.stat(Stat::FUNDS_ONLY_BOUNDED.name(), 1_u64),
     }
 }
 

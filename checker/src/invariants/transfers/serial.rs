@@ -31,6 +31,7 @@ use crate::invariants::bank::{Balances, Bank, Transfer, WrongTotals, is_snapshot
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
 use crate::verdict::interim::Interim;
+use crate::verdict::stats::Stat;
 use crate::verdict::{Budget, Check, Report, Usage, Validity, judge_by_examining};
 
 /// The consistency models of a bank. All but the first two are isolation levels.
@@ -148,7 +149,7 @@ impl Check for SerialOrder {
         if self.respects != Respects::RealTime && findings.count() == 0 {
             findings.blind_spot("this level ignores real time, so it accepts a stale snapshot, and may accept a lost transfer");
         }
-        findings.stat("steps", budget.steps - left.steps);
+        findings.stat(Stat::STEPS.name(), budget.steps - left.steps);
         Report { usage: Some(usage), ..findings.report() }
     }
 

@@ -14,6 +14,7 @@ use crate::finding::{Finding, Narrator};
 use crate::history::{Event, History, Operation};
 use crate::verdict::Report;
 use crate::verdict::cases::{CaseFailure, CaseOutcome, CaseStatus, Cases};
+use crate::verdict::stats::Stat;
 
 /// Returns the report and the outcome of each case. An error says why the history cannot be checked.
 pub(super) fn check(history: &History<'_>, is_exact: bool) -> Result<(Report, Cases), String> {
@@ -188,7 +189,7 @@ fn report_coverage(cases: &Cases, summary: &mut Summary) {
     let unreached = size.saturating_sub(run + undecided + skipped + unsupported);
 
     summary.findings.stat(
-        "cases",
+        Stat::CASES.name(),
         json!({
             "sweep": size,
             "run": run,

@@ -15,6 +15,7 @@ use crate::finding::Finding;
 use crate::finding::facts::api::{ApiFacts, Counterexample, compare, headline};
 use crate::history::{History, Key, Operation, Process};
 use crate::verdict::collector::Findings;
+use crate::verdict::stats::Stat;
 use crate::verdict::{Report, Usage};
 
 pub(super) struct Summary {
@@ -139,7 +140,7 @@ impl Summary {
         }
 
         let served = self.support.served().into_iter().map(|(feature, count)| (feature.name(), count));
-        self.findings.stat("features", served.collect::<Value>());
+        self.findings.stat(Stat::FEATURES.name(), served.collect::<Value>());
         self.findings.stat("shrinking_requests", self.shrinking_requests);
         Report { usage: Some(self.usage), ..self.findings.report() }
     }

@@ -22,6 +22,7 @@ use crate::sensitivity::ending::place_in_run;
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::collector::Findings;
 use crate::verdict::interim::Interim;
+use crate::verdict::stats::{Stat, Stats};
 use crate::verdict::{Budget, Check, CheckResult, Report, Validity};
 
 /// The weakest level of a bank that includes every session level, and composes.
@@ -146,7 +147,7 @@ impl EachBank {
             let granted = Budget { steps: left.max(share), ..*budget };
             let report = self.examine_bank(history, operations, &granted, interim);
 
-            let used = report.stats.get("steps").and_then(serde_json::Value::as_u64);
+            let used = report.stats.number(Stat::STEPS);
             left = left.saturating_sub(used.unwrap_or(0));
             match &mut sum {
                 Some(sum) => reports::add(sum, report),

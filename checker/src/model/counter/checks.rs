@@ -20,6 +20,7 @@ use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::specification::counter::{Counter, CounterOp};
 use crate::verdict::collector::Findings;
 use crate::verdict::interim::Interim;
+use crate::verdict::stats::Stat;
 use crate::verdict::{Budget, Check, Report, Validity, judge_by_examining};
 
 /// The search's budget in steps per operation. A search that needs more rarely finishes.
@@ -75,7 +76,7 @@ impl Check for Bounded {
         let mut findings = Findings::new();
         let reads: usize = objects.iter().map(|object| check_bounds(object, &mut findings)).sum();
         findings.undecided_unless(reads > 0, "no strongly consistent read returned the counter");
-        findings.stat("reads", reads);
+        findings.stat(Stat::READS.name(), reads);
         findings.report_to(interim)
     }
 

@@ -9,6 +9,7 @@ use growler_checker::finding::{self, BaselineStatus};
 use growler_checker::history::History;
 use growler_checker::internal::CollectTree;
 use growler_checker::internal::api::Feature;
+use growler_checker::internal::{Stat, Stats};
 use growler_results::audit::Answer;
 use growler_results::internal::Changes;
 use growler_results::internal::{Reading, Recording};
@@ -92,7 +93,8 @@ impl Outcome {
 
     /// The number of checked requests for each feature of the API. Empty unless the check `api` ran.
     pub(super) fn features(&self) -> BTreeMap<String, u64> {
-        let stats = self.results.as_ref().and_then(|results| results.checks.get(API)?.stats.get("features"));
+        let stats =
+            self.results.as_ref().and_then(|results| results.checks.get(API)?.stats.value(Stat::FEATURES));
         let Some(counts) = stats else { return BTreeMap::new() };
         let count = |name: &str| (name.to_owned(), counts[name].as_u64().unwrap_or_default());
         Feature::ALL.iter().map(|feature| count(feature.name())).collect_tree()
@@ -100,7 +102,8 @@ impl Outcome {
 
     /// The numbers of cases, by outcome. Empty unless the check `api` ran.
     pub(super) fn cases(&self) -> BTreeMap<String, u64> {
-        let stats = self.results.as_ref().and_then(|results| results.checks.get(API)?.stats.get("cases"));
+        let stats =
+            self.results.as_ref().and_then(|results| results.checks.get(API)?.stats.value(Stat::CASES));
         let counts = stats.and_then(serde_json::Value::as_object).into_iter().flatten();
         counts.filter_map(|(name, count)| Some((name.clone(), count.as_u64()?))).collect_tree()
     }

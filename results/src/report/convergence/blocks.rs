@@ -47,7 +47,7 @@ pub(super) fn convergence(stats: &Stats<'_>) -> Block {
 fn time_to_converge(stats: &Stats<'_>) -> Option<Figure> {
     Some(Figure {
         name: "to converge, at most",
-        value: duration(time_to_converge_ns(|name| stats.get(name))?),
+        value: duration(time_to_converge_ns(|stat| stats.get(stat.name()))?),
         note: "the keys that converged, measured from the last write and the last heal".to_owned(),
         bad: false,
     })
