@@ -106,7 +106,7 @@ pub mod internal {
     pub use crate::verdict::load_coverage::LoadCoverage;
     pub use crate::verdict::outcomes::Outcomes;
 
-    /// The events of a run's nodes, and their judge.
+    /// The events of a run's nodes, and the check that derives a verdict from them.
     pub mod nodes {
         pub use crate::files::node_records::recoveries;
         pub use crate::verdict::errors::{ErrorCounts, RequestError};

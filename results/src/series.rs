@@ -5,11 +5,12 @@ use std::collections::BTreeMap;
 use growler_checker::history::{Event, Operation, Outcome};
 use growler_checker::internal::Histogram;
 
-/// Errors that name their request never repeat. Those beyond so many are counted together.
+/// The most distinct errors that are counted per function. Further ones count as `OTHER_ERRORS`, because errors that name their
+/// request never repeat.
 pub(crate) const ERRORS_MAX: usize = 10_000;
 pub(crate) const OTHER_ERRORS: &str = "other errors";
 
-/// Figures in equal time buckets.
+/// Outcomes and latencies in time buckets of equal length.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Series {
     /// The length of a bucket, ns.
@@ -21,13 +22,13 @@ pub struct Series {
 /// The operations that completed in one bucket.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Bucket {
-    /// Those that succeeded.
+    /// The number that succeeded.
     pub ok: u64,
-    /// Those that definitely failed.
+    /// The number that definitely failed.
     pub fail: u64,
-    /// Those that are indeterminate.
+    /// The number that are indeterminate.
     pub info: u64,
-    /// The latency of those that were served. `None` if none was.
+    /// The latency of the served operations: those that succeeded or whose condition was false. `None` if there were none.
     pub latency: Option<Latency>,
 }
 
@@ -125,21 +126,21 @@ impl SeriesSum {
 pub struct FunctionCounts {
     /// Invocations.
     pub ops: u64,
-    /// Those that succeeded.
+    /// The number that succeeded.
     pub ok: u64,
-    /// Those that failed because their condition was false.
+    /// The number that failed because their condition was false.
     pub condition_failed: u64,
-    /// Those that definitely failed for other reasons.
+    /// The number that definitely failed for other reasons.
     pub fail: u64,
-    /// Those that are indeterminate.
+    /// The number that are indeterminate.
     pub info: u64,
     /// The number of errors, by name.
     pub errors: BTreeMap<String, u64>,
-    /// Latency of those that were served.
+    /// The latency of the served operations: those that succeeded or whose condition was false.
     pub latency: Option<Latency>,
 }
 
-/// Counts by function.
+/// Counts the outcomes and measures the latency of each function, such as `read` or `cas`.
 #[must_use]
 pub fn by_function(operations: &[Operation<'_>]) -> BTreeMap<String, FunctionCounts> {
     let mut functions = BTreeMap::new();
@@ -155,7 +156,7 @@ pub fn by_function(operations: &[Operation<'_>]) -> BTreeMap<String, FunctionCou
     functions
 }
 
-/// Adds to all counts but the latencies.
+/// Adds the operations to the counts of their functions. It leaves the latencies unchanged.
 pub(crate) fn count_by_function(
     functions: &mut BTreeMap<String, FunctionCounts>,
     operations: &[Operation<'_>],
@@ -194,7 +195,7 @@ mod tests {
         [invoke.clone(), Event { time: to, kind, error: error.map(Into::into), ..invoke }]
     }
 
-    /// A process cannot continue after an indeterminate operation.
+    /// Gives each operation its own process, because a process cannot continue after an indeterminate operation.
     fn with_own_processes(events: Vec<Event>) -> Vec<Event> {
         let own = |(at, event): (usize, Event)| Event { process: Process::Client(at as u64 / 2), ..event };
         events.into_iter().enumerate().map(own).collect()

@@ -1,6 +1,6 @@
-//! The way out for text: each function redacts the registered secrets, and then escapes for one format.
+//! Prepares text for output: each function redacts the registered secrets, and then escapes the text for one format.
 //!
-//! Terminals need only [`visible()`], which does the same. Histories, the fault journal and raw logs do not come here.
+//! Terminals need only [`visible()`], which also redacts. Histories, the fault journal and raw logs bypass this module.
 
 use std::borrow::Cow;
 
@@ -22,7 +22,7 @@ pub(crate) fn escaped(text: &str) -> String {
     words.join(" ")
 }
 
-/// A plain URL becomes code, which is no link and stays readable in the source.
+/// Escapes one word for Markdown. A plain URL becomes a code span, which is not linked and stays readable in the source.
 fn escaped_word(word: &str) -> String {
     let url = word.trim_end_matches([',', '.', ':', ';']);
     let is_plain = url.chars().all(|c| c.is_ascii_alphanumeric() || ":/.-_".contains(c));
@@ -63,7 +63,8 @@ pub(crate) fn xml_text(text: &str) -> XmlString {
     lines(text).into()
 }
 
-/// Writes a value of an HTML template. Safe values are growler's own markup, whose parts have passed here.
+/// The formatter for values in HTML templates, which redacts and escapes them. Values marked as safe are not redacted: they are
+/// growler's own markup, whose parts have already passed through this function.
 pub(crate) fn html(out: &mut Output, state: &mut State, value: &Value) -> Result<(), minijinja::Error> {
     match value.as_str().filter(|_| !value.is_safe()).map(masked) {
         Some(Cow::Owned(text)) => minijinja::escape_formatter(out, state, &Value::from(text)),

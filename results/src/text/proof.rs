@@ -1,13 +1,14 @@
-//! The part of a proof that reports show.
+//! Selects the operations of an anomaly's counterexample that reports show.
 
 use growler_checker::verdict::Anomaly;
 
-/// A longer proof that was not shrunk may be a whole history.
+/// The most operations that are shown in full if a counterexample was not shrunk. A longer one may be a whole history.
 const LONGEST: usize = 64;
-/// The number of operations that are shown of it.
+/// How many operations are shown of a longer counterexample.
 const EXCERPT: usize = 8;
 
-/// The whole proof, or of a long one that was not shrunk, the operations that lead up to the wrong response.
+/// The operations to show: the whole counterexample or, if it is long and was not shrunk, the few that end with the wrong
+/// response.
 pub(crate) fn shown_proof(anomaly: &Anomaly) -> &[u64] {
     let proof = &anomaly.ops;
     if anomaly.irreducible || proof.len() <= LONGEST {

@@ -12,7 +12,7 @@ pub const REDACTED: &str = supplied::MARK;
 /// and registered secrets.
 #[must_use]
 pub fn redacted(text: &str) -> String {
-    // Known values come first, because only they tell for certain where a secret ends.
+    // Registered secrets are redacted first, because only their values show for certain where a secret ends.
     let text = known::masked_command(text);
     without_secrets(&supplied::replaced(&text, values(&text)))
 }

@@ -1,7 +1,7 @@
-//! Reads durations, numbers, shares and names as people type them.
+//! Parses durations, numbers, fractions and names as users type them.
 //!
-//! A comma is a decimal sign. Before exactly three digits it may also separate thousands, so [`check_commas`] rejects it
-//! in new input. Stored values keep the reading that their run had.
+//! A comma is a decimal separator. Before exactly three digits it could also be a thousands separator, so [`check_commas`]
+//! rejects it in new input. In a stored value it remains a decimal separator, as it was for the run that stored it.
 
 use jiff::SignedDuration;
 
@@ -22,16 +22,16 @@ fn replace_ambiguous_commas(text: &str, with: &str) -> String {
     replaced
 }
 
-/// A stored value, with a point for each comma that [`check_commas`] would reject.
+/// Replaces each comma that [`check_commas`] would reject with a decimal point, so that a stored value keeps its meaning.
 #[must_use]
 pub fn with_decimal_points(text: &str) -> String {
     replace_ambiguous_commas(text, ".")
 }
 
-/// Rejects a comma that could be a decimal sign or separate thousands.
+/// Rejects a comma that could be either a decimal separator or a thousands separator.
 ///
 /// # Errors
-/// The readings of such a comma.
+/// A message that shows how to write the number unambiguously.
 pub fn check_commas(text: &str) -> Result<(), String> {
     let whole = replace_ambiguous_commas(text, "");
     match ambiguous_commas(text)[..] {
@@ -80,10 +80,11 @@ pub fn share(text: &str) -> Option<f64> {
     }
 }
 
-/// Whether this is a letter or a digit of any script, or one of the marks without which many scripts cannot be written.
+/// Whether `c` is a letter or digit of any script, or a combining mark, which many scripts need.
 #[must_use]
 pub fn is_name_character(c: char) -> bool {
-    // The standard library knows combining marks only here: it escapes them at the start of a string, and not after a letter.
+    // The standard library has no test for combining marks. But `escape_debug` escapes them at the start of a string and not
+    // after a letter, which identifies them.
     let is_plain = |text: String| text.escape_debug().eq(text.chars());
     c.is_alphanumeric() || (!is_plain(c.to_string()) && is_plain(format!("a{c}")))
 }

@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::redaction::known::masked;
 use super::visible::visible;
 
-/// A time or duration in seconds, cut off at the millisecond like a clock's time: `12.031 s`.
+/// Formats a time or duration in seconds, truncated to the millisecond: `12.031 s`.
 pub(crate) fn seconds(ns: u64) -> String {
     let ms = ns / 1_000_000;
     format!("{}.{:03} s", ms / 1000, ms % 1000)
@@ -66,7 +66,7 @@ pub(crate) fn counted_up(name: &str) -> (usize, &str) {
     (name.len(), name)
 }
 
-/// `a`, `a and b`, `a, b and c`.
+/// Joins words into a list with the conjunction `and`: `a`, `a and b`, `a, b and c`.
 pub(crate) fn join_and<S: AsRef<str>>(words: &[S], and: &str) -> String {
     match words {
         [] => String::new(),
@@ -78,12 +78,12 @@ pub(crate) fn join_and<S: AsRef<str>>(words: &[S], and: &str) -> String {
     }
 }
 
-/// Characters of a value or a name in a label.
+/// The most characters of a value or a name that a label shows.
 pub(crate) const LABEL_CHARS_MAX: usize = 48;
 
 /// Shortens text to `chars_max` characters and an ellipsis.
 pub(crate) fn clip(text: &str, chars_max: usize) -> String {
-    // A part of a secret might not be recognized later.
+    // Redact first, because a truncated secret might not be recognized later.
     let text = masked(text);
     match text.char_indices().nth(chars_max) {
         Some((end, _)) => format!("{}…", &text[..end]),
@@ -93,7 +93,7 @@ pub(crate) fn clip(text: &str, chars_max: usize) -> String {
 
 /// Text with a capital first letter.
 pub(crate) fn sentence_case(text: &str) -> String {
-    // A secret would not be recognized afterwards.
+    // Redact first, because a capitalized secret would not be recognized later.
     let mut text = masked(text).into_owned();
     if let Some(first) = text.get_mut(..1) {
         first.make_ascii_uppercase();
@@ -109,7 +109,7 @@ pub(crate) fn clipped(text: &str) -> String {
 /// The most names in a list of targets, tests or rows.
 const NAMES_MAX: usize = 5;
 
-/// `a, b and c`, or the first names and the number of the others.
+/// Lists names as `a, b and c`. A long list has the first `NAMES_MAX` names and a count of the rest.
 pub(crate) fn abridged(names: &[String]) -> String {
     let mut listed: Vec<String> = names.iter().take(NAMES_MAX).cloned().collect();
     listed.extend((names.len() > NAMES_MAX).then(|| format!("{} more", names.len() - NAMES_MAX)));
@@ -149,7 +149,7 @@ pub(crate) fn distinct<'a, T: Clone + Ord + 'a>(values: impl Iterator<Item = &'a
     values.filter(|value| seen.insert(*value)).cloned().collect()
 }
 
-/// `1 page`, `2 pages`.
+/// A number and its noun, singular or plural: `1 page`, `2 pages`.
 pub(crate) fn counted(number: impl TryInto<u64>, noun: &str) -> String {
     let number = number.try_into().unwrap_or(u64::MAX);
     format!("{} {noun}{}", count(number), if number == 1 { "" } else { "s" })

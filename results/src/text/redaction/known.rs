@@ -1,7 +1,10 @@
-//! The values of the secrets that growler was given.
+//! The secrets that growler was given, and their redaction by value.
 //!
-//! They are registered for the whole process, like the masks of a CI job, so that no writer of text can forget to ask for
-//! them: each function that escapes text for a format calls [`masked`] first.
+//! Secrets are registered for the whole process, like the masks of a CI job, so that no code that writes text can overlook them:
+//! each function that escapes text for a format calls [`masked`] first.
+//!
+//! A secret is *plain* if it is a short lower-case word or a number, such as `postgres`. Such a secret also occurs by chance, so
+//! the functions differ in where they leave it alone.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -13,24 +16,26 @@ use parking_lot::RwLock;
 use super::spelling::{CHARS_MIN, Pattern, percent_decoded, shell_decoded};
 use super::supplied::{is_secret_name, named_values, replaced, start_in_argument, url_passwords};
 
-/// The length of `linearizable`.
+/// The maximum length of a plain secret. It is the length of `linearizable`, a word that growler itself prints.
 const WORD_CHARS_MAX: usize = 12;
 
-/// A shorter plain secret is common in growler's own text, as the dummy keys `growler`, `secret` and `testing` are.
+/// Shorter plain secrets are not redacted in growler's own text, where they are common: `growler`, `secret` and `testing` are
+/// typical dummy keys.
 const RARE_CHARS_MIN: usize = 8;
 
-/// What joins the words of a path or a name.
+/// The characters that join the words of a path or a name.
 const SEPARATORS: [char; 5] = ['/', '.', '-', '_', '+'];
 
 const SCRIPT_EXTENSIONS: [&str; 8] = ["py", "js", "mjs", "ts", "sh", "rb", "go", "jar"];
 
 static REGISTERED: RwLock<SecretSet> = RwLock::new(SecretSet { long: Vec::new(), short: Vec::new() });
 
-/// Some secrets.
+/// A set of secrets to redact.
 #[derive(Clone, Default)]
 pub struct SecretSet {
+    /// The secrets of at least `CHARS_MIN` characters, which are redacted wherever they occur.
     long: Vec<Pattern>,
-    /// These are redacted only after a secret's name, and in URLs.
+    /// The shorter secrets, which are redacted only after a name such as `password`, and as the password of a URL.
     short: Vec<String>,
 }
 
@@ -77,7 +82,7 @@ impl SecretSet {
             let value = &line[place];
             self.add(value);
             self.add(&shell_decoded(value));
-            // It may end earlier than it seems to, as in `"password=x host=h"`.
+            // The secret may end before the shell word does, as in `"password=x host=h"`.
             self.add(value.split([' ', ';', '&', '\'', '"']).next().unwrap_or_default());
         }
     }
@@ -94,24 +99,25 @@ impl SecretSet {
         }
     }
 
-    /// Whether any is long enough to be redacted by its value.
+    /// Whether any secret is long enough to be redacted wherever it occurs.
     #[must_use]
     pub fn has_long(&self) -> bool {
         !self.long.is_empty()
     }
 
-    /// Keeps these secrets out of all that this process reports from now on.
+    /// Adds these secrets to the process-wide set, which is redacted from all later output.
     pub fn register(&self) {
         REGISTERED.write().add_all(self);
     }
 
-    /// A program's output without these secrets.
+    /// Redacts these secrets in a program's output.
     #[must_use]
     pub fn redact(&self, text: &str) -> String {
         replaced(text, self.places(text)).into_owned()
     }
 
-    /// A command that a template has filled with these secrets. There a short one may be supplied as any word.
+    /// Redacts a command that was made by filling a template with these secrets. A template can put a secret anywhere, so short
+    /// secrets are also redacted wherever they are a whole word.
     #[must_use]
     pub fn redact_filled(&self, command: &str) -> String {
         let mut places = self.places(command);
@@ -120,7 +126,7 @@ impl SecretSet {
             places.extend(found.filter(|place| is_whole_value(command, place)));
         }
 
-        // It may also spell out a secret of the environment.
+        // The command may also contain a registered secret, such as one from the environment.
         masked_command(&replaced(command, places)).into_owned()
     }
 
@@ -129,6 +135,7 @@ impl SecretSet {
         self.long.iter().map(|pattern| &pattern.secret).chain(&self.short).map(String::as_str)
     }
 
+    /// The byte ranges of `text` that must be redacted.
     fn places(&self, text: &str) -> Vec<Range<usize>> {
         let mut places: Vec<_> = self.long.iter().flat_map(|pattern| pattern.find(text)).collect();
         for secret in self.short.iter().filter(|secret| text.contains(*secret)) {
@@ -148,12 +155,12 @@ fn is_whole_value(command: &str, place: &Range<usize>) -> bool {
     begins && !command[place.end..].starts_with(char::is_alphanumeric)
 }
 
-/// Whether a secret is a word such as `postgres`, which names and paths hold by chance.
+/// Whether a secret is an ordinary word such as `postgres`, which names and paths may contain by chance.
 fn is_plain_word(secret: &str) -> bool {
     secret.len() <= WORD_CHARS_MAX && secret.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'-' | b'_'))
 }
 
-/// The same for a number, which may be a date.
+/// Whether a secret is a short number, which may occur by chance, for example in a date.
 fn is_plain_number(secret: &str) -> bool {
     secret.len() <= WORD_CHARS_MAX && secret.bytes().all(|byte| byte.is_ascii_digit())
 }
@@ -178,8 +185,8 @@ fn is_in_name(text: &str, place: &Range<usize>) -> bool {
         || rest.starts_with("://")
 }
 
-/// Whether a part of a command belongs to the name of a script, an option or a URL's scheme. Any other word may supply the
-/// secret, as `user/secret` and a URL's path do.
+/// Whether the match at `place` is part of a file name, of the name of a secret option or variable, or of a URL's scheme. These
+/// are left intact. Any other word may be passing the secret, as `user/secret` or a URL's path can.
 fn is_in_syntax(command: &str, place: &Range<usize>) -> bool {
     let start = command[..place.start].trim_end_matches(is_path_character).len();
     let rest = command[place.end..].trim_start_matches(is_path_character);
@@ -194,21 +201,23 @@ fn is_in_syntax(command: &str, place: &Range<usize>) -> bool {
     is_file || names_secret || rest.starts_with("://")
 }
 
-/// Growler's own text without the registered secrets, except for short ones, and for plain ones that occur by chance.
+/// Redacts the registered secrets in growler's own text. Short secrets stay, and so do plain ones that probably occur by chance.
 #[must_use]
 pub fn masked(text: &str) -> Cow<'_, str> {
     masked_unless(text, is_own_word)
 }
 
+/// Whether a match of a plain secret in growler's own text is probably a coincidence.
 fn is_own_word(text: &str, place: &Range<usize>) -> bool {
     place.len() < RARE_CHARS_MIN || is_in_name(text, place)
 }
 
-/// The same for a user's command or URL, where far fewer names are a coincidence.
+/// Like `masked`, for a user's command or URL, where far fewer matches are coincidences.
 pub(crate) fn masked_command(text: &str) -> Cow<'_, str> {
     masked_unless(text, is_in_syntax)
 }
 
+/// Redacts the registered long secrets, except the matches of plain ones that `is_coincidence` accepts.
 fn masked_unless(text: &str, is_coincidence: fn(&str, &Range<usize>) -> bool) -> Cow<'_, str> {
     let mut places = Vec::new();
     for pattern in &REGISTERED.read().long {
@@ -220,19 +229,20 @@ fn masked_unless(text: &str, is_coincidence: fn(&str, &Range<usize>) -> bool) ->
     replaced(text, places)
 }
 
-/// [`masked`] for a field that growler reads back. There a single word is a name, such as `violation` or `register`.
+/// Like [`masked`], for a field that growler reads back. A field that is one plain word stays unchanged, because it is a name
+/// such as `violation` or `register`.
 #[must_use]
 pub fn masked_field(text: &str) -> Cow<'_, str> {
     if is_plain_word(text) { Cow::Borrowed(text) } else { masked(text) }
 }
 
-/// A program's output without the registered secrets, even in paths and names.
+/// Redacts the registered secrets in a program's output, even inside paths and names.
 #[must_use]
 pub fn masked_output(text: &str) -> String {
     REGISTERED.read().redact(text)
 }
 
-/// JSON text in which each string is a [`masked_field`]. The layout and the order of fields stay as they are.
+/// Applies [`masked_field`] to every string in JSON text. The layout and the order of fields are preserved.
 #[must_use]
 pub fn masked_json(json: String) -> String {
     if !REGISTERED.read().has_long() {

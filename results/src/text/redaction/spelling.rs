@@ -5,23 +5,24 @@
 
 use std::ops::Range;
 
-/// A shorter secret would match unrelated text, as `test` does in `pytest`.
+/// The minimum length of a secret that is searched for. A shorter one would match unrelated text, as `test` does in `pytest`.
 pub(super) const CHARS_MIN: usize = 6;
 
-/// The same for what an ellipsis leaves of a secret. A secret has many parts, so more texts match by chance.
+/// The minimum length of a fragment that is recognized when an ellipsis cuts a secret. It is higher because a secret has many
+/// fragments, so chance matches are more likely.
 const PART_CHARS_MIN: usize = 8;
 
-/// JSON in JSON in JSON puts so many before a quote.
+/// The most backslashes that may precede an escaped character. JSON nested three deep puts seven before a quote.
 const BACKSLASHES_MAX: usize = 7;
 
-/// The length of four bytes in a URL, and of a surrogate pair in JSON.
+/// The length of the longest escape of one character: four percent-encoded bytes, or a surrogate pair in JSON.
 const ESCAPE_CHARS_MAX: usize = 12;
 
 /// A secret of at least [`CHARS_MIN`] characters.
 #[derive(Clone)]
 pub(super) struct Pattern {
     pub(super) secret: String,
-    /// Letters and digits that every occurrence holds. They rule out most texts quickly.
+    /// A run of letters and digits that every match of the secret's beginning contains. It rules out most texts quickly.
     anchor: String,
 }
 
@@ -56,7 +57,7 @@ impl Pattern {
         starts.into_iter().filter_map(|start| Some(start..end_from(&self.secret, text, start)?)).collect()
     }
 
-    /// The occurrences of its last [`PART_CHARS_MIN`] or more characters at `start`.
+    /// The matches at `start` of the secret's suffixes that have at least [`PART_CHARS_MIN`] characters.
     fn find_tails(&self, text: &str, start: usize) -> impl Iterator<Item = Range<usize>> {
         let cuts = self.secret.char_indices().rev().skip(PART_CHARS_MIN - 1);
         let matching = cuts.filter(move |(_, first)| !spelling_lengths(*first, &text[start..]).is_empty());
@@ -64,7 +65,8 @@ impl Pattern {
     }
 }
 
-/// Where a secret may go on whose beginning was cut off. The cut may be inside an escape.
+/// The offsets at which a secret may resume after an ellipsis replaced its beginning. The cut may be inside an escape, so there
+/// are several after each ellipsis.
 fn starts_after_ellipses(text: &str) -> Vec<usize> {
     let mut starts = Vec::new();
     for (at, _) in text.match_indices('…') {
@@ -74,7 +76,8 @@ fn starts_after_ellipses(text: &str) -> Vec<usize> {
     starts
 }
 
-/// The end of the longest occurrence that begins at `start`. One that an ellipsis cuts short counts too.
+/// Matches `secret` at `start`, and returns the end of the longest match. A prefix of at least `PART_CHARS_MIN` characters also
+/// matches if an ellipsis follows it.
 fn end_from(secret: &str, text: &str, start: usize) -> Option<usize> {
     // `&amp;` may spell `&`, or be the secret's own five characters, so all readings are followed.
     let mut ends = vec![start];
@@ -104,7 +107,7 @@ fn begins_escape(c: char) -> bool {
     matches!(c, '\\' | '%' | '&' | '+' | '\'')
 }
 
-/// The lengths of the spellings of `c` with which a text begins.
+/// The length in bytes of each spelling of `c`, literal or escaped, that `text` begins with.
 fn spelling_lengths(c: char, text: &str) -> Vec<usize> {
     if c.is_ascii_alphanumeric() || !text.starts_with(begins_escape) {
         return Vec::from_iter(text.starts_with(c).then_some(c.len_utf8()));
@@ -155,7 +158,7 @@ fn spellings(c: char) -> Vec<String> {
     all
 }
 
-/// A URL's password as its server gets it.
+/// Decodes the `%XX` escapes in a URL's password, as its server would.
 pub(super) fn percent_decoded(text: &str) -> String {
     let mut pieces = text.split('%');
     let mut bytes = pieces.next().unwrap_or_default().as_bytes().to_vec();
@@ -168,7 +171,7 @@ pub(super) fn percent_decoded(text: &str) -> String {
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
-/// The inside of a shell word as its program gets it.
+/// Removes the shell's escapes from a word without its outer quotes, which gives the value that the program receives.
 pub(super) fn shell_decoded(word: &str) -> String {
     let joined = word.replace(r"'\''", "'").replace(r#"'"'"'"#, "'");
     let pieces: Vec<String> = joined.split(r"\\").map(|piece| piece.replace('\\', "")).collect();

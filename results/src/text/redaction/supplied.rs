@@ -8,7 +8,7 @@ pub(crate) const MARK: &str = "REDACTED";
 /// What the name of a secret option or variable contains, in lower case.
 const NAMES: [&str; 8] = ["password", "passwd", "pwd", "secret", "token", "api_key", "api-key", "apikey"];
 
-/// The words that make an option a limit.
+/// The words that mark an option as a numeric limit, such as `--max-tokens`, rather than a secret.
 const LIMITS: [&str; 5] = ["max", "min", "count", "length", "ttl"];
 
 /// How a quote is spelled inside a quoted command, such as that of `sh -c`.
@@ -33,7 +33,7 @@ fn is_quote(c: char) -> bool {
     c == '\'' || c == '"'
 }
 
-/// The secrets in `NAME=VALUE`, `--NAME VALUE` and `"NAME": "VALUE"`, in a line of shell or of a log.
+/// The byte ranges of the secrets in `NAME=VALUE`, `--NAME VALUE` and `"NAME": "VALUE"`, in a line of shell or of a log.
 pub(crate) fn named_values(text: &str) -> Vec<Range<usize>> {
     let mut found = Vec::new();
     let mut at = 0;
@@ -49,7 +49,7 @@ pub(crate) fn named_values(text: &str) -> Vec<Range<usize>> {
     found
 }
 
-/// The value that follows a name, without its outer quotes, if it is a secret.
+/// If the name at `place` is that of a secret, returns the range of the value after it, without its outer quotes.
 fn value_after(text: &str, place: Range<usize>) -> Option<Range<usize>> {
     let before = &text[..place.start];
     let rest = &text[place.end..];
@@ -58,17 +58,20 @@ fn value_after(text: &str, place: Range<usize>) -> Option<Range<usize>> {
         return None;
     }
 
+    // Skip the separator: `=`, the space after an option, or the colon of a JSON field.
     let word = match rest.strip_prefix('=') {
         Some(word) => word,
         None if name.starts_with('-') && rest.starts_with(' ') => rest.trim_start(),
         None => json_string(rest)?,
     };
+    // A value in escaped quotes ends at the matching escaped quote.
     if let Some(value) = in_nested_quotes(word) {
         let offset = text.len() - word.len();
         let is_reference = word.starts_with('\\') && word[value.clone()].starts_with('$');
         return (!is_reference).then_some(offset + value.start..offset + value.end);
     }
 
+    // Neither a variable reference such as `$TOKEN` nor the next option is a secret.
     let own_quote = word.chars().next().filter(|c| is_quote(*c));
     let value = &word[usize::from(own_quote.is_some())..];
     let is_reference = own_quote != Some('\'') && value.starts_with('$');
@@ -76,21 +79,21 @@ fn value_after(text: &str, place: Range<usize>) -> Option<Range<usize>> {
         return None;
     }
 
-    // As in `'--password=a b'`.
+    // The opening quote may come before the name, as in `'--password=a b'`.
     let outer_quote = before.chars().next_back().filter(|c| is_quote(*c));
     let length = word_length(value, own_quote.or(outer_quote), open_quote(before));
     let start = text.len() - value.len();
     (length > 0 && !is_limit(name, &value[..length])).then_some(start..start + length)
 }
 
-/// The text from the opening quote of a JSON field's string, given what follows its name.
+/// Given the text after a JSON field's name, returns it from the opening quote of the value. `None` if no string follows.
 fn json_string(rest: &str) -> Option<&str> {
     let after_name = rest.trim_start_matches('\\').strip_prefix('"')?;
     let value = after_name.trim_start().strip_prefix(':')?.trim_start();
     value.trim_start_matches('\\').starts_with('"').then_some(value)
 }
 
-/// What a word has between nested quotes, if it begins with one.
+/// If a word begins with one of `NESTED_QUOTES`, returns the range between that quote and its closing one.
 fn in_nested_quotes(word: &str) -> Option<Range<usize>> {
     let quote = NESTED_QUOTES.into_iter().find(|quote| word.starts_with(quote))?;
 
@@ -115,8 +118,11 @@ fn open_quote(text: &str) -> Option<char> {
     open
 }
 
-/// The length of a shell word that begins inside `opening`, without its last quote. It may have several parts: `a'\''b`.
-/// The word may be the last of a command in `enclosing` quotes.
+/// The length of the shell word at the start of `text`, without its closing quote. A word may have several quoted parts, as
+/// `a'\''b` has.
+///
+/// `opening` is the quote that the word begins in. `enclosing` is the quote around the whole command, which may close directly
+/// after the word.
 fn word_length(text: &str, opening: Option<char>, enclosing: Option<char>) -> usize {
     let mut quote = opening;
     let mut characters = text.char_indices();
@@ -128,7 +134,7 @@ fn word_length(text: &str, opening: Option<char>, enclosing: Option<char>) -> us
             _ if quote == Some(c) && (is_after_word(rest) || ends_command) => return at,
             _ if quote == Some(c) => quote = None,
             _ if quote.is_some() => {}
-            // It closes a longer text, as in `"host=h password=x"`.
+            // This quote closes a longer string, as in `"host=h password=x"`.
             _ if is_quote(c) && opening.is_none() && is_after_word(rest) => return at,
             _ if is_quote(c) && rest.contains(c) => quote = Some(c),
             ';' | '&' if is_after_word(rest) || assigned_name(rest).is_some() => return at,
@@ -139,6 +145,7 @@ fn word_length(text: &str, opening: Option<char>, enclosing: Option<char>) -> us
     text.len()
 }
 
+/// Whether `rest` is empty or begins with a character that ends a shell word.
 fn is_after_word(rest: &str) -> bool {
     rest.chars().next().is_none_or(|c| c.is_whitespace() || ";&|,)]}`".contains(c))
 }
@@ -149,7 +156,8 @@ fn assigned_name(text: &str) -> Option<&str> {
     rest.starts_with('=').then(|| &text[..text.len() - rest.len()])
 }
 
-/// The passwords of URLs. One may hold an `@`, so it is taken to end both at the first and at the last.
+/// The byte ranges of the passwords in URLs. A password may contain `@`, so each URL gives two ranges: up to its first `@`, and
+/// up to its last.
 pub(super) fn url_passwords(text: &str) -> Vec<Range<usize>> {
     let mut found = Vec::new();
     for (at, separator) in text.match_indices("://") {
@@ -163,8 +171,8 @@ pub(super) fn url_passwords(text: &str) -> Vec<Range<usize>> {
     found
 }
 
-/// Where a secret begins in a program's argument, which follows `previous`. No shell splits an argument, so the secret is all
-/// the rest of it.
+/// The offset at which a secret begins in a program's argument, given the argument before it. The secret extends to the end of
+/// the argument, because no shell splits it.
 pub(super) fn start_in_argument(previous: &str, argument: &str) -> Option<usize> {
     let follows_option = previous.starts_with('-') && previous.chars().all(is_name_character);
     if follows_option && is_secret_name(previous) && !argument.starts_with("--") {
@@ -192,7 +200,7 @@ pub fn redacted_arguments(arguments: &[String]) -> Vec<String> {
     kept
 }
 
-/// The text with a mark in place of each range. Ranges that overlap share one.
+/// Replaces each range of the text with `MARK`. Overlapping ranges become one mark.
 pub(crate) fn replaced(text: &str, mut ranges: Vec<Range<usize>>) -> Cow<'_, str> {
     if ranges.is_empty() {
         return Cow::Borrowed(text);
