@@ -37,7 +37,7 @@ pub use crate::compat::History;
 /// The names of a history in a run directory, in the order of preference.
 const OWN: [&str; 2] = ["history.jsonl", "history.jsonl.zst"];
 
-/// The same in a directory of Jepsen's store.
+/// The names of a history in a directory of Jepsen's store.
 const JEPSEN: [&str; 2] = ["history.edn", "history.txt"];
 
 /// The history that growler wrote into a directory, if there is one.

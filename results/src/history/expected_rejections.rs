@@ -1,4 +1,5 @@
-//! With `leader-only`: the operations whose failures say nothing about the service that clients get.
+//! Identifies the failures that are expected with `leader-only`, where a node that is not the leader rejects requests. They say
+//! nothing about the service that clients get.
 
 use std::borrow::Cow;
 use std::collections::HashSet;
@@ -7,23 +8,25 @@ use growler_checker::history::{Event, EventType, Operation};
 
 use super::requests::Clients;
 
-/// The requests that may have gone to a node that was not the leader. The default has none.
+/// Describes the requests that may have gone to a node other than the leader. The default covers no request.
 #[derive(Debug, Clone, Default)]
 pub struct ExpectedRejections {
     pub(crate) clients: Clients,
-    /// When ordinary clients may not have found a new leader yet.
+    /// The periods, in ns since the run began, in which ordinary clients may not have found the new leader yet.
     pub(crate) failovers: Vec<(u64, u64)>,
 }
 
 impl ExpectedRejections {
-    /// Whether a rejection here would not show that the request was invalid.
+    /// Whether a rejection of this event's request is expected, and so does not show that the request was invalid. That is true
+    /// for clients that are pinned to one node, and for failures during a failover.
     pub(crate) fn covers(&self, event: &Event) -> bool {
         self.clients.is_deliberate(event)
             || (matches!(event.kind, EventType::Fail | EventType::Info)
                 && self.failovers.iter().any(|(from, to)| (from..=to).contains(&&event.time)))
     }
 
-    /// The stretches of events between those that it covers. Their invocations go too, or they would dilute the rest.
+    /// Splits `events` into the slices between the covered events. The invocations of covered completions are also removed,
+    /// because they would dilute the error rate of the rest.
     pub(crate) fn others<'e>(
         &self,
         events: &'e [Event],
@@ -34,6 +37,7 @@ impl ExpectedRejections {
         events.split(move |event| self.covers(event) || invocations.contains(&event.index))
     }
 
+    /// The operations without those of the clients that are pinned to one node.
     pub(crate) fn without_deliberate<'o, 'h>(
         &self,
         operations: &'o [Operation<'h>],

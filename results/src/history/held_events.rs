@@ -1,8 +1,8 @@
-//! The events that wait for an earlier one to be amended.
+//! The queue of events that the recorder holds back until an earlier event has been amended.
 //!
-//! With client sessions, only a response tells which `process` and `client` an invocation belongs to. Most come at once. An
-//! invocation that waits longer is written provisionally, so that a `kill -9` cannot lose the events behind it. Its line is
-//! padded with spaces, and is overwritten before its completion is appended.
+//! With client sessions, only the response reveals which `process` and `client` an invocation belongs to. Most responses arrive
+//! quickly. An invocation that waits longer is written provisionally, so that a `kill -9` cannot lose the events behind it. Its
+//! line is padded with spaces, and is overwritten before its completion is appended.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -11,9 +11,9 @@ use growler_checker::history::{Event, EventType, Process};
 
 /// How long an invocation may keep later events in memory.
 const WAIT_MAX_NS: u64 = 250_000_000;
-/// Room for any `process` and `client` in a provisional line.
+/// The number of spaces added to a provisional line, which leaves room for any `process` and `client`.
 pub(super) const PADDING: usize = 64;
-/// No worker's process numbers get this far.
+/// The first process number for provisional invocations. It is higher than that of any worker.
 const FIRST_UNUSED_PROCESS: u64 = 1_000_000_000_000;
 
 /// What may still change in an event.
@@ -37,7 +37,8 @@ impl Entry {
         self.hold == Hold::Session && self.event.kind == EventType::Invoke
     }
 
-    /// The event as far as it is known. An open invocation gets a session of its own, because a guess could cause a false alarm.
+    /// The event as it is written now. An invocation whose session is still unknown gets a unique process, because a wrong guess
+    /// could cause a false violation.
     pub(super) fn as_known(&self) -> Event {
         let mut event = self.event.clone();
         if self.is_open_invocation() {
@@ -47,14 +48,14 @@ impl Entry {
         event
     }
 
-    /// Whether it is written once all earlier events are.
+    /// Whether the event may be written once all earlier ones are: it is final, or it has waited too long for its session.
     pub(super) fn is_due(&self, now_ns: u64) -> bool {
         let is_overdue = now_ns.saturating_sub(self.event.time) >= WAIT_MAX_NS;
         self.hold == Hold::Nothing || (self.is_open_invocation() && is_overdue)
     }
 }
 
-/// The events from the first held one on.
+/// The first held event and all later events, in order.
 #[derive(Default)]
 pub(super) struct HeldEvents {
     pub(super) entries: VecDeque<Entry>,

@@ -1,8 +1,9 @@
-//! How much of a history is kept in memory. Bytes are sums of [`footprint`]s.
+//! Limits on how much of a history is kept in memory. A *long* history goes to a temporary file, and a *short* one stays in
+//! memory. Sizes in bytes are sums of [`footprint`]s.
 //!
-//! A history is long if it has over 300,000 operations, or would take over 512 MB or a third of the available memory. One
-//! that some check needs as a whole, or whose transactions form one large group, is not long while it takes under a
-//! quarter of the available memory.
+//! A history is long if it has over 300,000 operations, or would take over 512 MB or a third of the available memory. The
+//! exception is an *indivisible* history, which some check needs as a whole or whose transactions form one large group of keys.
+//! It stays in memory while it takes under a quarter of the available memory.
 
 use growler_checker::history::Event;
 use growler_checker::internal::batches::footprint;
@@ -10,13 +11,13 @@ use growler_checker::internal::batches::footprint;
 /// The limits for one history.
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
-    /// The most that fits.
+    /// The memory that is available.
     pub room_bytes: u64,
     /// A history with more events is long.
     pub short_events: usize,
-    /// So is a larger one.
+    /// A history with more bytes is long.
     pub short_bytes: u64,
-    /// Replaces both if some check needs the whole history in memory anyway.
+    /// The limit that replaces `short_events` and `short_bytes` if some check needs the whole history in memory anyway.
     pub indivisible_bytes: u64,
     /// The size of a batch, and of a report's excerpt.
     pub batch_bytes: u64,
@@ -52,28 +53,28 @@ impl Limits {
         events.len() <= self.short_events && events.iter().map(footprint).sum::<u64>() <= self.short_bytes
     }
 
-    /// Whether the tens of megabytes that parsing on all CPUs takes cannot be spared.
+    /// Whether memory is too scarce for parsing on all CPUs, which takes tens of megabytes.
     pub(crate) fn is_tight(self) -> bool {
         self.room_bytes < 256 << 20
     }
 
-    /// What a short history may take.
+    /// The allowance of a short history.
     pub(crate) fn short(self) -> Allowance {
         Allowance::new(self.short_bytes, self.short_events)
     }
 
-    /// What a history may take that some check needs as a whole.
+    /// The allowance of a history that some check needs as a whole.
     pub(crate) fn indivisible(self) -> Allowance {
         Allowance::new(self.indivisible_bytes, usize::MAX)
     }
 
-    /// What a history may take that can only be read as a whole.
+    /// The allowance of a history that can only be read as a whole: three quarters of the available memory.
     pub(crate) fn whole(self) -> Allowance {
         Allowance::new(self.room_bytes / 4 * 3, usize::MAX)
     }
 }
 
-/// Follows a growing list of events.
+/// A budget of bytes and events for a list of events that grows while a history is read.
 #[derive(Debug)]
 pub(crate) struct Allowance {
     bytes_left: u64,
@@ -83,7 +84,7 @@ pub(crate) struct Allowance {
     pub(crate) earliest_skipped_ns: Option<u64>,
 }
 
-/// Readers look at their allowance at least once in so many events.
+/// Readers check their allowance at least once per this many events.
 const BLOCK_EVENTS: usize = 8_192;
 
 impl Allowance {
@@ -92,25 +93,25 @@ impl Allowance {
         Self { bytes_left: bytes, events_max: events.min(fitting), counted: 0, earliest_skipped_ns: None }
     }
 
-    /// Reserves space for the expected events, because a growing vector needs twice its memory while it moves.
+    /// Reserves capacity for the expected events, because a vector needs twice its memory while it is reallocated.
     pub(crate) fn reserve(&self, events: &mut Vec<Event>, expected: usize) {
         let ample = expected.saturating_add((expected / 4).min(2 * BLOCK_EVENTS));
         let _ =
             events.try_reserve_exact(ample.min(self.events_max + BLOCK_EVENTS).saturating_sub(events.len()));
     }
 
-    /// Counts the events that were added, and returns whether more may follow.
+    /// Charges the events that were added since the last call, and returns whether the allowance has room for more.
     pub(crate) fn admits(&mut self, events: &mut Vec<Event>) -> bool {
         self.bytes_left = self.bytes_left.saturating_sub(events[self.counted..].iter().map(footprint).sum());
         self.counted = events.len();
-        // The last move must come while there is room for it.
+        // Reallocate to the final capacity early, while there is still memory for both copies.
         if events.len() > self.events_max / 4 && events.len() + BLOCK_EVENTS > events.capacity() {
             self.reserve(events, usize::MAX);
         }
         !self.is_spent()
     }
 
-    /// Notes the time of an event that does not fit, which may belong before those that did.
+    /// Records the time of an event that does not fit. In an unsorted file, it may precede events that were kept.
     pub(crate) fn skip(&mut self, time_ns: Option<u64>) {
         self.earliest_skipped_ns = self.earliest_skipped_ns.into_iter().chain(time_ns).min();
     }

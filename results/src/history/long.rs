@@ -1,6 +1,7 @@
 //! A history that is too long for memory. It is parsed once into a temporary file, and read from there in order or by key.
 //!
-//! Groups of keys are divided by their hashes. That needs no table of their sizes, and makes each batch a random sample.
+//! Keys that share an operation form a group, and groups are assigned to batches by their hashes. This needs no table of group
+//! sizes, and makes each batch a random sample.
 
 mod chunks;
 mod excerpt;
@@ -38,6 +39,7 @@ pub struct LongHistory {
     division: OnceLock<Result<Division, String>>,
 }
 
+/// The clients' events, split by the hashes of their key groups.
 #[derive(Debug)]
 struct Division {
     buckets: Vec<Tape>,
@@ -45,12 +47,12 @@ struct Division {
 }
 
 impl LongHistory {
-    /// Whether everything that was derived from it so far is complete.
+    /// Fails if any read of the temporary file has failed, in which case results derived from the history are incomplete.
     pub(crate) fn verify(&self) -> Result<(), String> {
         self.log.file.verify()
     }
 
-    /// Frees its disk space. Work that still uses it fails.
+    /// Frees the history's disk space. Any work that still reads the history fails.
     pub fn discard(&self) {
         self.log.file.discard();
         if let Some(Ok(division)) = self.division.get() {
@@ -79,6 +81,7 @@ impl LongHistory {
         self.division.get_or_init(|| self.divide()).as_ref().map_err(String::clone)
     }
 
+    /// Copies the events into 256 buckets, and plans the batches as ranges of hashes.
     fn divide(&self) -> Result<Division, String> {
         let file = self.log.file.sibling();
         let mut buckets: Vec<_> = (0..=u8::MAX).map(|_| (Tape::new(&file, BUCKET_BLOCK_BYTES), 0)).collect();
@@ -89,6 +92,7 @@ impl LongHistory {
         });
         failure.map_or(Ok(()), Err)?;
 
+        // Merge consecutive buckets while they fit in a batch. A bucket that is too large is split between its groups.
         let mut batches: Vec<Batch> = Vec::new();
         let mut add = |from, to, bytes| match batches.last_mut() {
             Some(last) if last.bytes + bytes <= self.extent.batch_bytes => {
@@ -108,7 +112,8 @@ impl LongHistory {
         Ok(Division { buckets: buckets.into_iter().map(|(bucket, _)| bucket).collect(), batches })
     }
 
-    /// The wanted events within `bytes`, with those of the nemesis, and whether they are all.
+    /// Loads the events of `tapes` that `is_wanted` selects, until their footprint would exceed `bytes`, and merges in the
+    /// nemesis' events by index. Also returns whether all selected events fit.
     fn gather<'t>(
         &self,
         tapes: impl IntoIterator<Item = &'t Tape>,
@@ -148,7 +153,8 @@ impl LongHistory {
         Ok((events, cut.is_none()))
     }
 
-    /// [`Storage::scan`], with times that count from `origin_ns`. [`Self::verify`] tells whether it reached the end.
+    /// Like [`Storage::scan`], with times relative to `origin_ns`. Call [`Self::verify`] afterwards to learn whether the scan was
+    /// complete.
     pub(crate) fn scan_from(&self, origin_ns: u64, visit: &mut dyn FnMut(&History<'_>)) {
         let mut chunks = Chunks::default();
         let mut names = Names::default();
@@ -204,7 +210,7 @@ impl Storage for LongHistory {
     }
 }
 
-/// All operations of a history, wherever they are.
+/// All operations of a history, in memory or on disk.
 #[derive(Debug, Clone, Copy)]
 pub enum Operations<'a> {
     /// In memory.
@@ -214,7 +220,7 @@ pub enum Operations<'a> {
 }
 
 impl Operations<'_> {
-    /// Visits them in chunks, each in order of invocation. Short ones are a single chunk.
+    /// Visits the operations in chunks, each in order of invocation. A short history is a single chunk.
     pub fn each_chunk(self, visit: &mut dyn FnMut(&[Operation<'_>])) {
         match self {
             Self::Short(operations) => visit(operations),

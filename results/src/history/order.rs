@@ -34,12 +34,13 @@ pub enum Order {
 pub struct Contradiction {
     /// The first event that contradicts an earlier one.
     pub index: u64,
-    /// By how much, ns.
+    /// How far its time precedes the latest time before it, ns.
     pub back_ns: u64,
 }
 
 impl ReadHistory {
-    /// Makes the beginning of a file a prefix of its history, given the earliest time in the rest of the file.
+    /// Trims a partly read file to a true prefix of its history. `skipped_ns` is the earliest time in the unread part, so events
+    /// after that time would follow a gap.
     pub(crate) fn end_before(&mut self, skipped_ns: u64, by: Option<Order>) {
         let before = self.events.len();
         match by {
@@ -79,11 +80,12 @@ fn contradiction(events: &[Event]) -> Option<Contradiction> {
     times.add(events).and_then(|()| times.finish()).err()
 }
 
-/// Compares the times of events with the order in which they are added.
+/// Checks that the times of client events agree with the order in which the events are added.
 #[derive(Default)]
 pub(crate) struct Times {
     latest: u64,
-    /// An early invocation is tolerated if it fails: Jepsen writes such a pair after a failed reconnect.
+    /// The open invocations whose times are too early. One is tolerated if it fails without observing anything, because Jepsen
+    /// writes such a pair after a failed reconnect.
     early: BTreeMap<Process, Contradiction>,
 }
 

@@ -58,10 +58,10 @@ pub(crate) fn read_lines(file: &Path, input: impl Read) -> Result<ReadHistory, R
     Ok(ReadHistory { events, warnings })
 }
 
-/// Takes the next events, and an estimate of the number of all.
+/// Receives the next block of events, and an estimate of the total number of events in the file.
 type Sink<'s, E> = &'s mut dyn FnMut(&mut Vec<Event>, usize) -> Result<(), E>;
 
-/// Like [`read_lines`], but passes the events on, and returns only the warnings.
+/// Like [`read_lines`], but passes each block of events to `sink`, and returns only the warnings.
 pub(crate) fn read_blocks<E: From<ReadError>>(
     file: &Path,
     input: impl Read,
@@ -116,8 +116,8 @@ pub(crate) fn reason(error: &serde_json::Error) -> String {
     format!("not JSON: {message} (column {})", error.column())
 }
 
-/// Fills in missing indexes and times. An index of 0 counts as missing, except in the first event. On an error, returns the
-/// position of the first invalid event, and the reason.
+/// Fills in missing indexes and times, continuing from the event `before`. An index of 0 counts as missing, except in the
+/// history's first event. On an error, returns the position of the first invalid event, and the reason.
 pub(crate) fn place(events: &mut [Event], before: Option<&Event>) -> Result<(), (usize, String)> {
     let mut before = before.map(|event| (event.index, event.time));
     for (at, event) in events.iter_mut().enumerate() {

@@ -1,4 +1,5 @@
-//! From a history's operations to the requests that figures count. Those of a long history go to its temporary file.
+//! Derives the requests that performance figures count from a history's operations. One request, such as a batch, may be several
+//! operations. The requests of a long history are stored in its temporary file.
 
 use std::ops::Range;
 
@@ -11,7 +12,7 @@ use super::tape::{Tape, word};
 
 const RECORD_BYTES: usize = 40;
 
-/// The errors of operations that no client sent and waited for.
+/// The errors that mark an operation as not being a request that a client sent and waited for.
 const NO_REQUEST: [&str; 3] = ["unsent", "cap-reached", "duplicate-delivery"];
 
 /// One request, or an arrival that never became one. Times are ns since the run began.
@@ -30,7 +31,7 @@ pub(crate) struct Request {
     /// Whether it went to the noisy table of `noisy-neighbour`.
     pub(crate) is_noisy: bool,
     pub(crate) origin: Origin,
-    /// If it was not served: why, and its node, as indexes in [`Requests::labels`].
+    /// For a request that was not served, its error and its node, as indexes into [`Requests::labels`].
     pub(crate) cause: u16,
     pub(crate) node: u16,
 }
@@ -70,14 +71,16 @@ impl Request {
     }
 }
 
-/// What a run says about its clients. Nothing is known of those of a bare history.
+/// What a run's `test.json` records about its clients. A bare history, which has no run, gets the default.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Clients {
-    /// Extra clients are numbered after the workers.
+    /// The number of ordinary clients (`--concurrency`). Extra clients are numbered after them.
     pub(crate) workers: Option<u64>,
+    /// What each new session adds to a client's number, or 0 without sessions.
     pub(crate) session_step: u64,
+    /// The number of the first of the nodes' read-only clients, which no figure counts.
     pub(crate) first_reader: Option<u64>,
-    /// With `leader-only`, those that keep to one node.
+    /// With `leader-only`, the clients that are deliberately pinned to one node, whether or not it is the leader.
     pub(crate) deliberate: Vec<Range<u64>>,
     pub(crate) noisy_prefix: Option<String>,
     /// When the load ended.
@@ -104,6 +107,7 @@ pub(crate) struct Requests {
     /// From the first invocation to just after the last event.
     span: Option<Range<u64>>,
     has_times: bool,
+    /// For a long history, the requests that have been moved to disk. `newer` has the rest.
     older: Option<Tape>,
     older_count: usize,
     newer: Vec<Request>,
@@ -125,7 +129,7 @@ impl Requests {
         self.older.iter().flat_map(Tape::blocks).flat_map(decode).chain(self.newer.iter().copied())
     }
 
-    /// The time of all operations, unless none took any.
+    /// The period that the operations span. `None` if none has a duration, as in a history without times.
     pub(crate) fn span(&self) -> Option<Range<u64>> {
         self.span.clone().filter(|_| self.has_times)
     }
@@ -142,7 +146,7 @@ pub(super) struct RequestCollector {
     requests: Requests,
     kinds: FxHashMap<String, usize>,
     labels: FxHashMap<String, usize>,
-    /// By client: the events during its last request, and that request's number.
+    /// For each client, the range of events from the invocation of its last request to its completion, and that request's number.
     last: FxHashMap<u64, (Range<u64>, usize)>,
     /// The number of the first request of the last chunk.
     chunk_start: usize,
@@ -167,8 +171,10 @@ impl RequestCollector {
         operations.iter().filter(|op| is_request(op)).for_each(|op| self.add_one(op));
     }
 
-    /// A client has one request open at a time, so the operations that it invokes before the first completes are the other
-    /// items of a batch or transaction. The request has the first one's kind and times, and is served if any item is.
+    /// Adds an operation as a new request, or merges it into its client's open request.
+    ///
+    /// A client has one request open at a time, so operations that it invokes before the first completes are further items of a
+    /// batch or transaction. The request has the first operation's kind and times, and is served if any item is.
     fn add_one(&mut self, op: &Operation<'_>) {
         let in_first_session = |client: u64| client.checked_rem(self.clients.session_step).unwrap_or(client);
         let client = op.invocation.client.map(Number::get).map(in_first_session);
@@ -178,7 +184,8 @@ impl RequestCollector {
             return;
         }
 
-        // Positions begin anew in each chunk, and a library's events may lack indexes.
+        // A long history uses indexes, because positions restart in each chunk. A short one uses positions, because events that
+        // come from a library user may lack indexes.
         let (call, ret) = match self.requests.older {
             Some(_) => (op.index, op.completion.map(|event| event.index)),
             None => (op.call as u64, op.ret.map(|ret| ret as u64)),
@@ -219,7 +226,7 @@ impl RequestCollector {
         number_of(if has_room { text } else { "unknown" }, &mut self.labels, &mut self.requests.labels) as u16
     }
 
-    /// Writes the requests before the last chunk, which can gain no further item.
+    /// Moves the requests from before the last chunk to disk, since no more items can be merged into them.
     pub(super) fn write_older(&mut self) -> Result<(), String> {
         let Requests { older: Some(tape), older_count, newer, .. } = &mut self.requests else {
             return Ok(());
@@ -270,7 +277,7 @@ pub(crate) fn is_available(op: &Operation<'_>) -> bool {
         Some(words) if error[0] == NORMAL[0] => words.iter().all(is_normal),
         _ => is_normal(error.get(0).unwrap_or(error)),
     });
-    // An external client's word counts only if the operation certainly had no effect.
+    // An external client's report of a conflict or a false condition counts only if the operation definitely had no effect.
     let is_abort = |end: &Event| {
         end.kind == EventType::Fail
             && matches!(end.error_name(), Some("client:conflict" | "client:condition-failed"))
@@ -280,13 +287,13 @@ pub(crate) fn is_available(op: &Operation<'_>) -> bool {
 
 /// Whether this completes a request that the system did not handle.
 pub(crate) fn is_unserved(completion: &Event) -> bool {
-    // A completion repeats all that these tests read of its invocation.
+    // The completion can serve as its own invocation, because it repeats every field that these two functions read.
     let op =
         Operation { index: 0, call: 0, ret: Some(0), invocation: completion, completion: Some(completion) };
     is_request(&op) && !is_available(&op)
 }
 
-/// Whether it was rejected for lack of capacity, also as the reason of a cancelled transaction.
+/// Whether the operation was rejected for lack of capacity. This includes a transaction that was cancelled for that reason.
 pub(crate) fn is_throttled(op: &Operation<'_>) -> bool {
     let is_throttling = |word: &Value| word.as_str().map(ErrorClass::of) == Some(ErrorClass::Throttled);
     op.error().is_some_and(|error| {
@@ -299,7 +306,8 @@ pub(crate) fn is_request(op: &Operation<'_>) -> bool {
     op.via() != Some("expiry") && error.is_none_or(|error| !NO_REQUEST.contains(&error))
 }
 
-/// The error's name, or for a throttled transaction its reason: conflicts are cancelled under the same name.
+/// Why a request was not served: the name of its error. For a throttled transaction it is the cancellation reason instead,
+/// because conflicts have the same error name.
 fn cause<'h>(op: &Operation<'h>) -> &'h str {
     let name = op.completion.and_then(Event::error_name).unwrap_or("unknown");
     let words = op.error().and_then(Value::as_array).filter(|_| name == "TransactionCanceledException");

@@ -85,8 +85,8 @@ impl Source {
     }
 }
 
-/// Leaves out what a live run appends from now on. That could be the completion of an invocation whose provisional line has
-/// already been read, and the two would not pair. A pipe has no length, and is read to its end.
+/// Limits reading to the file's current length. A live run could otherwise append the completion of an invocation whose
+/// provisional line was already read, and the two would not pair. A pipe has no length, and is read to its end.
 fn up_to_current_end(file: File) -> io::Take<File> {
     let regular = file.metadata().ok().filter(Metadata::is_file);
     file.take(regular.map_or(u64::MAX, |metadata| metadata.len()))

@@ -1,7 +1,7 @@
-//! Numbered blocks in a file without a name, which vanishes however the process ends.
+//! Stores numbered blocks in an unlinked file, which disappears however the process ends.
 //!
-//! If a disk fills up, all blocks move to the next directory, and at last to memory. That also gives the space back, which
-//! the results may need.
+//! If a disk fills up, all blocks move to the next directory, and finally to memory. Moving also frees space on the full disk,
+//! which the results may need.
 //!
 //! The directories are `$TMPDIR`, that of the history, `/var/tmp` and `/tmp`, in this order.
 
@@ -36,12 +36,13 @@ impl TemporaryFile {
         Arc::new(Self { directories, blocks, read_failure })
     }
 
-    /// Another file, which may end up on another disk. A failed read counts for both.
+    /// Creates another file, possibly on another disk. The two share their error state, so a failed read of either fails both.
     pub(super) fn sibling(&self) -> Arc<Self> {
         Self::new(self.directories.clone(), Arc::clone(&self.read_failure))
     }
 
-    /// Returns the block's number. Fails only if earlier blocks are lost.
+    /// Appends a block and returns its number. If the disk is full, all blocks move elsewhere, so it fails only if earlier blocks
+    /// are lost.
     pub(super) fn append(&self, block: &[u8]) -> Result<usize, String> {
         let mut blocks = self.blocks.write();
         loop {
@@ -61,11 +62,11 @@ impl TemporaryFile {
         self.blocks.read().get(number).map_err(|error| self.fail(&error)).ok()
     }
 
-    /// Frees its space, which ends every read.
+    /// Frees the file's space, and makes all further reads fail.
     pub(super) fn discard(&self) {
         self.fail(&ErrorKind::Interrupted.into());
 
-        // A thread that is held at the memory limit may have the lock. At worst the space is freed with the process.
+        // A thread that is suspended at the memory limit may hold the lock. The space is then freed when the process exits.
         if let Some(mut blocks) = self.blocks.try_write_for(DISCARD_WITHIN) {
             *blocks = Blocks::Memory(Vec::new());
         }
@@ -75,13 +76,13 @@ impl TemporaryFile {
         self.read_failure.get_or_init(|| format!("cannot read a temporary file: {error}"));
     }
 
-    /// Whether every read so far succeeded. One that fails just ends its sequence.
+    /// Fails if any read has failed. Callers must check this, because a failed read only ends an iteration early.
     pub(super) fn verify(&self) -> Result<(), String> {
         self.read_failure.get().cloned().map_or(Ok(()), Err)
     }
 }
 
-/// Those with enough space come first. `/tmp` is the last choice, because it may be in memory.
+/// The directories to try, those with enough free space first. `/tmp` is the last choice, because it may be in memory.
 fn directories_for(history: &Path, chosen: Option<PathBuf>) -> Vec<PathBuf> {
     let file = history.canonicalize().ok().filter(|path| path.is_file());
     let own = file.and_then(|path| Some(path.parent()?.to_owned()));
@@ -110,7 +111,7 @@ enum Blocks {
 }
 
 impl Blocks {
-    /// In the first directory that takes a file, or else in memory.
+    /// Creates empty storage in the first directory where a file can be created, or else in memory.
     fn create(directories: &[PathBuf]) -> Self {
         let Some((first, fallbacks)) = directories.split_first() else { return Self::Memory(Vec::new()) };
 
@@ -158,7 +159,7 @@ impl Blocks {
         }
     }
 
-    /// A copy in the first of the remaining places that has room for it.
+    /// Copies all blocks to the first fallback directory that has room for them, or else to memory.
     fn copy_elsewhere(&self) -> io::Result<Self> {
         let mut copy = Self::create(self.fallbacks());
         while copy.count() < self.count() {

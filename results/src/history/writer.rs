@@ -173,7 +173,7 @@ impl Recorder {
         self.add(event, Hold::Anything)
     }
 
-    /// Amends the held event with this index, and returns the events that no longer wait for any, in order.
+    /// Amends and releases the held event with this index. Returns, in order, the events that no held event precedes any more.
     #[doc(hidden)]
     pub fn release(&self, index: u64, amend: impl FnOnce(&mut Event)) -> Vec<Event> {
         let mut state = self.shared.lock();
@@ -236,7 +236,7 @@ impl Recorder {
     }
 }
 
-/// Records an event whose `process` and `client`, and nothing else, [`Recorder::release`] will amend.
+/// Records and holds an event whose session is not known yet. [`Recorder::release`] may amend only its `process` and `client`.
 pub fn hold_for_session(recorder: &Recorder, event: Event) -> Event {
     recorder.add(event, Hold::Session)
 }
@@ -252,7 +252,8 @@ fn record_error(doing: &'static str, path: &Path, error: &io::Error) -> RecordEr
 }
 
 impl Shared {
-    /// A panic elsewhere must not lose the history: the state is consistent between statements.
+    /// Locks the state and ignores poisoning, so that a panic elsewhere cannot lose the history. The state is consistent between
+    /// statements.
     fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -320,7 +321,7 @@ impl Shared {
             let ended = state.ended;
             drop(state);
 
-            // A completion must not reach the file before its invocation has the same process.
+            // Amend first: a completion must not reach the file before its invocation's line has the same process.
             let outcome = amend_lines(sink.as_mut(), &amendments)
                 .and_then(|()| append_lines(sink.as_mut(), &mut written, &batch));
             batch.clear();

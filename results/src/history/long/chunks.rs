@@ -1,4 +1,5 @@
-//! Cuts a stream of the clients' events into small histories. An open invocation waits for the chunk of its completion.
+//! Splits a stream of client events into chunks, each a small valid history. An invocation that is still open at the end of a
+//! chunk moves to the chunk that has its completion.
 
 use growler_checker::history::{Event, EventType, History, PairError, Process};
 use growler_checker::internal::batches::{first_key, footprint};
@@ -16,7 +17,7 @@ pub(super) struct Chunks {
 }
 
 impl Chunks {
-    /// Notes the next event, and returns the index of its operation and the hash of its first key.
+    /// Pairs the next event with its operation. Returns the operation's index and the hash of its first key.
     pub(super) fn note(&mut self, event: &Event) -> Result<(u64, u32), PairError> {
         let Process::Client(process) = event.process else {
             unreachable!("the nemesis' events are kept apart")
@@ -37,7 +38,7 @@ impl Chunks {
         }
     }
 
-    /// Adds the event that was just noted, and visits the chunk that it completes, if any.
+    /// Adds the event that was just passed to `note`. If the chunk is then full, passes it to `visit` and starts the next.
     pub(super) fn push(
         &mut self,
         event: Event,
@@ -49,6 +50,7 @@ impl Chunks {
             return Ok(());
         }
 
+        // Keep the open invocations for the next chunk.
         let oldest = self.open.values().map(|&(index, _)| index).min().unwrap_or(u64::MAX);
         let first = self.events.partition_point(|event| event.index < oldest);
         let is_open =

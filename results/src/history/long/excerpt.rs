@@ -1,5 +1,5 @@
-//! The operations of a long history that reports need: those that findings cite, and as far as they fit, the rest of their
-//! keys and their surroundings.
+//! Selects the operations of a long history that reports need: those that findings cite and, as far as memory allows, the other
+//! operations on the same keys and those nearby.
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
@@ -13,22 +13,23 @@ use super::LongHistory;
 use super::record::each_record;
 use crate::text::proof::shown_proof;
 
-/// So many findings get their surroundings, which reach this many indexes to each side.
+/// The first `SURROUNDED` findings also get the operations within `NEAR` indexes of their last shown operation.
 const SURROUNDED: usize = 10;
 const NEAR: u64 = 2_000;
-/// So many findings get so many operations of their context.
+/// The first `WITH_CONTEXT` findings also get up to `CONTEXT_MAX` operations of their context.
 const WITH_CONTEXT: usize = 100;
 const CONTEXT_MAX: usize = 64;
 
 #[derive(Debug, Default)]
 pub(crate) struct Excerpt {
     pub(crate) events: Vec<Event>,
-    /// The hashes of the keys of which it has all operations.
+    /// The hashes of the keys whose operations are all in `events`.
     whole: FxHashSet<u32>,
 }
 
 impl Excerpt {
-    /// The first anomalies get the space first. The operations of `sample` are kept, so that it spans the history.
+    /// Reads the excerpt for `anomalies`, of which earlier ones have priority. The operations of `sample` are always kept, so
+    /// that the excerpt spans the whole history.
     pub(crate) fn of(
         history: &LongHistory,
         sample: &[Event],
@@ -50,6 +51,7 @@ impl Excerpt {
 
         let mut bytes_left = history.extent.batch_bytes / 2;
         let groups = fitting_groups(history, anomalies, bytes_left);
+        // A nearby operation is admitted at its invocation. `open` ensures that its completion is kept too.
         let mut open = FxHashSet::default();
         let (events, _) = history.gather(std::slice::from_ref(&history.log), u64::MAX, &mut |record| {
             if groups.contains(&history.group_of(record)) || cited.contains(&record.operation) {
@@ -71,6 +73,7 @@ impl Excerpt {
     }
 }
 
+/// The key groups of the anomalies that fit in `bytes_left` together, chosen greedily in the anomalies' order.
 fn fitting_groups(history: &LongHistory, anomalies: &[&Anomaly], mut bytes_left: u64) -> FxHashSet<u32> {
     let hashes = || anomalies.iter().map(|anomaly| history.group_of_key(anomaly.key.as_ref()));
     let mut sizes: FxHashMap<u32, u64> = hashes().map(|hash| (hash, 0)).collect();

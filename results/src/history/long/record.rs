@@ -1,4 +1,4 @@
-//! An event in a temporary file. Its header suffices to select it.
+//! The encoding of an event in a temporary file. Its header allows it to be filtered without being decoded.
 
 use std::ops::ControlFlow;
 
@@ -13,11 +13,11 @@ pub(super) struct Record<'b> {
     pub(super) index: u64,
     /// The index of its operation.
     pub(super) operation: u64,
-    /// Of its operation's first key.
+    /// The hash of its operation's first key.
     pub(super) hash: u32,
     pub(super) footprint: u64,
     pub(super) event: &'b [u8],
-    /// With the header.
+    /// The whole record: the header and the encoded event.
     pub(super) whole: &'b [u8],
 }
 

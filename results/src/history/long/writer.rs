@@ -1,4 +1,4 @@
-//! Writes a long history to its temporary file, and rejects whatever the pairing of a short one would.
+//! Writes a long history to its temporary file. It rejects the same pairing errors as are rejected in a short history.
 
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -35,7 +35,7 @@ pub(crate) struct Writer {
     digest: Digest,
 }
 
-/// What is derived from the operations as they pass.
+/// The data that is derived from the operations while they are written.
 struct Digest {
     sample: Sample,
     groups: KeyGroups,
@@ -89,7 +89,7 @@ impl Writer {
         written.map_err(WriteError::Disk)
     }
 
-    /// The index of a process's `info`.
+    /// The index of the `info` event that retired a process. This scans the file, so it is only used for an error message.
     fn retirement_of(&self, process: Process) -> u64 {
         let mut names = Names::default();
         let found = each_record(&self.log, |record| match decode(record.event, &mut names) {
@@ -101,7 +101,7 @@ impl Writer {
         found.unwrap_or_default()
     }
 
-    /// The history, and its sample.
+    /// Returns the history and a sample of its events. `is_cut` says that only a prefix of the history was read.
     pub(crate) fn finish(mut self, is_cut: bool) -> Result<(LongHistory, Vec<Event>), WriteError> {
         let mut written = Ok(());
         let mut visit = |chunk: &History<'_>| written = self.digest.add(chunk);
