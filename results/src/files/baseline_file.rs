@@ -1,4 +1,4 @@
-//! The file of `--baseline`: reading it, and updating it safely beside other runs.
+//! The file of `--baseline`: how it is read, and how it is updated safely while other runs use it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -76,7 +76,7 @@ impl BaselineFile {
         self.others.contains_key("promises")
     }
 
-    /// The keys in the file at `path` that mean nothing to this release, such as `workloads.api.skipped`.
+    /// The keys in the file at `path` that this release does not know, such as `workloads.api.skipped`.
     #[must_use]
     pub fn unknown_keys(&self, path: &Path) -> Vec<String> {
         let written: Option<Value> = read_json(path).ok().flatten().filter(|_| !self.is_audit());
@@ -87,13 +87,14 @@ impl BaselineFile {
         collect_keys(&serde_json::to_value(Versioned::new(&understood)).unwrap_or_default(), "", &mut known);
 
         let unknown = present.difference(&known).filter(|key| !key.starts_with('$'));
-        // The keys inside an unknown one say nothing more.
+        // Report only the outermost unknown key, not the keys nested in it.
         let outermost =
             unknown.filter(|key| key.rsplit_once('.').is_none_or(|(parent, _)| known.contains(parent)));
         outermost.cloned().collect()
     }
 
-    /// Changes the file as it is now, or creates it. Concurrent updates take turns, and readers see the old or the new file.
+    /// Applies `change` to the file's current contents, and creates the file if necessary. A lock serializes concurrent updates,
+    /// and readers see either the old or the new file.
     ///
     /// # Errors
     /// If it cannot be read or written. It is then unchanged.
@@ -110,7 +111,7 @@ impl BaselineFile {
 
         let json = serde_json::to_string_pretty(&Versioned::new(&after)).map_err(io::Error::from);
         let mut text = json.map_err(io_error("write", &path))? + "\n";
-        // Other line ends would put every line into the diff.
+        // Keep CRLF line endings, or every line would appear in the user's diff.
         if fs::read_to_string(&path).is_ok_and(|old| old.contains("\r\n")) {
             text = text.replace('\n', "\r\n");
         }
@@ -118,7 +119,8 @@ impl BaselineFile {
     }
 }
 
-/// Adds the path of each key, without the positions in lists. Empty values are left out, as they are when a file is written.
+/// Adds the dotted path of each key to `keys`, without array indexes. Keys with empty values are skipped, as they are when a file
+/// is written.
 fn collect_keys(value: &Value, parent: &str, keys: &mut BTreeSet<String>) {
     for element in value.as_array().into_iter().flatten() {
         collect_keys(element, parent, keys);
@@ -139,7 +141,8 @@ fn is_empty(value: &Value) -> bool {
     }
 }
 
-/// The file itself is replaced, and a lock file would litter the user's repository.
+/// Locks the directory that contains `file`. The file itself cannot be locked because it is replaced, and a lock file would
+/// litter the user's repository.
 fn lock_directory(file: &Path) -> Result<File, RunError> {
     let path = real(file.parent().unwrap_or(file));
     let locked = File::open(&path).and_then(|directory| -> io::Result<File> {

@@ -56,6 +56,7 @@ pub(crate) enum FaultSource {
     History,
 }
 
+/// Everything that a report is made from.
 #[derive(Debug, Default)]
 pub(crate) struct Contents<'h> {
     pub(crate) test: Option<TestFile>,
@@ -68,18 +69,19 @@ pub(crate) struct Contents<'h> {
     pub(crate) logs: Logs,
     pub(crate) events: &'h [Event],
     pub(crate) operations: &'h [Operation<'h>],
-    /// If those are only an excerpt: the whole history, and that excerpt.
+    /// Set if `events` and `operations` are only an excerpt of the history.
     pub(crate) abridged: Option<Abridged<'h>>,
-    /// What was subtracted from the times of those events.
+    /// The offset that was subtracted from the times of `events`.
     pub(crate) origin_ns: u64,
     /// What is missing, as sentences.
     pub(crate) notes: Vec<String>,
     /// The findings from checking the history again. Computed when a finding without facts needs them.
     pub(crate) rechecked: OnceLock<Vec<Finding>>,
-    /// The time of the last event, which each finding asks for.
+    /// The time of the last event. It is cached because every finding needs it.
     pub(crate) last_event_ns: OnceLock<Option<u64>>,
 }
 
+/// A whole history, and the excerpt of it that a report shows.
 pub(crate) type Abridged<'h> = (&'h Recording, &'h Excerpt);
 
 impl<'h> Contents<'h> {
@@ -87,7 +89,7 @@ impl<'h> Contents<'h> {
         self.abridged?.0.long.as_ref()
     }
 
-    /// Whether everything that was derived from the history in `file` is complete.
+    /// Fails if a long history could not be read back completely. `file` is the path that the error names.
     pub(crate) fn verify(&self, file: &Path) -> Result<(), ReportError> {
         self.long().map_or(Ok(()), LongHistory::verify).map_err(|why| unreadable(file, why))
     }
@@ -105,7 +107,7 @@ impl<'h> Contents<'h> {
         }
     }
 
-    /// Whether it has all operations on an anomaly's key. Anything derived from only some would mislead.
+    /// Whether `operations` includes every operation on the anomaly's key. Anything derived from only some would mislead.
     pub(crate) fn has_all_of(&self, anomaly: &Anomaly) -> bool {
         self.abridged.is_none_or(|(_, excerpt)| excerpt.has_all_of(anomaly.key.as_ref()))
     }
@@ -119,7 +121,7 @@ impl<'h> Contents<'h> {
         let test = optional(run, &run.test_json(), "test.json", &mut notes)?;
         let plan = optional(run, &run.plan_json(), "plan.json", &mut notes)?;
         let results = optional(run, &run.results_json(), "results.json", &mut notes)?;
-        // Most runs have none, so only an unreadable one is worth a note.
+        // Most runs have no `exchanges.json`, so only an unreadable one gets a note.
         let exchanges = run.read_json(&run.exchanges_json()).unwrap_or_else(|e| {
             notes.push(e.to_string());
             None
@@ -172,7 +174,7 @@ impl<'h> Contents<'h> {
         self.plan.iter().flat_map(|plan| &plan.faults)
     }
 
-    /// Whether a time without faults had none.
+    /// Whether the list of faults is complete, so that a period without a listed fault really had none.
     pub(crate) fn knows_all_faults(&self) -> bool {
         self.plan.is_some() && self.fault_source == FaultSource::Plan
     }
@@ -206,7 +208,7 @@ impl<'h> Contents<'h> {
         self.notes.iter().chain(noted).cloned().collect()
     }
 
-    /// A history without times has only zeros.
+    /// Whether the history has timestamps. In one without them, every time is 0.
     pub(crate) fn has_times(&self) -> bool {
         self.end_ns() > 0
     }
@@ -247,7 +249,7 @@ pub(crate) fn open_with<T>(
     reading: Reading<'_>,
     show: impl FnOnce(&Contents<'_>) -> Result<T, ReportError>,
 ) -> Result<T, ReportError> {
-    // What is wrong with these files becomes a note later.
+    // An error is ignored here, because `Contents::read` reads the file again and reports it.
     let test: Option<TestFile> = run.read_json(&run.test_json()).unwrap_or_default();
     let recording = match Recording::read(run.path(), Reading { test: test.as_ref(), ..reading }) {
         Ok(recording) => recording,
@@ -268,7 +270,8 @@ pub(crate) fn open_with<T>(
     })
 }
 
-/// Passes what reports show of a history to `show`, with the notes about it.
+/// Calls `show` with the events that reports display (all of a short history, or an excerpt of a long one) and with the warnings
+/// about the history.
 pub(crate) fn with_shown<T>(
     recording: &Recording,
     file: &Path,
@@ -300,7 +303,8 @@ fn unreadable(file: &Path, reason: String) -> ReportError {
     ReadError { file: file.to_owned(), line: None, reason }.into()
 }
 
-/// Runs of earlier releases do not tell. The nodes of their cluster files may have inherited any secret.
+/// Whether the nodes' logs may contain secrets. Earlier releases did not record this, so any of their runs with a cluster file
+/// counts: its nodes may have inherited any secret.
 fn logs_may_hold_secrets(test: &TestFile) -> bool {
     let had_cluster_file = test.options.get("cluster").is_some_and(|file| !file.is_null());
     test.logs_may_hold_secrets.unwrap_or(had_cluster_file)

@@ -10,7 +10,8 @@ use serde_json::Value;
 use super::contents::Contents;
 
 impl Contents<'_> {
-    /// Unless they are wanted in full, they may have only the wrong response.
+    /// The details of an anomaly, for a report. Unless `is_in_full` is set and all operations on its key are loaded, they may
+    /// describe only the wrong response.
     pub(crate) fn details(&self, check: &str, anomaly: &Anomaly, is_in_full: bool) -> Details {
         let given = self.results.as_ref().and_then(|results| results.initial.clone());
         let initial = given.or_else(|| initial_balance(self, self.facts(check, anomaly)));
@@ -30,7 +31,8 @@ impl Contents<'_> {
     }
 }
 
-/// The bank workload gives every account the same initial balance.
+/// Infers the initial balance of an account from a finding's expected total. The bank workload gives every account the same
+/// initial balance.
 fn initial_balance(contents: &Contents<'_>, facts: &Facts) -> Option<Value> {
     use BankFacts::{FinalTotal, TornTransfer, WrongTotal};
     let Facts::Bank(
@@ -47,13 +49,14 @@ fn initial_balance(contents: &Contents<'_>, facts: &Facts) -> Option<Value> {
     (contents.test.is_some() && total.checked_rem(accounts)? == 0).then(|| (total / accounts).into())
 }
 
-/// The consistency model. Before results recorded it, only one had the check `transfers`.
+/// The consistency model that was checked. Old results do not record it, but among them only `dynamodb-region` has the check
+/// `transfers`.
 fn promise<'c>(contents: &'c Contents<'_>) -> &'c str {
     let has_transfers = contents.results.iter().any(|results| results.checks.contains_key("transfers"));
     if has_transfers && contents.promise().is_empty() { "dynamodb-region" } else { contents.promise() }
 }
 
-/// The model that was checked. If that is not recorded, the first operation of a distinctive shape decides.
+/// The data model that was checked. If it is not recorded, it is inferred from the first operation that is typical of one.
 fn model<'c>(contents: &'c Contents<'_>) -> Option<&'c str> {
     if let Some(model) = contents.model() {
         return Some(model);

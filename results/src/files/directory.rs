@@ -1,7 +1,7 @@
-//! Result directories: which command wrote one, and which files are its own. Every command asks here.
+//! Recognizes result directories: which command wrote one, and which files belong to it. All commands use this module.
 //!
-//! `export --out` refuses to replace a baseline, or the files of a run, a suite, an audit or an application's test (254).
-//! So do `compare --html` and `check --page`, except for `index.html`.
+//! `export --out` refuses to overwrite a baseline, or the files of a run, a suite, an audit or an application's test, and exits
+//! with 254. So do `compare --html` and `check --page`, except for `index.html`.
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
@@ -14,7 +14,7 @@ use serde_json::Value;
 
 use super::run::{RunError, read_json, real};
 
-/// Every kind has these.
+/// The reports that every kind of result directory has.
 const REPORTS: [&str; 3] = ["index.html", "junit.xml", "summary.md"];
 
 /// What a directory holds.
@@ -37,7 +37,8 @@ pub enum Kind {
 impl Kind {
     const ALL: [Self; 4] = [Self::Run, Self::Suite, Self::Audit, Self::App];
 
-    /// The kind of a directory that may be anything, by the names in it. Its files may be damaged.
+    /// Infers the kind of an arbitrary directory from file names alone, because the files may be damaged. `None` if it is not a
+    /// result directory.
     pub(crate) fn of(directory: &Path) -> Option<Self> {
         let has = |name: &str| directory.join(name).exists();
         let is_named_by_growler = start_in_name(directory).is_some();
@@ -52,12 +53,12 @@ impl Kind {
         } else if ["test.json", "history.jsonl", "history.jsonl.zst"].into_iter().any(has) {
             Some(Self::Run)
         } else {
-            // It was killed before its first file, or lost it.
+            // Growler was killed before it wrote the first file, or that file was deleted.
             is_named_by_growler.then(|| if has("measured") { Self::Suite } else { Self::Run })
         }
     }
 
-    /// The file that is written first.
+    /// The name of the directory's main file, which is written first.
     fn record(self) -> &'static str {
         match self {
             Self::Run => "test.json",
@@ -93,7 +94,8 @@ impl Kind {
         subdirectories.iter().any(|own| name == *own)
     }
 
-    /// Whether growler wrote this kind's record there. Users' own files have the same names.
+    /// Whether `directory` has this kind's main file, written by growler. The contents decide, because a user's own file may have
+    /// the same name.
     fn is_recorded_in(self, directory: &Path) -> bool {
         let path = directory.join(self.record());
         if !path.is_file() {
@@ -113,46 +115,47 @@ impl Kind {
 /// The directory of a run, a suite, an audit or an application's test.
 #[derive(Debug, Clone)]
 pub struct ResultDirectory {
-    /// As the user named it.
+    /// The path as the user gave it.
     pub path: PathBuf,
     /// What it holds.
     pub kind: Kind,
 }
 
 impl ResultDirectory {
-    /// The directory that a user means by its path, or by that of one of its own files.
+    /// Resolves a user's path, which may name a result directory or one of its standard files.
     #[must_use]
     pub fn named(path: &Path) -> Option<Self> {
         let file = path.file_name().filter(|_| path.is_file());
         let directory = if file.is_some() { path.parent()? } else { path };
         let directory = if directory.as_os_str().is_empty() { Path::new(".") } else { directory };
 
-        // The user says that these are results, so `app.json` alone is enough.
+        // The user passed this path as a result directory, so `app.json` alone is enough to identify it.
         let copied_app = directory.join(Kind::App.record()).is_file().then_some(Kind::App);
         let kind = Kind::of(&real(directory)).or(copied_app)?;
         file.is_none_or(|name| kind.has_file(name)).then(|| Self { path: directory.to_owned(), kind })
     }
 
-    /// The path of the suite or audit that a user means. An `audit.json` without its suite is only a baseline.
+    /// The directory of the suite or audit that `path` names. An `audit.json` without a `suite.json` is only a baseline.
     #[must_use]
     pub fn suite(path: &Path) -> Option<PathBuf> {
         let found = Self::named(path).filter(|found| matches!(found.kind, Kind::Suite | Kind::Audit))?;
         found.path.join(found.kind.record()).symlink_metadata().is_ok().then_some(found.path)
     }
 
-    /// The path of the application's test that a user means.
+    /// The directory of the `growler app` results that `path` names.
     #[must_use]
     pub fn app(path: &Path) -> Option<PathBuf> {
         Self::named(path).filter(|found| found.kind == Kind::App).map(|found| found.path)
     }
 
-    /// Whether a path is that of a result directory's own file. An absent file counts too, if growler would later read it.
+    /// Whether `path` is one of a result directory's files, and so must not be overwritten. An absent file counts too, if growler
+    /// would later read it.
     #[must_use]
     pub fn owns(path: &Path) -> bool {
         let Some((name, parent)) = path.file_name().zip(path.parent()) else { return false };
         let Ok(parent) = Path::new(".").join(parent).canonicalize() else { return false };
 
-        // The file of another kind would change what the directory is taken for.
+        // The file names of all kinds are reserved, because a file of another kind would change how the directory is classified.
         let is_reserved = Kind::ALL.iter().any(|kind| kind.has_file(name));
         if is_reserved && Kind::ALL.iter().any(|kind| kind.is_recorded_in(&parent)) {
             return true;
@@ -163,7 +166,7 @@ impl ResultDirectory {
 
 fn is_own_subdirectory(directory: &Path) -> bool {
     let Some((name, parent)) = directory.file_name().zip(directory.parent()) else { return false };
-    // Each of a suite's runs answers for itself.
+    // `runs` is excluded, because each run of a suite is a result directory that protects its own files.
     name != "runs" && Kind::ALL.iter().any(|kind| kind.has_subdirectory(name) && kind.is_recorded_in(parent))
 }
 

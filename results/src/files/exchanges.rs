@@ -122,12 +122,12 @@ pub(crate) struct Exchange {
 }
 
 impl Exchange {
-    /// Whether the report shows it without unfolding.
+    /// Whether the report shows the exchange expanded by default.
     pub(crate) fn is_primary(&self) -> bool {
         self.role <= Role::Context && !self.secondary
     }
 
-    /// `operation 12, call 2 of 5, to n1 at 0.958 s: HTTP 200 after 1.20 ms, request id 4F…`
+    /// A one-line description, such as `operation 12, call 2 of 5, to n1 at 0.958 s: HTTP 200 after 1.20 ms, request id 4F…`.
     pub(crate) fn caption(&self) -> String {
         let op = self.op.map(|op| format!("operation {op}, ")).unwrap_or_default();
         let call = self.call.map(|[nth, all]| format!("call {nth} of {all}, ")).unwrap_or_default();

@@ -1,4 +1,5 @@
-//! The leader of each partition over time: `leaders.jsonl`. Each line lists all claims from its time on.
+//! Reads `leaders.jsonl`, the leader of each partition over time. Each line lists all nodes that claim leadership, and applies
+//! until the next line.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read};

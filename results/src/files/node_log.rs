@@ -35,7 +35,7 @@ pub(crate) struct Log {
     pub(crate) path: PathBuf,
     pub(crate) size: u64,
     directory: PathBuf,
-    /// Whether it may hold a secret that this process does not know.
+    /// Whether the log must not be quoted, because it may contain a secret that this process cannot redact.
     pub(super) is_withheld: bool,
     times_bytes_max: u64,
     times: OnceLock<io::Result<Times>>,
@@ -59,7 +59,7 @@ impl Logs {
     }
 }
 
-/// The logs of one subdirectory. `log_of` gives an entry's log, relative to that subdirectory.
+/// Finds the logs in the subdirectory `parent`. `log_of` maps the name of an entry to its log's path, relative to `parent`.
 fn find(
     directory: &Path,
     parent: &str,
@@ -132,8 +132,8 @@ impl Log {
         Ok(lines)
     }
 
-    /// What the node wrote last before it exited at this time. A stack trace may bury the cause, so a fatal line of its last
-    /// moments comes first.
+    /// The last lines that the node logged before it exited at `exit_ns`. A stack trace may hide the cause, so if none of them is
+    /// a fatal message, the latest one from shortly before the exit is put in front.
     pub(crate) fn last_lines(&self, exit_ns: u64) -> Vec<String> {
         let times = self.times().ok().filter(|times| times.time_of(0).is_some());
         let end = times.map_or(self.size, |times| times.length_at(exit_ns.saturating_add(CAPTURE_LAG_NS)));
@@ -165,9 +165,9 @@ const CAPTURE_LAG_NS: u64 = 1_000_000_000;
 /// How long before its exit a node may have logged the cause.
 const LAST_MOMENTS_NS: u64 = 2_000_000_000;
 
-/// Bytes that are kept of a line.
+/// The most bytes that are kept of a line.
 const LINE_BYTES_MAX: usize = 4 << 10;
-/// Characters that are shown of a line.
+/// The most characters that are shown of a line.
 const LINE_CHARS_MAX: usize = 400;
 
 /// What runtimes and loggers print when a process dies.
@@ -193,7 +193,7 @@ const NOTABLE: [&str; 9] =
 pub(crate) struct Line {
     /// Its byte range in the log, as far as it was read.
     pub(crate) bytes: Range<u64>,
-    /// Without escape sequences, but not redacted.
+    /// The text without terminal escape sequences. It is not redacted.
     raw: String,
     is_cut: bool,
 }
@@ -294,7 +294,8 @@ impl Times {
     }
 }
 
-/// When the byte at this offset of a node's log was captured, while the run is still writing both files.
+/// When the byte at this offset of a node's log was captured. It can be called while the run is still writing the log and
+/// `node.times`.
 #[must_use]
 pub fn capture_time(log: &Path, offset: u64) -> Option<u64> {
     let file = std::fs::File::open(log.with_extension("times")).ok()?;

@@ -1,4 +1,4 @@
-//! Converts between the events and verdict of a run's nodes, and the fields that `test.json` has for them.
+//! Converts between the events and verdict of a run's nodes and the corresponding fields of `test.json`.
 
 use super::phase_kind::PhaseKind;
 use super::test_file::{PartRecovery, Recovery, TestFile};
@@ -14,7 +14,7 @@ impl BusyTime {
 }
 
 impl ServiceVerdict {
-    /// The stored one, or what follows from the fields of an earlier release.
+    /// The verdict that `test.json` stores. For a run of an earlier release, it is derived from the older fields.
     #[must_use]
     pub fn of(test: &TestFile, end: &RunEnd) -> Self {
         if let Some(stored) = &test.service {
@@ -31,7 +31,7 @@ impl ServiceVerdict {
     }
 }
 
-/// The rounds of probes that followed a heal.
+/// One recovery record for each round of probes that followed a heal.
 #[must_use]
 pub fn recoveries(events: &[NodeEvent]) -> Vec<Recovery> {
     let rounds = events.iter().filter_map(|event| match event {

@@ -1,8 +1,9 @@
-//! A history as commands hold it: in memory if it is short, and otherwise in a temporary file.
+//! Loads a history for a command: into memory if it is short, and otherwise into a temporary file.
 //!
-//! To follow a long history, read this module, `history/long.rs`, `history/temporary_file.rs`, `evaluation/batches.rs`;
-//! `history/key_groups.rs`, `transactions/composition.rs` and `accounting/checks.rs` say what may be divided or cut;
-//! `end/guard.rs`, `files/write_permit.rs`.
+//! To follow a long history, read this module, `history/long.rs`, `history/temporary_file.rs` and the checker's
+//! `evaluation/batches.rs`. In the checker, `history/key_groups.rs`, `transactions/composition.rs` and `accounting/checks.rs`
+//! define what may be split or truncated. The harness's `end/guard.rs` and `files/write_permit.rs` handle work that must be
+//! abandoned.
 
 use std::borrow::Cow;
 use std::path::{Path, PathBuf};
@@ -22,15 +23,15 @@ use crate::history::requests::Clients;
 use crate::history::{ReadError, Source, read_blocks, skip_bom};
 use crate::verdict::{Outcomes, Results};
 
-/// So many events suffice to predict the checks of a history.
+/// How many of a history's first events are used to predict which checks it needs.
 const HEAD_EVENTS: usize = 20_000;
 
-/// A history that was read. The default stands for one that could not be.
+/// A history that was read. The default is a placeholder for one that could not be read.
 #[derive(Debug, Default)]
 pub struct Recording {
     /// All events of a short history, or the sample of a long one.
     pub events: Vec<Event>,
-    /// The rest of a long one.
+    /// The whole history, if it is long.
     pub long: Option<LongHistory>,
     /// The outcomes of all operations.
     pub outcomes: Outcomes,
@@ -57,15 +58,15 @@ pub enum RecordingError {
 pub struct Reading<'a> {
     /// How much of it may be in memory.
     pub limits: Limits,
-    /// Its run, if it has one.
+    /// The `test.json` of its run, if it has one.
     pub test: Option<&'a TestFile>,
     /// The model to check it against, if not the run's or the inferred one.
     pub model: Option<&'a str>,
     /// The consistency model, if not the run's or the default.
     pub promise: Option<&'a str>,
-    /// As for [`crate::verdict::FailureReason::table`].
+    /// Classifies errors as rejections, as for [`crate::verdict::FailureReason::table`].
     pub is_refusal: fn(&str, &str) -> bool,
-    /// Gets the number of operations so far.
+    /// A callback that receives the number of operations read so far.
     pub progress: &'a dyn Fn(u64),
 }
 
@@ -83,7 +84,8 @@ impl Default for Reading<'_> {
 }
 
 impl Reading<'_> {
-    /// Predicts whether some check needs all of a history that begins like this. It only decides where the history is kept.
+    /// Predicts from its first events whether some check needs the whole history at once. The result only decides whether the
+    /// history stays in memory.
     fn needs_whole_history(&self, events: &[Event]) -> bool {
         let head = &events[..events.len().min(HEAD_EVENTS)];
         let model = self.model.or(self.test.map(|test| test.model.as_str()));
@@ -133,19 +135,19 @@ impl Recording {
         intake.finish(warnings, false)
     }
 
-    /// All operations, given those of [`Self::events`].
+    /// All operations of the history. `paired` must be the operations of [`Self::events`].
     #[must_use]
     pub fn operations<'a>(&'a self, paired: &'a [Operation<'a>]) -> Operations<'a> {
         self.long.as_ref().map_or(Operations::Short(paired), Operations::Long)
     }
 
-    /// Whether only its beginning was read.
+    /// Whether only a prefix of the history was read.
     #[must_use]
     pub fn is_cut(&self) -> bool {
         self.long.as_ref().is_some_and(|long| long.extent().is_cut)
     }
 
-    /// Whether everything that was derived from its [`Operations`] is complete.
+    /// Checks that everything derived from its [`Operations`] so far is complete.
     ///
     /// # Errors
     /// If its temporary file could not be read.
@@ -153,7 +155,7 @@ impl Recording {
         self.long.as_ref().map_or(Ok(()), LongHistory::verify)
     }
 
-    /// The events that concern the findings: all of a short history.
+    /// The events that are relevant to the findings in `results`. For a short history, that is all events.
     ///
     /// # Errors
     /// If its temporary file cannot be read.
@@ -163,7 +165,7 @@ impl Recording {
             .map_or(Cow::Borrowed(&self.events), |excerpt| Cow::Owned(excerpt.events)))
     }
 
-    /// None for a short history.
+    /// The excerpt of a long history for the findings in `results`. `None` for a short history.
     pub(crate) fn excerpt(&self, results: Option<&Results>) -> Result<Option<Excerpt>, String> {
         let Some(long) = &self.long else { return Ok(None) };
         let numbered = results.into_iter().flat_map(Results::numbered).map(|(_, anomaly)| anomaly);
@@ -175,14 +177,14 @@ impl Recording {
     }
 }
 
-/// Takes the events of a history, and moves them to a temporary file once they are too many.
+/// Collects the events of a history in memory, and moves them to a temporary file once they exceed the allowance.
 pub(crate) struct Intake<'a> {
     file: PathBuf,
     reading: Reading<'a>,
     allowance: Allowance,
-    /// Replaces that once it is spent, if the history is indivisible.
+    /// The allowance that replaces `allowance` once that is spent, if some check needs the whole history.
     extension: Option<Allowance>,
-    /// An estimate for the whole history, or 0.
+    /// The estimated number of events in the whole history, or 0 if it is unknown.
     pub(crate) expected_events: usize,
     events: Vec<Event>,
     writer: Option<Writer>,
@@ -204,7 +206,7 @@ impl<'a> Intake<'a> {
         }
     }
 
-    /// Drains the next events.
+    /// Adds the next block of events, and leaves `events` empty.
     pub(crate) fn take(&mut self, events: &mut Vec<Event>) -> Result<(), RecordingError> {
         self.outcomes.add(events, self.reading.is_refusal);
         (self.reading.progress)(self.outcomes.counts().ops);
@@ -226,7 +228,8 @@ impl<'a> Intake<'a> {
         }
     }
 
-    /// Returns whether the events may stay in memory. An indivisible history would only be loaded from the file again.
+    /// Switches to the allowance for indivisible histories if it applies, and returns whether the events may stay in memory.
+    /// Moving such a history to disk gains nothing, because a check would load all of it again.
     fn extend_allowance(&mut self) -> bool {
         let Some(extension) =
             self.extension.take().filter(|_| self.reading.needs_whole_history(&self.events))
@@ -249,9 +252,9 @@ impl<'a> Intake<'a> {
         std::mem::take(&mut self.events).into_iter().try_for_each(|event| writer.push(event)).map_err(failed)
     }
 
-    /// `is_cut`: more events exist.
+    /// Completes the recording. `is_cut` says that the file has more events than were read.
     pub(crate) fn finish(mut self, warnings: Vec<String>, is_cut: bool) -> Result<Recording, RecordingError> {
-        // Only a long history can say that it is cut, which keeps it from passing.
+        // Only a long history can be marked as cut, and that mark prevents a passing verdict.
         if is_cut && self.writer.is_none() {
             self.move_to_disk()?;
         }

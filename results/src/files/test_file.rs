@@ -217,7 +217,7 @@ impl Pacing {
         Self { calm_delays_ns: Self::with_delays(delays_ns).delays_ns, ..self }
     }
 
-    /// Only the delays outside surges, because growler is expected to run late during one.
+    /// A copy with only the timer delays outside surges, because growler is expected to run late during a surge.
     pub(crate) fn outside_surges(&self) -> Self {
         let delays_ns = if self.calm_delays_ns.is_empty() { &self.delays_ns } else { &self.calm_delays_ns };
         Self { delays_ns: delays_ns.clone(), ..Self::default() }
@@ -332,7 +332,7 @@ pub struct PartRecovery {
     pub acked_ns: Option<u64>,
 }
 
-/// Earlier releases probed only with writes.
+/// The default kind of probe. Earlier releases probed only with writes.
 fn write() -> String {
     "write".to_owned()
 }
@@ -359,7 +359,7 @@ impl TestFile {
         }
     }
 
-    /// What takes growler's commands for this run, if anything does.
+    /// The program that accepts growler's commands for this run: `growler`, or the user's own. `None` for a run of `Test::run`.
     fn program(&self) -> Option<&str> {
         self.program.as_ref().map_or(Some("growler"), |program| program.command.as_deref())
     }
@@ -414,11 +414,11 @@ pub fn command_line(arguments: &[String]) -> String {
     shell_line(PROGRAM.get().map_or("growler", String::as_str), arguments)
 }
 
-/// What starts this process, if it is a user's program that takes growler's commands.
+/// The command that starts this process, if it is a user's program that accepts growler's commands.
 #[doc(hidden)]
 pub static PROGRAM: std::sync::OnceLock<String> = std::sync::OnceLock::new();
 
-/// The command that checks a run again. None if no command has its model.
+/// The command that checks a run again. `None` if the run has a custom model, and its program accepts no commands.
 pub(crate) fn check_line(test: Option<&TestFile>, folder: &str) -> Option<String> {
     let of_program = test.filter(|test| test.program.is_some() && ModelKind::of(&test.model).is_custom());
     let program = of_program.map_or(Some("growler"), TestFile::program)?;

@@ -1,4 +1,4 @@
-//! Keeps abandoned work from replacing the files that were written in its place.
+//! Stops an abandoned thread from overwriting the result files that were written after it was abandoned.
 
 use std::cell::RefCell;
 use std::io;
@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-/// The wait for a write in progress. Its thread may have stopped for good, for lack of memory.
+/// How long revoking a permit waits for a write in progress. The writer may be suspended forever, for lack of memory.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 
 thread_local! {
@@ -21,12 +21,12 @@ struct State {
     writing: Mutex<()>,
 }
 
-/// Lets another thread write result files until it is dropped.
+/// Allows another thread to write result files. Dropping the permit revokes it.
 #[derive(Debug, Default)]
 pub struct WritePermit(Arc<State>);
 
 impl WritePermit {
-    /// Wraps all the work of that thread.
+    /// Wraps `work` so that the thread that runs it writes under this permit. `work` must be all that the thread does.
     pub fn bind<F: FnOnce()>(&self, work: F) -> impl FnOnce() + use<F> {
         let state = Arc::clone(&self.0);
         move || {
@@ -43,7 +43,7 @@ impl Drop for WritePermit {
     }
 }
 
-/// Writes, unless this thread had a permit and lost it.
+/// Calls `write`, unless this thread's permit has been revoked. A thread without a permit may always write.
 pub(crate) fn if_permitted<T>(write: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
     CURRENT.with_borrow(|state| {
         let _writing = state.writing.lock();

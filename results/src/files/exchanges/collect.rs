@@ -16,7 +16,8 @@ use super::{Exchange, ExchangesFile, FindingExchanges, Role};
 use crate::text::words::clip;
 use crate::verdict::{Results, Verdict};
 
-/// Findings are numbered so that one of each type precedes the second of any, so these limits cost only repetitions.
+/// The most findings that keep their exchanges. Findings are numbered so that one of each type precedes the second of any, so
+/// this limit and the next drop repeated types first.
 const FINDINGS_MAX: usize = 100;
 const FILE_BYTES_MAX: usize = 12 << 20;
 const FINDING_BYTES_MAX: usize = 512 << 10;
@@ -73,7 +74,7 @@ struct Selection {
     key: Option<String>,
     exchanges: Vec<Exchange>,
     bytes: usize,
-    /// A request about several items is several operations. It is kept once.
+    /// The operations whose exchanges are already included. A request for several items is several operations, and is kept once.
     covered: BTreeSet<u64>,
     /// The operations whose exchanges are missing, by reason.
     missing: BTreeMap<String, BTreeSet<u64>>,
@@ -145,12 +146,14 @@ impl Collector<'_> {
         }
     }
 
-    /// A proof may be a single read, such as that of a torn item. The writes around it are what a script must repeat.
+    /// Adds writes to the same items that overlap or precede the counterexample. A counterexample may be a single read, such as
+    /// that of a torn item, and a script that reproduces it must repeat those writes.
     fn add_nearby_writes(&mut self, selection: &mut Selection, anomaly: &Anomaly) {
         let all = self.operations;
         let position = |op: &u64| all.binary_search_by_key(op, |op| op.index).ok();
         let proof: Vec<usize> = anomaly.ops.iter().take(OPERATIONS_MAX).filter_map(position).collect();
         let Some(&first) = proof.iter().min() else { return };
+        // An item is relevant if it is the finding's key or, without a key, if the counterexample's requests name it.
         let requests = selection.exchanges.iter().filter(|exchange| exchange.role == Role::Proof);
         let requested: BTreeSet<_> =
             requests.flat_map(|exchange| keys_in(exchange.request.as_bytes())).collect_tree();
@@ -158,6 +161,7 @@ impl Collector<'_> {
         let concerns =
             |item: &ItemKey| key.as_ref().map_or_else(|| requested.contains(item), |key| item.is(key));
 
+        // Choose candidates from the history first, because reading the log is expensive.
         let overlapping = proof.iter().flat_map(|&at| {
             let (start, end) = (all[at].start_ns(), all[at].end_ns().unwrap_or(all[at].start_ns()));
             let around = all[at.saturating_sub(1_000)..].iter().take_while(move |op| op.start_ns() <= end);
@@ -172,6 +176,7 @@ impl Collector<'_> {
             (overlapping.filter(may_concern).take(CANDIDATES_MAX).collect(), OVERLAPPING_WRITES_MAX),
             (preceding.filter(may_concern).take(CANDIDATES_MAX).collect(), PRECEDING_WRITES_MAX),
         ];
+        // Keep the first candidates whose logged requests do write a relevant item.
         let writes_it = |entry: &Rc<Entry>| {
             let mut writes = entry.exchanges.iter().filter(|raw| WRITE_APIS.contains(&&*raw.api));
             writes.any(|raw| keys_in(&raw.request).iter().any(concerns))
@@ -190,7 +195,7 @@ impl Collector<'_> {
     }
 
     fn exchange(&self, raw: &RawExchange, role: Role, key: Option<&str>) -> Exchange {
-        // Requests too: a cursor or a shard iterator is the server's text.
+        // Requests are redacted too, because a cursor or a shard iterator is text that came from the server.
         let clean = |text: &[u8]| redact(&abbreviate(text), self.secrets);
         let (mut request, mut response) = (clean(&raw.request), raw.response.as_deref().map(clean));
         let discarded = raw.status.is_some();

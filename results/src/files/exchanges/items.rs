@@ -26,7 +26,8 @@ impl ItemKey {
         self.is_in(key) || key.rsplit_once('/').is_some_and(both)
     }
 
-    /// The stored partition key may have a prefix: the run's id in a shared table, or a letter before a number.
+    /// Whether the item has this partition key. The stored key may have a prefix: the run's id in a shared table, or a letter
+    /// before a number.
     fn is_in(&self, partition: &str) -> bool {
         let numeric = partition.starts_with(|c: char| c.is_ascii_digit());
         let continues = |c: char| c.is_ascii_digit() || (c.is_alphabetic() && !numeric);
@@ -49,7 +50,7 @@ pub(super) fn keys_in(body: &[u8]) -> Vec<ItemKey> {
     items_in(&serde_json::from_slice(body).unwrap_or_default()).into_iter().map(|(key, _)| key).collect()
 }
 
-/// How relevant a call is to a finding's key.
+/// How relevant a call is to a finding's key, from most to least.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Relevance {
     /// It mentions the item.

@@ -30,7 +30,7 @@ const QUEUED_BYTES_MAX: usize = 64 << 20;
 const CACHED_BYTES_MAX: usize = 16 << 20;
 const ZSTD_LEVEL: i32 = -1;
 
-/// Calls that define a table. They are held in memory, because every script needs them.
+/// The calls that define a table. They are kept in memory, because every reproduction script needs them.
 const SET_UP_APIS: [&str; 4] = ["CreateTable", "UpdateTable", "UpdateTimeToLive", "DescribeTable"];
 const SET_UP_MAX: usize = 32;
 
@@ -75,7 +75,7 @@ pub struct ExchangeLog {
 struct State {
     batch: Vec<u8>,
     batch_ops: Option<RangeInclusive<u64>>,
-    /// Spans the operations that did not fit in the queue.
+    /// A range that covers the operations whose batches were dropped because the queue was full.
     dropped: Option<RangeInclusive<u64>>,
     set_up: Vec<RawExchange>,
     writer: io::Result<Writer>,
@@ -143,14 +143,14 @@ fn unlinked_ring(directory: &Path) -> io::Result<Ring> {
     std::fs::remove_file(path)?;
     // Some network file systems report no size at all.
     let disk = nix::sys::statvfs::fstatvfs(&file).ok().filter(|disk| disk.blocks() > 0);
-    // The widths of these numbers depend on the system.
+    // The integer types of these fields differ between platforms.
     let free = disk.map(|disk| u128::from(disk.blocks_available()) * u128::from(disk.fragment_size()));
     let free = free.and_then(|bytes| u64::try_from(bytes).ok()).unwrap_or(u64::MAX);
     Ok(Ring::new(file, DISK_BYTES_MAX.min(free / 4)))
 }
 
 impl State {
-    /// Of repeated calls, such as polls of `DescribeTable`, the last is kept.
+    /// Stores a call that defines a table. Of repeated calls, such as polls of `DescribeTable`, only the last is kept.
     fn keep_set_up(&mut self, new: &RawExchange) {
         self.set_up.retain(|old| old.api != new.api || old.request != new.request);
         if self.set_up.len() < SET_UP_MAX {

@@ -28,7 +28,7 @@ pub(super) struct Ring {
     next_offset: u64,
     head: Vec<Frame>,
     tail: VecDeque<Frame>,
-    /// Spans the operations that the cap discarded.
+    /// A range that covers the operations whose batches were discarded to stay within the capacity.
     pub(super) evicted: Option<RangeInclusive<u64>>,
 }
 
@@ -49,6 +49,7 @@ impl Ring {
             widen(&mut self.evicted, &ops);
             return Ok(());
         }
+        // Once the head is full, frames go to the ring in the second half, where they overwrite the oldest.
         let in_head = self.next_offset + size <= half;
         if !in_head {
             self.next_offset = self.next_offset.max(half);

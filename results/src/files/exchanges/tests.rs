@@ -1,4 +1,4 @@
-//! From the log to `exchanges.json`.
+//! Tests of how exchanges get from the log to `exchanges.json`.
 
 use growler_checker::dynamodb::redaction::redact;
 use growler_checker::history::{Event, EventType, History, Process};
