@@ -139,7 +139,7 @@ impl Verdict {
         }
     }
 
-    /// The lowest wins.
+    /// The rank in `combine`, where the lowest wins.
     fn precedence(self) -> u8 {
         match self {
             Self::Violation => 0,

@@ -26,11 +26,11 @@ pub struct BusyPeriod {
     pub taken_ns: u64,
 }
 
-/// The time that other processes affected: each busy period, and as long again for the queues that it left to drain.
+/// The time that other processes affected: each busy period, followed by an equally long time for queues to drain.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct BusyTime {
     periods: Vec<BusyPeriod>,
-    /// Disjoint and in order.
+    /// The affected time as disjoint, sorted pairs of start and end, ns.
     pub(crate) windows: Vec<(u64, u64)>,
 }
 
@@ -59,7 +59,7 @@ impl BusyTime {
         !period.is_empty() && self.within(period) >= (period.end - period.start).div_ceil(2)
     }
 
-    /// What the other processes took, as a clause. `None` if the machine was never busy.
+    /// A clause that says how much CPU the other processes took. `None` if the machine was never busy.
     pub(crate) fn describe(&self) -> Option<String> {
         let sum = |part: fn(&BusyPeriod) -> u64| self.periods.iter().map(part).reduce(u64::saturating_add);
         let (taken_ns, length_ns) = (sum(|p| p.taken_ns)?, sum(|p| p.end_ns - p.start_ns)?);
@@ -70,8 +70,10 @@ impl BusyTime {
         ))
     }
 
-    /// The earliest time at which a probe might have been served on a quiet machine. Probes stop at the deadline, so
-    /// one that was never served has a time only if most of its wait was affected.
+    /// The earliest time at which a probe might have been served on an idle machine: `served_ns` minus the affected time.
+    ///
+    /// `allowed` ends at the deadline, where probes stop. A probe that was never served counts as served at the deadline if at
+    /// least half of its wait was affected, and otherwise gives `None`.
     pub(crate) fn served_at_best(&self, allowed: &Range<u64>, served_ns: Option<u64>) -> Option<u64> {
         let at = served_ns.or(self.dominates(allowed).then_some(allowed.end))?;
         Some(at - self.within(&(allowed.start..at)))

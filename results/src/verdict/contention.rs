@@ -9,8 +9,8 @@
 //!
 //! If an allowed finding excluded a write's condition or acknowledgement, the write counts as unacknowledged.
 //!
-//! **Cost.** O(n log n): an operation's overlaps are the writes that began before it ended, less those that ended before it
-//! began.
+//! **Cost.** O(n log n). The number of writes that overlap an operation is the number that began before it ended, minus the
+//! number that ended before it began.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -107,12 +107,12 @@ impl Exposure {
         exposure
     }
 
-    /// Counts the writes of one key.
+    /// Adds the writes of one key to the counts.
     fn count(&mut self, writes: &[Write]) {
         let changes = writes.iter().filter(|write| !matches!(write.sort, WriteKind::Check));
         let all = Overlaps::new(changes.map(|write| (write.call, write.ret)));
         for write in writes {
-            // A write overlaps itself.
+            // `all` includes the write itself, unless it is only a check, so that overlap is discounted.
             let (raced, itself) = match write.sort {
                 WriteKind::Conditional => (&mut self.conditional, 1),
                 WriteKind::Blind => (&mut self.blind, 1),
@@ -165,6 +165,7 @@ fn write_kind(operation: &Operation<'_>) -> Option<WriteKind> {
     }
 }
 
+/// The mean number of concurrent operations: their total duration, divided by the time from the first invocation to the last.
 fn average(operations: &[Operation<'_>]) -> f64 {
     let [first, .., last] = operations else { return 0.0 };
     let open_ns: u64 =

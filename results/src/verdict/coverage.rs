@@ -1,4 +1,4 @@
-//! What a run covered, and what it must cover not to be vacuous.
+//! What a run covered, and the minimum coverage below which it is vacuous.
 //!
 //! It is stored in `test.json` as part of [`super::RunEnd`] and checked again from there, so a new field needs only a
 //! default for older runs.
@@ -68,7 +68,7 @@ pub struct Cut {
 }
 
 impl Coverage {
-    /// Whether a run with `ok` successful operations missed a requirement that a longer one could meet.
+    /// Whether a run with `ok` successful operations missed a coverage requirement that a longer run could meet.
     pub(crate) fn needs_more_time(&self, ok: u64) -> bool {
         let has_unreached_fault =
             self.faults.values().any(|fault| fault.installed == 0 && fault.unreached > 0);
@@ -115,7 +115,7 @@ impl Coverage {
         })
     }
 
-    /// What an early end of the load left untested, if it ended early.
+    /// A sentence on what was left untested because the load ended early. `None` if it ran to its end.
     pub(super) fn untested_by_cut(&self) -> Option<String> {
         let Cut { by, after_ns, planned_ns } = self.cut.as_ref()?;
         let untested = share(planned_ns.saturating_sub(*after_ns), *planned_ns);
@@ -154,7 +154,8 @@ fn installed<'p>(plan: &'p PlanFile, kind: &str) -> impl Iterator<Item = &'p Fau
     plan.faults.iter().filter(move |f| f.fault == kind && f.outcome == Some(FaultOutcome::Installed))
 }
 
-/// The invocations that tested a kind of fault. `earlier_ns` is the time of the last one before these events.
+/// Counts the invocations in `events` that happened while a fault of this kind was in effect. If `events` is a chunk of a long
+/// history, `earlier_ns` is the time of the last invocation in the earlier chunks.
 pub(super) fn invoked_during(events: &[Event], plan: &PlanFile, kind: &str, earlier_ns: Option<u64>) -> u64 {
     let invocations = events.iter().filter(|e| e.kind == EventType::Invoke && e.process != Process::Nemesis);
     let times = invocations.map(|e| e.time);
@@ -162,6 +163,7 @@ pub(super) fn invoked_during(events: &[Event], plan: &PlanFile, kind: &str, earl
 
     let window = |fault: &FaultEntry| {
         let active = fault.window(u64::MAX).filter(|&(from, _)| from <= last)?;
+        // The window of a fault with lasting effects extends to the next invocation, unless an earlier chunk had that.
         if earlier_ns >= Some(active.0) { Some(active) } else { fault.tested_window(events) }
     };
     let windows: Vec<_> = installed(plan, kind).filter_map(window).filter(|&(_, to)| to >= first).collect();

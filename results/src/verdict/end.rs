@@ -41,7 +41,7 @@ impl RunEnd {
     /// The note of a run that could not detect crashes. It is shown with the check `crashes`.
     pub const UNWATCHED: &'static str = "growler started no node, so it saw no exit status or log";
 
-    /// The end of a run that recorded none.
+    /// The placeholder for a run that recorded no end. It counts as interrupted.
     #[must_use]
     pub fn unrecorded() -> Self {
         let why = "the run has no recorded end: growler was killed, or is still running";

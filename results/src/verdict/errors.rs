@@ -12,15 +12,16 @@ use serde::{Deserialize, Serialize};
 use crate::text::redaction::known::masked_output;
 use crate::text::words::count;
 
-/// Further names are counted together.
+/// The most error names that are counted separately. Further ones count as `OTHER_NAMES`.
 const NAMES_MAX: usize = 32;
 const OTHER_NAMES: &str = "other errors";
 
-/// Further messages of one name are not kept.
+/// The most distinct messages that are kept for one error name.
 const MESSAGES_MAX: usize = 8;
 const MESSAGE_CHARS_MAX: usize = 2000;
 
-/// Growler's own names for what a slow or starting node causes, and the two that the client protocol defines.
+/// The names of transient errors: growler's own for the failures of a slow or starting node, and the two that the protocol for
+/// external clients defines.
 const PASSING: [&str; 9] = [
     "connection-refused",
     "connection-closed",
@@ -38,21 +39,22 @@ const PASSING: [&str; 9] = [
 pub struct RequestError {
     /// Its name in a history.
     pub name: String,
-    /// May be empty.
+    /// The server's or client's message, which may be empty.
     pub message: String,
-    /// Whether it is a timeout, or known to pass.
+    /// Whether it is a timeout, or an error that is known to be transient.
     pub is_retryable: bool,
 }
 
 impl RequestError {
-    /// `is_refusal` says whether the protocol takes the name for a rejection of the request as such.
+    /// Classifies an error by its name. `is_refusal` says whether the protocol treats it as a rejection of an invalid request,
+    /// which is never retryable.
     #[must_use]
     pub fn new(name: &str, message: &str, is_refusal: bool) -> Self {
         let may_pass = match ErrorClass::of(name) {
             ErrorClass::Throttled | ErrorClass::TimedOut | ErrorClass::ServerError => true,
             ErrorClass::Client(failure) => matches!(failure, ClientFailure::Timeout | ClientFailure::Busy),
             ErrorClass::MissingTable => false,
-            // DynamoDB's other exceptions are refusals unless they are documented to pass.
+            // A capitalized name is one of DynamoDB's exceptions. Those not documented as transient have `is_refusal` set.
             ErrorClass::Other => {
                 PASSING.contains(&name) || name.starts_with(|c: char| c.is_ascii_uppercase())
             }
@@ -61,7 +63,7 @@ impl RequestError {
         Self { name: name.to_owned(), message: message.to_owned(), is_retryable }
     }
 
-    /// A clause that can follow any sentence about availability.
+    /// A clause that quotes this error as the most frequent one. It can follow any sentence about availability.
     pub(crate) fn quotation(&self) -> String {
         format!("the most frequent error was {self}")
     }
@@ -96,7 +98,7 @@ impl ErrorCounts {
     pub fn add(&mut self, error: &RequestError) {
         let has_room = self.0.len() < NAMES_MAX || self.0.contains_key(&error.name);
         let name = if has_room { &error.name } else { OTHER_NAMES };
-        // Redacted first, since half of a secret would not be recognised.
+        // Redact before truncating, because half of a secret would not be recognized.
         let text = masked_output(&error.message).chars().take(MESSAGE_CHARS_MAX).collect();
 
         let messages = vec![Message { text, count: 1 }];
@@ -128,14 +130,14 @@ impl ErrorCounts {
         self.0.values().all(|occurrences| occurrences.is_retryable)
     }
 
-    /// Whether more than half are of these classes.
+    /// Whether more than half of the counted errors belong to these classes.
     pub(super) fn are_mostly(&self, classes: &[ErrorClass]) -> bool {
         let all: u64 = self.0.values().map(|occurrences| occurrences.count).sum();
         let matching = self.0.iter().filter(|(name, _)| classes.contains(&ErrorClass::of(name)));
         2 * matching.map(|(_, occurrences)| occurrences.count).sum::<u64>() > all
     }
 
-    /// `7 timeout, 2 http-500`.
+    /// Lists the counts, the most frequent first: `7 timeout, 2 http-500`.
     pub(super) fn list(&self) -> String {
         let mut all: Vec<_> = self.0.iter().collect();
         all.index_sort_by_key(|(_, occurrences)| Reverse(occurrences.count));

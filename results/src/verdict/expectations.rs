@@ -5,7 +5,7 @@
 
 use growler_checker::finding::{Finding, Verification};
 
-/// Whether the first anomaly name matches the second, as itself or as a parent.
+/// `admits(parent, child)`: whether the anomaly `parent` is the same as `child`, or a more general one.
 pub(super) type Admits<'a> = &'a dyn Fn(&str, &str) -> bool;
 
 /// `--allow` and `--expect`.
@@ -18,8 +18,8 @@ pub struct Expectations {
 }
 
 impl Expectations {
-    /// Whether an anomaly of this name, or a parent of it, is allowed or expected. `admits(parent, child)` is the catalogue
-    /// of anomalies.
+    /// Whether this anomaly, or a more general one, is allowed or expected. `admits(parent, child)` looks up that relation in the
+    /// catalogue of anomalies.
     #[must_use]
     pub fn permit(&self, anomaly: &str, admits: &dyn Fn(&str, &str) -> bool) -> bool {
         matches(&self.allow, anomaly, admits) || self.expects(anomaly, admits)
@@ -29,7 +29,7 @@ impl Expectations {
         matches(&self.expect, anomaly, admits)
     }
 
-    /// Whether a finding is allowed or expected, or passes the baseline. The other causes that fit it do not count.
+    /// Whether a finding is allowed or expected, or passes the baseline. Its alternative causes (`also_fits`) do not count.
     pub(crate) fn permit_finding(&self, finding: &Finding, admits: Admits<'_>) -> bool {
         finding.passes_baseline() || finding.names().any(|name| self.permit(name, admits))
     }

@@ -9,10 +9,10 @@ use super::errors::ErrorCounts;
 use crate::text::visible::visible;
 use crate::text::words::{count, share};
 
-/// Failures are many if more than one request in this number failed.
+/// Failures are reported if more than one in this many requests failed.
 const ONE_IN: u64 = 20;
 
-/// Fewer failures are never many.
+/// The minimum number of failures that is reported.
 const FAILED_MIN: u64 = 5;
 
 /// The failures of a run's main phase outside faults. Failed conditions and conflicts are not failures.
@@ -42,12 +42,12 @@ impl FailedRequests {
         Self::are_many(self.protocol_errors, self.requests)
     }
 
-    /// Whether most requests failed, or a custom client broke the protocol at many.
+    /// Whether the failures make the run vacuous: most requests failed, or a custom client often broke the protocol.
     pub(crate) fn prevent_a_pass(&self) -> bool {
         self.failed > self.requests / 2 || self.has_broken_client()
     }
 
-    /// The sentence, with the whole message that the history's `errors` have for its error.
+    /// Describes the failures, and quotes the most frequent message that `errors` has for the commonest error.
     pub(crate) fn quoting(&self, errors: &ErrorCounts) -> String {
         let error = errors.named(&self.error).filter(|error| !error.message.is_empty());
         self.sentence(&error.map(|error| format!(": “{}”", error.message)).unwrap_or_default())

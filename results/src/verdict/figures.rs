@@ -164,7 +164,7 @@ impl Status {
 /// The name of the check that holds missed objectives.
 pub const CHECK: &str = "objectives";
 
-/// The name of the check that goodput returns after a surge.
+/// The name of the check that goodput recovers after a surge.
 pub(crate) const GOODPUT: &str = "goodput";
 
 /// The quiet table before the noise.
@@ -346,8 +346,8 @@ impl Metric {
         matches!(self, Self::Goodput | Self::Slowdown)
     }
 
-    /// The samples that a value needs. A percentile needs three beyond it: if none of 300 requests is slow, then fewer
-    /// than 1 % are, with a confidence of 95 %.
+    /// The minimum number of samples for a meaningful value. A percentile needs enough to expect three beyond it (the rule of
+    /// three): if none of 300 requests is slow, then fewer than 1 % are, with a confidence of 95 %.
     #[must_use]
     pub fn min_samples(self) -> u64 {
         match self.permille() {

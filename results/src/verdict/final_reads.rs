@@ -1,6 +1,6 @@
-//! The coverage of a run's final reads, as `test.json` stores it. The checker has the rule.
+//! The coverage of a run's final reads, as `test.json` stores it. The checker's `FinalCoverage` decides whether it suffices.
 //!
-//! If too many failed on a system that growler itself healed, the system has not recovered.
+//! If too many final reads failed on a system that growler itself healed, the system counts as not recovered.
 
 use growler_checker::history::Operation;
 use growler_checker::internal::FinalCoverage;
@@ -24,13 +24,13 @@ pub struct Ending {
 }
 
 impl Ending {
-    /// The coverage of a history whose final reads began at `from_ns`.
+    /// The coverage of a history whose final reads began at `from_ns`. `ours` says that growler runs and heals the system.
     #[must_use]
     pub fn of(operations: &[Operation<'_>], from_ns: u64, ours: bool) -> Self {
         Self::stored(FinalCoverage::of_run(operations, from_ns, None), ours)
     }
 
-    /// The same for a model whose read-only functions are `reads`.
+    /// Like `of`, for a custom model whose read-only functions are `reads`.
     #[doc(hidden)]
     #[must_use]
     pub fn with_reads(operations: &[Operation<'_>], from_ns: u64, ours: bool, reads: &[&str]) -> Self {
@@ -53,7 +53,7 @@ impl Ending {
         }
     }
 
-    /// Whether so many final reads failed, on a system that growler healed, that it has not recovered.
+    /// Whether the system counts as not recovered: growler healed it, and still too many final reads failed.
     pub(crate) fn is_not_recovered(&self) -> bool {
         self.ours && self.coverage().has_many_failures()
     }

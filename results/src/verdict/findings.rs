@@ -1,4 +1,4 @@
-//! The findings of all checks as one list: without repeats, the most severe first, with their true totals.
+//! Merges the findings of all checks into one list, without duplicates and with the most severe first, and counts their totals.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,10 +14,10 @@ use crate::text::words::grouped;
 /// The approximate limit on a check's listed findings. A server whose old images are all wrong has thousands.
 const LISTED: usize = 1_000;
 
-/// Shortens the list of a report's findings, and counts all of them in its stats.
+/// Cuts a report's findings down to about `LISTED`, and records the full count of each name in its stats.
 ///
-/// Each finding relies on what the earlier ones of its key excluded, so each key keeps its first ones. It keeps all of them
-/// if a later one is the first of its [`FindingClass`].
+/// A finding depends on the observations that earlier findings on its key excluded, so each key keeps a prefix of its findings. A
+/// key keeps all of them if the cut would drop the first finding of some [`FindingClass`].
 pub(super) fn shorten(report: &mut Report) {
     if report.findings.len() <= LISTED {
         return;
@@ -51,7 +51,7 @@ pub(super) fn distinct<'f>(
     is_violation: impl Fn(&Finding) -> bool,
 ) -> Vec<&'f Finding> {
     let mut all: Vec<_> = findings.enumerate().collect();
-    // Of two that are the same, the one with more names is kept, and then the one that explains more.
+    // Of two duplicates, keep the one with more general names, and then the one that explains more responses.
     all.index_sort_by_key(|(_, one)| Reverse((one.general_names.len(), one.count, one.anomaly.ops.len())));
     let mut kept: BTreeMap<_, Vec<(usize, &Finding)>> = BTreeMap::new();
     for (at, finding) in all {
@@ -66,6 +66,8 @@ pub(super) fn distinct<'f>(
     kept.into_iter().map(|(_, finding)| finding).collect()
 }
 
+/// Whether `finding` duplicates `other`, which has the same name and key: it comes from another check, adds no general name, and
+/// has the same cause. If either has no cause, its operations must all be among those of `other`.
 fn is_repeat(finding: &Finding, other: &Finding) -> bool {
     let ops = &finding.anomaly.ops;
     finding.check != other.check
@@ -76,8 +78,8 @@ fn is_repeat(finding: &Finding, other: &Finding) -> bool {
         }
 }
 
-/// Sorts findings as they are shown: the forbidden before the allowed, one of each name before the second of any, and then
-/// by `severity`. Of one name, the one with the shortest proof comes first.
+/// Sorts findings into display order: the forbidden before the allowed, one of each name before the second of any, and then by
+/// `severity`. Within a name, the shortest counterexample comes first.
 pub(super) fn ranked<'a, T>(
     found: impl Iterator<Item = T>,
     anomaly: impl Fn(&T) -> &'a Anomaly,
@@ -95,8 +97,8 @@ pub(super) fn ranked<'a, T>(
     all.into_iter().map(|(_, one)| one).collect()
 }
 
-/// The number of findings with this name, of which `listed` are known to be distinct. A check that lists only some counts
-/// all in its stats. Several checks may count the same ones, so their counts are not added.
+/// The total number of findings with this name, given that `listed` distinct ones are listed. A check that lists only some has
+/// the full count in its stats. Several checks may count the same findings, so this takes the maximum, not the sum.
 pub(super) fn total<'s>(
     name: &str,
     listed: usize,

@@ -30,7 +30,7 @@ pub struct VerdictInput {
     pub failures: Vec<FailureReason>,
     /// The errors of the requests that were not served.
     pub errors: ErrorCounts,
-    /// Those of the final reads among them.
+    /// The subset of `errors` that comes from the final reads.
     pub final_read_errors: ErrorCounts,
     /// `--allow` and `--expect`.
     pub expectations: Expectations,
@@ -38,17 +38,17 @@ pub struct VerdictInput {
     pub baseline: Option<Gate>,
     /// How the run ended. `None` for a bare history.
     pub run: Option<RunEnd>,
-    /// What the judge of the nodes decided. Without it, `run` has the missed recoveries.
+    /// The verdict on the nodes' outages. If it is absent, it is derived from the missed recoveries in `run`.
     pub service: Option<ServiceVerdict>,
-    /// The run's failovers, and their minimum.
+    /// The run's failovers and restarts, and the minimum number of failovers that it requires.
     pub disruptions: Option<super::nodes::failovers::Disruptions>,
     /// The run's notes. `RunEnd::notes` holds only their text, and is not read.
     pub run_notes: Vec<Note>,
     /// Whether the server has each optional feature that the run probed before its load.
     pub features: FeatureSupport,
-    /// Why measurements of the run prove too little, whatever the checks found.
+    /// The reasons why the run's measurements make it vacuous, whatever the checks found.
     pub inconclusive: Vec<String>,
-    /// The steps after the load that did not finish, and that a later check can repeat.
+    /// The verdict and reason for each step after the load that did not finish. A later `growler check` can repeat these steps.
     pub unfinished: Vec<(Verdict, String)>,
 }
 
@@ -82,7 +82,7 @@ impl VerdictInput {
         self.evaluation.reports.insert(name.to_owned(), named(name, report));
     }
 
-    /// The evaluation of the history together with that of its run.
+    /// The evaluation of the history, combined with the checks of the run itself and with what the nodes' events excuse.
     pub(super) fn whole_evaluation(&self) -> Evaluation {
         let final_reads = self.run.as_ref().map(|run| {
             let ending = run.coverage.ending.as_ref().filter(|_| run.interrupted.is_none());
@@ -96,7 +96,8 @@ impl VerdictInput {
         evaluation
     }
 
-    /// The checks' reports, with those about recovery and crashes. A run without operations shows no other checks.
+    /// The checks' reports, plus `recovery` and `crashes` for a run. A run without operations shows only those two, and only if
+    /// they have findings.
     pub(crate) fn reports(&self) -> BTreeMap<String, Report> {
         let Some(run) = &self.run else { return self.evaluation.reports.clone() };
         let happened = self.stats.ops > 0;
@@ -111,7 +112,7 @@ impl VerdictInput {
         let recovery = self.recovery();
         let undecided = recovery.undecided.map(|_| "it is undecided");
         let unwatched = self.run_notes.iter().find(|note| note.kind == NoteKind::NodesNotWatched);
-        // On growler's own nodes, failed final reads count as a failed recovery too.
+        // A run without faults tests recovery only on growler's own nodes, where failed final reads count as not recovered.
         let is_foreign = run.coverage.ending.as_ref().map_or(unwatched.is_some(), |ending| !ending.ours);
         let no_faults = (is_foreign && run.coverage.faults.is_empty()).then_some("no fault was injected");
         let unrecorded = (*run == RunEnd::unrecorded()).then_some("the run has no recorded end");
@@ -127,7 +128,7 @@ impl VerdictInput {
     pub(crate) fn notes(&self) -> Vec<Note> {
         let of_run = self.run_notes.iter().filter(|note| note.kind != NoteKind::NodesNotWatched);
         let mut evaluation = self.whole_evaluation();
-        // Most files have unread keys. That only matters if the file could pass.
+        // Most bare histories have keys without a final read. Omit the note about them if the verdict is a violation anyway.
         let is_refuted =
             evaluation.validity() == Validity::Invalid && self.expectations == Expectations::default();
         if is_refuted && self.run.is_none() {

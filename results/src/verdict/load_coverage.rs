@@ -12,10 +12,10 @@ use crate::history::expected_rejections::ExpectedRejections;
 use crate::history::long::{LongHistory, Operations};
 use crate::plan::PlanFile;
 
-/// What a load is measured against.
+/// The facts about a run that are needed to measure the coverage of its load.
 #[derive(Debug, Clone)]
 pub struct LoadCoverage {
-    /// When the set-up ended. What came before counts for nothing.
+    /// When the set-up ended. Earlier operations are ignored.
     pub from_ns: u64,
     /// The faults as they happened.
     pub plan: PlanFile,
@@ -27,9 +27,9 @@ pub struct LoadCoverage {
     pub final_reads_ns: Option<u64>,
     /// The read-only functions of a custom model.
     pub reads: Option<&'static [&'static str]>,
-    /// As for [`super::FailureReason::table`].
+    /// Classifies errors as rejections, as for [`super::FailureReason::table`].
     pub is_refusal: fn(&str, &str) -> bool,
-    /// They are no refusals.
+    /// The failures that are expected with `leader-only`. They do not count as rejections of invalid requests.
     pub expected: ExpectedRejections,
 }
 
@@ -38,7 +38,8 @@ impl LoadCoverage {
         &operations[operations.partition_point(|operation| operation.start_ns() < self.from_ns)..]
     }
 
-    /// The coverage of a short history, or of a long one with this sample. The caller adds the requirements.
+    /// Measures the coverage of `history`. If `long` is given, it is scanned instead, and `history` is its sample. The caller
+    /// adds the requirements, such as `--min-ok`.
     #[must_use]
     pub fn measure(&self, history: &History<'_>, long: Option<&LongHistory>) -> Coverage {
         let mut coverage = Coverage::of(&[], &self.plan, &self.functions, &self.faults, 0);
@@ -72,7 +73,7 @@ impl LoadCoverage {
         Coverage { refused, ending, exposure: Some(contention.exposure), ..coverage }
     }
 
-    /// The contention without these excluded observations.
+    /// The contention in the load, where writes whose observations are in `dropped` count as unacknowledged.
     #[must_use]
     pub fn contention(&self, operations: Operations<'_>, dropped: &[Dropped]) -> Exposure {
         let mut contention = ContentionSum::default();
@@ -81,7 +82,7 @@ impl LoadCoverage {
     }
 }
 
-/// A lower bound, since it misses the few overlaps between chunks.
+/// Sums the contention over chunks. The result is a lower bound, because it misses the few overlaps between chunks.
 #[derive(Default)]
 struct ContentionSum {
     exposure: Exposure,

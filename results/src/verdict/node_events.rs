@@ -1,4 +1,5 @@
-//! What happened to a run's nodes: the lines of `node-events.jsonl`. They are observations, and [`super::nodes`] judges them.
+//! What happened to a run's nodes: the lines of `node-events.jsonl`. They are only observations, from which [`super::nodes`]
+//! derives a verdict.
 #![allow(missing_docs, reason = "internal, and most names suffice")]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::busy_time::BusyPeriod;
 use super::errors::ErrorCounts;
 
-/// Nanoseconds since the run began. Negative for what a window of a watch inherits.
+/// Nanoseconds since the run began. It is negative for an event that a window of a watch inherits from before its start.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Time(pub i64);
 
@@ -19,13 +20,13 @@ impl Time {
         Self(i64::try_from(ns).unwrap_or(i64::MAX))
     }
 
-    /// Zero for a time before the run.
+    /// The time in nanoseconds, or zero if it is before the run.
     #[must_use]
     pub fn ns(self) -> u64 {
         u64::try_from(self.0).unwrap_or(0)
     }
 
-    /// Zero if `earlier` is later.
+    /// The time elapsed since `earlier`, or zero if `earlier` is later.
     pub(super) fn since(self, earlier: Self) -> Duration {
         Duration::from_nanos(Self(self.0.saturating_sub(earlier.0)).ns())
     }
@@ -52,20 +53,20 @@ pub enum Controller {
     Local,
     Agent,
     Commands,
-    /// Only somebody else.
+    /// Somebody else: growler can neither start nor stop the node.
     External,
 }
 
-/// One observation. Where its `node` is optional, none means all nodes.
+/// One observation. In a variant whose `node` is optional, `None` means all nodes, unless the variant says otherwise.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(tag = "event", rename_all = "kebab-case")]
 pub enum NodeEvent {
     Begin(Setting),
-    /// The node has neither an endpoint of its own, nor a probe, nor an agent.
+    /// The node's health cannot be checked, because it has no endpoint of its own, no probe and no agent.
     HealthUnchecked {
         node: String,
     },
-    /// Its health probe shows only that it runs or listens.
+    /// The node's health probe shows only that it runs or listens.
     ReadinessUnchecked {
         node: String,
     },
@@ -84,7 +85,7 @@ pub enum NodeEvent {
         period: Period,
     },
     Intervention(Intervention),
-    /// A run of a maintenance command. Its error is no finding.
+    /// A run of a maintenance command. An error from it is not a finding.
     Maintenance {
         name: String,
         node: String,
@@ -93,7 +94,7 @@ pub enum NodeEvent {
     },
     Exit(Exit),
     ProcessEnd(ProcessEnd),
-    /// The node was down, or did not start, while no fault held it. It may have failed earlier.
+    /// The node was found down, or did not start, while no fault was keeping it down. It may have failed before `at`.
     FoundDown {
         node: String,
         at: Time,
@@ -121,19 +122,21 @@ pub enum NodeEvent {
     HealError {
         reason: String,
     },
-    /// A fault outlasted the attempts to heal it. `unhealed` is what a later attempt left too, with the remedies.
+    /// The attempts to heal a fault failed. `unhealed` describes the faults that a later attempt also left active, and how to
+    /// repair them.
     FailedHeal {
         node: Option<String>,
         at: Time,
         unhealed: Vec<String>,
     },
-    /// The machine lacked a resource, perhaps from `at` on.
+    /// The machine ran out of a resource, such as disk space. The shortage may have begun as early as `at`.
     Shortage {
         node: Option<String>,
         at: Time,
         reason: String,
     },
-    /// Growler's client, or the user's, kept the probes of this node, or of the cluster's route, from being sent.
+    /// A failure of growler's client, or the user's, prevented probes from being sent to this node. Without a node, it concerns
+    /// the clients' route to the cluster.
     ClientFailure {
         node: Option<String>,
         period: Period,
@@ -144,18 +147,18 @@ pub enum NodeEvent {
         from: Time,
         until: Time,
     },
-    /// They could have shown nothing, or a false loss.
+    /// The final reads were skipped, because they would have shown nothing, or a loss that is not real.
     FinalReadsSkipped,
     End {
         at: Time,
     },
 }
 
-/// The nodes before the load.
+/// The state of the cluster before the load.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Setting {
     pub nodes: BTreeMap<String, Controller>,
-    /// Whether growler has started all that run, and would see each exit.
+    /// Whether growler started every running node, and so would see each exit.
     pub are_watched: bool,
     /// How long a node may take to come back.
     pub deadline: Duration,
@@ -182,26 +185,26 @@ pub struct Intervention {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Action {
-    /// Lasts until the node is ready for the first time. With agents, founders join too.
+    /// The node joins the cluster. This lasts until it is ready for the first time. With agents, the initial nodes join too.
     Join,
-    /// Lasts until it is ready again.
+    /// The node is replaced. This lasts until it is ready again.
     Replace,
-    /// Never ends.
+    /// The node leaves the cluster. The period never ends.
     Leave,
-    /// A command that may exchange the node's process, as the launcher of a daemon does.
+    /// A command that may replace the node's process, as the launcher of a daemon does.
     Command,
     CustomFault(String),
     DiskErrors,
-    /// Never ends.
+    /// The node's files are corrupted. The period never ends.
     Corruption,
 }
 
-/// An end of a node's main process that growler did not ask for.
+/// An exit of a node's main process that growler did not request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Exit {
     pub node: String,
     pub kind: ExitKind,
-    /// Known for a child process.
+    /// The exit status, which is known only for a child process.
     pub status: Option<String>,
     /// What a child process logged last.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -237,13 +240,13 @@ impl Exit {
     }
 }
 
-/// An end of another of a node's processes, which its manager survived.
+/// An exit of one of a node's other processes, while the main process that manages it kept running.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct ProcessEnd {
     pub node: String,
     pub program: String,
     pub noticed: Time,
-    /// Until when growler looked for a successor.
+    /// Until when growler waited for a replacement process.
     pub waited_until: Time,
     /// When another process took its place.
     pub replaced: Option<Time>,
@@ -251,7 +254,7 @@ pub struct ProcessEnd {
     pub node_down: Option<Time>,
 }
 
-/// Probes that began together, and were repeated until they were served.
+/// A round of probes. They began together, and each was repeated until it was served or the round ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Round {
     pub occasion: Occasion,
@@ -272,14 +275,15 @@ pub enum Occasion {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Probe {
-    /// None if it took the clients' route to the cluster as a whole: a shared endpoint, or whichever node leads.
+    /// `None` if the probe took the clients' route to the cluster as a whole: a shared endpoint, or the current leader.
     pub node: Option<String>,
     pub request: ProbeRequest,
     pub served: Option<Time>,
     pub errors: ErrorCounts,
     /// Whether its endpoint refused a direct connection after the deadline.
     pub is_unreachable: bool,
-    /// When the injection of a fault began that found such requests already failing. None has been served since.
+    /// Set if such requests were already failing when a fault was injected, and none has been served since. It is the time at
+    /// which that injection began.
     pub failed_by: Option<Time>,
 }
 
@@ -290,7 +294,7 @@ pub enum ProbeRequest {
     Item { kind: String, partition: String },
     /// The node's `ready` probe, or a request to its own endpoint.
     Health,
-    /// What shows only that the node runs, listens or responds.
+    /// A check that shows only that the node runs, listens or responds.
     Liveness,
 }
 
@@ -317,7 +321,7 @@ pub(crate) fn destination(node: Option<&str>) -> &str {
 }
 
 impl Round {
-    /// The probes that had their full time, and were not served in it.
+    /// The probes that were not served by the deadline. Empty if the round was cut short before then.
     pub fn missed(&self) -> impl Iterator<Item = &Probe> {
         let is_complete = self.cut_short.is_none_or(|at| at > self.deadline);
         self.probes.iter().filter(move |probe| is_complete && !self.has_served(probe))

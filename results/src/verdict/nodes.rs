@@ -1,7 +1,8 @@
-//! The one judge of what happened to a run's nodes (`docs/reference/checks.md#crashes-and-outages`).
+//! Derives a verdict from the events of a run's nodes (`docs/reference/checks.md#crashes-and-outages`). No other module does.
 //!
-//! [`crashes`] has the rules for exits and alarms, and [`outages`] those for probes that were not served. Both ask who controls
-//! a node, never how the target was named. What is not the system's fault becomes an [`Excuse`] for some nodes and a period.
+//! [`crashes`] has the rules for exits and alarms, and [`outages`] those for probes that were not served. Both depend on who
+//! controls a node, never on how the target was specified. A condition that is not the system's fault becomes an [`Excuse`],
+//! which covers some nodes for a period.
 //!
 //! A node that growler runs is `node-crashed` if it exits or logs a line that matches `alarms`, unless a disk fault or a
 //! membership change allows that. Any node is `not-recovered` if it stops serving after a fault that reached it. For a node
@@ -29,33 +30,34 @@ const HEALED_LATER: &str = "a heal failed at first, but no fault is left";
 /// What the events of a run's nodes mean for its verdict.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct NodeVerdict {
-    /// At most one for each node.
+    /// The crashes, at most one for each node.
     pub crashes: Vec<Crash>,
     /// The outages that count against the system, and what is excused in its history.
     pub service: ServiceVerdict,
-    /// What keeps the run from passing, and is not known to be the system's fault.
+    /// The problems that prevent a pass, but are not known to be the system's fault.
     pub environment: Vec<String>,
-    /// What does not affect the verdict.
+    /// Notes that do not affect the verdict.
     pub notes: Vec<Note>,
     /// Whether final reads are worth making after the latest probes.
     pub readability: Readability,
-    /// Whether only the system can be to blame if those fail.
+    /// Whether a failure of the final reads could only be the system's fault.
     pub must_serve_final_reads: bool,
 }
 
-/// What final reads can show.
+/// Whether final reads would be meaningful, from most to least.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Readability {
-    /// What the system has kept through its faults.
+    /// They show what the system kept through its faults.
     #[default]
     Full,
-    /// The same only under strong consistency: a node that failed by itself may hold the only copy of a write.
+    /// They are meaningful only under strong consistency, because a node that is down for a reason other than an injected fault
+    /// may hold the only copy of a write.
     IfStrong,
-    /// Nothing.
+    /// They would show nothing.
     None,
 }
 
-/// Judges a run's events. Only the rounds of probes must be in order.
+/// Derives the verdict from a run's node events. The rounds of probes must be in time order, but other events need not be.
 #[must_use]
 pub fn judge_nodes(events: &[NodeEvent]) -> NodeVerdict {
     let setting = events.iter().find_map(|event| match event {
@@ -105,7 +107,7 @@ impl<'a> Log<'a> {
         self.setting.nodes.get(node).copied().unwrap_or(Controller::External)
     }
 
-    /// Whether nobody but growler can stop this node, or without one any node.
+    /// Whether only growler can stop this node. With `None`, whether that is true of every node.
     fn is_local(&self, node: Option<&str>) -> bool {
         match node {
             Some(node) => self.controller(node) == Controller::Local,
@@ -145,7 +147,7 @@ impl<'a> Log<'a> {
         claims.max_by_key(|(at, _)| **at).is_some_and(|(_, partitions)| !partitions.is_empty())
     }
 
-    /// None while the run goes on.
+    /// When the run ended. `None` while it is still running.
     fn end(&self) -> Option<Time> {
         self.events.iter().find_map(|event| match event {
             NodeEvent::End { at } => Some(*at),
@@ -154,18 +156,21 @@ impl<'a> Log<'a> {
     }
 }
 
-/// A period in which a node, or without one any node, may fail to serve through no fault of the system.
+/// A period in which a node may fail to serve through no fault of the system. An excuse without a node covers all nodes, except
+/// with `Cover::Probes`.
 struct Excuse {
     node: Option<String>,
     period: Period,
-    /// What the verdict says if the excuse is used. None if it says so in any case.
+    /// The reason to add to the verdict if the excuse is used. `None` if the verdict reports the cause anyway.
     reason: Option<String>,
     covers: Cover,
 }
 
+/// The failures that an excuse covers.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Cover {
-    /// The probes of one destination, which without a node is the cluster's route. The nodes themselves were not disturbed.
+    /// Only the probes of one destination: the excuse's node or, without one, the clients' route to the cluster. The nodes
+    /// themselves were not disturbed.
     Probes,
     Outages,
     OutagesAndCrashes,
@@ -194,7 +199,8 @@ impl Excuse {
     }
 }
 
-/// A corrupted node need not serve, and while it leads, any other may depend on its files.
+/// Excuses all nodes for each missed round at whose deadline a corrupted node was the leader. Such a node need not serve, and the
+/// others may depend on its files.
 fn corrupted_leaders(log: &Log<'_>) -> Vec<Excuse> {
     let mut excuses = Vec::new();
     for Intervention { node, period, .. } in
@@ -243,7 +249,8 @@ impl NodeVerdict {
         }
     }
 
-    /// It is no crash. The probes decide whether the node recovered, but later faults have spared it.
+    /// Reports a node that restarted too slowly, which is not a crash. If it also missed a probe, that is the finding and this is
+    /// a note. Otherwise the run still cannot pass, because later faults spared the node.
     fn add_slow_start(&mut self, node: &str, reason: &str) {
         let text = format!(
             "{node} was not back within `deadline`, and was left running; raise that if it is only slow: {reason}"
@@ -255,7 +262,7 @@ impl NodeVerdict {
         }
     }
 
-    /// An excused failure is still reported, and lets no run pass.
+    /// Reports an excused failure as a note, and the excuse as a failure of the environment, so that the run cannot pass.
     fn add_excused(&mut self, excuse: &Excuse, failure: &str) {
         if let Some(reason) = &excuse.reason {
             self.add_environment(reason.clone());
@@ -272,6 +279,7 @@ fn busy_time(events: &[NodeEvent]) -> BusyTime {
     BusyTime::new(periods.collect())
 }
 
+/// Reports failed heals as failures of the environment, and records from when a fault may have remained active.
 fn judge_heals(log: &Log<'_>, verdict: &mut NodeVerdict) {
     let mut errors = Vec::new();
     let mut failures = Vec::new();
@@ -300,12 +308,13 @@ fn judge_heals(log: &Log<'_>, verdict: &mut NodeVerdict) {
     }
 
     if let Some(failed) = failures.into_iter().min() {
+        // The last round before the failure is the last time at which no fault was active.
         let all_healed = log.rounds().map(|round| round.began).filter(|began| *began < failed).max();
         verdict.service.unhealed_ns = Some(all_healed.unwrap_or_default().ns());
     }
 }
 
-/// Says so if a node could have crashed without failing the run.
+/// A note for a run in which a node could have crashed unnoticed.
 fn unwatched(setting: &Setting) -> Option<Note> {
     let text = if setting.nodes.values().any(|controller| *controller == Controller::Agent) {
         "`alarms` count, but the death of a node only after growler has started or restarted it"

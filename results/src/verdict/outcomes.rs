@@ -59,7 +59,7 @@ impl FailureReason {
         outcomes.failures()
     }
 
-    /// `ValidationException (unsupported ConditionExpression)`.
+    /// The error with its message, such as `ValidationException (unsupported ConditionExpression)`.
     fn why(&self) -> String {
         if self.message.is_empty() {
             self.error.clone()
@@ -69,7 +69,7 @@ impl FailureReason {
     }
 }
 
-/// The table as lines: a function with its outcome, and the reasons.
+/// Formats the table as pairs of a label, such as `cas fail`, and the list of its reasons.
 #[must_use]
 #[doc(hidden)]
 pub fn failure_lines(table: &[FailureReason]) -> Vec<(String, String)> {
@@ -100,7 +100,7 @@ fn details(event: &Event) -> Vec<String> {
     parts.into_iter().flatten().skip(1).map(unquoted).collect()
 }
 
-/// The same with keys and values replaced.
+/// An error's codes or message, normalized so that equal errors group together: each word with a digit becomes `…`.
 fn message(event: &Event) -> String {
     let mut parts = details(event);
     if is_code(event) {
@@ -182,12 +182,12 @@ impl OpCounts {
     }
 }
 
-/// Counts the outcomes of a history, from some events at a time.
+/// Counts the outcomes of a history, one block of events at a time.
 #[derive(Debug, Default)]
 pub struct Outcomes {
     invoked: FxHashMap<Name, u64>,
     counts: OpCounts,
-    /// By function, outcome, error and whether that is a rejection: the count of each message.
+    /// The count of each message, by function, outcome, error name and whether the error is a rejection.
     errors: BTreeMap<(Name, EventType, String, bool), BTreeMap<String, u64>>,
     unserved: ErrorCounts,
     unserved_final_reads: ErrorCounts,
@@ -245,13 +245,13 @@ impl Outcomes {
         self.counts
     }
 
-    /// The errors that are no normal outcomes.
+    /// The errors of the requests that were not served. Normal outcomes, such as false conditions and conflicts, are excluded.
     #[must_use]
     pub fn unserved(&self) -> &ErrorCounts {
         &self.unserved
     }
 
-    /// The same for the final reads alone.
+    /// Like `unserved`, for the final reads only.
     #[must_use]
     pub fn unserved_final_reads(&self) -> &ErrorCounts {
         &self.unserved_final_reads

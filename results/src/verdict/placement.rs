@@ -72,7 +72,7 @@ impl FinalPlacement {
         (name.to_owned(), report.view())
     }
 
-    /// The same with facts.
+    /// Like `check`, but returns a report whose findings have their facts.
     #[doc(hidden)]
     #[must_use]
     pub fn report(&self) -> (&'static str, Report) {
@@ -93,13 +93,14 @@ impl FinalPlacement {
             run_finding(name, facts, format!("{} after healing, {what}", seconds(self.waited_ns)))
         };
         let is_member = |node: &&String| self.members.contains(node);
-        // Without cells growler's own list counts, so that a cluster cannot pass by forgetting a node.
+        // Without cells, use growler's own list of members, so that a cluster cannot pass by forgetting a node.
         let members: BTreeSet<_> = if cell.cell.is_some() { &cell.nodes } else { &self.members }
             .iter()
             .filter(is_member)
             .collect_tree();
         let wanted = cell.replication_factor.min(members.len()).max(1);
         let mut found = Vec::new();
+        // Each partition needs enough replicas, all on members, in as many zones as possible.
         for partition in &cell.partitions {
             let name = format!("partition {}{of_cell}", partition.name);
             let (valid, stray): (BTreeSet<_>, BTreeSet<_>) =
@@ -128,6 +129,7 @@ impl FinalPlacement {
                 found.push(report(MISPLACED_REPLICA, facts, what));
             }
         }
+        // The partitions must cover every hash exactly once.
         if let Some((hash, is_overlap)) = coverage_flaw(&cell.partitions) {
             let facts = RunFacts::HashNotCoveredOnce { cell: cell.cell.clone(), hash, is_overlap };
             let partitions = if is_overlap { "two partitions" } else { "no partition" };
@@ -141,14 +143,15 @@ impl FinalPlacement {
         found
     }
 
-    /// How many zones these nodes are in; none unless each has one.
+    /// The number of zones that these nodes are in. `None` if some node has no zone.
     fn zones_of(&self, nodes: &BTreeSet<&String>) -> Option<usize> {
         let zones: Option<BTreeSet<_>> = nodes.iter().map(|node| self.zones.get(*node)).collect();
         zones.map(|zones| zones.len())
     }
 }
 
-/// The first hash that is not in exactly one partition, where all have ranges, and whether it is in several.
+/// The first hash that is not covered by exactly one partition, and whether that is an overlap rather than a gap. `None` if there
+/// is no such hash, or if some partition has no range.
 fn coverage_flaw(partitions: &[PartitionPlacement]) -> Option<(u64, bool)> {
     let mut ranges = Vec::new();
     for partition in partitions {

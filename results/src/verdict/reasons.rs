@@ -1,7 +1,8 @@
 //! The reasons that determine a verdict.
 //!
-//! The checker's `obstacles` decide about the checks and the history, as they do for the library. This module words them,
-//! and adds what only a run has. The rules, in the order in which their reasons are listed:
+//! The checker's `obstacles` lists what in the checks and the history prevents a pass, as it does for the library. This module
+//! turns those into sentences, and adds the reasons that only a run has. The rules, in the order in which their reasons are
+//! listed:
 //!
 //! - With a baseline, a case that got worse or a lost feature is a violation. The anomalies that pass the baseline count as
 //!   allowed, and a recorded case or feature that was not decided counts as an undecided check.
@@ -58,7 +59,7 @@ impl Reason {
     }
 }
 
-/// Every reason against a pass. `found` are the distinct findings of `evaluation`, as they are shown.
+/// Every reason why the verdict is not `pass`. `found` are the distinct findings of `evaluation`, in display order.
 pub(super) fn reasons(
     input: &VerdictInput,
     evaluation: &Evaluation,
@@ -73,10 +74,12 @@ pub(super) fn reasons(
     });
     let (mut gaps, others): (Vec<_>, Vec<_>) =
         obstacles.iter().filter_map(reason).partition(|reason| reason.verdict == Verdict::Vacuous);
+    // Violations: regressions against the baseline, and forbidden findings.
     let mut reasons = changes.map(regressions).unwrap_or_default();
     let of_cases = findings_of_cases(evaluation);
     reasons.extend(violations(&obstacles, reports, &[found, &of_cases].concat()));
 
+    // The absence of every expected anomaly is a violation too, but only if their checks finished.
     let listed = reports.values().flat_map(|report| &report.findings);
     let names = listed.chain(of_cases.iter().copied()).flat_map(Finding::names);
     let has_expected = names.chain(nameless(reports)).any(|name| expectations.expects(name, admits));
@@ -87,6 +90,7 @@ pub(super) fn reasons(
     {
         reasons.push(Reason::new(Verdict::Violation, &not_found));
     }
+    // How the run ended, and the checks that could not decide.
     reasons.extend(input.run.iter().flat_map(run_reasons));
     reasons.extend(others);
     if let Some((verdict, why)) = input.recovery().undecided {
@@ -94,7 +98,7 @@ pub(super) fn reasons(
     }
 
     let refuted = has_expected || reasons.iter().any(|reason| reason.verdict == Verdict::Violation);
-    // Coverage is not checked if the run did not take place for another reason.
+    // Gaps in coverage matter only if nothing was found, and if the run was not prevented or interrupted.
     let is_refused = input.run.as_ref().is_some_and(|run| !run.usage.is_empty());
     let is_interrupted = input.run.as_ref().is_some_and(|run| run.interrupted.is_some());
     let in_vain = is_refused || is_interrupted || (input.stats.ops == 0 && !reasons.is_empty());
@@ -116,7 +120,7 @@ pub(super) fn reasons(
     reasons
 }
 
-/// Whether the check that could find this anomaly has finished, on a whole run.
+/// Whether the run was complete, and the checks that could find this anomaly have finished.
 fn has_searched_for(
     anomaly: &str,
     input: &VerdictInput,
@@ -137,7 +141,7 @@ fn has_searched_for(
     };
     match own_check {
         Some(report) => report.unchecked.is_none(),
-        // Several checks of a history may find one anomaly.
+        // Any check of the history might have found the anomaly, so none may be undecided.
         None => !obstacles
             .iter()
             .filter_map(reason)
@@ -145,7 +149,8 @@ fn has_searched_for(
     }
 }
 
-/// The history's most frequent error, if the verdict is about its availability. Probes quote their own errors.
+/// The most frequent error in the history, if the verdict concerns availability and should quote it. Missed probes quote their
+/// own errors.
 pub(super) fn error_behind(input: &VerdictInput, found: &[&Finding]) -> Option<RequestError> {
     let coverage = input.run.as_ref().map(|run| &run.coverage);
     let ending = coverage.and_then(|coverage| coverage.ending.as_ref());
@@ -186,7 +191,7 @@ fn regressions(changes: &Changes) -> Vec<Reason> {
     reasons
 }
 
-/// Why the comparison of the cases proves too little, if it does.
+/// The reason why comparing the cases with the baseline proves too little: none is recorded, or a recorded one was not decided.
 fn gap_of_baseline(changes: &Changes) -> Option<Reason> {
     if changes.sweep > 0 && !changes.recorded && !changes.update {
         let text = format!(
@@ -220,7 +225,7 @@ fn undecided_features(changes: &Changes) -> Option<Reason> {
     Some(Reason::new(Verdict::Unknown, text))
 }
 
-/// An obstacle in words. None for a finding: those are grouped by [`violations`].
+/// Turns an obstacle into a reason. `None` for a finding, because [`violations`] groups those by name.
 fn reason(obstacle: &Obstacle<'_>) -> Option<Reason> {
     Some(match obstacle {
         Obstacle::Finding(_) => return None,
@@ -267,7 +272,7 @@ fn nameless(reports: &BTreeMap<String, Report>) -> impl Iterator<Item = &str> {
     failed.map(|(name, _)| name.as_str())
 }
 
-/// The findings of `api`'s cases. They may have other names than the finding that counts them.
+/// The findings of the individual cases of the workload `api`. Their names may differ from that of the finding that groups them.
 fn findings_of_cases(evaluation: &Evaluation) -> Vec<&Finding> {
     let Some(cases) = cases_of(evaluation) else { return Vec::new() };
     evaluation.findings().flat_map(|group| cases.findings_in(group)).collect()
@@ -294,7 +299,7 @@ fn violations(
     for finding in shown.iter().filter(|finding| seen.insert(finding.name())) {
         let name = finding.name();
         let listed = shown.iter().filter(|other| other.name() == name).count();
-        // The checks' totals include the findings of this name that are known.
+        // The checks' totals include findings that pass the baseline, so they are not used if this name has any.
         let has_known = found.iter().any(|other| other.name() == name && other.passes_baseline());
         let total = findings::total(
             name,
@@ -335,7 +340,8 @@ fn gaps_of_run(input: &VerdictInput, has_known: bool, admits: Admits<'_>) -> Vec
     if input.service().lacks_final_reads {
         gaps.push("no final reads were made, because not all nodes served after the load".to_owned());
     }
-    // The rest asks whether the run could have found a defect. It found one, which lowers these figures by chance.
+    // The remaining requirements test whether the run could have found a defect. It did find a known one, which may itself lower
+    // these figures.
     if has_known {
         return gaps;
     }

@@ -159,10 +159,11 @@ pub fn on_keys(check: &CheckResult) -> String {
 }
 
 impl Results {
-    /// Decides the verdict, and keeps its input.
+    /// Decides the verdict, and builds the results from it and from its input.
     #[doc(hidden)]
     #[must_use]
     pub fn decide(input: &VerdictInput, admits: Admits<'_>) -> Self {
+        // Compare the run with its baseline. `observed` is taken first, because shortening drops findings.
         let mut evaluation = input.whole_evaluation();
         let permits = |name: &str| input.expectations.permit(name, admits);
         let features = input.feature_support();
@@ -174,6 +175,7 @@ impl Results {
             .as_ref()
             .map(|gate| gate.compare(&mut evaluation, &mut observed, &features, &permits));
 
+        // Merge the checks' findings, and derive the verdict from the reasons.
         let reports = &evaluation.reports;
 
         let is_permitted = |finding: &&Finding| input.expectations.permit_finding(finding, admits);
@@ -190,6 +192,7 @@ impl Results {
             found.iter().copied().partition(is_permitted);
         let names =
             |found: &[&Finding]| found.iter().map(|one| one.name().to_owned()).collect_tree::<BTreeSet<_>>();
+        // Collect the notes and the sensitivity figures, which are only reported here.
         let error = error_behind(input, &found).filter(|_| verdict != Verdict::Pass);
         let mut notes = Vec::from_iter(error.map(|error| Note::remark(error.quotation())));
         notes.extend(input.notes());
@@ -269,6 +272,7 @@ impl Results {
         )
     }
 
+    /// The entry of `findings` for an anomaly. `None` without a baseline, because callers need it only for its baseline status.
     fn stored(&self, anomaly: &Anomaly) -> Option<&Finding> {
         self.baseline.as_ref().and_then(|_| self.findings.iter().find(|finding| finding.anomaly == *anomaly))
     }
@@ -277,7 +281,7 @@ impl Results {
         self.stored(anomaly).is_some_and(Finding::passes_baseline)
     }
 
-    /// What reports call an anomaly beside its name: `allowed`, or how it compares with the baseline.
+    /// The label that reports show beside an anomaly's name: `allowed`, or how it compares with the baseline.
     #[must_use]
     pub fn label(&self, anomaly: &Anomaly) -> Option<&'static str> {
         self.standing(anomaly).label()
@@ -288,14 +292,14 @@ impl Results {
         Standing::of(baseline, self.allowed.contains(&anomaly.kind))
     }
 
-    /// The anomalies of all checks, each with its check's name, in the same order.
+    /// The anomalies of all checks in display order, each with its check's name.
     #[must_use]
     pub fn all_worth_telling(&self) -> Vec<(&str, &Anomaly)> {
         if self.findings_match_checks() {
             return self.findings.iter().map(|finding| (finding.check.as_str(), &finding.anomaly)).collect();
         }
-        // An earlier release wrote this, or a caller changed it. That release's other files number the findings in its
-        // order, which ignores severity.
+        // An earlier release wrote these results, or a caller changed them. Use that release's order, which ignores severity,
+        // because its other files number the findings by it.
         let all = self
             .checks
             .iter()

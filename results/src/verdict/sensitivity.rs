@@ -3,10 +3,10 @@
 //! Each check that passed measures its own ([`growler_checker::sensitivity`]). If several checks detect one kind of
 //! mutation, the best of them counts, which may be less than they detect together.
 //!
-//! `--min-sensitivity` applies to every kind with at least [`PLACES_MIN`] possible positions. A fraction of fewer means
-//! little, and a kind with none does not concern this workload. Mutations amid concurrent writes are separate kinds, which
-//! are reported but not enforced. The floor is compared with the measured fraction, which is unbiased; its confidence
-//! interval is only reported.
+//! `--min-sensitivity` applies to every kind of mutation with at least [`PLACES_MIN`] possible positions. With fewer, the
+//! fraction means little, and a kind with none does not concern this workload. Mutations amid concurrent writes are separate
+//! kinds, which are reported but not enforced. The minimum is compared with the measured fraction, which is unbiased; its
+//! confidence interval is only reported.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! What the judge of the nodes decided about their service, as `test.json` stores it, and the check `recovery` that follows.
+//! The verdict on the nodes' outages, as `test.json` stores it, and the check `recovery` that is derived from it.
 
 use growler_checker::Evaluation;
 use growler_checker::anomaly::{DIVERGED, NOT_RECOVERED, UNAVAILABLE};
@@ -17,18 +17,18 @@ use crate::text::words::seconds;
 const HIDDEN_REPLICAS: &str = "the cluster's `endpoint` may hide a replica that differs; give each node its own instead, or add \
                                `leader-only = \"requests\"` if it leads only to the leader";
 
-/// The probes that the system is to blame for, and the excuses that apply to its history.
+/// The missed probes that count against the system, and the circumstances that may excuse findings in its history.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ServiceVerdict {
-    /// The certain ones come first.
+    /// The missed probes. Those without a `doubt` come first.
     pub(super) misses: Vec<Miss>,
-    /// What other processes took, as a clause, if the machine was ever busy.
+    /// A clause that says how much CPU other processes took, if the machine was ever busy.
     pub(super) busy: Option<String>,
     pub(super) lacks_final_reads: bool,
     pub(super) has_hidden_replicas: bool,
     pub(crate) has_busy_final_reads: bool,
-    /// From when a fault may have been active that growler failed to heal.
+    /// The time from which a fault that growler failed to heal may have been active.
     pub(crate) unhealed_ns: Option<u64>,
     /// What the machine ran out of.
     pub(super) shortage: Option<String>,
@@ -51,11 +51,11 @@ pub(super) struct Miss {
     pub(super) doubt: Option<Doubt>,
 }
 
-/// Why a failure on a busy machine is no finding.
+/// Why a failure on a busy machine is undecided instead of a finding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Doubt {
-    /// Its errors are not known to come from slowness, nor known not to.
+    /// It had errors that are not retryable, so slowness may or may not be the cause.
     LastingErrors,
     /// It had only timeouts and retryable errors.
     Slowness,
@@ -78,12 +78,12 @@ impl Doubt {
 #[derive(Default)]
 pub(super) struct RecoveryCheck {
     pub(super) findings: Vec<Finding>,
-    /// What a busy machine leaves open, with the verdict that follows.
+    /// The verdict and reason, if a busy machine leaves a failure undecided.
     pub(super) undecided: Option<(Verdict, String)>,
 }
 
 impl ServiceVerdict {
-    /// That of a run of an earlier release, which stored its missed recoveries without their errors.
+    /// Reconstructs the verdict for a run of an earlier release, which stored its missed recoveries without their errors.
     pub(crate) fn of_released(end: &RunEnd, busy: &BusyTime) -> Self {
         let mut service = Self { busy: busy.describe(), excuses_any_error: true, ..Self::default() };
         for miss in &end.not_recovered {
@@ -114,18 +114,20 @@ impl ServiceVerdict {
         self.shortage.as_deref()
     }
 
-    /// Reports find a finding's miss by its position, so those that may give none go last.
+    /// Inserts a miss in order of doubt. Reports match findings with misses by position, so the doubtful misses, which may
+    /// produce no finding, go last.
     pub(super) fn add_miss(&mut self, miss: Miss) {
         let place = self.misses.partition_point(|known| known.doubt <= miss.doubt);
         self.misses.insert(place, miss);
     }
 
-    /// What a busy machine makes of a failure with this most frequent error.
+    /// Classifies a failure on a busy machine by its most frequent error.
     pub(crate) fn doubt(&self, error: Option<&RequestError>) -> Doubt {
         Doubt::of(self.excuses_any_error || error.is_none_or(|error| error.is_retryable))
     }
 
-    /// `errors` are those of the final reads. If `not-recovered` is permitted, doubts do not matter, so that a pass stays a pass.
+    /// Runs the check `recovery` on the missed probes and the final reads, whose errors are `errors`. If `not-recovered` is
+    /// permitted, doubtful failures count as findings too, so that a busy machine cannot spoil a pass.
     pub(super) fn recovery(&self, end: &RunEnd, errors: &ErrorCounts, is_permitted: bool) -> RecoveryCheck {
         let mut failures: Vec<_> = self.misses.iter().map(|miss| (miss.finding(), miss.doubt)).collect();
         if let Some(ending) = end.final_reads().filter(|ending| ending.is_not_recovered()) {
@@ -144,7 +146,8 @@ impl ServiceVerdict {
         RecoveryCheck { findings: certain.into_iter().map(|(finding, _)| finding).collect(), undecided }
     }
 
-    /// Reads that agree show no convergence if all may have come from one replica.
+    /// Makes the check `convergence` undecided if the endpoint may hide replicas. Reads that agree prove nothing if all may have
+    /// come from one replica.
     pub(super) fn doubt_convergence(&self, evaluation: &mut Evaluation) {
         let Some(report) = evaluation.reports.get_mut("convergence") else { return };
         if !self.has_hidden_replicas || report.findings.iter().any(|finding| finding.name() == DIVERGED) {
@@ -157,7 +160,7 @@ impl ServiceVerdict {
         }
     }
 
-    /// Makes the findings undecided that an unhealed fault can explain.
+    /// Removes the findings that an unhealed fault can explain. A check that has no findings left becomes undecided.
     pub(super) fn excuse_history(&self, evaluation: &mut Evaluation) {
         let Some(since_ns) = self.unhealed_ns else { return };
         for report in evaluation.reports.values_mut() {

@@ -1,4 +1,4 @@
-//! Whether a finding fails the command, and what reports call it beside its name.
+//! Whether a finding fails the command, and the label that reports show beside its name.
 
 use growler_checker::finding::BaselineStatus;
 use serde::{Deserialize, Serialize};
@@ -18,13 +18,14 @@ pub(crate) enum Standing {
 }
 
 impl Standing {
-    /// A baseline that accepts a finding says more than its allowance.
+    /// The standing of a finding. If the baseline accepts it and it is also allowed, the baseline's status wins, because it is
+    /// more informative.
     pub(crate) fn of(baseline: Option<BaselineStatus>, is_allowed: bool) -> Self {
         let standing = baseline.map_or(Self::Forbidden, Self::Baseline);
         if is_allowed && !standing.is_accepted() { Self::Allowed } else { standing }
     }
 
-    /// Whether it leaves the verdict alone.
+    /// Whether the finding does not affect the verdict.
     pub(crate) fn is_accepted(self) -> bool {
         !matches!(self, Self::Forbidden | Self::Baseline(BaselineStatus::New))
     }

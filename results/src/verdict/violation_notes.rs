@@ -24,7 +24,7 @@ pub(super) fn facets(check: &Report) -> Option<String> {
         ("conditions", conditions, conditions_seen),
         ("images", images, check.stats.number(Stat::IMAGES)),
     ];
-    // A kind that the history lacks is valid, but not known to be right.
+    // A kind of observation that the history lacks is trivially valid, and must not be reported as right.
     let examined =
         kinds.into_iter().filter(|(_, share, seen)| share.valid != Validity::Valid || *seen != Some(0));
     let named: Vec<_> = examined.map(|(name, share, _)| (name, share)).collect();
@@ -56,7 +56,7 @@ pub(super) fn facets(check: &Report) -> Option<String> {
 /// healthy server rejects many, and one that ignores them on only some kinds of write rejects a few.
 const HELD_FOR_EACH_REFUSED: u64 = 20;
 
-/// A note that the server ignores conditions, which single findings do not show.
+/// A note that the server seems to ignore conditions altogether, which no single finding shows.
 pub(super) fn ignores_conditions(check: &Report) -> Option<String> {
     let is_wrong = check.facets?.conditions.valid == Validity::Invalid;
     let (held, refused) =
@@ -86,7 +86,7 @@ pub(super) fn permitted(reports: &BTreeMap<String, Report>, permitted: &[&Findin
     (!all.is_empty()).then(|| format!("allowed or expected: {}", join_and(&all, "and")))
 }
 
-/// What the anomalies that pass a baseline kept from being checked.
+/// Notes for the checks in which anomalies that pass the baseline excluded most reads or writes.
 pub(super) fn hidden_by_known(reports: &BTreeMap<String, Report>) -> impl Iterator<Item = String> {
     reports
         .values()

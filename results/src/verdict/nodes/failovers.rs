@@ -1,7 +1,7 @@
-//! What a run's faults provoked: changes of leader, and restarts of all nodes.
+//! Counts the disruptions that a run's faults caused: changes of leader, and restarts of all nodes.
 //!
-//! A failover is a change of the node that `leads` shows; with several partitions, the count is that of the one with the
-//! most. In a full restart, all nodes were dead at once.
+//! A failover is a change of the leader that the `leads` probe reports. With several partitions, the partition with the most
+//! failovers gives the count. A full restart is a time at which all nodes were down at once.
 
 use std::collections::BTreeMap;
 
@@ -40,7 +40,7 @@ pub struct Disruptions {
 }
 
 impl Disruptions {
-    /// `9 failovers, 2 full restarts, in 14 scenarios, with a lag of up to 316 writes`.
+    /// A summary such as `9 failovers, 2 full restarts, in 14 scenarios, with a lag of up to 316 writes`.
     pub(crate) fn describe(&self) -> String {
         let mut parts = Vec::from_iter(self.failovers.map(|count| counted(count, "failover")));
         parts.push(counted(self.full_restarts, "full restart"));
@@ -103,9 +103,10 @@ struct Succession {
     claimants: Vec<String>,
     current: Option<String>,
     previous: Option<String>,
-    /// The previous leader claims again. It may only have woken up, so that counts once the current one has given way.
+    /// The previous leader claims leadership again. It may only have resumed from a pause, so this counts as a failover only once
+    /// the current leader drops its claim.
     is_contested: bool,
-    /// Several nodes claimed it before any fault, so their claims are about different data.
+    /// Several nodes claimed the partition before any fault, so they lead different shards, and no failovers are counted.
     is_shared: bool,
     failovers: u64,
 }
@@ -117,7 +118,8 @@ impl FailoverCount {
         Self { since, ..Self::default() }
     }
 
-    /// The failovers in this log, which must begin with the log of the last call. None if they cannot be counted.
+    /// Returns the number of failovers in `log`, which must extend the log of the previous call. `None` if no partition has a
+    /// single leader.
     pub fn of(&mut self, log: &[NodeEvent]) -> Option<u64> {
         for event in &log[std::mem::replace(&mut self.events, log.len())..] {
             let NodeEvent::Leads { node, at, partitions } = event else { continue };
@@ -139,7 +141,7 @@ impl FailoverCount {
 }
 
 impl Succession {
-    /// Returns whether another node has taken over.
+    /// Records whether `node` now claims leadership, and returns whether that completes a failover. The first election is none.
     fn note(&mut self, node: &String, claims: bool) -> bool {
         let is_new = claims && !self.claimants.contains(node);
         self.claimants.retain(|other| other != node);
@@ -165,7 +167,7 @@ impl Succession {
 mod tests {
     use super::*;
 
-    /// `+a` begins a claim, and `-a` ends it.
+    /// Counts the failovers in a list of claims, where `+a` begins a claim of node `a` and `-a` ends it.
     fn failovers(claims: &str, since: i64) -> Option<u64> {
         let log = claims.split(' ').zip(0..).map(|(claim, at)| NodeEvent::Leads {
             node: claim[1..].to_owned(),

@@ -13,9 +13,9 @@
 //!
 //! - A fault of the clients' traffic reaches only its targets, and explains no closed port. Any other fault reaches all
 //!   nodes. No fault explains throttling by a node that is not growler's own.
-//! - A node has stalled before a fault if its reads, writes or health probes had gone unserved for half a second, or
-//!   twice their last wait if that is longer, and none was served until the heal. A failure that is closer to the fault,
-//!   or that no request met, counts as the fault's.
+//! - A node has stalled before a fault if its reads, writes or health probes had gone unserved for half a second, or twice their
+//!   last wait if that is longer, and none was served until the heal. A failure that began closer to the fault, or that no
+//!   request observed, is attributed to the fault.
 //! - A node with `run` that is not back within `deadline` is left running. It gives `not-recovered` if it misses a probe,
 //!   and otherwise `environment`.
 //! - An excuse covers its own node and period. While one node is excused or was stopped by somebody else, another is
@@ -38,7 +38,7 @@ use crate::verdict::service::{Doubt, Miss};
 const LOST_TABLE: &str =
     "the endpoint has lost growler's table and its acknowledged writes, or the table was deleted";
 
-/// The probes of one round that one node missed, or without a node the cluster as a whole.
+/// The probes of one round that one node missed. Without a node, they are the probes of the cluster as a whole.
 struct Outage<'a> {
     node: Option<&'a str>,
     round: &'a Round,
@@ -54,7 +54,7 @@ struct Past {
     last_served: Time,
     /// The start of the first round since then that it missed.
     first_missed: Option<Time>,
-    /// Whether it has had a certain finding since then.
+    /// Whether a definite finding has been reported for it since then.
     is_reported: bool,
 }
 
@@ -63,14 +63,15 @@ enum Cause<'a> {
     Excused(&'a Excuse),
     /// It has not recovered from a fault.
     Fault,
-    /// Its crash is the finding.
+    /// The node had crashed, and the crash is already the finding.
     Crash,
-    /// Nobody else can have disturbed it.
+    /// The node failed by itself: nobody but growler can have disturbed it.
     Itself,
     /// Somebody else may have stopped or overloaded it.
     Outside,
 }
 
+/// Finds the cause of each outage, round by round, and adds the resulting misses, reasons and notes to `verdict`.
 pub(super) fn judge(
     log: &Log<'_>,
     excuses: &[Excuse],
@@ -82,10 +83,12 @@ pub(super) fn judge(
     let mut crashed = Vec::new();
 
     for round in log.rounds() {
+        // Find each outage's own cause.
         let outages = outages_in(round, &mut pasts);
         let active: Vec<_> =
             excuses.iter().filter(|one| one.period.overlaps(round.began, round.deadline)).collect();
         let causes: Vec<_> = outages.iter().map(|outage| cause(outage, &active, downtimes, log)).collect();
+        // Look for a node that is unavailable through no fault of the system.
         let excused_peer =
             active.iter().find(|excuse| excuse.covers != Cover::Probes).map(|excuse| Cause::Excused(excuse));
         let has_stopped_peer =
@@ -94,7 +97,7 @@ pub(super) fn judge(
 
         verdict.readability = Readability::Full;
         for (outage, own_cause) in outages.into_iter().zip(causes) {
-            // The node may need a peer whose absence is not the system's fault, unless another does without it.
+            // The node may depend on that lost peer, and so takes on its cause, unless another node served the same request.
             let may_depend =
                 matches!(own_cause, Cause::Fault | Cause::Itself) && !outage.is_served_elsewhere();
             let cause = lost_peer.filter(|_| may_depend).unwrap_or(own_cause);
@@ -119,7 +122,8 @@ pub(super) fn judge(
     }
 }
 
-/// Whether an outage with this cause cannot just follow from that of another node in its round.
+/// Whether the node was probably stopped from outside, so that its outage is not just the effect of another node's outage in the
+/// same round.
 fn is_stopped(outage: &Outage<'_>, cause: Cause<'_>, log: &Log<'_>) -> bool {
     let precedes_faults =
         outage.stalled_by().is_some_and(|by| !log.faults().any(|fault| outage.may_follow(fault, by)));
@@ -127,7 +131,7 @@ fn is_stopped(outage: &Outage<'_>, cause: Cause<'_>, log: &Log<'_>) -> bool {
     matches!(cause, Cause::Outside) && (outage.is_unreachable() || outage.is_throttled() || is_older)
 }
 
-/// The first rule that applies.
+/// The cause of an outage, by the first rule in the module's header that applies. `active` are the excuses for its round.
 fn cause<'e>(
     outage: &Outage<'_>,
     active: &[&'e Excuse],
@@ -168,6 +172,7 @@ fn may_have_caused(event: &NodeEvent, outage: &Outage<'_>, failed_by: Time) -> b
     }
 }
 
+/// The outages in a round, one for each node that missed a probe. Also updates each node's entry in `pasts`.
 fn outages_in<'a>(round: &'a Round, pasts: &mut BTreeMap<Option<&'a str>, Past>) -> Vec<Outage<'a>> {
     let nodes: BTreeSet<_> = round.probes.iter().map(|probe| probe.node.as_deref()).collect_tree();
     let mut outages = Vec::new();
@@ -189,12 +194,13 @@ fn outages_in<'a>(round: &'a Round, pasts: &mut BTreeMap<Option<&'a str>, Past>)
 }
 
 impl Outage<'_> {
-    /// The last moment before a fault that found the node already failing.
+    /// If the node was already failing when a fault was injected, the instant just before that injection.
     fn stalled_by(&self) -> Option<Time> {
         let injection = self.probes.iter().filter_map(|probe| probe.failed_by).min()?;
         Some(Time(injection.0 - 1))
     }
 
+    /// Whether a fault's timing allows it to be the cause: it began by `failed_by`, and ended after the node last served.
     fn may_follow(&self, fault: Period, failed_by: Time) -> bool {
         fault.from <= failed_by && fault.until.is_none_or(|until| self.past.last_served < until)
     }
@@ -236,7 +242,7 @@ fn readability(outage: &Outage<'_>, cause: Cause<'_>) -> Readability {
     }
 }
 
-/// Returns whether one of them is certain.
+/// Adds the outage's probes to the verdict as misses. Returns whether any is definite, that is, not explained by a busy machine.
 fn add_misses(outage: &Outage<'_>, log: &Log<'_>, verdict: &mut NodeVerdict) -> bool {
     let round = outage.round;
     if round.occasion == Occasion::EndOfLoad && outage.past.is_reported {
@@ -296,7 +302,7 @@ fn destinations<'a>(probes: impl Iterator<Item = &'a Probe>) -> String {
     Vec::from_iter(names).join(", ")
 }
 
-/// What more than half of the requests met, if anything, as the start of a sentence.
+/// The start of a sentence that names the outage after the class of more than half of its errors, if there is one.
 fn headline(errors: &ErrorCounts) -> &'static str {
     if errors.are_mostly(&[Throttled]) {
         "the endpoint throttles growler"

@@ -1,4 +1,4 @@
-//! The verdict for each controller, failure and moment, from records alone. Times are in seconds.
+//! Tests the verdict for each combination of controller, failure and fault, from node events alone. Times are in seconds.
 
 mod story;
 
@@ -21,7 +21,7 @@ const CRASH: &str = "node-crashed";
 const BOTH: &str = "node-crashed not-recovered";
 const OUTSIDE: &str = "environment";
 
-/// Each failure of n1, at each moment, with its outcome under each controller.
+/// A story for each failure of `n1`, concurrent fault and controller, with its expected outcome.
 fn table() -> Vec<(Story, &'static str)> {
     let no_fault = None;
     let own_link = Some(client_link("n1"));

@@ -39,7 +39,8 @@ impl Failure {
     }
 }
 
-/// A run whose load ends at 100. Each fault lasts for 10, and probes get 10. Nodes fail for good, by default at 45.
+/// A simulated run whose load ends at 100 s. Each fault lasts 10 s, and probes have 10 s. Nodes fail permanently, by default at
+/// 45 s.
 #[derive(Clone)]
 pub(super) struct Story {
     pub(super) controller: Controller,
@@ -125,7 +126,7 @@ impl Story {
         judge_nodes(&events)
     }
 
-    /// Through JSON, as `growler check` gets it.
+    /// The input of the verdict. `service` makes a round trip through JSON, as it does for `growler check`.
     pub(super) fn input(&self) -> VerdictInput {
         let NodeVerdict { crashes: crashed, service, environment, notes, .. } = self.judged();
         VerdictInput {
@@ -141,7 +142,7 @@ impl Story {
         Results::decide(&self.input(), &admits)
     }
 
-    /// The anomalies, or else the verdict.
+    /// The names of the anomalies found, or the verdict if there are none.
     pub(super) fn outcome(&self) -> String {
         let results = self.results();
         let names: Vec<_> = results.totals().into_iter().map(|(name, _)| name).collect();
