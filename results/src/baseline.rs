@@ -1,13 +1,19 @@
 //! Baselines: what is known to be wrong with a system, and how a run differs from that
 //! (`docs/guides/suites-and-ci.md#baselines`).
 //!
-//! A [`Record`] holds what one workload found. A run's [`Gate`] compares the run with it, which marks each finding and gives
-//! the [`Changes`]. The verdict follows from those two, and every report shows the same [`Digest`] of them.
+//! A [`Record`] holds what one workload found. A run's [`Gate`] compares the run with that record: it marks each finding, and
+//! lists the [`Changes`]. The verdict follows from the marks and the changes, and every report shows the same [`Digest`] of the
+//! changes.
 //!
-//! The file is sorted JSON, and an unknown key in it gets a warning. Features are the optional requests that a workload
-//! tries. If one stays undecided, the user may delete its entry. With `--time` or a cap, an update adds only the cases that
-//! it reaches. A later release may have more cases and rules, which a whole update adds. A known hazard takes one update to
-//! reach the list `skip`, and any other case that crashes the server takes two. Users may add cases to that list.
+//! The workload `api` is compared by *cases*, which are short sequences of requests (*steps*) with stable ids. The *sweep* is its
+//! fixed list of cases, as opposed to random ones. A *hazard* is a case that is known to crash some servers.
+//!
+//! The file is sorted JSON, and an unknown key in it gets a warning. *Features* are the optional requests that a workload tries.
+//! If one stays undecided, the user may delete its entry.
+//!
+//! With `--time` or a cap, an update adds only the cases that it reaches. A later release may have more cases and rules, which a
+//! full update adds. A hazard that crashes the server enters the list `skip` after one update, and any other crashing case after
+//! two. Users may add cases to that list.
 
 mod case_rules;
 mod case_set;

@@ -1,8 +1,9 @@
-//! What a gate makes of each case of a run.
+//! Classifies each case of a run against the baseline: known, new, fixed or unrecorded.
 //!
-//! A failure is *unrecorded* if the file lacks its case or step, or is older than its rule. That passes, with two
-//! exceptions. A violation fails the gate if the file has every step of the sweep, no violation and no skipped case. A
-//! step that had no result in the baseline makes the verdict unknown.
+//! A failure is *unrecorded* if the baseline lacks its case or step, or predates the rule that it breaks. Such a failure passes,
+//! with two exceptions. An unrecorded violation fails the gate if the baseline is *strict*: it has every step of the sweep, no
+//! violation and no skipped case. And a failure at or after a step that had no result in the baseline makes the verdict
+//! `unknown`.
 
 use growler_checker::Evaluation;
 use growler_checker::finding::{BaselineStatus, Finding};
@@ -18,7 +19,7 @@ pub(super) struct CaseRules<'a> {
     pub(super) record: &'a Record,
     /// Whether an update was requested.
     pub(super) update: bool,
-    /// Whether it was written.
+    /// Whether the update was written.
     pub(super) written: bool,
     /// Whether `--allow` accepts this name.
     pub(super) permits: &'a dyn Fn(&str) -> bool,
@@ -41,12 +42,13 @@ impl CaseRules<'_> {
         }
     }
 
+    /// Adds the case to the list in `changes` that its outcome belongs to, or counts it as known.
     pub(super) fn compare_case(&self, case: &CaseOutcome, changes: &mut Changes) {
         let before = self.record.failures.get(&case.id);
         let (list, signature) = match (&case.status, before) {
             (CaseStatus::Passed, Some(before)) => (&mut changes.fixed, &before.signature),
             (CaseStatus::Failed(failure), _) => match self.comparison(case) {
-                // The coverage lists it.
+                // `Gate::coverage` already lists it as undecided.
                 Some(Comparison::Undecided) => return,
                 Some(Comparison::Same) => return changes.known_cases += 1,
                 _ => (self.list_of(case, failure, changes), &failure.signature),
@@ -65,7 +67,7 @@ impl CaseRules<'_> {
         });
     }
 
-    /// Where a case belongs that did not fail exactly as recorded.
+    /// The list in `changes` for a case that failed, but not exactly as recorded.
     fn list_of<'c>(
         &self,
         case: &CaseOutcome,
@@ -73,7 +75,7 @@ impl CaseRules<'_> {
         changes: &'c mut Changes,
     ) -> &'c mut Vec<Change> {
         match self.case_status(case) {
-            // Its other recorded steps are now right.
+            // It still fails in a known way, but some of its recorded steps are now right.
             BaselineStatus::Known => &mut changes.fixed,
             BaselineStatus::Unrecorded => &mut changes.unrecorded,
             _ if self.has_regressed(case) => &mut changes.new,
@@ -82,7 +84,8 @@ impl CaseRules<'_> {
         }
     }
 
-    /// A case's finding shows its primary step. If only another one differs, the case is new but its finding is not.
+    /// The status of a case's finding. The finding shows only the primary step, so it is known if that step is recorded, even if
+    /// another step makes the case new.
     pub(super) fn finding_status(
         &self,
         case: &CaseOutcome,
@@ -119,7 +122,7 @@ impl CaseRules<'_> {
             && matches!(self.comparison(case), None | Some(Comparison::Worse | Comparison::Permitted))
     }
 
-    /// None unless the case fails both now and in the baseline.
+    /// Compares the case's failure with the recorded one. `None` unless the case fails both now and in the baseline.
     fn comparison(&self, case: &CaseOutcome) -> Option<Comparison> {
         let before = self.record.failures.get(&case.id)?;
         Some(Comparison::of(failure_of(case)?, &before.signature, &self.unexcused_steps(case)))
@@ -129,7 +132,8 @@ impl CaseRules<'_> {
         self.record.failures.get(&case.id).is_some_and(|known| known.signature.contains(step))
     }
 
-    /// In a recorded case, a permitted step does not excuse another step that is new.
+    /// Whether `--allow` accepts the case's failure. In a recorded case, a permitted step does not excuse another step that is
+    /// new.
     pub(super) fn is_permitted_case(&self, case: &CaseOutcome) -> bool {
         let Some(failure) = failure_of(case) else { return false };
         let is_comparable = self.record.recorded.contains(&case.id) && !failure.is_partial;

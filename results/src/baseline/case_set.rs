@@ -8,7 +8,7 @@ use growler_checker::internal::CollectTree;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// The most text that the patterns of a set may expand to: some fifty times the sweep.
+/// The most bytes that the patterns of a set may expand to. It is about fifty times the size of the sweep's ids.
 const BYTES_MAX: usize = 16 << 20;
 
 pub(super) fn serialize<S: Serializer>(ids: &BTreeSet<String>, serializer: S) -> Result<S::Ok, S::Error> {
@@ -17,7 +17,7 @@ pub(super) fn serialize<S: Serializer>(ids: &BTreeSet<String>, serializer: S) ->
         areas.entry(id.split('/').next()).or_default().push(id);
     }
 
-    // No pattern spans areas, so that a change in one leaves the lines of the others alone.
+    // No pattern spans areas (the first segments of ids), so that a change in one area leaves the others' lines unchanged.
     let all: Vec<String> = areas.values().flat_map(|ids| patterns(ids)).collect();
     all.serialize(serializer)
 }
@@ -32,7 +32,10 @@ pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<
     Ok(ids)
 }
 
-/// First parts that are followed by the same pattern share it.
+/// Compresses ids into patterns. It compresses the tails of each first segment recursively, and then merges the first segments
+/// that have the same tail pattern.
+///
+/// For example, `eq/N`, `eq/S`, `ne/N`, `ne/S` and `lt/N` become `{eq,ne}/{N,S}` and `lt/N`.
 fn patterns(ids: &[&str]) -> BTreeSet<String> {
     let mut tails_by_head: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     let mut heads_by_suffix: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
@@ -59,10 +62,10 @@ fn braced(names: &[&str]) -> String {
     }
 }
 
-/// What a pattern's braces stand for.
+/// Expands a pattern into case ids: `a/{b,c}` gives `a/b` and `a/c`.
 ///
 /// # Errors
-/// What is wrong with it, as a predicate.
+/// A phrase that completes the sentence "the pattern …", such as "names too many cases".
 pub fn expand_case_pattern(pattern: &str) -> Result<Vec<String>, &'static str> {
     let mut room = BYTES_MAX;
     expand(pattern, &mut room)

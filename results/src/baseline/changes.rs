@@ -116,7 +116,7 @@ impl fmt::Display for Change {
     }
 }
 
-/// It begins with the steps that changed, since a summary clips the rest.
+/// Describes how a failure differs from the recorded one. The changed steps come first, because a summary truncates the text.
 fn difference(now: &FailureSignature, before: &FailureSignature) -> String {
     if before.covers(now) {
         format!("in part (was {})", step_list(before.steps_not_in(now), before.results_only_in(now)))

@@ -27,7 +27,8 @@ pub(super) enum Comparison {
 }
 
 impl Comparison {
-    /// `unexcused` are its wrong steps that are neither recorded nor permitted.
+    /// Compares `failure` with the recorded signature `before`. `unexcused` are the wrong steps of `failure` that are neither
+    /// recorded nor permitted.
     pub(super) fn of(failure: &CaseFailure, before: &FailureSignature, unexcused: &[&StepResult]) -> Self {
         let now = &failure.signature;
         if unexcused.iter().any(|step| is_regression(step, failure, before)) {
@@ -46,13 +47,14 @@ impl Comparison {
     }
 }
 
-/// Whether no undecided step in either run explains a wrong step that the baseline lacks.
+/// Whether `wrong`, a wrong step that the baseline lacks, is a regression. It is not if a step without a result, in either run,
+/// can explain it. A crash is always a regression.
 pub(super) fn is_regression(wrong: &StepResult, failure: &CaseFailure, before: &FailureSignature) -> bool {
     let now = &failure.signature;
     let is_unrecorded = before.results_only_in(now).any(|step| *step <= wrong.step);
     let is_undecided = failure.is_partial || now.results_only_in(before).any(|step| *step <= wrong.step);
 
-    // An undecided step may change the recorded violation, or let the attempt go past it. It excuses no earlier one.
+    // An undecided step may alter the recorded violation, or let the case run past it, but it excuses no earlier violation.
     let is_earlier_violation =
         *wrong == now.primary && before.violation_step().is_none_or(|step| wrong.step < step);
     let is_explained = is_unrecorded || (is_undecided && !is_earlier_violation);

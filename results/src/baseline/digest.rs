@@ -1,4 +1,4 @@
-//! The changes of one or more runs in words, with which every report begins.
+//! A summary of how one or more runs differ from their baseline. Every report begins with it.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -9,15 +9,15 @@ use serde::Serialize;
 use super::changes::Changes;
 use crate::text::words::{clip, count, counted, distinct};
 
-/// Draws the [`Digest`] of the variable `summary`.
+/// The HTML template that renders the [`Digest`] in the template variable `summary`.
 pub(crate) const TEMPLATE: (&str, &str) = ("baseline.html", include_str!("baseline.html"));
 
-/// The entries that plain text shows of a list that fails the gate, and of another.
+/// How many entries plain text shows of a list that fails the gate (`URGENT_MAX`), and of any other list (`OTHERS_MAX`).
 const URGENT_MAX: usize = 5;
 const OTHERS_MAX: usize = 2;
 const ENTRY_CHARS_MAX: usize = 236;
 
-/// In a short summary an entry has about one line. The findings below show its results in a clearer form.
+/// The length of an entry in a short summary: about one line. The findings below it show the details more clearly.
 const SHORT_ENTRY_CHARS_MAX: usize = 92;
 
 /// The note with the command that reruns one case.
@@ -44,19 +44,19 @@ struct List {
     meaning: &'static str,
     /// Whether it keeps the gate from passing.
     is_urgent: bool,
-    /// Whether its total says enough, so that a short summary can leave its entries out.
+    /// Whether a short summary shows only its total, without the entries.
     is_routine: bool,
     entries: Vec<String>,
 }
 
 impl Digest {
-    /// The digest of runs that share a baseline. None without any.
+    /// The digest of runs that share a baseline. `None` if `runs` is empty.
     #[must_use]
     pub fn of(runs: &[Changes]) -> Option<Self> {
         let first = runs.first()?;
         let mut lists = lists(runs, first.update);
 
-        // "0 new" is worth saying.
+        // The first list, "new", always gets a total, even if that is 0.
         let others = lists.iter().skip(1).filter(|list| !list.entries.is_empty());
         let mut totals: Vec<String> = lists.iter().take(1).chain(others).map(List::total).collect();
         totals.push(format!("{} known", count(known(runs) as u64)));
@@ -94,11 +94,11 @@ impl List {
         format!("{} {}", count(self.entries.len() as u64), self.label)
     }
 
-    /// Its first entries, and the number of the others.
+    /// A line for each of the first entries, and one that counts the rest.
     fn lines(&self, chars_max: usize) -> Vec<String> {
         let Self { label, is_urgent, entries, .. } = self;
         let most = if *is_urgent { URGENT_MAX } else { OTHERS_MAX };
-        // A count of the others takes a line too.
+        // Counting a single remaining entry would take as much space as showing it.
         let (shown, others) = entries.split_at(if entries.len() > most + 1 { most } else { entries.len() });
 
         let mut lines: Vec<_> =
@@ -113,13 +113,13 @@ impl List {
 fn lists(runs: &[Changes], is_update: bool) -> Vec<List> {
     let is_strict = runs.iter().any(|run| run.strict && run.unrecorded.iter().any(|one| !one.warning));
     let has_incomparable = runs.iter().any(|run| run.incomparable_cases().next().is_some());
-    // A lost operation takes thousands of cases with it, so it comes before them.
+    // Lost features come before the unsupported cases, because one lost operation can account for thousands of cases.
     let lost = [entries(runs, |run| &run.lost_features), entries(runs, |run| &run.unsupported)].concat();
     let lost = lost.into_iter().map(|name| format!("{name}: no longer supported"));
     let gained =
         entries(runs, |run| &run.gained_features).into_iter().map(|name| format!("{name}: now supported"));
 
-    // Another run of the workload may have shown it.
+    // An anomaly is only "not seen" if no other run of the workload showed it.
     let seen = entries(runs, |run| &run.known);
     let mut not_seen = entries(runs, |run| &run.not_seen);
     not_seen.retain(|entry| !seen.contains(entry));
@@ -171,7 +171,7 @@ fn lists(runs: &[Changes], is_update: bool) -> Vec<List> {
     ]
 }
 
-/// One list of each run. If there are several runs, each entry names its workload.
+/// The entries of the list that `list` selects, from all runs. If there are several runs, each entry names its workload.
 fn entries<T: Display>(runs: &[Changes], list: fn(&Changes) -> &Vec<T>) -> Vec<String> {
     let mut entries = Vec::new();
     for run in runs {
@@ -197,7 +197,7 @@ fn notes(runs: &[Changes]) -> Vec<String> {
         runs.iter().flat_map(|run| [notes_on_cases(run), advice(run)].concat()).collect();
     let mut notes = distinct(of_runs.iter());
 
-    // The verdict of a workload with cases says so itself.
+    // A workload with cases needs no note, because its verdict already reports the missing results.
     let absent = runs.iter().filter(|run| !run.recorded && !run.update && run.sweep == 0);
     let absent = distinct(absent.map(|run| &run.workload));
     if !absent.is_empty() {
@@ -266,7 +266,7 @@ fn notes_on_cases(run: &Changes) -> Vec<String> {
         };
         notes.push(format!("a case crashed the server, which needs a restart; {remedy}"));
     }
-    // Otherwise the other notes account for them.
+    // The missing cases need no note if a crash or the unfinished cases explain them, since those have their own notes.
     let is_explained = run.written && (has_crashed || run.lacking <= run.unfinished.len());
     if run.lacking > 0 && !is_explained {
         notes.push(format!(

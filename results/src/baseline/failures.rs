@@ -1,4 +1,4 @@
-//! How cases failed. The cases that failed alike are stored together: a missing operation alone fails thousands.
+//! Serializes the failures of cases, grouped by how they failed, because one missing operation can fail thousands alike.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -47,7 +47,8 @@ pub struct Gate {
 }
 
 impl Gate {
-    /// The gate of a workload with these cases, if it has any.
+    /// Creates the gate for a workload from its `stored` record. `sweep` has the ids of the workload's cases, and is empty for a
+    /// workload without cases.
     #[must_use]
     pub fn new(file: String, workload: &str, stored: Option<Record>, sweep: &BTreeSet<&str>) -> Self {
         let has_section = stored.is_some();
@@ -71,21 +72,23 @@ impl Gate {
         }
     }
 
-    /// Compares only these cases.
+    /// Restricts the comparison to the `selected` cases.
     pub fn select(&mut self, selected: &BTreeSet<String>) {
         let all = self.record.recorded.union(&self.record.unsupported);
         self.unselected = all.filter(|id| !selected.contains(*id)).count();
         self.record.retain_outcomes(|id| selected.contains(id));
 
-        // An update would add nothing to cases that are skipped or unsupported.
+        // If no selected case is recorded, the baseline counts as missing, unless all are skipped or unsupported. An update would
+        // add nothing for those.
         let Record { recorded, skip, unsupported, .. } = &self.record;
         let are_left_out = selected.iter().all(|id| skip.contains(id) || unsupported.contains(id));
         self.recorded &= !recorded.is_empty() || are_left_out;
     }
 
-    /// Marks the findings of a run that `observed` this, and lists the changes. What `permits` accepts by name is not listed.
+    /// Marks each finding in `evaluation` as new or known, and lists the changes. `observed` is the record of this run. Anomalies
+    /// that `permits` accepts are not listed.
     ///
-    /// Unfinished cases are removed from `observed`, so that they replace no fuller outcome in a later baseline.
+    /// Unfinished cases are removed from `observed`, so that an update cannot replace a complete outcome with a partial one.
     pub(crate) fn compare(
         &self,
         evaluation: &mut Evaluation,
@@ -120,7 +123,7 @@ impl Gate {
         changes
     }
 
-    /// Lists a result that the baseline's rules could not have recorded.
+    /// If the case has a wrong step that only a rule newer than the baseline detects, lists that step as unrecorded or added.
     fn list_newer_step(&self, case: &CaseOutcome, permits: &dyn Fn(&str) -> bool, changes: &mut Changes) {
         let Some(step) = revision::newer_step(&self.record, case).filter(|step| !permits(&step.name)) else {
             return;
@@ -161,7 +164,7 @@ impl Gate {
             if !cases.is_empty() && all.crash_suspects.is_empty() {
                 marking::settle(report);
             } else if check == CHECK_OF_CASES && cases.is_empty() && !report.findings.is_empty() {
-                // A limit ended the check, and a name alone does not tell whether a finding is new.
+                // A limit ended the check before it assigned findings to cases, and a name alone does not show what is new.
                 *report = Report::undecided("it ended before its findings were assigned to cases");
             }
 
@@ -177,7 +180,8 @@ impl Gate {
         self.anomaly_status(name) != BaselineStatus::New
     }
 
-    /// A recorded name is one that was found, not a category: it covers no other, which may be worse.
+    /// The status of an anomaly outside any case. Names must match exactly: a recorded name does not cover its more specific
+    /// anomalies, which may be worse.
     fn anomaly_status(&self, name: &str) -> BaselineStatus {
         if self.record.anomalies.contains(name) {
             BaselineStatus::Known
@@ -188,19 +192,20 @@ impl Gate {
         }
     }
 
-    /// What the baseline covers of the sweep, and the run of the baseline.
+    /// The part of `Changes` that concerns coverage: which cases of the sweep the baseline lacks, and which recorded cases this
+    /// run did not decide.
     fn coverage(&self, observed: &Record, evaluation: &Evaluation) -> Changes {
         let Record { recorded, skip, unsupported, .. } = &self.record;
         let mut covered: BTreeSet<&String> = recorded.iter().chain(skip).chain(unsupported).collect_tree();
         if self.written {
             covered.extend(observed.recorded.union(&observed.unsupported));
         }
-        // No update would add the hazards that a remote endpoint is spared.
+        // Hazards that are not sent to a remote endpoint count as covered, because no update could add them.
         let withheld = case_outcomes(evaluation).filter(|case| case.status == CaseStatus::Skipped);
         covered.extend(withheld.map(|case| &case.id));
         let lacking = self.sweep.saturating_sub(covered.len() + self.unselected);
 
-        // A skipped case or a step without a result may stand for any defect, which a random case could meet.
+        // A skipped case or a step without a result may hide any defect, which a random case could then hit.
         let is_clean = skip.is_empty() && !self.record.has_violation() && !self.record.lacks_result();
         let missing = recorded.difference(&observed.recorded).cloned();
         let (mut unsupported, undecided): (Vec<_>, _) =
@@ -240,8 +245,8 @@ impl Gate {
         changes.not_seen.extend(before.difference(now).cloned());
     }
 
-    /// The features that the baseline records in one way, and that now have this status. One that the run's options left out
-    /// has none.
+    /// The features that the baseline records as `was_supported`, and that now have `status`. A feature that the run's options
+    /// left out has no status, and is never listed.
     fn changed_features(
         &self,
         features: &FeatureSupport,
@@ -254,12 +259,12 @@ impl Gate {
     }
 }
 
-/// Crashes come first, and warnings last.
+/// A sort key that puts crashes first and warnings last.
 fn rank(change: &Change) -> (bool, bool) {
     (change.name != SERVER_CRASH, change.warning)
 }
 
-/// A case that used to pass matters more than one that fails differently.
+/// Like `rank`, but a case that used to pass comes before one that only fails differently.
 fn rank_of_new(change: &Change) -> (bool, bool, bool) {
     (change.name != SERVER_CRASH, change.before.is_some(), change.warning)
 }

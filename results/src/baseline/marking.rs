@@ -14,10 +14,11 @@ use growler_checker::verdict::Validity;
 use super::record::{failure_of, is_recordable};
 use crate::text::words::grouped;
 
-/// The failing cases of one finding.
+/// The failing cases of one finding, by their status.
 type Members<'c> = BTreeMap<BaselineStatus, Vec<&'c CaseFailure>>;
 
-/// `cases` are those of this check.
+/// Sets the baseline status of each finding in `report`. `cases` are the cases of this check. `of_case` gives the status of a
+/// failing case, and `of_anomaly` that of a finding without cases.
 pub(super) fn mark(
     report: &mut Report,
     cases: &[CaseOutcome],
@@ -41,7 +42,7 @@ pub(super) fn mark(
         }
     }
 
-    // A warning has no finding, and needs one once it fails the gate.
+    // A case with only a warning has no finding, so add one if the case fails the gate.
     let others = groups.values().chain(&ungrouped);
     let new = others.filter_map(|members| members.get(&BaselineStatus::New)).flatten();
     for (_, failures) in grouped(new.map(|failure| (&failure.signature.primary.name, *failure))) {
@@ -50,7 +51,7 @@ pub(super) fn mark(
     }
 }
 
-/// Turns what a check of cases left undecided into notes. The gate knows which cases had to be decided.
+/// Turns the undecided parts of a check of cases into notes, because the gate itself reports the cases that had to be decided.
 pub(super) fn settle(report: &mut Report) {
     report.notes.extend(report.unknown.drain(..).map(Note::remark));
     if report.valid == Validity::Unknown {
@@ -58,8 +59,9 @@ pub(super) fn settle(report: &mut Report) {
     }
 }
 
+/// Splits a finding into one finding for each status of its cases, or marks it as a whole if it cannot or need not be split.
 fn split(mut finding: Finding, members: &Members<'_>) -> Vec<Finding> {
-    // Unrecorded cases of a new or known defect are no further finding.
+    // Unrecorded cases get no finding of their own if the defect also has recorded cases.
     let recorded = members.iter().filter(|(status, _)| **status != BaselineStatus::Unrecorded);
     let statuses: Vec<_> = recorded.clone().map(|(status, _)| *status).collect();
     if let [status @ (BaselineStatus::Known | BaselineStatus::Accepted)] = statuses[..] {
@@ -82,7 +84,8 @@ fn is_reproduced(finding: &Finding) -> bool {
     matches!(finding.facts, Facts::Api(ApiFacts::Mismatch { reproduced: true, .. }))
 }
 
-/// The shortest finding of these cases, a confirmed one if possible. It then counts all of them.
+/// One finding that represents all these cases and counts them. It is the shortest of their findings, preferring one that was
+/// reproduced.
 fn representative(status: BaselineStatus, failures: &[&CaseFailure]) -> Option<Finding> {
     let findings = failures.iter().filter_map(|failure| failure.finding.as_ref());
     let mut finding =

@@ -1,7 +1,8 @@
 //! What a baseline holds about one workload, and how an update changes that.
 //!
-//! Retired cases are ignored, and an update removes them. If the server goes away, the cases in flight become `suspects`.
-//! The next update runs each alone after the other cases, and moves one that crashes the server to `skip`.
+//! Retired cases, which the sweep no longer has, are ignored, and an update removes them. If the server goes down, the cases in
+//! flight become `suspects`. The next update runs each suspect alone after the other cases, and moves one that crashes the server
+//! to `skip`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -81,7 +82,7 @@ impl Record {
         let crashes =
             record.failures.iter().filter(|(_, failure)| failure.signature.primary.name == SERVER_CRASH);
         record.skip = crashes.map(|(id, _)| id.clone()).collect_tree();
-        // Skipping those cases ends the crashes, so a later one is new.
+        // Later runs skip the crashing cases, so a crash must not become a known anomaly: another one would be new.
         if !record.skip.is_empty() {
             record.anomalies.remove(NODE_CRASHED);
         }
@@ -92,8 +93,8 @@ impl Record {
         *self == Self::default()
     }
 
-    /// Adds a later run. Its cases and features replace their earlier outcomes. Anomalies accumulate, because a race need
-    /// not show.
+    /// Merges in the record of a later run. Its cases and features replace their earlier outcomes. Anomalies accumulate, because
+    /// a race does not show in every run.
     pub fn absorb(&mut self, later: &Self) {
         let mut failures = later.failures.clone();
         for (id, failure) in &mut failures {
@@ -101,7 +102,7 @@ impl Record {
         }
 
         self.retain_outcomes(|id| !later.recorded.contains(id) && !later.unsupported.contains(id));
-        // The cases that are left were judged by the earlier rules.
+        // Adopt the later revision only if no case remains that the earlier rules checked, apart from skipped ones.
         if self.recorded.is_subset(&self.skip) {
             self.revision = later.revision;
         }
@@ -121,7 +122,7 @@ impl Record {
         self.suspects.extend(later.suspects.iter().cloned());
     }
 
-    /// Forgets the outcomes of the other cases.
+    /// Keeps only the outcomes of the cases whose ids `keep` accepts.
     pub fn retain_outcomes(&mut self, keep: impl Fn(&str) -> bool) {
         self.failures.retain(|id, _| keep(id));
         self.recorded.retain(|id| keep(id));
@@ -151,7 +152,7 @@ pub fn case_outcomes(evaluation: &Evaluation) -> impl Iterator<Item = &CaseOutco
     cases_of(evaluation).into_iter().flat_map(|cases| &cases.outcomes)
 }
 
-/// The cases of the sweep that were in flight when the server went away.
+/// The cases of the sweep that were in flight when the server went down.
 fn crash_suspects(evaluation: &Evaluation) -> BTreeSet<String> {
     let Some(cases) = cases_of(evaluation) else { return BTreeSet::new() };
 
@@ -166,7 +167,8 @@ pub(super) fn failure_of(case: &CaseOutcome) -> Option<&CaseFailure> {
     }
 }
 
-/// Whether a baseline applies to a finding. One name stands for every missed objective, whose limits the user chose anyway.
+/// Whether a baseline applies to a finding. It does not if a verifier rejected the finding, or if it is a missed objective: all
+/// objectives share one anomaly name, and the user chose their limits.
 pub(super) fn is_recordable(finding: &Finding) -> bool {
     finding.verification != Verification::Refuted && finding.name() != SLO_MISSED
 }
@@ -179,7 +181,7 @@ fn anomalies(evaluation: &Evaluation) -> BTreeSet<String> {
 
     let mut names = BTreeSet::new();
     for (check, report) in &evaluation.reports {
-        // If a limit ended that check, its findings have cases that are not known.
+        // If a limit ended the check of cases, its findings do belong to cases, but it is not known to which.
         if check == CHECK_OF_CASES && cases_of(evaluation).is_none() {
             continue;
         }

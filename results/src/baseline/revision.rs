@@ -1,6 +1,6 @@
-//! Shows a failing case as the rules that wrote a baseline would have judged it.
+//! Reinterprets a failing case under the revision of the rules that its baseline was recorded with.
 //!
-//! So a new release keeps the gate of an unchanged server green, and still compares every result that the baseline has.
+//! This way, an unchanged server still passes its gate with a new release, and every recorded result is still compared.
 
 use std::borrow::Cow;
 
@@ -16,7 +16,8 @@ pub(super) fn newer_step<'c>(record: &Record, case: &'c CaseOutcome) -> Option<&
     failure.signature.steps().find(|step| recorded_form(record, case, failure, step).is_none())
 }
 
-/// A case without the results of newer rules, and with the others as the baseline words them.
+/// The case as the baseline's rules would have recorded it: without the wrong steps that only newer rules detect, and with
+/// reworded results in their old wording.
 pub(super) fn as_recorded<'c>(record: &Record, case: &'c CaseOutcome) -> Cow<'c, CaseOutcome> {
     let is_comparable =
         |failure: &&CaseFailure| !failure.revised.is_empty() && record.recorded.contains(&case.id);
@@ -35,7 +36,7 @@ pub(super) fn as_recorded<'c>(record: &Record, case: &'c CaseOutcome) -> Cow<'c,
     Cow::Owned(CaseOutcome { id: case.id.clone(), is_random: case.is_random, status })
 }
 
-/// None if the baseline's rules accept the response.
+/// A wrong step as the baseline's rules would have recorded it. `None` if those rules accept the response.
 fn recorded_form(
     record: &Record,
     case: &CaseOutcome,
@@ -46,7 +47,7 @@ fn recorded_form(
     let change = failure.revised.iter().find(|(revised, _)| revised == step).map(|(_, change)| *change);
 
     match change {
-        // An update of a part of the cases leaves the revision as it was.
+        // A partial update does not raise the revision, so the baseline may have this step even though its rule is newer.
         Some(RuleChange::Added(revision)) if revision > record.rules_revision() => {
             before.find(|known| *known == step).cloned()
         }
