@@ -3,7 +3,7 @@
 //! `input` reads each side as rows of runs; a single run is a suite of one. `anomalies`, `figures` and `settings` compare
 //! them, `interval` holds the statistics, and this module decides the verdict.
 //!
-//! Too little could be compared in these cases:
+//! The verdict is `vacuous`, because too little could be compared, in these cases:
 //!
 //! - No figure could be compared, or one that `--figure` names could not be compared in any row.
 //! - B is unfinished, or has a vacuous run with many failed requests.
@@ -124,7 +124,7 @@ fn summary(row: &RowComparison, outcome: Outcome) -> Option<String> {
     })
 }
 
-/// A clause to append if B had a busier machine than A. It changes no outcome.
+/// A clause to append if more of B's runs than of A's had a busy machine, or else an empty string. It changes no outcome.
 fn competition((a, b): Pair<'_>) -> String {
     let runs = |row: &Row| row.runs.iter().filter(|run| run.competition().is_some()).count();
     match [a, b].map(|row| row.map_or(0, runs)) {
@@ -148,7 +148,7 @@ fn doubts(comparison: &Comparison, pairs: &[Pair<'_>]) -> Vec<String> {
     comparison.rows.iter().zip(pairs).filter_map(doubt).collect()
 }
 
-/// Why B's lack of regressions shows too little: it lacks evidence that A has.
+/// The reasons why the comparison is vacuous: B lacks evidence that A has, so its lack of regressions proves too little.
 fn gaps(comparison: &Comparison, pairs: &[Pair<'_>]) -> Vec<String> {
     let undecided = comparison.guarantees.iter().filter(|change| change.status == GuaranteeStatus::Undecided);
     let mut reasons: Vec<String> =
@@ -187,7 +187,7 @@ fn gaps(comparison: &Comparison, pairs: &[Pair<'_>]) -> Vec<String> {
     reasons
 }
 
-/// A clause to append: why the first excluded run, of B if there is one, has no comparable figures.
+/// A clause to append, which says why the first excluded run has no comparable figures. Runs of B are preferred.
 fn exclusion(pairs: &[Pair<'_>]) -> String {
     let of = |letter: &str, row: Option<&Row>| {
         row?.runs

@@ -43,7 +43,8 @@ fn instances<'r>(row: Option<&'r Row>, name: &str) -> Vec<(&'r Run, &'r AnomalyS
     runs.filter_map(|run| Some((run, run.anomalies.get(name)?))).collect()
 }
 
-/// The objectives that only B misses, if A's miss of another one keeps their anomaly from being new.
+/// The objectives that B misses and A does not, if A misses some other one. All missed objectives share one anomaly name, so
+/// these would not appear as a new anomaly.
 pub(super) fn newly_missed<'r>(a: Option<&Row>, b: Option<&'r Row>) -> BTreeSet<&'r String> {
     let known = instances(a, SLO_MISSED);
     let failed =

@@ -26,7 +26,7 @@ use super::input::Row;
 use super::interval::{Difference, Sample, mean};
 use crate::analysis::performance::{Figure, Metric, Performance, Scope, Unit};
 
-/// Shorter recoveries count as this long, ns: they depend on when a probe happened to be sent.
+/// The minimum recovery time, ns. Shorter ones are rounded up, because they depend on when a probe happened to be sent.
 pub(super) const RECOVERY_MIN: f64 = 250e6;
 
 /// Limits the ends of an interval to a factor of about a million, so that they stay finite.
@@ -51,7 +51,7 @@ pub(super) fn compare(
     (rows.iter().map(finish).collect(), compared)
 }
 
-/// A figure's difference, before the number of figures is known.
+/// The estimated difference in one figure. Its interval comes later, because that depends on how many figures are compared.
 struct Estimate {
     figure: Figure,
     is_headline: bool,
@@ -87,7 +87,7 @@ fn estimates(a: &Row, b: &Row, options: &Options) -> Vec<Estimate> {
     figures.into_iter().map(estimate).collect()
 }
 
-/// Whether only one side had scenarios, whose faults differ from timed ones in number and length.
+/// Whether only one side ran scenarios, whose faults differ from timed ones in number and length.
 pub(super) fn have_other_planners(a: &Row, b: &Row) -> bool {
     has_scenarios(a).zip(has_scenarios(b)).is_some_and(|(a, b)| a != b)
 }
@@ -134,20 +134,21 @@ fn difference(a: &Values, b: &Values, under_faults: bool, floor: f64) -> Result<
     }
 }
 
-/// Whether a single run meets other seeds. A seed fixes the fault plan, and different plans give different figures.
+/// Whether a side has a single run, and the sides' seeds differ. A seed fixes the fault plan, and different plans give different
+/// figures.
 fn has_other_faults(a: &Values, b: &Values) -> bool {
     a.seeds != b.seeds && a.seeds.len().min(b.seeds.len()) == 1
 }
 
-/// One side's values of a figure, transformed and ordered by seed.
+/// One side's values of a figure, ordered by seed. Times and rates are stored as logarithms.
 struct Values {
     seeds: Vec<u64>,
     sample: Sample,
-    /// The number of requests behind each of the same runs' values.
+    /// The number of samples behind each value in `sample.runs`.
     requests: Vec<u64>,
-    /// In how many runs a time is infinite or a rate is zero, if some have enough samples.
+    /// How often a time is infinite or a rate is zero. `None` if no run has enough samples.
     unbounded: Option<Frequency>,
-    /// Why they cannot be compared.
+    /// Why the values cannot be compared, if they cannot.
     problem: Option<&'static str>,
 }
 
@@ -184,7 +185,7 @@ impl Values {
         } else if figure.metric == Metric::Recovery {
             Some("no recovery")
         } else {
-            // Leaving such runs out would hide the worst ones. Availability compares them.
+            // Omitting the infinite values would hide the worst runs. The availability figure compares those runs instead.
             Some("too many unserved requests")
         };
         let slices = row.slices.iter().filter_map(|slice| value(slice, 1)).filter(|value| value.is_finite());
@@ -238,7 +239,7 @@ impl Estimate {
             }
             (Ok(difference), None) => {
                 assess(&mut figure, difference, metric, compared, options);
-                // Outcomes are ordered from the worst.
+                // Outcomes are ordered worst first, so this rule can only make the outcome worse.
                 let steady = self.steady_outcome(difference, compared, options);
                 if let Some(outcome) = steady.filter(|outcome| *outcome < figure.outcome) {
                     (figure.outcome, figure.rule) = (outcome, Some(Rule::EveryRun));
@@ -256,7 +257,7 @@ impl Estimate {
     fn unbounded_outcome(&self) -> Option<(Outcome, Rule)> {
         use Frequency::{Always, Mostly, Never};
         let (a, b) = (&self.a, &self.b);
-        // Under faults, the share of unserved requests varies with the node that happens to lead.
+        // Under faults, the fraction of unserved requests depends on which node happens to be the leader.
         let is_chance = self.under_faults && a.seeds.len().min(b.seeds.len()) < RUNS_MIN;
         match (a.unbounded?, b.unbounded?) {
             _ if self.under_faults && has_other_faults(a, b) => None,
@@ -295,7 +296,8 @@ impl Estimate {
     }
 }
 
-/// The threshold as a difference of transformed values.
+/// The threshold for a regression, on the scale of the compared values: a logarithm for times and rates, and a plain difference
+/// for fractions. It has the sign of a change for the worse.
 fn limit(metric: Metric, options: &Options) -> f64 {
     match metric.unit() {
         Unit::Share => worse(metric) * options.availability_threshold,

@@ -15,7 +15,7 @@ use crate::verdict::busy_time::BusyTime;
 use crate::verdict::figures::Status;
 use crate::verdict::{Results, Verdict};
 
-/// The number of slices for a row that has only one run.
+/// How many periods a row's only run is divided into, to estimate its noise.
 const SLICES: usize = 6;
 
 /// The verdicts after which figures do not describe a whole, meaningful run.
@@ -54,7 +54,7 @@ impl InputError {
 pub(super) struct Input {
     pub(super) kind: Kind,
     pub(super) side: Side,
-    /// A suite's concurrent runs.
+    /// For a suite, how many runs it executes concurrently.
     pub(super) parallel: Option<usize>,
     pub(super) rows: Vec<Row>,
     pub(super) guarantees: Vec<Asked>,
@@ -77,14 +77,14 @@ pub(super) struct Run {
     pub(super) test: Option<TestFile>,
     /// Whether it has no readable result, or was interrupted.
     pub(super) is_missing: bool,
-    /// Whether the run shows that an anomaly is absent.
+    /// Whether the run was checked conclusively, so that not finding an anomaly counts as evidence.
     pub(super) is_conclusive: bool,
     pub(super) anomalies: BTreeMap<String, AnomalySummary>,
     /// The objectives that it missed.
     pub(super) missed: Vec<String>,
     /// Its figures, if they are comparable.
     pub(super) performance: Option<Performance>,
-    /// Why they are not.
+    /// Why its figures are not comparable, if they are not.
     pub(super) excluded: Option<String>,
     /// Why it is vacuous, if many of its requests failed. It then keeps its figures, which show the failures.
     pub(super) failing: Option<String>,
@@ -101,7 +101,7 @@ impl Input {
     pub(super) fn read(path: &Path, is_baseline: bool) -> Result<Self, InputError> {
         let mut input = Self::of_path(path)?;
         for row in &mut input.rows {
-            // Failures in the baseline would hide a regression.
+            // Exclude the baseline's runs with many failed requests, because their poor figures would hide a regression.
             for run in row.runs.iter_mut().filter(|run| is_baseline && run.failing.is_some()) {
                 (run.performance, run.excluded) = (None, run.failing.take());
             }
@@ -198,7 +198,8 @@ impl Run {
             (None, _) => return Self::missing(listed.seed, "it did not finish".to_owned()),
             (Some(verdict), path) => (verdict, path),
         };
-        // The row is only measured or expects this verdict, or an audit lists the anomalies as known.
+        // The suite does not count this run as a violation: the row is only measured, or expects this verdict, or an audit lists
+        // the anomalies as known.
         let is_excused = listed.counts_as.is_some_and(|verdict| verdict != Verdict::Violation);
         let read = |path: &String| -> Result<Self, ReportError> {
             let folder = RunFolder::open(&directory.join(path))?;
@@ -275,7 +276,7 @@ impl Run {
         all.map(|note| format!("seed {}: {note}", self.seed)).collect()
     }
 
-    /// What other processes took, if that affected the main phase.
+    /// A clause that says how much CPU other processes took, if that affected the main phase.
     pub(super) fn competition(&self) -> Option<String> {
         let test = self.test.as_ref()?;
         Some(BusyTime::of(test)).filter(|busy| busy.affects_main_phase(test))?.describe()
@@ -286,7 +287,8 @@ fn explain(verdict: Verdict, reasons: &[String]) -> String {
     reasons.first().map_or_else(|| verdict.to_string(), |reason| format!("{verdict} ({reason})"))
 }
 
-/// The stored figures, or for a run of an earlier release those of its history.
+/// A run's figures: the stored ones or, for an earlier release, those computed from its history. Fails with the reason if they
+/// cannot be compared, as when growler was short of CPU.
 fn figures(folder: &RunFolder, stored: Option<Performance>) -> Result<Performance, String> {
     let figures = match stored {
         Some(stored) => stored,

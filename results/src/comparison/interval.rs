@@ -16,10 +16,10 @@ pub(super) const CONFIDENCE: f64 = 0.95;
 /// The standard normal quantile of 90 %.
 const POWER_QUANTILE: f64 = 1.2816;
 
-/// Fewer slices say nothing about the spread.
+/// The minimum number of slices from which a spread is estimated.
 const SLICES_MIN: usize = 3;
 
-/// Beyond this, Student's t is the normal distribution for our purposes.
+/// The cap on degrees of freedom. Beyond it, Student's t is practically the normal distribution.
 const FREEDOM_MAX: f64 = 1000.0;
 
 /// One side's values: one per run, and for a single run those of its slices.
@@ -41,7 +41,7 @@ pub(super) struct Difference {
 
 /// The variance of a mean.
 struct Variance {
-    /// Including the floor.
+    /// The variance, including the noise floor.
     total: f64,
     /// Its term in the Welch-Satterthwaite equation. The floor is assumed, not estimated, and adds none.
     uncertainty: f64,
@@ -59,7 +59,7 @@ fn observed(values: &[f64]) -> (f64, f64) {
     (variance, variance.powi(2) / (n - 1.0))
 }
 
-/// The standard errors in half an interval, if it is one of `figures`.
+/// The critical value of Student's t for a two-sided interval, with Bonferroni's correction for `figures` intervals.
 fn quantile(freedom: f64, figures: usize) -> f64 {
     let tail = (1.0 - CONFIDENCE) / 2.0 / figures.max(1) as f64;
     StudentsT::new(0.0, 1.0, freedom).map_or(f64::INFINITY, |t| t.inverse_cdf(1.0 - tail))
@@ -113,7 +113,7 @@ impl Difference {
         }
     }
 
-    /// Half the width of the interval, if it is one of `figures`.
+    /// Half the width of the interval, when `figures` intervals must hold together.
     pub(super) fn margin(&self, figures: usize) -> f64 {
         quantile(self.freedom, figures) * self.error
     }
@@ -123,13 +123,15 @@ impl Difference {
         quantile(FREEDOM_MAX, figures) * self.floor
     }
 
-    /// The margin without the runs' spread, for sides of `runs` runs and values with this variance of their own.
+    /// The margin if the observed spread between runs is ignored. `runs` has the number of runs on each side, and `variance` is
+    /// the sampling variance of the values themselves.
     pub(super) fn margin_without_spread(&self, runs: [usize; 2], variance: f64, figures: usize) -> f64 {
         let floors = 1.0 + runs.iter().map(|runs| 1.0 / *runs as f64).sum::<f64>();
         quantile(FREEDOM_MAX, figures) * (floors * self.floor.powi(2) + variance).sqrt()
     }
 
-    /// How far past a threshold the true difference must lie for the interval to lie past it about nine times in ten.
+    /// How far past a threshold the true difference must be for the whole interval to be past it with a probability of about 90
+    /// %.
     pub(super) fn detectable(&self, figures: usize) -> f64 {
         self.margin(figures) + POWER_QUANTILE * self.error
     }

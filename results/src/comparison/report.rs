@@ -21,7 +21,7 @@ use crate::verdict::Verdict;
 
 const TEMPLATES: [(&str, &str); 1] = [("comparison.html", include_str!("comparison.html"))];
 
-/// The chart of an interval spans this factor in each direction; for availability, this fraction.
+/// The chart of an interval spans `CHART_FACTOR` in each direction, or for availability the difference `CHART_SHARE`.
 const CHART_FACTOR: f64 = 4.0;
 const CHART_SHARE: f64 = 0.25;
 
@@ -35,7 +35,7 @@ fn signed(change: f64, unit: Unit) -> String {
     }
 }
 
-/// A fraction in hundredths, without trailing zeros.
+/// A fraction as a percentage, rounded to four decimals so that it prints without floating-point noise.
 fn hundredths(fraction: f64) -> f64 {
     (fraction * 1e6).round() / 1e4
 }

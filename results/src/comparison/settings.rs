@@ -13,7 +13,7 @@ use crate::text::visible::without_secrets;
 /// The identity of growler's build, among a run's versions.
 const BUILD: &str = "growler-build";
 
-/// The builds of both sides, if they differ. Those of earlier releases are unknown.
+/// The builds of growler on each side, if they differ. `None` if a side recorded none, as earlier releases did not.
 pub(super) fn builds(a: &Input, b: &Input) -> Option<Builds> {
     let [a, b] = [a, b].map(|input| {
         let tests = input.rows.iter().flat_map(|row| &row.runs).filter_map(|run| run.test.as_ref());
@@ -59,7 +59,7 @@ fn settings(input: &Input, row: &Row) -> Option<BTreeMap<String, String>> {
     all.insert("host".to_owned(), json!(test.host));
     let versions: BTreeMap<_, _> = test.versions.iter().filter(|(name, _)| *name != BUILD).collect_tree();
     all.insert("versions".to_owned(), json!(versions));
-    // Checkouts are in different directories.
+    // Compare only the cluster file's name, because the two sides may come from different checkouts.
     if let Some(Value::String(path)) = all.get_mut("cluster") {
         *path = Path::new(path.as_str()).file_name().unwrap_or_default().to_string_lossy().into_owned();
     }
