@@ -1,4 +1,4 @@
-//! What a report's charts and tables show of all operations, also if it holds only an excerpt of them.
+//! The data for a report's charts and tables. It covers all operations, even if the report has only an excerpt in memory.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use crate::series::{FunctionCounts, Series, SeriesSum, bucket_for, count_by_func
 pub(crate) struct Activity {
     pub(crate) series: Series,
     pub(crate) availability: Availability,
-    /// Without latencies.
+    /// The counts for each function, without latencies.
     pub(crate) functions: BTreeMap<String, FunctionCounts>,
 }
 

@@ -131,7 +131,7 @@ pub fn availability(operations: &[Operation<'_>], disturbed: &[(u64, u64)], run_
     sum.finish()
 }
 
-/// The partitions of so many keys are remembered from earlier chunks.
+/// The cap on how many keys' partitions are remembered from earlier chunks.
 const KEYS_MAX: usize = 50_000;
 
 /// Counts the availability, from one chunk of operations at a time.
@@ -141,13 +141,13 @@ pub(super) struct AvailabilitySum<'d> {
     partitions_of_keys: FxHashMap<Key, String>,
 }
 
-/// An expiry is no request.
+/// The operations that are requests, which excludes the expiries of items.
 fn requests<'o, 'h>(operations: &'o [Operation<'h>]) -> impl Iterator<Item = &'o Operation<'h>> {
     operations.iter().filter(|op| op.via() != Some("expiry"))
 }
 
 impl<'d> AvailabilitySum<'d> {
-    /// `sample` tells about how many parts there are.
+    /// `sample` is used to estimate the number of nodes and partitions, which sets the length of a slice.
     pub(super) fn new(sample: &[Operation<'_>], disturbed: &'d [(u64, u64)], run_ns: u64) -> Self {
         Self {
             nodes: Parts::new(requests(sample).filter_map(Operation::node), disturbed, run_ns),
@@ -178,7 +178,7 @@ impl<'d> AvailabilitySum<'d> {
 
 /// All nodes or all partitions.
 struct Parts<'d> {
-    /// By name: all operations, and those outside disturbances.
+    /// For each part's name, a tally of all operations and a tally of those outside disturbances.
     tallies: FxHashMap<String, [InFlight; 2]>,
     disturbed: &'d [(u64, u64)],
     run_ns: u64,

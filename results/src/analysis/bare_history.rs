@@ -1,4 +1,4 @@
-//! What reports take from a history that has no run directory: its faults, and the beginning of its time.
+//! Derives the faults and the origin of time for the report of a bare history, which has no run directory.
 
 use std::collections::BTreeSet;
 
@@ -15,10 +15,11 @@ const NAMES_MAX: usize = 8;
 
 const HOUR_NS: u64 = 3_600_000_000_000;
 
-/// The year 2001. Later times count from 1970, and earlier ones perhaps from a machine's start.
+/// A time in the year 2001, as Unix time. Later times are taken for Unix times; earlier ones may count from a machine's boot.
 const EPOCH_TIMES_FROM_NS: u64 = 1_000_000_000_000_000_000;
 
-/// A history whose times count from long before its first event, moved to begin at 0. It would be a sliver on its axis.
+/// A history shifted to begin at time 0. This is done if its times count from long before its first event, since it would
+/// otherwise fill only a sliver of a chart's axis.
 pub(crate) struct Shifted {
     pub(crate) events: Vec<Event>,
     /// The time of the first event.
@@ -54,8 +55,8 @@ impl Shifted {
     }
 }
 
-/// The faults according to the nemesis' events, which are no evidence that they took effect, and a note about the events that
-/// are not drawn. Their times count from `origin_ns`.
+/// Reconstructs the faults from the nemesis' events, with times relative to `origin_ns`. The events are no evidence that the
+/// faults took effect. Also returns a note about the faults that cannot be shown.
 pub(crate) fn faults(events: &[Event], origin_ns: u64) -> (Option<PlanFile>, Option<String>) {
     let (known, unknown): (Vec<_>, Vec<_>) =
         internal::faults(events).into_iter().partition(|fault| fault.has_known_period);
@@ -76,16 +77,16 @@ pub(crate) fn faults(events: &[Event], origin_ns: u64) -> (Option<PlanFile>, Opt
     )
 }
 
-/// Whether the faults' events have times of their own. A reader gives an event without one 0, or the previous event's time.
+/// Whether the faults' events have real timestamps. A reader gives an event without one the time 0, or the previous event's time.
 fn have_times(faults: &[Fault<'_>], events: &[Event], origin_ns: u64) -> bool {
     let positions: Vec<usize> =
         faults.iter().flat_map(|fault| [Some(fault.begun), fault.healed]).flatten().collect();
 
-    // Only the first events of a history that counts from 0 can be at 0.
+    // A time of 0 is real only at the start of a history that counts from 0.
     let first_timed = events.iter().position(|event| event.time > 0).filter(|_| origin_ns == 0).unwrap_or(0);
     let has_missing = positions.iter().any(|&at| at >= first_timed && events[at].time == 0);
 
-    // Some may tie with the previous event by chance, but not all, unless the history begins with them.
+    // If every fault event has its predecessor's time, the times were filled in, unless they all equal the first event's time.
     let are_inherited = positions.iter().all(|&at| events[at].time == events[at.saturating_sub(1)].time);
     let are_first = positions.iter().all(|&at| events[at].time == events[0].time);
     !has_missing && (are_first || !are_inherited)

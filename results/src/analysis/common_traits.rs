@@ -1,6 +1,7 @@
-//! What the wrong responses of a run have in common, where that stands out against its other responses.
+//! Finds what a run's wrong responses have in common, such as a node or a recent fault, if that is rare among its other
+//! responses.
 //!
-//! It is a clue, and no proof of a cause.
+//! The result is a clue, not proof of a cause.
 
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -13,24 +14,26 @@ use crate::files::contents::Contents;
 use crate::plan::{FaultEntry, TOLD};
 use crate::text::words::{count, displayed};
 
-/// A trait stands out if most findings have it, and other responses would have it that often with at most this chance.
+/// A trait is significant if at least `SHARE_MIN` of the wrong responses have it, and ordinary responses would have it that often
+/// with at most this probability.
 const CHANCE_MAX: f64 = 0.01;
 const SHARE_MIN: f64 = 0.75;
 const FINDINGS_MIN: usize = 3;
 
 const NAME_CHARS_MAX: usize = 40;
 
-/// About this many of the run's responses show what is usual.
+/// The approximate number of responses that are sampled to estimate how common a trait is.
 const SAMPLE_SIZE: usize = 10_000;
 
+/// A circumstance of a response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Trait<'a> {
     Node(&'a str),
-    /// Its node had just come out of a fault of this kind.
+    /// Its node had just recovered from a fault of this kind.
     JustAfter(&'a str),
-    /// Its node was the target of one.
+    /// Its node was the target of an active fault of this kind.
     Targeted(&'a str),
-    /// One was active, on other or unknown nodes.
+    /// A fault of this kind was active on other or unknown nodes.
     During(&'a str),
 }
 
@@ -38,7 +41,7 @@ type Traits<'a> = BTreeSet<Trait<'a>>;
 
 /// Such as `10 of 11 wrong responses were served by n1, just after it resumed, against 2 % of all responses`.
 pub(crate) fn sentence(contents: &Contents<'_>) -> Option<String> {
-    // An excerpt has mostly the operations near the findings.
+    // An excerpt is a biased sample, because it has mostly the operations near the findings.
     if contents.abridged.is_some() {
         return None;
     }
@@ -65,14 +68,15 @@ pub(crate) fn sentence(contents: &Contents<'_>) -> Option<String> {
     Some(sentence + &caveat)
 }
 
-/// Every nth operation would follow the turns of the clients, so a hash decides.
+/// Whether an operation is in the sample. A hash decides, because taking every nth operation could correlate with the order in
+/// which clients take turns.
 fn is_sampled(index: u64, total: usize) -> bool {
     let mut hasher = DefaultHasher::new();
     index.hash(&mut hasher);
     hasher.finish().is_multiple_of(total.div_ceil(SAMPLE_SIZE) as u64)
 }
 
-/// One for each finding that fails the run, listed or not.
+/// The index of the wrong response of each finding that fails the run, including findings that are not listed.
 fn wrong_responses(contents: &Contents<'_>) -> BTreeSet<u64> {
     let Some(results) = &contents.results else { return BTreeSet::new() };
 
@@ -129,7 +133,7 @@ fn describe<'a>(wrong: &[Traits<'a>], usual: &[Traits<'a>]) -> Option<String> {
     Some(format!("{findings} wrong responses were served {words}, against {percent} % of all responses"))
 }
 
-/// The node, or else the timing, that stands out most.
+/// The most significant trait among the nodes if `is_node` is set, and otherwise among the timings.
 fn most_striking<'a>(wrong: &[Traits<'a>], usual: &[Traits<'a>], is_node: bool) -> Option<Trait<'a>> {
     let mut candidates: Traits<'a> = wrong.iter().flatten().copied().collect();
     candidates.retain(|one| matches!(one, Trait::Node(_)) == is_node);
@@ -146,7 +150,8 @@ fn share(shared: &[Trait<'_>], responses: &[Traits<'_>]) -> f64 {
     having(shared, responses) as f64 / responses.len().max(1) as f64
 }
 
-/// Chernoff's bound on the chance that so many usual responses have these traits. None unless they stand out.
+/// Chernoff's bound on the probability that ordinary responses would have these traits as often as the wrong ones do. `None`
+/// unless the traits are significant.
 fn chance(shared: &[Trait<'_>], wrong: &[Traits<'_>], usual: &[Traits<'_>]) -> Option<f64> {
     let seen = share(shared, wrong);
     let expected = (having(shared, usual) + 1) as f64 / (usual.len() + 1) as f64;

@@ -1,13 +1,13 @@
-//! When the reads of a set became wrong about one element.
+//! Finds when the reads of a set became wrong about one element.
 
 use growler_checker::history::Operation;
 use growler_checker::internal::details::{Element, Mismatch, Presence, asked, precedes, returned};
 
 use crate::files::contents::Contents;
 
-/// The reads around a finding's own.
+/// The reads before and after a finding's read that show when the element went wrong, and when it was right again.
 pub(crate) struct ElementReads<'h> {
-    /// The write that they must reflect.
+    /// The add or remove that the reads must reflect.
     pub(crate) cause: &'h Operation<'h>,
     pub(crate) last_right: Option<&'h Operation<'h>>,
     pub(crate) first_wrong: &'h Operation<'h>,
@@ -15,7 +15,7 @@ pub(crate) struct ElementReads<'h> {
 }
 
 impl<'h> ElementReads<'h> {
-    /// None unless `read` lacks an element that was added, or has one that was removed.
+    /// Finds the reads around `read`. `None` unless `read` lacks an element that was added, or has one that was removed.
     pub(crate) fn of(contents: &Contents<'h>, element: &Element, read: &'h Operation<'h>) -> Option<Self> {
         let cause = decisive(contents, element)?;
         let is_expected = match element.mismatch? {
@@ -36,13 +36,13 @@ impl<'h> ElementReads<'h> {
     }
 }
 
-/// None unless it is a read that requested the element.
+/// Whether a read returned the element. `None` if the operation is not a read with a result, or did not request the element.
 fn holds(read: &Operation<'_>, element: &Element) -> Option<bool> {
     let has = returned(read)?.contains(&element.value);
     asked(read).is_none_or(|asked| asked.contains(&element.value)).then_some(has)
 }
 
-/// The operation that the expectation rests on.
+/// The operation that determines whether the element should be present.
 pub(crate) fn decisive<'h>(contents: &Contents<'h>, element: &Element) -> Option<&'h Operation<'h>> {
     match element.expected {
         Presence::Present(op) | Presence::Absent(op) | Presence::NotAdded(Some(op)) => contents.operation(op),

@@ -7,7 +7,7 @@ use crate::history::expected_rejections::ExpectedRejections;
 use crate::plan::PlanFile;
 
 impl ExpectedRejections {
-    /// Those of a recorded run.
+    /// The expected rejections of a recorded run. There are none unless it pinned clients to nodes.
     #[must_use]
     pub fn of(test: &TestFile, plan: &PlanFile) -> Self {
         let clients = clients_of(Some(test));

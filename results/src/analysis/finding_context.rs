@@ -28,10 +28,10 @@ use crate::verdict::{Crash, RecoveryMiss, WHOLE};
 
 /// How long a healed fault counts as recent.
 const RECENT_NS: u64 = 5_000_000_000;
-/// How long after a fault its node counts as just back from it.
+/// How long after a fault ends a response of its node counts as "just after" that fault.
 pub(crate) const SOON_NS: u64 = 1_000_000_000;
 const TITLE_CHARS_MAX: usize = 80;
-/// How many lost changes of a power loss a summary names, and of how many power losses.
+/// A summary names up to `UNDONE_NAMED` lost changes for each of up to `POWER_LOSSES_NAMED` power losses.
 const UNDONE_NAMED: usize = 4;
 const POWER_LOSSES_NAMED: usize = 2;
 
@@ -45,22 +45,25 @@ pub(crate) enum Incident<'a> {
     FinalReads,
 }
 
+/// The circumstances of one finding.
 #[derive(Debug)]
 pub(crate) struct Situation<'a> {
     pub(crate) incident: Incident<'a>,
-    /// Its [`moment`], in nanoseconds since the run began.
+    /// The start and end of the finding's [`moment`], in nanoseconds since the run began.
     pub(crate) span: (u64, u64),
-    /// The time of all the operations that tell it.
+    /// The period of all the operations that the report shows for the finding.
     pub(crate) surroundings: (u64, u64),
     /// The faults that were active at some time of the span.
     pub(crate) active: Vec<&'a FaultEntry>,
-    /// The faults that ended shortly before it, or else the last one, with how long before. The latest comes first.
+    /// The faults that ended shortly before the span, each with the gap in ns, the latest first. If none is recent or active, it
+    /// has the last one.
     pub(crate) healed: Vec<(&'a FaultEntry, u64)>,
-    /// By partition: those with overlapping claims first, then those whose leader changed.
+    /// The leaders of each partition during the span. Partitions with overlapping claims come first, then those whose leader
+    /// changed.
     pub(crate) leadership: Vec<Leadership<'a>>,
     pub(crate) end_ns: u64,
     wrong: Option<&'a Operation<'a>>,
-    /// The tenure that its node had just begun, or was about to.
+    /// The tenure as leader that the node of the wrong response had just begun, or was about to begin.
     new_tenure: Option<&'a Tenure>,
     /// The kills, power losses and failed syncs that may have caused it.
     crashes: Vec<&'a FaultEntry>,
@@ -70,7 +73,8 @@ pub(crate) struct Situation<'a> {
 }
 
 impl<'a> Situation<'a> {
-    /// `None` if the finding has no time. If it `is_detailed`, its moment is worth a pass over the history.
+    /// The situation of an anomaly, or `None` if it has no time. `is_detailed` allows a pass over the history, which dates a lost
+    /// element more precisely.
     pub(crate) fn of(
         contents: &'a Contents<'a>,
         check: &str,
@@ -123,20 +127,22 @@ impl<'a> Situation<'a> {
         })
     }
 
-    /// Whether a fault may have had a part in it.
+    /// Whether a fault was active or had ended before the finding, and so may have contributed. Notes from `growler mark` do not
+    /// count.
     pub(crate) fn follows_fault(&self) -> bool {
         let mut faults = self.active.iter().chain(self.healed.iter().map(|(fault, _)| fault));
         faults.any(|fault| fault.fault != TOLD)
     }
 
-    /// A sentence on the rarest changes that the nodes' disks had lost, for each of the first few faults.
+    /// Describes the file changes that the nodes' disks lost before the finding. Each sentence covers one fault, and only the
+    /// first few faults and their rarest changes are named.
     pub(crate) fn undone(&self, contents: &Contents<'_>) -> Vec<String> {
         let mut sentences = self.all_undone(contents, UNDONE_NAMED);
         sentences.truncate(POWER_LOSSES_NAMED);
         sentences
     }
 
-    /// The same for every fault, with up to so many changes.
+    /// Like `undone`, but for every fault, with up to `named_max` changes each.
     pub(crate) fn all_undone(&self, contents: &Contents<'_>, named_max: usize) -> Vec<String> {
         if !self.crashes.iter().any(|crash| crash.has_undone(None)) {
             return Vec::new();
@@ -145,12 +151,13 @@ impl<'a> Situation<'a> {
         Rarity::among(contents.faults()).sentences(&self.crashes, node, named_max)
     }
 
-    /// `during partition n3; n1 and n3 both claimed to lead p0`. Empty if neither faults nor leaders are known.
+    /// The circumstances as clauses: `during partition n3; n1 and n3 both claimed to lead p0`. Empty if neither faults nor
+    /// leaders are known.
     pub(crate) fn clauses(&self) -> String {
         self.with_leaders(self.fault_clause())
     }
 
-    /// The same at the start of a sentence. A node's name keeps its case.
+    /// Like `clauses`, capitalized to start a sentence. A node's name keeps its case.
     pub(crate) fn summary(&self) -> String {
         self.with_leaders(self.fault_clause().as_deref().map(sentence_case))
     }
@@ -196,9 +203,10 @@ impl<'a> Situation<'a> {
         })
     }
 
-    /// If the node of the wrong response had just come out of a fault: `n1 responded 4.25 ms after pause n1 ended`.
+    /// A clause for a wrong response from a node that had just recovered from a fault:
+    /// `n1 responded 4.25 ms after pause n1 ended`.
     fn return_clause(&self) -> Option<String> {
-        // The clause on faults then says as much.
+        // Without an active fault, `fault_clause` already names the fault that ended last.
         self.active.first()?;
         let wrong = self.wrong?;
         let node = wrong.node()?;
@@ -233,7 +241,7 @@ impl<'a> Situation<'a> {
         })
     }
 
-    /// `n2 was first seen to lead 122 ms after its response`.
+    /// A clause for a wrong response from a newly elected leader: `n2 was first seen to lead 122 ms after its response`.
     fn election_clause(&self) -> Option<String> {
         let tenure = self.new_tenure?;
         let responded_ns = self.wrong?.end_ns()?;
@@ -252,7 +260,8 @@ impl<'a> Situation<'a> {
     }
 }
 
-/// What the disks had lost just before an outage that began at this time, for a run in which that outage is no finding.
+/// Describes the file changes that the disks lost just before an outage that began at `began_ns`. It is for outages that are not
+/// findings, and so have no `Situation`.
 #[must_use]
 pub fn undone_before_outage(plan: &PlanFile, began_ns: u64) -> Vec<String> {
     let crashes = crashes::before_outage(plan.faults.iter(), began_ns);
@@ -267,12 +276,12 @@ pub(crate) fn title(fault: &FaultEntry) -> String {
     }
 }
 
-/// A fault without evidence may never have happened, and would be a false clue.
+/// A fault's title, marked as unconfirmed if there is no evidence that it took effect. It could otherwise be a false clue.
 fn qualified_title(fault: &FaultEntry) -> String {
     title(fault) + if fault.is_unconfirmed() { " (unconfirmed)" } else { "" }
 }
 
-/// `kill n1, pause n2 and 3 more faults`.
+/// Lists the faults' titles: `kill n1, pause n2 and 3 more faults`.
 pub(crate) fn titles(faults: &[&FaultEntry]) -> String {
     let named = if faults.len() > 3 { 2 } else { faults.len() };
     let mut titles: Vec<String> = faults[..named].iter().map(|fault| qualified_title(fault)).collect();
@@ -281,7 +290,7 @@ pub(crate) fn titles(faults: &[&FaultEntry]) -> String {
     join_and(&titles, "and")
 }
 
-/// The same, but says so if one of two faults ended before the other began.
+/// Like `titles`, but joins two faults with `and then` if the first ended before the second began.
 fn titles_in_sequence(faults: &[&FaultEntry]) -> String {
     let windows: Vec<_> = faults.iter().filter_map(|fault| fault.window(u64::MAX)).collect();
     match (faults, &windows[..]) {
@@ -292,7 +301,8 @@ fn titles_in_sequence(faults: &[&FaultEntry]) -> String {
     }
 }
 
-/// The tenure that a node was first seen in at about the time of its wrong response. Polls notice an election late.
+/// The tenure that the node of the wrong response began at about the time of that response. It may begin after the response,
+/// because polling notices an election late.
 fn new_tenure<'a>(
     tenures: &'a [Tenure],
     leadership: &[Leadership<'_>],
@@ -305,7 +315,8 @@ fn new_tenure<'a>(
     own.find(|tenure| follows_another(tenures, tenure) && tenure.from_ns.abs_diff(responded_ns) < SOON_NS)
 }
 
-/// Whether several nodes claimed to lead it before any fault. They then lead different shards, which is no split brain.
+/// Whether several nodes claimed to lead the partition before any fault. They then lead different shards, which is not a split
+/// brain.
 fn is_shared(contents: &Contents<'_>, partition: &str) -> bool {
     let main = contents.test.as_ref().and_then(|test| PhaseKind::Main.find(&test.timings));
     let Some(main) = main else { return false };
@@ -317,7 +328,8 @@ fn is_shared(contents: &Contents<'_>, partition: &str) -> bool {
     tenures.filter(|tenure| (tenure.from_ns..tenure.to_ns).contains(&calm_ns)).count() > 1
 }
 
-/// The first leader that polls find may have led for long.
+/// Whether the partition had an earlier tenure. The first one shows no election, because that node may have led long before
+/// polling began.
 fn follows_another(tenures: &[Tenure], tenure: &Tenure) -> bool {
     tenures.iter().any(|other| other.partition == tenure.partition && other.from_ns < tenure.from_ns)
 }
@@ -337,6 +349,7 @@ fn moment_of(
     moment::of(contents, anomaly, facts, details).or(start.zip(end))
 }
 
+/// What the anomaly is about, and the period of that incident.
 fn incident<'a>(
     contents: &'a Contents<'a>,
     anomaly: &Anomaly,
@@ -374,7 +387,7 @@ pub(crate) struct Leadership<'a> {
     pub(crate) partition: &'a str,
     /// The tenures that overlap the span, ordered by start.
     pub(crate) tenures: Vec<&'a Tenure>,
-    /// The first two that overlap.
+    /// The first two tenures that overlap each other.
     pub(crate) overlap: Option<(&'a Tenure, &'a Tenure)>,
     span: (u64, u64),
 }

@@ -1,9 +1,9 @@
-//! Reads the limit of an objective.
+//! Parses the limit of an objective.
 
 use crate::text::values::{duration, number, share};
 use crate::verdict::figures::Unit;
 
-/// The limit in the figure's unit.
+/// Parses a limit such as `10ms`, `500/s`, `2x` or `99.9%` into a number in `unit`.
 pub(super) fn limit(text: &str, unit: Unit) -> Result<f64, String> {
     let (value, most, expected) = match unit {
         Unit::Nanoseconds => {

@@ -47,9 +47,9 @@ pub struct Assessment {
     is_window: bool,
     /// Whether an objective was missed because requests failed, and not because they were slow.
     has_missed_by_failures: bool,
-    /// For [`Assessment::results`], whose input lacks it.
+    /// The run's `test.json`, kept for [`Assessment::results`], whose input lacks it.
     pub(crate) test: Option<TestFile>,
-    /// The assessment that ignores a busy machine, if it was busy.
+    /// If the machine was busy, the assessment that would result if that excused nothing.
     unexcused: Option<Box<Self>>,
 }
 
@@ -88,7 +88,7 @@ impl Assessment {
         };
         let failed_requests = run.and_then(|(test, end)| failed_requests(operations, test, end, plan));
 
-        // A busy machine changes how the figures are judged, and not the figures.
+        // A busy machine changes only how the figures are evaluated, so both assessments share the same figures.
         let unexcused = test.filter(|_| seen.was_busy()).map(|test| {
             let quiet = TestFile { outside_cpu: None, ..test.clone() };
             let seen = Observations { test: Some(&quiet), ..seen };
@@ -97,7 +97,7 @@ impl Assessment {
         Self { unexcused, test: test.cloned(), ..Self::judge(objectives, &seen, failed_requests) }
     }
 
-    /// Judges the objectives and surges of a measured run.
+    /// Evaluates the objectives and surges of a measured run.
     fn judge(
         objectives: &[Objective],
         seen: &Observations<'_, '_>,
@@ -161,6 +161,7 @@ impl Assessment {
             return results;
         }
 
+        // The busy machine may be why the run is vacuous. Compare with the verdict that it would have had without that excuse.
         let error = match &self.failed_requests {
             Some(failed) => input.errors.named(&failed.error),
             None => input.errors.most_frequent().filter(|_| unexcused.has_missed_by_failures),
@@ -168,7 +169,7 @@ impl Assessment {
         let lasting = error.filter(|error| input.service().doubt(Some(error)) == Doubt::LastingErrors);
         let if_quiet = unexcused.verdict(input, admits);
         match (if_quiet.verdict, lasting) {
-            // On a busy machine a pass stays a pass, also one whose miss is allowed or expected.
+            // A busy machine must not spoil a pass, even one in which the miss is allowed or expected.
             (Verdict::Pass, _) => return if_quiet,
             (Verdict::Violation, Some(error)) => {
                 results.add(
@@ -274,14 +275,14 @@ impl Objective {
         self.limit
     }
 
-    /// The samples that it takes to meet it.
+    /// The minimum number of samples that can show that the objective is met.
     #[doc(hidden)]
     #[must_use]
     pub fn samples_needed(&self) -> u64 {
         let to_show = |share: f64| ((FAILURES_EXPECTED / (1.0 - share)).round() as u64).max(SAMPLES_MIN);
         match self.figure.metric {
             Metric::Availability if self.limit < 1.0 => to_show(self.limit),
-            // For surviving cells, 100 % is no estimate of a rate: it says that this fault did not spread.
+            // For surviving cells, 100 % does not estimate a rate. It only says that this fault did not spread.
             Metric::Availability if self.figure.operation.as_deref() != Some(SURVIVOR) => to_show(NEARLY_ALL),
             metric => metric.min_samples(),
         }
@@ -296,7 +297,7 @@ impl Objective {
         is_better || (self.is_inclusive && value == self.limit)
     }
 
-    /// `below 10ms`.
+    /// The requirement in words, such as `below 10ms`.
     fn demand(&self) -> String {
         let relation = match (self.figure.metric.higher_is_better(), self.is_inclusive) {
             (true, true) => "at least",
@@ -357,10 +358,10 @@ impl FromStr for Objective {
 /// See [`Metric::min_samples`].
 const FAILURES_EXPECTED: f64 = 3.0;
 
-/// No number of samples shows an availability of 100 %, so it needs as many as this one.
+/// No number of samples can prove an availability of 100 %, so that limit needs as many samples as this one.
 const NEARLY_ALL: f64 = 0.9999;
 
-/// A system keeps up with a load if it serves this share of it.
+/// A system keeps up with a load if it serves this fraction of it.
 const KEPT_UP: f64 = 0.9;
 
 fn evaluate(objective: &Objective, seen: &Observations<'_, '_>) -> Evaluation {
@@ -408,10 +409,10 @@ fn decide(
     (Status::Missed, format!("{found}, but must be {}{cause}", objective.demand()))
 }
 
-/// Why a throughput is below its limit, if the system kept up with a rate that is below it too.
+/// Explains a missed throughput if growler's own rate was below the limit, and the system kept up with that rate.
 fn low_load(objective: &Objective, performance: &Performance, measured: Measurement) -> Option<String> {
     let figure = objective.figure();
-    // Arrivals that were never sent have a latency too.
+    // The samples of a latency count all arrivals, including those that were never sent.
     let arrivals = performance.get(&Figure { metric: Metric::Max, ..figure.clone() })?.samples;
     let offered = arrivals as f64 * 1e9 / performance.length_ns(figure.scope) as f64;
     let is_ordinary = figure.operation.as_deref().is_none_or(|name| !NEIGHBOUR_GROUPS.contains(&name));
@@ -434,7 +435,7 @@ fn is_conclusive(objective: &Objective, measured: Measurement, seen: &Observatio
     }
 }
 
-/// `read.p99 is 12.4 ms over 1 200 requests`.
+/// Describes a measurement: `read.p99 is 12.4 ms over 1 200 requests`.
 fn describe(figure: &Figure, performance: &Performance, measured: Measurement) -> String {
     let is_recovery = figure.metric == Metric::Recovery;
     let noun = if is_recovery { "completed measurement" } else { "request" };

@@ -82,7 +82,7 @@ pub fn slices(run: &RunFolder, count: usize) -> Result<Vec<Performance>, ReportE
 /// Like [`slices`], with each period and the figures of a noisy neighbour in it.
 pub(crate) fn over_time(contents: &Contents<'_>, count: usize) -> Vec<(Range<u64>, Performance)> {
     let test = contents.test.as_ref();
-    // Only the events in memory were moved to the origin.
+    // A long history's requests still have their original times. Only the events in memory are relative to `origin_ns`.
     let shift = |ns: u64| contents.long().map_or(ns, |_| ns.saturating_sub(contents.origin_ns));
     let Some(load) = Load::of(contents.all_operations(), test, contents.plan.as_ref()) else {
         return Vec::new();

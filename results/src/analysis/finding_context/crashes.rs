@@ -15,7 +15,7 @@ use crate::verdict::Crash;
 const NAMED_MAX: usize = 3;
 const CHARS_MAX: usize = 200;
 
-/// The crashes between the last sign of the right state and the wrong response. If there is none, the last recent one.
+/// The crashes between the last observation of the right state and the wrong response. If there are none, the last recent one.
 pub(super) fn before_response<'a>(
     contents: &'a Contents<'a>,
     details: &Details,
@@ -28,11 +28,13 @@ pub(super) fn before_response<'a>(
     between_or_last(crashes, right_ns, first_ns.saturating_sub(RECENT_NS))
 }
 
-/// A node that stays down may be noticed much later, so only the faults that killed it count.
+/// The last faults that killed the crashed node or lost its data. There is no time limit, because a node that stays down may be
+/// noticed much later.
 pub(super) fn before_exit<'a>(contents: &'a Contents<'a>, crash: &Crash) -> Vec<&'a FaultEntry> {
     last_series(crashes_until(contents.faults(), crash.at_ns, |fault| has_hit(fault, &crash.node)))
 }
 
+/// The last crashes before an outage that began at `began_ns`, if they are recent.
 pub(super) fn before_outage<'a>(
     faults: impl Iterator<Item = &'a FaultEntry>,
     began_ns: u64,
@@ -42,7 +44,7 @@ pub(super) fn before_outage<'a>(
     crashes
 }
 
-/// Says nothing unless one of them struck at a disk call.
+/// A clause that says where the crashes struck. `None` unless at least one struck at a disk call.
 pub(super) fn clause(crashes: &[&FaultEntry]) -> Option<String> {
     crashes.iter().find_map(|crash| crash.crash_point())?;
     if let [first, .., last] = crashes
@@ -82,7 +84,7 @@ fn has_hit_any(fault: &FaultEntry) -> bool {
     fault.targets.iter().any(|node| has_hit(fault, node))
 }
 
-/// In order of time.
+/// The faults that `is_crash` selects and that began by `until_ns`, in order of time.
 fn crashes_until<'a>(
     faults: impl Iterator<Item = &'a FaultEntry>,
     until_ns: u64,
@@ -104,7 +106,7 @@ fn between_or_last(crashes: Vec<&FaultEntry>, since_ns: u64, earliest_ns: u64) -
     last_series(crashes)
 }
 
-/// The last crash, with the one before it if that was still being healed when the last began to wait.
+/// The last crash, preceded by the one before it if that was not yet healed when the last was due.
 fn last_series(mut crashes: Vec<&FaultEntry>) -> Vec<&FaultEntry> {
     let count = match crashes[..] {
         [.., before, last] if last.planned.is_some_and(|(due, _)| due <= end(before)) => 2,
@@ -113,7 +115,8 @@ fn last_series(mut crashes: Vec<&FaultEntry>) -> Vec<&FaultEntry> {
     crashes.split_off(crashes.len().saturating_sub(count))
 }
 
-/// The writes of failed syncs are lost in the restart that ends their fault.
+/// When a fault lost data. For a disk error that is its end, because the writes of failed syncs are lost in the restart that
+/// heals it.
 fn time_of_loss(fault: &FaultEntry) -> u64 {
     if fault.fault == "disk-error" { end(fault) } else { start(fault) }
 }
@@ -132,7 +135,7 @@ mod tests {
 
     use super::*;
 
-    /// In seconds.
+    /// A kill at a sync of `path`, or a timed kill if `path` is empty. Times are in seconds.
     fn crash(path: &str, due: u64, actual: [u64; 2]) -> FaultEntry {
         let point = json!({"moment": "before", "call": "sync", "path": path});
         let detail = json!({"crash_point": point, "reached_by": (!path.is_empty()).then_some("n1")});

@@ -1,6 +1,6 @@
-//! The moment of a finding: from the write that was missed to the wrong response.
+//! Dates a finding. Its *moment* is the period from the write that was missed to the wrong response.
 //!
-//! A proof may also cite operations that were right, such as the old write whose value came back. They do not date it.
+//! A counterexample may also cite operations that were right, such as the old write whose value came back. Those are ignored.
 
 use growler_checker::finding::Facts;
 use growler_checker::history::Operation;
@@ -15,7 +15,8 @@ use growler_checker::verdict::Anomaly;
 use crate::analysis::element_reads::ElementReads;
 use crate::files::contents::Contents;
 
-/// The start and the end, in nanoseconds. None if the finding has no wrong response, so that its whole proof dates it.
+/// The start and end of the moment, in nanoseconds. `None` if no single response is wrong, in which case the caller uses the
+/// period of the whole counterexample.
 pub(super) fn of(
     contents: &Contents<'_>,
     anomaly: &Anomaly,
@@ -37,7 +38,7 @@ pub(super) fn of(
     let earlier = contents.proof(anomaly).into_iter().filter(|other| other.call < wrong.call);
     let last_right = earlier.max_by_key(|other| other.call);
     let start = match facts {
-        // Any read shows the total, and any add is in the set, so the one that is cited may be long past.
+        // The wrong response alone dates these. Any read shows the total or the whole set, so the cited one may be much older.
         Facts::Bank(BankFacts::WrongTotal { .. } | BankFacts::BalanceOverTotal { .. }) => None,
         _ if has_elements(contents) => None,
         // The write may have been seen for a long time before it disappeared.
@@ -45,7 +46,7 @@ pub(super) fn of(
         | Facts::Object(ObjectFacts::CounterOutOfBounds { .. }) => {
             last_right.into_iter().chain(contradicted).max_by_key(|other| other.call)
         }
-        // Each operation of a cycle is needed alike.
+        // All operations of a dependency cycle are equally responsible.
         _ if contradicted.is_none() && !anomaly.dependencies.is_empty() => return None,
         _ => contradicted.or(last_right),
     };
@@ -64,7 +65,7 @@ pub(crate) fn missed_write<'h>(contents: &Contents<'h>, facts: &Facts) -> Option
     contents.operation(write.index()?)
 }
 
-/// It takes two responses to show that a value came back for good, and either may be the earlier one.
+/// The earliest wrong response. A rollback takes two responses to prove, and either may be the earlier one.
 fn first_wrong<'h>(contents: &Contents<'h>, facts: &Facts, details: &Details) -> Option<&'h Operation<'h>> {
     let again = match facts {
         Facts::Register(RegisterFacts::RolledBack { again, .. }) => again.index(),
@@ -74,12 +75,12 @@ fn first_wrong<'h>(contents: &Contents<'h>, facts: &Facts, details: &Details) ->
     responses.min_by_key(|op| op.call)
 }
 
-/// Whether only the full details of a finding show its moment.
+/// Whether the data model is a set of elements. Dating its findings needs their full details.
 pub(super) fn has_elements(contents: &Contents<'_>) -> bool {
     matches!(contents.model(), Some("set" | "cart"))
 }
 
-/// The proof of a lost element may have only its add and a final read. Other reads show when it disappeared.
+/// The reads that show when an element went wrong. The counterexample of a lost element may have only its add and a final read.
 pub(super) fn element_reads<'h>(contents: &Contents<'h>, details: &Details) -> Option<ElementReads<'h>> {
     let Some(Expected::Elements(compared)) = &details.expected else { return None };
     ElementReads::of(contents, &compared.subject, contents.operation(compared.read)?)

@@ -1,4 +1,4 @@
-//! The files that power losses and failed syncs took from the nodes, as the faults' evidence records them.
+//! Describes the file changes that power losses and failed syncs undid on the nodes, as the faults' evidence records them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,7 +37,8 @@ fn losses(fault: &FaultEntry) -> BTreeMap<String, NodeLoss> {
     Deserialize::deserialize(&fault.evidence["undone"]).unwrap_or_default()
 }
 
-/// Ranks lost changes by how many of a run's faults lost the like. What every power loss takes seldom explains a failure.
+/// For each kind of change (call and site), the number of a run's faults that lost one. Rare changes are shown first, because
+/// what every power loss undoes seldom explains a failure.
 #[derive(Debug)]
 pub(crate) struct Rarity(BTreeMap<(String, String), usize>);
 
@@ -53,7 +54,7 @@ impl Rarity {
         Self(counts)
     }
 
-    /// A failed sync is rarer than anything that a power loss alone takes.
+    /// The number of faults that lost this kind of change. A failed sync counts as 0, so that it ranks before all others.
     fn count(&self, change: &Change) -> usize {
         if change.sync_failed {
             return 0;
@@ -75,7 +76,8 @@ impl Rarity {
         sentences.into_iter().map(|(_, sentence)| sentence).collect()
     }
 
-    /// The count of its rarest change, and `the power-loss at 3.000 s undid, as XFS could: the unlink of a on n1; …`.
+    /// A sentence such as `the power-loss at 3.000 s undid, as XFS could: the unlink of a on n1; …`, with the count of its rarest
+    /// change for sorting. `None` if the fault lost nothing.
     fn sentence(&self, fault: &FaultEntry, node: Option<&str>, named_max: usize) -> Option<(usize, String)> {
         let mut losses = losses(fault);
         losses.retain(|name, _| node.is_none_or(|node| node == name));
@@ -84,7 +86,7 @@ impl Rarity {
             .flat_map(|(node, loss)| loss.changes.iter().map(move |change| (node.as_str(), change)));
         // The sort is stable, and each node's list begins with what it changed least often.
         let mut alike = grouped(by_node.map(|(node, change)| ((&change.call, &change.path), (node, change))));
-        // The rename of a temporary file tells all that its creation does.
+        // The creation of a temporary file goes last, because its rename already implies it.
         let renamed = BTreeSet::from_iter(alike.iter().filter_map(|(_, lost)| lost[0].1.from.as_ref()));
         let is_temporary = |change: &Change| change.call == "create" && renamed.contains(&change.path);
         alike.sort_by_key(|(_, lost)| (is_temporary(lost[0].1), self.count(lost[0].1)));
@@ -104,7 +106,7 @@ impl Rarity {
     }
 }
 
-/// `, as ext4 or XFS could`, with the file systems that could have lost all this.
+/// A clause that names the file systems on which all these losses are possible: `, as ext4 or XFS could`. Empty if there is none.
 fn imitated(losses: &BTreeMap<String, NodeLoss>) -> String {
     let first = losses.values().take(1).flat_map(|loss| &loss.file_systems);
     let common =
@@ -115,7 +117,7 @@ fn imitated(losses: &BTreeMap<String, NodeLoss>) -> String {
     format!(", as {} could", displayed(&join_and(&common, "or"), PATH_CHARS_MAX))
 }
 
-/// One change, which these nodes lost.
+/// Describes one change, and the nodes that lost it.
 fn describe(lost: &[Lost<'_>]) -> String {
     let (_, change) = lost[0];
     let path = displayed(&change.path, PATH_CHARS_MAX);

@@ -1,4 +1,4 @@
-//! The check `goodput`: did the system serve as before once its surges had ended?
+//! The check `goodput`: whether the rate of served requests recovered after each surge.
 
 use growler_checker::anomaly::METASTABLE_FAILURE;
 use growler_checker::finding::Note;
@@ -25,7 +25,8 @@ pub(super) fn add_goodput(input: &mut VerdictInput, surge_outcomes: &[SurgeOutco
     check.stats.insert("surges".to_owned(), surge_outcomes.len().into());
     check.stats.insert("returned".to_owned(), returns.len().into());
     check.stats.extend(returns.iter().max().map(|ns| ("longest_return_ns".to_owned(), (*ns).into())));
-    // A return after the last surge shows that no earlier one did lasting harm.
+    // An unobserved surge leaves the check undecided only if it is the last. Recovery after the last one shows that no earlier
+    // one did lasting harm.
     let last = surge_outcomes.last().and_then(|last| match last {
         SurgeOutcome::Unobserved(why) => Some(why),
         _ => None,

@@ -20,7 +20,7 @@ pub(super) struct Observations<'r, 'h> {
 /// The requests that are too slow for a limit on latency, or that failed.
 pub(super) struct Beyond {
     pub(super) observed: u64,
-    /// Those that neither growler's own delay nor a busy machine can explain.
+    /// The number of them that neither growler's own delay nor a busy machine can explain.
     pub(super) certain: u64,
 }
 
@@ -28,12 +28,13 @@ pub(super) struct Beyond {
 struct DelayBound {
     permille: u64,
     delay_ns: u64,
-    /// The requests that are too slow even without this delay.
+    /// The number of requests that are still too slow after `delay_ns` is subtracted.
     slow: u64,
 }
 
 impl DelayBound {
-    /// A lower bound: only the requests above the percentile were delayed for longer.
+    /// A lower bound on the requests that the system itself made too slow. Only the fraction of `requests` above the percentile
+    /// can have been delayed by more than `delay_ns`, so that many are subtracted.
     fn certainly_slow(&self, requests: u64) -> u64 {
         let delayed_longer = (requests * (1000 - self.permille)).div_ceil(1000);
         self.slow.saturating_sub(delayed_longer)
@@ -51,7 +52,7 @@ impl Observations<'_, '_> {
         self.test.and_then(|test| test.pacing.as_ref()).map_or(0, |pacing| pacing.delay_ns(metric))
     }
 
-    /// For an objective on latency or availability.
+    /// Counts the requests that violate an objective on latency or availability.
     pub(super) fn beyond(&self, objective: &Objective, measured: Measurement) -> Beyond {
         let figure = objective.figure();
         if figure.metric != Metric::Availability {
@@ -86,7 +87,7 @@ impl Observations<'_, '_> {
     fn delay_bounds(&self, limited: Metric) -> Vec<DelayBound> {
         let mut bounds = Vec::new();
         let mut delay_ns = 0;
-        // The bounds hold on average, which is not enough where a single request proves a miss.
+        // The percentile bounds hold only on average. For `max`, where one request proves a miss, only the longest delay is safe.
         for &metric in Metric::ALL.iter().filter(|metric| limited != Metric::Max || **metric == Metric::Max) {
             let Some(permille) = metric.permille() else { continue };
             delay_ns = self.delay_ns(metric).max(delay_ns);

@@ -1,10 +1,10 @@
 //! Decides an objective from the counts of any number of windows.
 //!
-//! A watch looks after every window, for ever, so comparing a figure with its limit would raise false alarms: if 0.5 % of
-//! the requests are slow, one window of 300 in 15 has a slow p99. Instead, each decision needs a count that would be
-//! improbable if the system were exactly at the limit. The probability is at most e^-x, where x is the Kullback-Leibler
-//! divergence of the count (Chernoff's bound). Every suffix of the windows is tried, as in a CUSUM chart, so that a long
-//! past hides neither a miss nor the recovery from it.
+//! A watch evaluates its objectives after every window, indefinitely, so comparing a figure with its limit would raise false
+//! alarms: if 0.5 % of the requests are slow, one in 15 windows of 300 requests has a slow p99. Instead, each decision needs a
+//! count that would be improbable if the system were exactly at the limit. The probability is at most e^-x, where x is the
+//! Kullback-Leibler divergence of the count (Chernoff's bound). Every suffix of the windows is tried, as in a CUSUM chart, so
+//! that a long past hides neither a miss nor the recovery from it.
 //!
 //! For a `p99`, 16 slow requests of 300 or 68 of 3,300 prove a miss, and 0 of 700 or 1 of 1,100 meet it. Unless it is
 //! currently missed, so do as many samples as a single run needs, if none is slow. With 300 requests a window, a `p99` is
@@ -16,14 +16,14 @@
 
 use crate::verdict::figures::{Metric, Status, WindowCounts};
 
-/// The divergence by which any suffix decides: a chance of less than one in a million.
+/// The divergence at which any suffix of the windows decides the objective. It means a probability below one in a million.
 const PROVEN: f64 = 14.0;
 
-/// The divergence by which all windows since the last decision meet an objective, or a suffix ends the trust in that: less
-/// than one in a thousand.
+/// The divergence at which all windows since the last decision together meet an objective, or at which a bad suffix turns a met
+/// objective into an undecided one. It means a probability below one in a thousand.
 const LIKELY: f64 = 7.0;
 
-/// The most windows that are kept apart. Older ones are added up.
+/// The most windows that are stored separately. Older ones are merged.
 const WINDOWS_MAX: usize = 256;
 
 /// The sum of some windows.
@@ -43,7 +43,8 @@ impl Sum {
         }
     }
 
-    /// Positive if the count is worse than at the limit. A throughput is a Poisson count, and the others are binomial.
+    /// The Kullback-Leibler divergence of the observed count from the expected one, with a sign: positive if the count is worse
+    /// than at the limit. A throughput is a Poisson count, and the others are binomial.
     fn divergence(self, is_throughput: bool) -> f64 {
         let poisson = |observed: f64, expected: f64| {
             if observed > 0.0 {
@@ -89,9 +90,9 @@ impl Period {
 /// What the latest windows have shown.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Decision {
-    /// The objective is met. With the counts, in words.
+    /// The objective is met. The string describes the counts that show it.
     Met(String),
-    /// It is missed. With the counts, in words.
+    /// The objective is missed. The string describes the counts that show it.
     Missed(String),
 }
 
@@ -103,39 +104,39 @@ pub struct SequentialTest {
     status: Status,
     /// The windows since the last decision, as measured. They can show that the objective is met.
     measured: Period,
-    /// Without what may not be the system's fault, and only since the sum was last within the limit. They can show a miss.
+    /// The counts without what may not be the system's fault, since their sum was last within the limit. They can show a miss.
     certain: Period,
 }
 
 impl SequentialTest {
-    /// For an objective on `metric` that a single run decides with `samples_needed`.
+    /// Starts a test for an objective on `metric`. `samples_needed` is the number that a single run would need to meet it.
     #[must_use]
     pub fn new(metric: Metric, samples_needed: u64) -> Self {
         let (measured, certain) = (Period::default(), Period::default());
         Self { metric, samples_needed, status: Status::Undecided, measured, certain }
     }
 
-    /// The last decision. `Met` gives way to `Undecided` when later windows speak against it.
+    /// The last decision. `Met` reverts to `Undecided` if later windows make it unlikely.
     #[must_use]
     pub fn status(&self) -> Status {
         self.status
     }
 
-    /// Whether a window is beyond the limit only by what may not be the system's fault.
+    /// Whether a window is beyond the limit as measured, but within it once what may not be the system's fault is excluded.
     #[must_use]
     pub fn is_excused(&self, counts: &WindowCounts) -> bool {
         let [measured, certain] = sums(counts);
         self.divergence(measured) > 0.0 && self.divergence(certain) <= 0.0
     }
 
-    /// Adds the next window.
+    /// Adds the next window, and returns a decision if the windows now support one.
     pub fn add(&mut self, counts: &WindowCounts) -> Option<Decision> {
         let [measured, certain] = sums(counts);
         self.measured.push(measured);
         self.certain.push(certain);
 
         let proof = self.certain.suffixes().find(|suffix| self.divergence(*suffix) >= PROVEN);
-        // A sum within the limit can only weaken a later proof.
+        // Start over after a miss, and drop a sum that is within the limit, which could only weaken a later proof.
         if proof.is_some() || self.divergence(self.certain.total()) <= 0.0 {
             self.certain = Period::default();
         }
@@ -151,17 +152,18 @@ impl SequentialTest {
         if doubt >= LIKELY && self.status == Status::Met {
             self.status = Status::Undecided;
         }
-        // An outage or a stall of growler is no miss, and must not weigh on the windows after it.
+        // An outage or a stall of growler is not a miss. Drop its counts, so that later windows can still meet the objective.
         if doubt >= PROVEN {
             self.measured = Period::default();
         }
         None
     }
 
+    /// The sum of windows that shows that the objective is met, if there is one.
     fn proof_of_met(&self) -> Option<Sum> {
         let total = self.measured.total();
-        // As in a single run, this holds with a confidence of 95 %. That is too little to resolve an alarm, unless the
-        // limit allows nothing, so that no count can show more.
+        // No bad sample at all meets the objective with a confidence of 95 %, as in a single run. That is too weak to clear a
+        // miss, unless the limit allows no bad sample, in which case no stronger evidence is possible.
         let is_clean = total.observed == 0.0
             && self.metric != Metric::Throughput
             && (self.status != Status::Missed || total.expected == 0.0);
@@ -179,7 +181,7 @@ impl SequentialTest {
             Metric::Throughput => {
                 return format!("{observed} requests were served, and the limit asks for {expected:.0}");
             }
-            // Only the longest of a window is known.
+            // Only the longest recovery of each window is known, so the late ones cannot be counted.
             Metric::Recovery if observed > 0.0 => return "a recovery took too long".to_owned(),
             Metric::Recovery => return format!("0 of {samples} recoveries took too long"),
             Metric::Availability => "failed",

@@ -31,7 +31,7 @@ pub(super) fn reconsider(evaluation: &mut Evaluation, objective: &Objective, see
     evaluation.counts = Some(counts);
 }
 
-/// `alone` is the status that a single run would have.
+/// A window's counts for one objective. `alone` is the status that the window would have as a single run.
 fn counts(
     objective: &Objective,
     seen: &Observations<'_, '_>,
@@ -40,7 +40,7 @@ fn counts(
     alone: Status,
 ) -> WindowCounts {
     let is_doubtful = seen.is_broken || performance.starved.is_some();
-    // Throughput and recovery have no requests of their own, so a busy machine excuses all or nothing.
+    // Throughput and recovery are not counted per request, so a busy machine excuses either the whole window or nothing.
     let is_all_excused = is_doubtful || (seen.was_busy() && alone != Status::Missed);
     let (figure, samples) = (objective.figure(), measured.samples);
     let requests = |allowed_share: f64| {

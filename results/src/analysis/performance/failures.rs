@@ -1,7 +1,8 @@
 //! The requests that failed although no fault was active.
 //!
-//! Over 5 % are many, unless they are fewer than five. The run is vacuous if over half failed, or if an external client
-//! broke the protocol at over 5 %. That does not apply with `--expect`, or after a `metastable-failure` or `not-recovered`.
+//! Failures are reported if over 5 % of the requests failed, and at least five. The run is vacuous if over half failed, or if an
+//! external client broke the protocol on over 5 %. That does not apply with `--expect`, or after a `metastable-failure` or
+//! `not-recovered`.
 //!
 //! Failed conditions, conflicts and busy locks are not failures, nor is the throttling that `--set capacity=` asks for. A
 //! node's failures after a corruption that took effect are left out, since it may refuse to serve.
@@ -18,8 +19,8 @@ use crate::plan::{FaultOutcome, PlanFile};
 use crate::text::words::clipped;
 use crate::verdict::{FailedRequests, RunEnd};
 
-/// Fewer failures are never many in a run with faults. Their recoveries end when probes succeed, which may be just before
-/// all clients do.
+/// The minimum number of failures that is reported in a run with faults. It is higher because a recovery ends when the probes
+/// succeed, which may be just before all clients do.
 const FAILED_MIN_AMID_FAULTS: u64 = 20;
 
 /// The failures of the main phase that no fault explains, if they are many.
@@ -38,7 +39,7 @@ pub(crate) fn failed_requests(
     // A fault explains everything after a recovery that failed.
     let unrecovered = load.recoveries.iter().filter(|heal| heal.missed()).map(|heal| heal.healed_ns).min();
     let period = load.period.start..unrecovered.unwrap_or(u64::MAX).min(load.period.end);
-    // Throttling that the user asked the bundled store for is like a fault.
+    // Throttling that the user configured in the bundled store is expected, like the effect of a fault.
     let capacity = test.options.get("set").and_then(|settings| settings.get("capacity"));
     let is_limited = capacity.is_some_and(|capacity| capacity != "off");
     let counts = |request: &Request| {

@@ -1,4 +1,5 @@
-//! Which misses the CPU use of processes outside the run can explain (`docs/guides/performance.md#busy-machines`).
+//! Decides which misses can be explained by the CPU use of processes outside the run
+//! (`docs/guides/performance.md#busy-machines`).
 //!
 //! Only a miss is ever changed, and only into an undecided result.
 //!
@@ -31,6 +32,7 @@ impl BusyTime {
         main.is_some_and(|phase| self.within(&(phase.start_ns..phase.end_ns)) > 0)
     }
 
+    /// The recovery with the earliest times that it might have had on an idle machine.
     fn recovery_at_best(&self, heal: &Recovery) -> Recovery {
         let allowed = heal.healed_ns..heal.cut_short_ns.unwrap_or(heal.deadline_ns);
         let mut best = heal.clone();
@@ -58,7 +60,8 @@ impl BusyTime {
         measure::period(&load, load.period.clone())
     }
 
-    /// The same for the tables of `noisy-neighbour`. The baseline stays, since a better one would make the ratios worse.
+    /// Like `figures_at_best`, for the tables of `noisy-neighbour`. Requests before the noise are left unchanged, because a
+    /// better baseline would make the ratios worse.
     fn noise_at_best(&self, load: Load<'_>, tables: &Neighbours) -> Performance {
         let adjust = |request: Request| {
             if request.due_ns < tables.noise_ns[0] || !self.affects(&request) {
@@ -132,7 +135,7 @@ impl Interference {
 impl AffectedLoad {
     /// The best value that a figure might have had on a quiet machine.
     fn at_best(&self, figure: &Figure, measured: f64) -> Option<f64> {
-        // Without a bound, any value is possible.
+        // The value for a figure that cannot be bounded: the best possible one.
         let best = if figure.metric.higher_is_better() { f64::INFINITY } else { 0.0 };
         let is_rate = figure.metric == Metric::Throughput
             || (figure.metric == Metric::Goodput && !self.at_best.open_loop);

@@ -15,6 +15,7 @@ pub(crate) struct Sample {
     pub(crate) was_busy: bool,
 }
 
+/// Visits the requests that `figure` is computed from.
 pub(crate) fn for_each_sample(
     operations: Operations<'_>,
     test: Option<&TestFile>,

@@ -14,7 +14,8 @@ use crate::verdict::figures::{Figure, Measurement, Metric, Performance, Scope};
 /// The latency of a request that was not served: higher than any limit.
 const NEVER: u64 = u64::MAX;
 
-/// Growler is short of CPU if it runs this late a tenth of the time. A request that is sent this late waited for a client.
+/// The delay that counts as late. Growler is short of CPU if its timer is this late a tenth of the time, and a request that is
+/// sent this late has waited for a free client.
 const LATE_NS: u64 = 10_000_000;
 
 /// Growler is also short of CPU if it stalls once for this long, which makes requests time out.
@@ -23,7 +24,7 @@ const STALL_NS: u64 = 1_000_000_000;
 #[derive(Debug, Clone, Default)]
 pub(super) struct Tally {
     latencies: Histogram,
-    /// The same, once the tally is finished.
+    /// The same latencies, prepared for percentiles once the tally is finished.
     ranks: Ranks,
     sent: u64,
     served: u64,
@@ -113,7 +114,7 @@ pub(super) fn period(load: &Load<'_>, period: Range<u64>) -> Performance {
             }
         }
     }
-    // The last heal comes after the load's end.
+    // The last heal comes after the end of the load, so its time is clamped into the load's period.
     let is_within =
         |heal: &&Recovery| period.contains(&heal.healed_ns.clamp(load.period.start, load.period.end - 1));
     for operation in [None, Some("read"), Some("write")] {
@@ -160,6 +161,7 @@ fn recovery<'r>(heals: impl Iterator<Item = &'r Recovery>, operation: Option<&st
     Some(Measurement::new(nanoseconds(longest?), samples))
 }
 
+/// Says how growler was short of CPU, if its timer delays show that it was.
 pub(super) fn starvation(pacing: &Pacing) -> Option<String> {
     let (often, once) = (pacing.delay_ns(Metric::P90), pacing.delay_ns(Metric::Max));
     let how = match () {

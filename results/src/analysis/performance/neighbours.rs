@@ -47,7 +47,8 @@ pub(super) fn add_noise(
     for (metric, values) in [(Metric::Goodput, goodputs), (Metric::Slowdown, quiet.p90().zip(baseline.p90()))]
     {
         if let Some((with, without)) = values.filter(|(_, without)| without.is_normal()) {
-            // In a closed loop a table that hangs gets few requests, so the baseline gives the number of samples.
+            // In a closed loop, a table that hangs gets few requests. If goodput fell below half, use the baseline's sample
+            // count, so that the drop is not dismissed for too few samples.
             let samples =
                 if with < without / 2.0 && metric == Metric::Goodput { baseline.requests } else { samples };
             let figure = Figure::new(Some(QUIET), Scope::Overall, metric);
@@ -67,9 +68,9 @@ pub(super) fn add_noise(
 struct Sample {
     tally: Tally,
     requests: u64,
-    /// Those that were served before the period's end.
+    /// The number that were served before the period's end.
     served: u64,
-    /// Those that were sent before the period's end, and served at any time.
+    /// The number that were sent before the period's end, and served at any time.
     kept_up: u64,
     length_ns: u64,
 }
@@ -91,7 +92,8 @@ impl Sample {
         sample
     }
 
-    /// In an open loop it is per arrival, because the number of arrivals in a period is random.
+    /// Served requests per arrival in an open loop, where the number of arrivals in a period is random, and otherwise per
+    /// nanosecond.
     fn goodput(&self, is_open_loop: bool) -> Option<f64> {
         let (served, per) =
             if is_open_loop { (self.kept_up, self.requests) } else { (self.served, self.length_ns) };
@@ -103,7 +105,7 @@ impl Sample {
     }
 }
 
-/// Adds `survivor.availability`: of the requests that went to a live node, for a table in a live cell, while another cell
+/// Adds `survivor.availability`. It covers the requests that went to a live node, for a table in a live cell, while another cell
 /// was down.
 pub(super) fn add_survivor(
     performance: &mut Performance,

@@ -20,17 +20,17 @@ use crate::history::requests::Requests;
 pub(super) use crate::history::requests::{Origin, Request};
 use crate::plan::{FaultEntry, PlanFile};
 
-/// The most backlog arrivals that are counted per request sent. More would cost time, and the median is already among
-/// them.
+/// The most unsent arrivals that are counted for each request sent. More would only cost time, because the median already falls
+/// among the unsent ones.
 const UNSENT_PER_SENT: u64 = 4;
 
 pub(super) struct Load<'a> {
     pub(super) sent: Arc<Requests>,
-    /// Changes each request, to tell what might have been.
+    /// A transformation that is applied to each request, to compute what the figures might have been on an idle machine.
     pub(super) adjust: Option<&'a dyn Fn(Request) -> Request>,
     /// The main phase.
     pub(super) period: Range<u64>,
-    /// Disjoint and in order.
+    /// The fault windows with their recoveries, disjoint and in order.
     pub(super) fault_windows: Vec<(u64, u64)>,
     pub(super) recoveries: &'a [Recovery],
     pub(super) pacing: Option<&'a Pacing>,
@@ -96,8 +96,9 @@ impl<'a> Load<'a> {
         disturbances(&PlanFile { faults, ..PlanFile::default() }, &timings, self.period.end)
     }
 
-    /// The unsent arrivals. Otherwise a system that hangs until the end would show only one slow request per client.
-    /// They get evenly spaced due times, and the kinds of evenly spaced requests that were sent.
+    /// Synthesizes requests for the arrivals that were never sent. Without them, a system that hangs until the end would show
+    /// only one slow request per client. Their due times are evenly spaced, and their kinds are copied from an even sample of the
+    /// sent requests.
     fn backlog(&self) -> impl Iterator<Item = Request> {
         let sent = self.sent.count() as u64;
         let count = self.pacing.map_or(0, |pacing| pacing.backlog.min(sent * UNSENT_PER_SENT));

@@ -117,12 +117,13 @@ impl Completions {
         traffic
     }
 
-    /// The first time in `period` from which two consecutive windows in it reach `goodput`.
+    /// The first time in `period` from which two consecutive windows both reach `goodput`, in requests per second.
     fn reaches(&self, goodput: f64, window_ns: u64, period: Range<u64>) -> Option<u64> {
         let before = |at: u64| self.served_ns.partition_point(|end| *end < at);
         let holds =
             |from: u64| (before(from + window_ns) - before(from)) as f64 * 1e9 >= goodput * window_ns as f64;
-        // A window that reaches it has a request, so the search ends at the last one, whatever times the run's files claim.
+        // Stop at the last served request, since no later window can qualify. This also bounds the search if the run's files have
+        // absurd times.
         let last = period.end.checked_sub(window_ns.saturating_mul(2))?.min(*self.served_ns.last()?);
         let step = STEP_NS.max(last.saturating_sub(period.start) / 10_000);
         (period.start..=last).step_by(step as usize).find(|from| holds(*from) && holds(from + window_ns))
@@ -138,7 +139,7 @@ pub(super) fn surge_outcomes(load: &Load<'_>, test: &TestFile, plan: &PlanFile) 
     surges.index_sort_by_key(|(window, _)| *window);
     let others = load.disturbances_except(plan, is_surge);
     let completions = Completions::of(load);
-    // Connections are opened in the first half of the warm-up.
+    // Exclude the first half of the warm-up from the baseline, because connections are still being opened.
     let warm_up = PhaseKind::WarmUp.find(&test.timings);
     let settled = warm_up.map_or(load.period.start, |phase| phase.start_ns.midpoint(phase.end_ns));
     let deadline_ns = load.recoveries.first().map(|heal| heal.deadline_ns.saturating_sub(heal.healed_ns));
@@ -148,8 +149,8 @@ pub(super) fn surge_outcomes(load: &Load<'_>, test: &TestFile, plan: &PlanFile) 
     let (mut baseline, mut previous_end) = (None, 0);
     let mut found = Vec::new();
     for (nth, &((start, end), fault)) in surges.iter().enumerate() {
-        // The time after a surge is no baseline, because goodput may not have returned. The time after another fault is one,
-        // if goodput had returned, because that fault may have changed the system permanently.
+        // Measure a new baseline only before the first surge or after a fault of another kind, which may have changed the system
+        // permanently. The time after a surge alone is not used, because goodput may not have returned.
         let calm = others.iter().filter(|(from, _)| *from < start).map(|(_, to)| *to).max().unwrap_or(0);
         let has_returned = matches!(found.last(), None | Some(SurgeOutcome::Returned(_)));
         let before = completions.traffic(calm.max(settled)..start);
@@ -181,7 +182,7 @@ pub(super) fn surge_outcomes(load: &Load<'_>, test: &TestFile, plan: &PlanFile) 
     found
 }
 
-/// Whether a surge added at least a quarter of its target, relative to what the workers sent during it.
+/// Whether a surge added at least a quarter of the load that it was meant to add, relative to what the workers sent during it.
 fn is_delivered(surge: &FaultEntry) -> bool {
     let [offered, added] = ["offered", "added"].map(|name| surge.evidence[name].as_f64().unwrap_or(0.0));
     let wanted = (surge.detail["factor"].as_f64().unwrap_or(10.0) - 1.0) * (offered - added);
@@ -196,7 +197,7 @@ struct Surge<'a> {
     deadline_ns: u64,
     /// When the next surge began, or the load ended.
     observed_until: u64,
-    /// When the first fault of another kind since the baseline began.
+    /// The start of the first fault of another kind after the baseline was measured.
     next_fault: u64,
     starved: Option<&'a str>,
     busy: &'a BusyTime,
@@ -214,7 +215,7 @@ impl Surge<'_> {
             (Some(_), _) if !self.is_delivered => {
                 SurgeOutcome::Unobserved(format!("{name} was not delivered"))
             }
-            // In a closed loop, a starved harness lowers the baseline too.
+            // In a closed loop, a shortage of CPU lowers the baseline too, so reaching it again proves nothing.
             (Some(_), Some(why)) if !self.is_open_loop => {
                 SurgeOutcome::Unobserved(format!("goodput returned after {name}, but {why}"))
             }
@@ -230,7 +231,8 @@ impl Surge<'_> {
         }
     }
 
-    /// Explains why goodput stayed low. `late` is the second half of the time in which it could have returned.
+    /// Decides whether the system is to blame for goodput that stayed low. `late` is the second half of the time in which it
+    /// could have returned.
     fn blame(&self, name: &str, completions: &Completions, late: Range<u64>) -> SurgeOutcome {
         let busy = self.busy.describe().filter(|_| self.busy.dominates(&late));
         let after = completions.traffic(late);
@@ -252,7 +254,7 @@ impl Surge<'_> {
         // A lack of CPU does not cause throttling.
         let doubt = match busy.as_deref().filter(|_| !is_throttled).or(self.starved) {
             Some(why) => why,
-            // Exhausted capacity is refilled, and serves some requests of each kind.
+            // Exhausted burst capacity refills continuously, so it would still serve some requests of each kind.
             None if !after.has_unserved_kind && is_throttled => {
                 "most failures were throttling, so the load before may have run on burst capacity; lower --rate"
             }
