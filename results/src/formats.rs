@@ -182,9 +182,9 @@ pub fn read(path: &Path, format: Option<Format>) -> Result<(Format, ReadHistory)
 struct Input {
     source: Source,
     format: Format,
-    /// The format to read it as: a guessed dialect is not enforced.
+    /// The format to parse it as. A guess of Porcupine's key-value dialect is parsed as general EDN, in case it is wrong.
     parser: Format,
-    /// Whether it is taken for JSON Lines only because it looks like nothing else.
+    /// Whether it is taken for JSON Lines only because no format was recognized.
     is_strange: bool,
 }
 
@@ -220,7 +220,7 @@ pub fn read_from(input: impl BufRead, file: &Path, format: Format) -> Result<Rea
     read_within(input, file, format, &mut Limits::NONE.whole())
 }
 
-/// The readers of other formats than JSON Lines keep only what the allowance admits.
+/// Like `read_from`, but keeps only the events that `allowance` admits. JSON Lines ignore the allowance.
 fn read_within(
     mut input: impl BufRead,
     file: &Path,

@@ -3,8 +3,8 @@
 //! JSON Lines in real-time order are streamed. Any other history can only be interpreted as a whole, so it is read as far
 //! as it fits.
 //!
-//! With `--order time`, that part is the earliest events of JSON Lines. In another format, it ends at the earliest event
-//! that did not fit.
+//! With `--order time`, the part that is kept of JSON Lines is the earliest events. In other formats, it ends at the time of the
+//! earliest event that did not fit.
 
 use std::io::BufRead;
 use std::path::Path;
@@ -39,7 +39,7 @@ pub struct Imported {
     pub format: Format,
     /// Its events.
     pub recording: Recording,
-    /// Whether its invocations are made up, because it had none.
+    /// Whether the file had only completions, so that its invocations were synthesized.
     pub is_untimed: bool,
     /// Its consistency model, if it is a history of `broadcast`.
     pub implied_promise: Option<&'static str>,
@@ -107,11 +107,13 @@ struct Importer<'a> {
 /// The state of a history that is being streamed.
 struct Stream {
     times: Times,
-    /// The number of each process, if some have names.
+    /// The number assigned to each process. `None` if no process has a name, so that none is renumbered.
     numbers: Option<FxHashMap<Process, u64>>,
 }
 
 impl Importer<'_> {
+    /// Reads JSON Lines. Events are held in memory while the history is short. After that they are streamed to the intake if
+    /// possible, and otherwise held for as long as they fit.
     fn read_lines(mut self, file: &Path, mut text: impl BufRead) -> Result<Imported, RecordingError> {
         let limits = self.reading.limits;
         let mut short = limits.short();
@@ -129,6 +131,7 @@ impl Importer<'_> {
                 short.reserve(&mut held, expected);
                 self.intake.expected_events = expected;
             }
+            // Memory is full: only note how early the skipped events are.
             if whole.is_spent() && self.how.order != Some(Order::Time) {
                 whole.skip(block.iter().map(|event| event.time).min());
                 return Ok(());
@@ -140,6 +143,7 @@ impl Importer<'_> {
                 let numbers = held.iter().any(|event| event.process.is_named()).then(FxHashMap::default);
                 self.pass_on(stream.insert(Stream { times: Times::default(), numbers }), &mut held)?;
             } else if short.is_spent() && !whole.admits(&mut held) && self.how.order == Some(Order::Time) {
+                // Memory is full, but earlier events may still follow. Make room, and ignore all events from the cut on.
                 horizon_ns = Some(keep_earlier_half(&mut held));
                 whole = limits.whole();
             }
@@ -163,7 +167,7 @@ impl Importer<'_> {
         Ok(Imported { format: self.format, recording, is_untimed: false, implied_promise: None })
     }
 
-    /// Whether a history that begins like this needs no step that looks at all of it.
+    /// Whether a history that begins with `head` can be streamed, because no step, such as sorting, needs all of it at once.
     fn can_stream(&self, head: &[Event]) -> bool {
         let is_broadcast = self.how.may_be_set && head.iter().any(|event| event.f == "broadcast");
         self.how.order != Some(Order::Time) && !is_broadcast && !has_only_completions(head)
@@ -202,7 +206,7 @@ impl Importer<'_> {
         let implied_promise = self.how.may_be_set.then(|| broadcast_as_set(&mut history)).flatten();
 
         if is_untimed {
-            // In pieces, because the invocations double it.
+            // Convert one event at a time, because adding all invocations at once would double the memory.
             for completion in history.events {
                 self.take(&mut with_invocations(vec![completion]))?;
             }
@@ -218,7 +222,8 @@ impl Importer<'_> {
     }
 }
 
-/// Returns the time of the first event that was dropped. Later lines of that time follow it.
+/// Sorts the events by time and drops the later half. Returns the time of the first dropped event. Later lines with that time
+/// would sort after it, so the caller must drop them too.
 fn keep_earlier_half(events: &mut Vec<Event>) -> u64 {
     events.sort_unstable_by_key(|event| (event.time, event.index));
     events.drain(events.len() / 2..).next().map_or(0, |event| event.time)

@@ -34,7 +34,7 @@ pub(super) struct Collector {
     next_process: u64,
     /// The positions of the events with `:seek-to-beginning? true`.
     rewinds: Vec<usize>,
-    /// Whether the format has no place for such fields.
+    /// Whether the format cannot record extra fields such as `:seek-to-beginning?`.
     omits_fields: bool,
 }
 
@@ -333,8 +333,8 @@ impl AnonymousOperations {
     }
 }
 
-/// Numbers the processes that a JSON history names with strings, as the collector does for EDN. The parser has left a hash
-/// of each name, and they get the numbers after the highest one in use.
+/// Numbers the processes that a JSON history names with strings, as the collector does for EDN. The parser has replaced each name
+/// with a hash. They get the numbers after the highest one in use.
 pub(super) fn number_json_names(mut history: ReadHistory) -> ReadHistory {
     if !history.events.iter().any(|event| event.process.is_named()) {
         return history;

@@ -196,6 +196,8 @@ fn write_json(events: &[Event], mut out: impl Write) -> io::Result<()> {
     out.flush()
 }
 
+/// Writes the events as EDN maps, one per line. `recorded` has their original indexes, if they were renumbered. With `one_key`,
+/// the key is a field of its own instead of a part of the value.
 fn write_edn(
     events: &[Event],
     recorded: &[Option<u64>],

@@ -58,7 +58,7 @@ impl Dialect {
     }
 }
 
-/// The total number of events is estimated after this many.
+/// The number of events after which the total is estimated, in order to reserve memory.
 const SAMPLE: usize = 4_096;
 
 /// Reads a history to its end. `size` is the number of bytes expected, or 0.
@@ -86,6 +86,7 @@ pub(super) fn read(
                 SAMPLE + usize::try_from(size).unwrap_or(0) / (taken / SAMPLE).max(1),
             );
         }
+        // Try the fast path first. If it gives up, undo its memory accounting and use the general reader.
         let room = words.names.room;
         if let Some((event, optional, length)) = scanner::event(forms.ahead(), &mut words, &mut packer) {
             let at = forms.position();

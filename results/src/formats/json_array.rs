@@ -1,8 +1,8 @@
 //! A whole history as one JSON array of growler's events.
 //!
 //! Each element is parsed like a line (`Names::event`), so an array accepts and rejects the same events as JSON Lines.
-//! `serde_json` reads a stream byte by byte, so it gets only what the [`Splitter`] leaves: the input from the last element,
-//! or from the first problem.
+//! `serde_json` reads a stream byte by byte, which is slow. So the [`Splitter`] parses most elements from slices, and the stream
+//! parser gets only the rest: the input from the last element on, or from the first problem on.
 
 use std::cell::Cell;
 use std::io::{self, BufRead, Read};
@@ -112,7 +112,7 @@ fn first_element(array: &[u8]) -> Option<(&[u8], usize)> {
         &text[text.iter().take_while(|byte| matches!(byte, b' ' | b'\n' | b'\r' | b'\t')).count()..]
     }
     let text = skip_blank(skip_blank(array).strip_prefix(b"[")?);
-    // A brace inside a string may end it too early. It is then invalid JSON, and the parser takes over.
+    // A brace inside a string may end the object too early. The result is then invalid JSON, and the stream parser takes over.
     let mut depth = 0_i64;
     let last = memchr::memchr2_iter(b'{', b'}', text).find(|&at| {
         depth += if text[at] == b'{' { 1 } else { -1 };

@@ -12,14 +12,15 @@ use growler_checker::history::{Event, FINAL, Number, Operation, POLL, Process};
 
 use calls::{ASSIGN, CRASH, Call, Consumers, Misfit, SEND, Translated, is_bare_poll, step};
 
-/// Whether these are the workload's functions, and a `send` has its form.
+/// Whether the history is one of the `kafka` workload: it has only that workload's functions, and at least one well-formed
+/// `send`.
 pub(super) fn is_recognised(operations: &[Operation<'_>]) -> bool {
     operations.iter().all(|operation| matches!(operation.f(), SEND | POLL | ASSIGN | CRASH))
         && operations.iter().any(|operation| step(operation.argument(), SEND).is_some())
 }
 
-/// The new events, and a warning that says what changed. `rewinds` has the positions of the events that seek to the
-/// beginning, if the format records that.
+/// Translates the history, and returns the new events and a warning that says what changed. `rewinds` has the positions of the
+/// events that seek to the beginning, or is `None` if the format does not record that.
 pub(super) fn as_logs(
     events: &[Event],
     operations: &[Operation<'_>],

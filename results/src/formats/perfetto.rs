@@ -21,8 +21,8 @@ use writer::{Slice, Writer};
 /// The most characters of an argument. The history has the rest.
 const ARGUMENT_CHARS_MAX: usize = 2_000;
 
-/// A history that begins later than this (116 days) counts from an epoch. Perfetto reads times as doubles, which would
-/// lose their nanoseconds.
+/// A history whose first time is later than this (116 days) is shifted to begin at 0. Perfetto reads times as doubles, which
+/// would lose the nanoseconds of such large values.
 const EPOCH_NS_MIN: u64 = 10_000_000_000_000_000;
 
 /// Maps events to the trace's time.

@@ -133,7 +133,7 @@ impl Converter {
         counted.map_err(|full| ParseError::new(first.at, full.to_string()))
     }
 
-    /// The kind with which a word first appeared.
+    /// Returns the kind with which a word first appeared. A new word is recorded with `kind`.
     pub(super) fn first_kind(&mut self, word: &str, kind: WordKind) -> WordKind {
         self.seen.get(word).copied().unwrap_or_else(|| {
             self.seen.insert(word.into(), kind);

@@ -24,7 +24,7 @@ pub(in crate::formats) struct Reader<R> {
     around: Option<Bracket>,
     /// Where the current top-level form began.
     form_began: Position,
-    /// Bytes read since then. `None` between forms, where nothing is kept.
+    /// The bytes read since `form_began`. `None` between forms, where input is skipped and so has no size limit.
     form_bytes: Option<usize>,
     /// The number of forms in it so far.
     forms: usize,
@@ -123,7 +123,7 @@ impl<R: Read> Reader<R> {
         error.cut && (self.form_began.line >= self.last_text_line)
     }
 
-    /// A tag may precede the outer collection. Returns `None` in that case.
+    /// Reads a top-level form that starts with `#`. If it is the tag of the outer collection, skips it and returns `None`.
     fn tagged_at_the_top(&mut self) -> Result<Option<Form>, ParseError> {
         let at = self.at;
         let form_follows = matches!(self.peek_second()?, Some(b'{' | b':' | b'#'));
@@ -249,7 +249,8 @@ impl<R: Read> Reader<R> {
                     format!("{} has no value in this map", key.node.describe()),
                 ));
             };
-            // An operation's map has only a few keys, all of them keywords.
+            // Only the first 64 keys are checked for duplicates, which bounds the cost. An operation has only a few, all
+            // keywords.
             let is_keyword = matches!(key.node, Node::Keyword(_));
             if is_keyword && entries.len() < 64 && entries.iter().any(|(other, _)| other.node == key.node) {
                 let name = key.node.describe();

@@ -68,12 +68,12 @@ pub(super) fn event(
         rewinds: false,
     };
     others.fill_in(&mut event, &mut compared, &mut words.names)?;
-    // Only now is it known to be a client's event, whose words must be recorded.
+    // Record the words' kinds only now that the event is accepted. A conflict is left to the general reader to report.
     let is_clear = compared.iter().all(|&(word, kind)| words.first_kind(word, kind) == kind);
     is_clear.then_some((event, optional, scanner.at + 1))
 }
 
-/// The words in those values that checks compare.
+/// The words, with their EDN kinds, in the values that checks compare.
 type Compared<'t> = Vec<(&'t str, WordKind)>;
 
 /// A value that is not a collection.
@@ -105,7 +105,7 @@ struct ExtraFields<'t>(Vec<(&'t [u8], Atom<'t>)>);
 
 impl<'t> ExtraFields<'t> {
     fn take(&mut self, name: &'t [u8], value: Atom<'t>) -> Option<()> {
-        // A usual key arrives here if no space follows it.
+        // A standard key gets here if no space follows it. Give up on it, and on a repeated key.
         let is_usual = matches!(name, b"process" | b"type" | b"f" | b"value" | b"index" | b"time");
         let is_new = self.0.len() < OTHER_KEYS && self.0.iter().all(|(other, _)| *other != name);
         (is_new && !is_usual).then(|| self.0.push((name, value)))
@@ -278,7 +278,7 @@ impl<'t> Scanner<'t> {
             };
             packer.step(act, self.atom()?.scalar(compared))?;
             if let Some(end_of_list) = self.open() {
-                // The general reader does not compare a keyword at the head of an inner vector.
+                // As in the general reader, the kind of a keyword at the head of an inner vector is not recorded.
                 if self.ahead() == b':' {
                     packer.element(Scalar::Text(str::from_utf8(self.keyword()?).ok()?))?;
                 }
@@ -298,7 +298,8 @@ impl<'t> Scanner<'t> {
         }
     }
 
-    /// An atom, or vectors of integers and nil. Words in vectors may name steps, which have rules of their own.
+    /// Parses an atom, or nested vectors of integers and `nil`. It gives up on a word inside a vector, which may name a
+    /// transaction step and then follows other rules.
     fn nested(&mut self, compared: &mut Compared<'t>, room: &mut Room, depth: usize) -> Option<Value> {
         let Some(end) = self.open() else {
             let atom = self.atom().filter(|atom| depth == 0 || !matches!(atom, Atom::Word(..)))?;

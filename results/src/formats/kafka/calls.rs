@@ -89,7 +89,7 @@ pub(super) fn acknowledged(send: &Operation<'_>) -> Option<(String, u64)> {
     Some((name(key), record.get(0)?.as_u64()?))
 }
 
-/// The only step of a value, if it has this function.
+/// The arguments of a value's only step, if that step has the function `f`: `[[:send k v]]` gives `[k v]`.
 pub(super) fn step<'v>(value: &'v Value, f: &str) -> Option<&'v [Value]> {
     let [step] = value.as_array()?.as_slice() else { return None };
     let (name, rest) = step.as_array()?.split_first()?;
@@ -121,7 +121,8 @@ fn append(send: &Operation<'_>, response: Option<(&Value, usize)>) -> Result<Cal
     Ok(Call { f: "append", key: name(key), argument: value.clone(), result: result.clone(), is_final: false })
 }
 
-/// One poll for each key of a response, and moves the process on. None if the response is malformed.
+/// Splits a poll's response into one poll for each key, and advances the process's offsets in `next`. `None` if the response is
+/// malformed.
 fn polls(response: &Value, next: &mut HashMap<String, u64>) -> Option<Vec<Call>> {
     let logs = match step(response, POLL)? {
         [Value::Object(logs)] => logs,

@@ -1,8 +1,8 @@
-//! The workload's last phase, whose polls have no mark.
+//! Identifies the final polls in the workload's last phase, which the history does not mark.
 //!
 //! After the load, each client crashes. Its successor seeks to the beginning of every log, and polls until it has reached the
-//! highest acknowledged offsets, or for 10 s. So a consumer that catches up never sees a log's end, and has nothing left to
-//! prove. The polls of a log are marked as final if some consumer did not catch up with it.
+//! highest acknowledged offsets, or for 10 s. A consumer that catches up stops before it sees the log's end, but it has then
+//! shown that nothing is lost. So the polls of a log are marked as final only if some consumer did not catch up with it.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -17,7 +17,7 @@ struct Consumer {
     /// The position of its `assign` in the history.
     assigned_at: usize,
     keys: BTreeSet<String>,
-    /// The places of its polls among the operations.
+    /// The indexes of its polls in the slice of operations.
     polls: Vec<usize>,
 }
 
@@ -104,7 +104,8 @@ impl Consumer {
         highest(polls.filter_map(|poll| Some((poll.key.clone(), last_offset(poll)?))))
     }
 
-    /// Marks its polls of these logs. Of the empty ones, only the last counts: the others may have lagged.
+    /// Marks the consumer's polls of these logs as final. Of its empty polls only the last is marked, because the others may have
+    /// lagged.
     fn mark(&self, keys: &BTreeSet<String>, translated: &mut [Translated<'_, '_>]) {
         for &place in &self.polls {
             for poll in &mut translated[place].calls {
@@ -119,7 +120,7 @@ impl Consumer {
         let calls = &mut translated[last].calls;
         calls.retain(|poll| last_offset(poll).is_some());
 
-        // A response omits the logs that have no more records. If it has any record, it may only have been full.
+        // A response omits the logs that have no more records. But if it has any record, it may just have reached its size limit.
         let shows_ends = all_succeeded && calls.is_empty();
         let returned: BTreeSet<String> = calls.iter().map(|poll| poll.key.clone()).collect_tree();
         for key in keys - &returned {
