@@ -15,7 +15,7 @@ pub struct AppFailure {
 }
 
 impl AppFailure {
-    /// All its text, which may hold a secret.
+    /// Every string of the failure, so that the caller can redact secrets in it.
     pub fn texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
         self.test.iter_mut().chain(&mut self.message).chain(&mut self.frames)
     }

@@ -1,4 +1,8 @@
-//! `app.json` (`docs/reference/interface.md#applications`).
+//! The types of `app.json`, the result file of `growler app` (`docs/reference/interface.md#applications`).
+//!
+//! `growler app` runs an application's command repeatedly and injects *deviations*: unusual behaviour that DynamoDB's
+//! documentation allows, such as a stale read. A *clean run* has none. Requests that differ only in their values have
+//! the same *shape*.
 
 use std::collections::BTreeSet;
 

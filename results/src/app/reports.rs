@@ -23,7 +23,7 @@ use crate::verdict::Verdict;
 
 const TEMPLATES: [(&str, &str); 1] = [("app.html", include_str!("app.html"))];
 
-/// `<out>/app/<start time>/`.
+/// The output directory of one `growler app` test: `<out>/app/<start time>/`.
 #[derive(Debug, Clone)]
 pub struct AppFolder(PathBuf);
 
@@ -36,7 +36,7 @@ impl AppFolder {
         create_folder(out, "app", started).map(Self)
     }
 
-    /// The test in this directory, if it holds one. The path may also name one of its files.
+    /// Opens the test at `path`, which is its directory or one of its files. Returns `None` if there is no `app.json`.
     ///
     /// # Errors
     /// Those of [`read_json`].
@@ -46,7 +46,7 @@ impl AppFolder {
         let file: Option<AppFile> = if json.is_file() { read_json(&json)? } else { None };
         let Some(mut file) = file else { return Ok(None) };
 
-        // It may have been moved.
+        // The directory may have been moved since the test, so the recorded path is replaced.
         let folder = Self(crate::files::run::real(&directory));
         file.directory = folder.0.display().to_string();
         Ok(Some((folder, file)))
@@ -80,7 +80,9 @@ impl AppFolder {
         Ok(path)
     }
 
-    /// Writes `app.json` and all reports, and appends the summary to `step_summary`. Returns the errors.
+    /// Writes `app.json` and all reports, and appends the Markdown summary to the file `step_summary`.
+    ///
+    /// A failed write does not prevent the others. Returns all errors.
     #[must_use]
     pub fn publish(&self, file: &AppFile, step_summary: Option<&Path>) -> Vec<ReportError> {
         let summary = Summary::of_app(file);
@@ -97,7 +99,8 @@ impl AppFolder {
     }
 }
 
-/// A case for each finding, for each kind without one, and for the test as a whole.
+/// Renders the JUnit report. It has a test case for each finding, each kind of deviation without a finding and each
+/// excluded test, and the case `run` for the overall verdict.
 fn junit_xml(file: &AppFile, summary: &Summary) -> Result<String, ReportError> {
     let mut suite = TestSuite::new("app");
     let mut add = |name: &str, status: TestCaseStatus, output: &[String]| {
@@ -129,6 +132,7 @@ fn junit_xml(file: &AppFile, summary: &Summary) -> Result<String, ReportError> {
         add(&format!("set aside: {}", test.name), skipped(&test.describe()), &test.failure.message);
     }
     let output = file.clean_run_problem().map(CommandResult::lines).unwrap_or_default();
+    // A violation already fails the cases of its findings, so `run` passes.
     let verdict = file.verdict.filter(|&verdict| verdict != Verdict::Violation).unwrap_or(Verdict::Pass);
     add("run", verdict_status(verdict, &[file.reasons.clone(), output].concat()), &file.notes);
     suite.set_time(Duration::from_millis(file.took_ms));
@@ -156,7 +160,7 @@ fn page(file: &AppFile, summary: &Summary) -> Result<String, ReportError> {
             title => record.title(),
             place => record.place(),
             next => record.next(),
-            // The file may come from anybody.
+            // `app.json` is untrusted input, so only AWS's documentation becomes a link.
             is_link => record.source.starts_with("https://docs.aws.amazon.com/"),
             exchanges => exchanges.collect::<Vec<_>>(),
         }

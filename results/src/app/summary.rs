@@ -13,7 +13,7 @@ impl Summary {
     pub fn of_app(file: &AppFile) -> Self {
         let (accepted, failing): (Vec<_>, Vec<_>) =
             merged_diagnostics(file).into_iter().partition(Diagnostic::is_accepted);
-        // If the search went on, the findings matter more.
+        // With excluded tests, the search continued despite the failed clean run, so that failure is only a detail.
         let clean_run = file.clean_run_problem().map(clean_run);
         let (clean_run, minor): (Vec<_>, Vec<_>) =
             clean_run.into_iter().partition(|_| file.set_aside_tests.is_empty());
@@ -68,7 +68,9 @@ fn scope(file: &AppFile) -> Vec<Fact> {
     vec![Fact::new("target", file.command_line() + &set_up), Fact::new("tested", tested)]
 }
 
-/// A kind may be set aside without a run, after a finding of a related kind.
+/// Whether the summary lists this kind of deviation as tested.
+///
+/// A positive `set_aside` alone does not show that: after a finding of a related kind, it is skipped without a run.
 fn was_tried(kind: &Coverage, file: &AppFile) -> bool {
     let mut found = file.findings.iter().flat_map(|finding| &finding.deviations);
     let is_known = file.findings.is_empty() && kind.set_aside > 0;
@@ -83,6 +85,7 @@ fn clean_run(result: &CommandResult) -> Fact {
     }
 }
 
+/// Lists the tests that were excluded because they are flaky or fail without deviations, if there are any.
 fn set_aside(file: &AppFile) -> Option<Fact> {
     let mut tests: Vec<_> = file.set_aside_tests.iter().collect();
     tests.sort_by_key(|test| test.allowed);
@@ -97,7 +100,8 @@ fn set_aside(file: &AppFile) -> Option<Fact> {
     (!tests.is_empty()).then_some(fact)
 }
 
-/// The lines about the kinds that were not tested in full, and those about all kinds.
+/// Describes the coverage of each kind of deviation. Returns the facts about gaps, and those about the kinds that have
+/// no untested shape.
 fn coverage(file: &AppFile) -> (Vec<Fact>, Vec<Fact>) {
     let mut untested = Vec::new();
     let mut details = Vec::new();
@@ -117,7 +121,7 @@ fn coverage(file: &AppFile) -> (Vec<Fact>, Vec<Fact>) {
     (untested, details)
 }
 
-/// One for each kind and line of the application.
+/// The diagnostics of the findings, where those of one kind at the same line of the application are merged into one.
 fn merged_diagnostics(file: &AppFile) -> Vec<Diagnostic> {
     let mut shown = Vec::new();
     for ((number, finding), mut diagnostic) in (1..).zip(&file.findings).zip(diagnostics(file)) {
@@ -136,7 +140,7 @@ fn merged_diagnostics(file: &AppFile) -> Vec<Diagnostic> {
     shown
 }
 
-/// One for each finding, in the order of their numbers.
+/// One diagnostic for each finding, in the order of `file.findings`.
 pub(super) fn diagnostics(file: &AppFile) -> Vec<Diagnostic> {
     let mut all = Vec::new();
     for (number, finding) in (1..).zip(&file.findings) {

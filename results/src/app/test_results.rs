@@ -13,7 +13,7 @@ use crate::text::words::clip;
 const FILE_BYTES_MAX: u64 = 64 << 20;
 const NAME_CHARS_MAX: usize = 300;
 
-/// Directories and suites are not followed any deeper.
+/// Deeper directories are an error, and the names of deeper suites are dropped.
 const DEPTH_MAX: usize = 32;
 
 /// A test case in a report.
@@ -43,11 +43,12 @@ pub enum TestOutcome {
     },
 }
 
-/// The tests in a file, or in the `.xml` files under a directory. None if there is no report. Files from before `since` are
-/// an earlier run's.
+/// Reads the tests in a JUnit file, or in all `.xml` files under a directory. Returns `None` if there is no report.
+///
+/// Files last modified before `since` belong to an earlier run, and are ignored.
 ///
 /// # Errors
-/// Why a report cannot be read.
+/// A message that says which report cannot be read, and why.
 pub fn reported_tests(path: &Path, since: SystemTime) -> Result<Option<Vec<ReportedTest>>, String> {
     let is_directory = path.is_dir();
     let mut files = if is_directory { xml_files(path, DEPTH_MAX)? } else { vec![path.to_owned()] };
@@ -75,7 +76,8 @@ fn is_written_since(file: &Path, since: SystemTime) -> bool {
     file.metadata().is_ok_and(|found| found.is_file() && found.modified().is_ok_and(|at| at >= since))
 }
 
-/// Links to directories are not followed, since they may form a cycle.
+/// Finds the `.xml` files under `directory`. Symbolic links to directories are not followed, since they may form a
+/// cycle.
 fn xml_files(directory: &Path, depth: usize) -> Result<Vec<PathBuf>, String> {
     let failed = |error: std::io::Error| unreadable(directory, &error.to_string());
     let deeper = depth.checked_sub(1).ok_or_else(|| unreadable(directory, "it is nested too deeply"))?;
@@ -111,7 +113,7 @@ fn text_of(path: &Path) -> Result<String, String> {
     })
 }
 
-/// None if it is a whole XML document of another kind.
+/// Parses the test cases of a JUnit document. Returns `None` for a complete XML document of another kind.
 fn tests_in(xml: &str) -> Result<Option<Vec<ReportedTest>>, String> {
     let mut reader = Reader::from_str(xml);
     reader.config_mut().expand_empty_elements = true;
@@ -139,6 +141,7 @@ fn tests_in(xml: &str) -> Result<Option<Vec<ReportedTest>>, String> {
                         let message = attribute(&tag, "message");
                         let trace = content(&mut reader, &tag)?;
                         case.outcome = TestOutcome::Failed { message, trace };
+                        // `content` has consumed the end tag.
                         open_elements -= 1;
                     }
                     _ => {}
@@ -186,7 +189,7 @@ fn unescaped(raw: &str) -> String {
     quick_xml::escape::unescape(raw).map_or_else(|_| raw.to_owned(), String::from)
 }
 
-/// Empty if the tag has no such attribute.
+/// The unescaped value of an attribute, or an empty string if the tag lacks it.
 fn attribute(tag: &BytesStart<'_>, name: &str) -> String {
     let found = tag.try_get_attribute(name).ok().flatten();
     found.map(|found| unescaped(&String::from_utf8_lossy(&found.value))).unwrap_or_default()

@@ -1,4 +1,4 @@
-//! An application's results in words, for the terminal and all reports.
+//! Formats the results of `growler app` as text, for the terminal and all reports.
 
 use super::failure::AppFailure;
 use super::file::{
@@ -9,25 +9,26 @@ use crate::files::test_file::command_line;
 use crate::text::words::{clip, counted, duration, join_and};
 use crate::verdict::Standing;
 
-/// What the terminal shows of a body, in characters, and of the command's output, in lines.
+/// The most characters that the terminal shows of a request, a response or a line of an error message.
 const BODY_CHARS: usize = 240;
+/// How many of the last lines of the command's output the terminal shows.
 const OUTPUT_LINES: usize = 8;
 
 /// How many failures the terminal explains, and with how many frames.
 const FAILURES: usize = 3;
 const FRAMES: usize = 5;
 
-/// How many tests or shapes it lists.
+/// How many tests or request shapes the terminal lists.
 const NAMES: usize = 5;
 
-/// More deviations than this are not described one by one.
+/// A finding with more deviations than this does not describe them individually.
 const DESCRIBED: usize = 4;
 
 /// A label and its text.
 pub(super) type Fact = (&'static str, String);
 
 impl ExchangeRecord {
-    /// Such as `PutItem again: 400 ConditionalCheckFailedException`.
+    /// The operation and its result, such as `PutItem again → 400 ConditionalCheckFailedException`.
     pub(super) fn outcome(&self) -> String {
         let status = self.status.map_or("no response".to_owned(), |status| status.to_string());
         let error = self.error.as_ref().map(|error| format!(" {error}")).unwrap_or_default();
@@ -36,7 +37,7 @@ impl ExchangeRecord {
 }
 
 impl DeviationRecord {
-    /// Such as `ambiguous-write: PutItem on orders`.
+    /// The kind of deviation and its target, such as `ambiguous-write: PutItem on orders`.
     pub(super) fn title(&self) -> String {
         let tables = self.tables.join(", ");
         if self.is_of_tables() {
@@ -46,12 +47,12 @@ impl DeviationRecord {
         format!("{}: {}{on}{tables}", self.kind, self.operation)
     }
 
-    /// Whether the store applied it to whole tables, and not the proxy to requests.
+    /// Whether the store applied the deviation to whole tables. The proxy applies all others to single requests.
     fn is_of_tables(&self) -> bool {
         self.shape.is_empty() && self.operation == "UpdateTimeToLive"
     }
 
-    /// The shape, and which of its requests deviated.
+    /// Names the request shape and which of its requests deviated. `None` for a deviation of whole tables.
     pub(super) fn place(&self) -> Option<String> {
         if self.is_of_tables() {
             return None;
@@ -67,7 +68,8 @@ impl DeviationRecord {
         })
     }
 
-    /// What the application sent next.
+    /// The requests that followed the deviation, with their results. `None` if no request was recorded, or for a
+    /// deviation of whole tables.
     pub(super) fn next(&self) -> Option<String> {
         let next: Vec<_> = self.exchanges.get(1..)?.iter().map(ExchangeRecord::outcome).collect();
         self.place()?;
@@ -103,13 +105,13 @@ impl AppFailure {
 }
 
 impl CommandResult {
-    /// All the text that came from the command, and so may hold a secret.
+    /// Every string that came from the command, so that the caller can redact secrets in it.
     pub fn texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
         let failures = self.failures.iter_mut().flat_map(AppFailure::texts_mut);
         self.output.iter_mut().chain(&mut self.failed_tests).chain(&mut self.rejections).chain(failures)
     }
 
-    /// Whether a failure leads to the code, so that the output is of less interest.
+    /// Whether any failure has a stack trace, which makes the command's raw output less useful.
     pub(super) fn has_frames(&self) -> bool {
         self.failures.iter().any(|failure| !failure.frames.is_empty())
     }
@@ -142,7 +144,8 @@ impl CommandResult {
         facts
     }
 
-    /// The failed tests with their messages and frames, or the end of the output.
+    /// Indented lines that show the failed tests with their messages and stack frames. If there are no frames, the end
+    /// of the output follows.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
         indented(&self.unindented_lines())
@@ -153,7 +156,8 @@ impl CommandResult {
     }
 }
 
-/// Whether a failure has a stack that is not yet `shown`, or has none and a message that the `output` lacks.
+/// Whether a failure is worth printing: its stack trace is not among those `shown`, or it has no trace and part of its
+/// message is missing from `output`.
 fn adds_information(failure: &AppFailure, shown: &[AppFailure], output: &[String]) -> bool {
     if failure.frames.is_empty() {
         return failure.message.iter().any(|text| !output.iter().any(|line| line.contains(text)));
@@ -161,14 +165,14 @@ fn adds_information(failure: &AppFailure, shown: &[AppFailure], output: &[String
     shown.iter().all(|other| other.frames != failure.frames)
 }
 
-/// The first names of a list, and the number of the others.
+/// The first `NAMES` names, followed by `and N more` if there are others.
 pub(super) fn abridged(names: &[String]) -> Vec<String> {
     let (first, rest) = names.split_at(names.len().min(NAMES));
     let more = (!rest.is_empty()).then(|| format!("and {} more", rest.len()));
     first.iter().cloned().chain(more).collect()
 }
 
-/// Leaves each label only on the first of the lines that share it.
+/// Blanks each label that repeats the label of the line before.
 fn without_repeated_labels(mut facts: Vec<Fact>) -> Vec<Fact> {
     let mut previous = "";
     for (label, _) in &mut facts {
@@ -188,7 +192,7 @@ fn indented(lines: &[String]) -> Vec<String> {
 }
 
 impl AppFinding {
-    /// The deviations that are described one by one.
+    /// The deviations to describe individually. Empty if there are too many, or if the command also fails without them.
     pub(super) fn described(&self) -> &[DeviationRecord] {
         let is_cause = self.without.failed == 0 && self.deviations.len() <= DESCRIBED;
         if is_cause { &self.deviations } else { &[] }
@@ -211,7 +215,7 @@ impl AppFinding {
         format!("{status}{cause}")
     }
 
-    /// A line that names it.
+    /// The finding's heading: its cause, with a remark if it is allowed, known or recorded.
     #[must_use]
     pub fn title(&self) -> String {
         let has_new_tests = !self.new_tests.is_empty();
@@ -224,7 +228,7 @@ impl AppFinding {
         if self.recorded { Standing::Recorded } else { Standing::of(None, self.allowed) }
     }
 
-    /// How the command ended, and how often.
+    /// One or two sentences on how the command ended and how often it failed with and without the deviations.
     pub(super) fn evidence(&self) -> String {
         let these = if self.deviations.len() == 1 { "this deviation" } else { "these deviations" };
         let counts = failure_counts(self.with, these, self.without);
@@ -237,7 +241,7 @@ impl AppFinding {
         }
     }
 
-    /// Its request and its tests, for the finding into which it is merged.
+    /// The cause, request shapes and failed tests in one line, shown under the finding that this one is merged into.
     pub(super) fn brief(&self) -> String {
         let shapes: Vec<_> = self.deviations.iter().map(|deviation| deviation.shape.as_str()).collect();
         let tests = abridged(&self.result.failed_tests).join(", ");
@@ -246,7 +250,7 @@ impl AppFinding {
         parts.join("; ")
     }
 
-    /// What was done, what followed, and what to do.
+    /// Indented lines that describe the deviations, their remedies and the resulting failures.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
         indented(&aligned(self.rows()))
@@ -273,7 +277,7 @@ fn failure_counts(with: Tally, deviations: &str, without: Tally) -> String {
 }
 
 impl SetAsideTest {
-    /// Its name, and how often it failed.
+    /// The test's name, and how often it failed with and without deviations.
     pub(super) fn describe(&self) -> String {
         let standing = if self.allowed { " (in the baseline)" } else { "" };
         format!(
@@ -291,7 +295,7 @@ impl Coverage {
         format!("{} could not occur on {shapes}; let a test use two items or more there", self.kind)
     }
 
-    /// The first shapes that never met the kind.
+    /// Lines that list the first request shapes to which this kind of deviation could apply, but was never applied.
     pub(super) fn untested_lines(&self) -> Vec<String> {
         let mut shapes: Vec<_> =
             self.untested.iter().take(NAMES).map(|shape| ("untested", shape.clone())).collect();
@@ -299,7 +303,7 @@ impl Coverage {
         aligned(shapes)
     }
 
-    /// What became of its deviations.
+    /// Counts this kind's deviations by outcome, such as `3 passed and 1 not tried`, or says why none was possible.
     pub(super) fn describe(&self) -> String {
         if self.possible == 0 {
             return format!("no chance to occur: it needs {}", self.needs);
@@ -317,7 +321,7 @@ impl Coverage {
 }
 
 impl AppFile {
-    /// The command, as a shell reads it.
+    /// The application's command, quoted for a shell.
     pub(super) fn command_line(&self) -> String {
         self.command
             .iter()
@@ -326,14 +330,15 @@ impl AppFile {
             .join(" ")
     }
 
-    /// The command that repeats a finding, whose number starts at 1.
+    /// The command that replays finding `number`, counted from 1. `None` if the failure also occurs without deviations.
     pub(super) fn replay(&self, number: usize) -> Option<String> {
         self.findings.get(number - 1).filter(|finding| finding.without.failed == 0)?;
         let arguments = ["replay", &self.directory, "--finding", &number.to_string(), "--allow-commands"];
         Some(command_line(&arguments.map(str::to_owned)))
     }
 
-    /// The clean run's result, if it explains the verdict.
+    /// The result of the first clean run, if that run sent no requests or failed. A failure does not count if there are
+    /// excluded tests and the baseline accepts them all.
     pub(super) fn clean_run_problem(&self) -> Option<&CommandResult> {
         let baseline = self.baseline.as_ref()?;
         let is_accepted =
@@ -342,7 +347,7 @@ impl AppFile {
         (has_failed || baseline.requests == 0).then_some(&baseline.result)
     }
 
-    /// The findings that are merged into the one of this number, each in a line.
+    /// One line for each finding that is merged into finding `number`.
     pub(super) fn merged_lines(&self, number: usize) -> Vec<String> {
         let merged = (1..).zip(&self.findings).filter(|(_, finding)| finding.merged_into == Some(number));
         merged.map(|(own, finding): (usize, _)| format!("{own}. {}", finding.brief())).collect()
