@@ -109,7 +109,8 @@ pub struct AuditFile {
 }
 
 impl AuditFile {
-    /// Whether a guarantee is broken and lists all of these anomalies. False if none is given.
+    /// Whether the guarantee of `workload` is broken and its row lists all of `anomalies`. False if `anomalies` is
+    /// empty.
     #[must_use]
     pub fn knows(&self, workload: &str, anomalies: &BTreeMap<String, u64>) -> bool {
         let row = self.promises.iter().find(|row| row.workload == workload && row.answer == Answer::Broken);

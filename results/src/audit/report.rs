@@ -1,4 +1,4 @@
-//! The page of an audit.
+//! The HTML report of an audit.
 
 use growler_checker::finding::BaselineStatus;
 use minijinja::value::Serde;
@@ -17,7 +17,7 @@ use crate::text::words;
 const TEMPLATES: [(&str, &str); 1] = [("audit.html", include_str!("audit.html"))];
 
 impl FindingCount {
-    /// `new wrong-item`, or without a baseline only the name.
+    /// The anomaly's name, after its baseline status if it has one: `new wrong-item`.
     fn title(&self) -> String {
         self.status
             .map_or_else(|| self.anomaly.clone(), |status| format!("{} {}", status.name(), self.anomaly))
@@ -25,7 +25,8 @@ impl FindingCount {
 }
 
 impl CauseGroup {
-    /// How it compares with a baseline. A known cause stays known beside unrecorded cases.
+    /// The baseline status to show for the cause: the one among its findings that is nearest to `New`, or for a known
+    /// cause the one nearest to `Known`. A known cause thus stays known even if some of its findings are unrecorded.
     fn label(&self) -> Option<&'static str> {
         let statuses = self.findings.iter().filter_map(|finding| finding.status);
         let status = if self.known { statuses.max().or(Some(BaselineStatus::Known)) } else { statuses.min() };
@@ -49,7 +50,7 @@ impl CauseGroup {
 }
 
 impl Audit {
-    /// The HTML report, from the record alone.
+    /// Renders the HTML report from `audit.json` alone, without the evidence stored in the runs' directories.
     ///
     /// # Errors
     /// [`ReportError::Render`] on a defect of the template.
@@ -75,7 +76,7 @@ impl Audit {
 }
 
 impl Summary {
-    /// The page of the audit that this summarizes.
+    /// Renders the HTML report of `audit`, which must be the audit that this summary was made from.
     ///
     /// # Errors
     /// [`ReportError::Render`] on a defect of the template.

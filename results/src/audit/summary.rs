@@ -1,4 +1,6 @@
 //! The summary of an audit.
+//!
+//! The *sweep* is the fixed list of cases of the workload `api`. An audit may run only a part of it.
 
 use growler_checker::finding::BaselineStatus;
 
@@ -14,7 +16,7 @@ use crate::summary::diagnostic::Diagnostic;
 use crate::text::words::{abridged, clip, count, counted};
 use crate::verdict::{Standing, Verdict};
 
-/// The characters of the reason why a guarantee was not shown. The report has all of it.
+/// The most characters shown of the reason why a guarantee is undecided or not offered. The HTML report has all of it.
 const REASON_CHARS_MAX: usize = 236;
 
 const ANSWERS: [Answer; 4] = [Answer::Kept, Answer::Broken, Answer::NotShown, Answer::NotOffered];
@@ -47,7 +49,8 @@ impl Summary {
         summary
     }
 
-    /// A baseline says itself which part of the sweep it covers.
+    /// Adds what the workload `api` covered. With a baseline this is only a detail, because the comparison with the
+    /// baseline already states the coverage.
     fn add_coverage(&mut self, audit: &Audit) {
         let list = if self.baseline.is_some() { &mut self.details } else { &mut self.outcomes };
         list.extend(audit.exercised().map(|line| Fact::new("coverage", line)));
@@ -57,7 +60,7 @@ impl Summary {
         }
     }
 
-    /// What was not tested or was left behind is a note. The many other remarks of the runs are details.
+    /// Adds the runs' notes. Those on what was not tested or not cleaned up always show; the many others are details.
     fn add_audit_notes(&mut self, audit: &Audit) {
         self.notes = audit.omissions();
         self.add_untested(&with_rows(&audit.not_tested));
@@ -86,7 +89,8 @@ impl Audit {
             .collect()
     }
 
-    /// `3 guarantees`, or `1 of 3 guarantees` if the others were not shown or not offered.
+    /// How many guarantees were decided: `3 guarantees`, or `1 of 3 guarantees` if the others were undecided or not
+    /// offered.
     fn tested(&self) -> String {
         let all = counted(self.table.promises.len(), "guarantee");
         let decided = self.with_answer(Answer::Kept).len() + self.with_answer(Answer::Broken).len();
@@ -115,7 +119,7 @@ impl Audit {
         }
     }
 
-    /// The guarantees by their results.
+    /// One fact for each result (kept, broken and so on), which lists the guarantees with that result.
     fn outcomes(&self) -> Vec<Fact> {
         let mut facts = Vec::new();
         for answer in ANSWERS {
@@ -126,20 +130,23 @@ impl Audit {
         facts
     }
 
-    /// `api (known)`, if its findings do not fail the audit. `api` is kept only as far as its sweep ran.
+    /// The workload's name with a qualifier, if one applies: `api (known)` if its findings do not fail the audit, or
+    /// `api (12 % of the sweep)` if it is kept.
     fn name_with_standing(&self, row: &Asked) -> String {
         let remark = if row.known { Some("known".to_owned()) } else { self.share_kept(row) };
         remark.map_or_else(|| row.workload.clone(), |remark| format!("{} ({remark})", row.workload))
     }
 
-    /// `12 % of the sweep`, for the row of `api` if it is kept. The share is rounded down.
+    /// The fraction of the sweep that ran, rounded down: `12 % of the sweep`. `None` unless the row is `api` and is
+    /// kept.
     fn share_kept(&self, row: &Asked) -> Option<String> {
         let [run, sweep] = ["run", "sweep"].map(|name| self.cases.get(name).copied());
         let percent = (100 * run?).checked_div(sweep?)?;
         (row.workload == "api" && row.answer == Answer::Kept).then(|| format!("{percent} % of the sweep"))
     }
 
-    /// A short summary needs only the rows that have a reason to give. Findings explain the broken ones.
+    /// The table of guarantees. A short summary shows only the undecided rows that are not known, since the findings
+    /// already explain the broken ones.
     fn guarantees(&self) -> Table {
         let mut rows = Vec::new();
         for row in &self.table.promises {
@@ -176,7 +183,7 @@ impl Audit {
         all
     }
 
-    /// The examples of each cause, the new ones first.
+    /// The example diagnostics of all causes. Those that fail the audit come first.
     fn diagnostics(&self, runs: &SuiteRuns) -> Vec<Diagnostic> {
         let mut all = Vec::new();
         for group in &self.causes {
@@ -191,7 +198,8 @@ impl Audit {
         [failing, accepted].concat()
     }
 
-    /// What `api` covered, in a line. None if no run says. Earlier releases counted only features.
+    /// What the workload `api` covered, in one line, or `None` if that was not recorded. A file from an earlier release
+    /// has no counts of cases, so its features are counted instead.
     pub(super) fn exercised(&self) -> Option<String> {
         if let [Some(run), Some(sweep), Some(random)] =
             ["run", "sweep", "random"].map(|name| self.cases.get(name).copied())
@@ -211,7 +219,7 @@ impl Audit {
         (all > 0).then(|| format!("api exercised {} of {all} features{except}", all - missed.len()))
     }
 
-    /// The guarantees that did not run, or do not count.
+    /// Notes that list the guarantees that did not run, or that cannot fail the audit.
     pub(super) fn omissions(&self) -> Vec<String> {
         let (unasked, asked): (Vec<_>, Vec<_>) =
             self.skipped.iter().cloned().partition(|name| self.left_out.contains_key(name));
@@ -233,12 +241,14 @@ impl CauseGroup {
         if self.breaks.is_empty() { "no listed guarantee".to_owned() } else { self.breaks.join(", ") }
     }
 
-    /// One for each kind of request that has a wrong result, or else the clearest finding.
+    /// The diagnostics that illustrate this cause: one for each kind of `api` request with a wrong result, or else that
+    /// of the clearest finding.
     pub(super) fn examples(&self, runs: &SuiteRuns) -> Vec<Diagnostic> {
         let requests =
             self.findings.iter().filter(|finding| !finding.features.is_empty() && !finding.side_effect);
         let mut chosen: Vec<&FindingCount> = requests.collect();
-        // The findings are sorted so that a new one comes first. It may be a side effect of known requests.
+        // A new cause must show a new finding, even if that is only a side effect of known requests. New findings sort
+        // first.
         let lacks_new = !self.known && chosen.iter().all(|finding| !finding.fails());
         if chosen.is_empty() || lacks_new {
             chosen.extend(self.findings.first());
@@ -246,7 +256,8 @@ impl CauseGroup {
         chosen.into_iter().map(|finding| self.marked(finding, finding.diagnostic(runs))).collect()
     }
 
-    /// Gives a diagnostic the standing and the count that the audit found, which its run may not have known.
+    /// Overrides a diagnostic's baseline status and count with the audit's, because the run may not have had the
+    /// baseline.
     fn marked(&self, finding: &FindingCount, diagnostic: Diagnostic) -> Diagnostic {
         // An expect-file of an early release marks only whole causes.
         let baseline = finding.status.or(self.known.then_some(BaselineStatus::Known));
@@ -259,12 +270,13 @@ impl FindingCount {
         self.status.is_none_or(|status| status == BaselineStatus::New)
     }
 
-    /// The diagnostic that its run stored, or else its sentence.
+    /// The matching diagnostic that the workload's run stored, or else one with only the recorded explanation.
     fn diagnostic(&self, runs: &SuiteRuns) -> Diagnostic {
         let alike: Vec<_> =
             runs.of_row(&self.workload).filter(|stored| stored.kind == self.anomaly).collect();
         let same = alike.iter().find(|stored| stored.explanation == self.example);
-        // Requests with other features are another defect.
+        // Fall back on another example of the anomaly, except in `api`, where other request features mean another
+        // defect.
         let stored = same.or(alike.first().filter(|_| self.features.is_empty()));
 
         let mut diagnostic = stored.map_or_else(|| self.sentence(), |stored| (*stored).clone());

@@ -1,4 +1,4 @@
-//! The words for the result of a guarantee.
+//! The labels and the evidence text for the result of a guarantee.
 
 use super::{Answer, Asked};
 use crate::text::words::{count, grouped};
@@ -45,7 +45,7 @@ impl Asked {
     }
 }
 
-/// `lost-write (3), stale-read (1)`, in order of first appearance.
+/// Sums the counts by name and lists them in order of first appearance: `lost-write (3), stale-read (1)`.
 pub(super) fn tally(counts: impl Iterator<Item = (String, u64)>) -> String {
     let sum = |(name, counts): (String, Vec<u64>)| format!("{name} ({})", counts.iter().sum::<u64>());
     grouped(counts).into_iter().map(sum).collect::<Vec<_>>().join(", ")
