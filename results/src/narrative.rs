@@ -1,8 +1,10 @@
-//! A counterexample in words: each operation with its client, time and node, and the faults that were active.
+//! Describes a counterexample in words: each operation with its client, time and node, and the faults that were active.
 //!
-//! Every sentence describes one operation and carries its index, so that a reader can look it up. The proof is never
-//! truncated, because a reader needs every value to check a sum or to see that an element is missing. Only context
-//! operations and the labels of diagrams are. The summary and the report share this text.
+//! A counterexample cites two kinds of operation. Those of the *proof* contradict each other, and those of the
+//! *context* only help the reader. Each sentence describes one operation and carries its index, so that a reader can
+//! look it up. Values in the proof are never truncated, because a reader needs all of them to check a sum or to see
+//! that an element is missing. Values in the context and in the labels of diagrams are. The summary and the report
+//! share this text.
 
 pub(crate) mod api;
 mod purpose;
@@ -19,7 +21,7 @@ use crate::plan::{FaultEntry, PlanFile};
 use crate::text::proof::shown_proof;
 use crate::text::words::{LABEL_CHARS_MAX, clip, clipped, counted_up, duration, join_and, seconds};
 
-/// Characters of a value or a name in a sentence about a context operation.
+/// The most characters of a value or a name in a sentence about a context operation.
 const CONTEXT_CHARS_MAX: usize = 1_000;
 
 /// The most operations shown for one anomaly, unless its proof has more. Checks do not limit the context.
@@ -30,7 +32,7 @@ pub(crate) const STEPS_MAX: usize = 60;
 pub(crate) struct Story<'a> {
     /// The operations, in the order of their invocations.
     pub(crate) steps: Vec<Step<'a>>,
-    /// The number of context operations that are omitted.
+    /// The number of cited operations, of the proof or the context, that are left out of `steps`.
     pub(crate) untold: usize,
     /// The faults active between the first invocation and the last completion.
     pub(crate) faults: Vec<&'a FaultEntry>,
@@ -46,7 +48,8 @@ pub(crate) struct Step<'a> {
     pub(crate) proof: bool,
 }
 
-/// Builds an anomaly's story from the history's `operations`, which are in order. `None` if it cites none of them.
+/// Builds an anomaly's story from the history's `operations`, which must be sorted by invocation. Returns `None` if the
+/// anomaly cites none of them.
 pub(crate) fn tell<'a>(
     anomaly: &Anomaly,
     operations: &[Operation<'a>],
@@ -147,7 +150,7 @@ pub(crate) fn found(op: &Operation<'_>) -> String {
     total.map_or_else(|| brief(value), |total| format!("a total of {total}"))
 }
 
-/// Whether a poll is of a log from an offset, and not of a table's stream.
+/// Whether a poll reads a log from an offset. Other polls read a table's stream.
 fn is_log_poll(op: &Operation<'_>) -> bool {
     op.argument().is_u64() && op.key().is_some()
 }
@@ -186,7 +189,8 @@ fn total(value: &Value) -> Option<i128> {
     balances.values().map(|balance| balance.as_i64().map(i128::from)).sum()
 }
 
-/// The total that a read of a bank found. A read with a key found the attributes of one item, which have no total.
+/// The sum of the balances that a read of all accounts returned. `None` for a read with a key, whose value is the
+/// attributes of one item.
 fn total_read(op: &Operation<'_>, end: &Event) -> Option<i128> {
     total(&end.value).filter(|_| op.invocation.key.is_none())
 }
@@ -302,7 +306,7 @@ impl Phrases {
         end.observed.as_ref().map(|old| format!(", replacing {}", self.present(old))).unwrap_or_default()
     }
 
-    /// A value where null means absence.
+    /// Formats a value, with `nothing` for null.
     fn present(self, value: &Value) -> String {
         if value.is_null() { "nothing".to_owned() } else { self.value(value) }
     }

@@ -1,4 +1,4 @@
-//! A counterexample of the check `api` in words and lines, for the HTML report and the bug report.
+//! Formats a counterexample of the check `api` as text, for the HTML report and the bug report.
 
 use growler_checker::finding::Facts;
 use growler_checker::history::Operation;
@@ -21,13 +21,13 @@ pub(crate) fn counterexample(facts: &Facts) -> Option<&Counterexample> {
     Some(counterexample)
 }
 
-/// The request of an operation of the workloads `api` and `api-concurrent`, in short.
+/// A short description of the request, for an operation of the workloads `api` and `api-concurrent`. Otherwise `None`.
 pub(super) fn summary(op: &Operation<'_>) -> Option<String> {
     let recorded = is_request(op.f()).then(|| Recorded::deserialize(op.argument()))?;
     Some(recorded.ok()?.request.summary())
 }
 
-/// The response to such an operation, in short. None for other operations.
+/// A short description of the response, for an operation of the workloads `api` and `api-concurrent`. Otherwise `None`.
 pub(super) fn response(op: &Operation<'_>, chars_max: usize) -> Option<String> {
     let response = op.result().filter(|_| is_request(op.f()))?;
     let length = |list: &Value| list.as_array().map(Vec::len);
@@ -48,17 +48,18 @@ pub(super) fn response(op: &Operation<'_>, chars_max: usize) -> Option<String> {
     })
 }
 
+/// The text of a counterexample: the tables, the requests, and the expected and actual response to the last request.
 #[derive(Debug, Serialize)]
 pub(crate) struct ApiStory {
     pub(crate) headline: String,
-    /// Whether these very requests were sent, and showed the difference.
+    /// Whether exactly these requests were sent to the server and reproduced the difference.
     pub(crate) reproduced: bool,
     /// The definition of each table, as a line for the table and one for each index and stream.
     pub(crate) tables: Vec<Vec<String>>,
     pub(crate) requests: Vec<RequestText>,
     /// The part of the last response that is wrong.
     pub(crate) subject: String,
-    /// Each value that would be right.
+    /// The lines of each value that would be correct.
     pub(crate) expected: Vec<Vec<Line>>,
     pub(crate) actual: Vec<Line>,
     /// Where the actual value differs from the first expected one.
@@ -68,13 +69,13 @@ pub(crate) struct ApiStory {
 #[derive(Debug, Serialize)]
 pub(crate) struct RequestText {
     pub(crate) operation: &'static str,
-    /// Its JSON. A poll has none.
+    /// The request's JSON body. A poll of a stream has none.
     pub(crate) body: Option<String>,
-    /// What the client does beyond sending that once.
+    /// What the client does besides sending the body once, such as following all pages.
     pub(crate) note: Option<String>,
 }
 
-/// An attribute, an item or a whole value.
+/// One line of an expected or actual value: an attribute, an item or the whole value.
 #[derive(Debug, Serialize)]
 pub(crate) struct Line {
     pub(crate) text: String,
@@ -133,7 +134,7 @@ fn line(text: &str) -> String {
     displayed(text, LINE_CHARS_MAX)
 }
 
-/// DynamoDB's name for a constant.
+/// DynamoDB's name for an enum variant, such as `KEYS_ONLY`.
 fn word(constant: impl Serialize) -> String {
     unquoted(&serde_json::to_value(constant).unwrap_or_default())
 }
@@ -196,7 +197,8 @@ fn lines(aspect: Aspect, value: &Value) -> Vec<String> {
     if lines.is_empty() { vec!["none".to_owned()] } else { lines }
 }
 
-/// Marks the lines that the other value lacks, or for an order, those that it has elsewhere.
+/// Marks the lines that `others` lacks, counting duplicates. If the aspect is the order, marks the lines that differ
+/// from the one at the same position in `others`.
 fn marked(lines: &[String], others: &[String], aspect: Aspect) -> Vec<Line> {
     let count = |lines: &[String], text: &String| lines.iter().filter(|one| *one == text).count();
     let mark = |(at, text): (usize, &String)| Line {
@@ -239,7 +241,7 @@ fn without<'v>(items: &'v [Value], others: &[Value]) -> Vec<&'v Value> {
     left.map(|(_, item)| item).collect()
 }
 
-/// Describes the innermost values that differ, each with its document path.
+/// Appends to `found` a sentence for each innermost value that differs, with its document path, such as `a.b[2]`.
 fn compare(path: &str, expected: Option<&Value>, actual: Option<&Value>, found: &mut Vec<String>) {
     let (expected, actual) = match (expected, actual) {
         _ if expected == actual => return,
@@ -255,7 +257,7 @@ fn compare(path: &str, expected: Option<&Value>, actual: Option<&Value>, found: 
         }
         return;
     }
-    // An item, or an image of a stream record, has no wrapper like that of a map.
+    // A nested map is wrapped as `{"M": ...}`, but an item or an image of a stream record is not.
     let is_item = ["", "Keys", "OldImage", "NewImage"].contains(&path);
     let [ours, theirs] =
         [expected, actual].map(|value| (if is_item { value } else { &value["M"] }).as_object());

@@ -1,7 +1,7 @@
-//! Why a context operation is shown.
+//! Explains why a counterexample shows a context operation, one that is not part of the proof.
 //!
-//! A check cites such operations to help the reader, but gives no reason. The history often does: the operation wrote
-//! what another one of the story observed, or observed what another one wrote. Otherwise it is shown "for comparison".
+//! A check cites such operations without a reason. One can often be inferred: the operation wrote what another cited
+//! operation observed, or observed what another one wrote. Otherwise it is shown "for comparison".
 
 use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::history::{Operation, Outcome, REPLICA_READ};
@@ -49,7 +49,7 @@ fn relation(op: &Operation<'_>, other: &Operation<'_>) -> Option<String> {
         .then(|| format!("observed the same value as {index}"))
 }
 
-/// The value that it wrote or tried to write. Null for a delete.
+/// The value that the operation wrote or tried to write. JSON null for a delete.
 fn written<'a>(op: &Operation<'a>) -> Option<&'a Value> {
     match (op.invocation.f.as_str(), &*op.invocation.value) {
         ("write" | "add", value) => Some(value),
