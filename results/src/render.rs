@@ -22,7 +22,7 @@ pub fn show(run: &RunFolder, history: &History<'_>, step_summary: Option<&Path>)
 }
 
 impl Recording {
-    /// [`show`] for a history of any length, whose run has these results.
+    /// Like [`show`], for a recorded history of any length. `results` are those of the same run.
     #[must_use]
     pub fn show(&self, run: &RunFolder, results: &Results, step_summary: Option<&Path>) -> Vec<ReportError> {
         with_shown(self, run.path(), Some(results), |history, abridged, _| {
@@ -46,7 +46,7 @@ fn write_all(
     let summary = Summary::of_contents(&contents, run.path());
     let junit = match (&contents.results, &contents.test) {
         (Some(results), Some(test)) => junit::write_from(run, results, test, &summary),
-        // It reports the file that is missing or damaged.
+        // `junit::write` reads the files again, and so returns the error for the one that is missing or damaged.
         _ => junit::write(run),
     };
     let written = [

@@ -95,7 +95,8 @@ fn new_case(name: &str, subject: &str, status: TestCaseStatus) -> TestCase {
     case
 }
 
-/// The subject is redacted first: after the dot, a secret that is a plain word would pass for part of a name.
+/// The JUnit class name, `growler.<subject>`. The subject is redacted before it is joined, because a secret that is a
+/// plain word would not be recognized after the dot.
 pub(crate) fn class_name(subject: &str) -> String {
     format!("growler.{}", visible(subject))
 }
@@ -107,7 +108,7 @@ fn problem(case: &TestCase) -> Option<NonSuccessKind> {
     }
 }
 
-/// A case for each check but that of the objectives, which have their own.
+/// A test case for each check, except the check of the objectives: each objective gets its own case.
 fn check_cases(
     results: &Results,
     summary: &Summary,
@@ -138,7 +139,8 @@ fn objective_case(evaluation: &Evaluation, subject: &str, expectations: &Expecta
     case
 }
 
-/// The first case of a run with a baseline. It fails if something new fails the run.
+/// The test case `baseline`, if the run has a baseline. It fails if the run is worse than the baseline and its verdict
+/// is a violation.
 fn baseline_case(results: &Results, subject: &str) -> Option<TestCase> {
     let changes = results.baseline.as_ref()?;
     let digest = Digest::of(results.baseline.as_slice())?;
@@ -198,6 +200,8 @@ pub(crate) fn skipped(why: &str) -> TestCaseStatus {
     status
 }
 
+/// The status of a check's test case: a `failure` for an anomaly that is not allowed, an `error` if the check or one of
+/// its findings is undecided, and otherwise a success.
 fn status(
     results: &Results,
     name: &str,
@@ -241,7 +245,8 @@ fn objective_status(evaluation: &Evaluation, expectations: &Expectations) -> Tes
     failed(kind, name, &evaluation.explanation, std::slice::from_ref(&evaluation.explanation))
 }
 
-/// The case for the run itself. It fails unless the verdict is a pass, or a violation that another case reports.
+/// The status of the test case `run`. It fails unless the verdict is a pass, or a violation that another case already
+/// reports.
 fn whole_status(results: &Results, is_reported: bool) -> TestCaseStatus {
     if results.verdict == Verdict::Violation && is_reported {
         return TestCaseStatus::success();
@@ -276,14 +281,14 @@ pub(crate) fn text(lines: &[String]) -> String {
     lines.iter().map(|line| visible(line)).collect::<Vec<_>>().join("\n")
 }
 
-/// The lines of the findings whose names this check reported.
+/// The description of the summary's findings whose kinds of anomaly this check reported.
 fn diagnostics(summary: &Summary, check: &CheckResult) -> Vec<String> {
     let is_reported =
         |finding: &&Diagnostic| check.anomalies.iter().any(|anomaly| anomaly.kind == finding.kind);
     finding_lines(summary.findings.iter().filter(is_reported))
 }
 
-/// The first of these findings in full, as the description of a failure.
+/// Describes the first `DETAILED_MAX` findings in full, and the others by their headings.
 pub(crate) fn finding_lines<'d>(findings: impl Iterator<Item = &'d Diagnostic>) -> Vec<String> {
     let mut lines = Vec::new();
     for (at, finding) in findings.enumerate() {
