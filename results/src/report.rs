@@ -1,14 +1,14 @@
 //! The HTML report of a run: one file that opens from disk, needs no network and contains no secrets.
 //!
-//! Rust computes the numbers, texts and positions. The templates under `page/` draw them, and escape every value, because
-//! values come from the system under test. Charts and counterexamples are inline SVG and need no script. The scripts show
-//! one view at a time, and add zoom, search and the timeline of operations. The output depends only on the run's files.
+//! Rust computes the numbers, texts and positions. The templates under `page/` draw them, and escape every value,
+//! because values come from the system under test. Charts and counterexamples are inline SVG and need no script. The
+//! scripts show one view at a time, and add zoom, search and the timeline of operations. They are ES modules, which
+//! `report/script.rs` joins. The output depends only on the run's files.
 //!
-//! To draw a kind of finding, start at `checker/src/finding/details.rs`, `results/src/report/diagram.rs`; the scripts are
-//! ES modules that `report/script.rs` joins.
+//! To draw a new kind of finding, start at `checker/src/finding/details.rs` and `results/src/report/diagram.rs`.
 //!
-//! To add a section to the report, start at its view's template, listed in `report/page/page.html`;
-//! `explorer/navigation.js` shows one view at a time.
+//! To add a section to the report, start at its view's template, which `report/page/page.html` lists.
+//! `explorer/navigation.js` switches between the views.
 
 mod axis;
 mod cause;
@@ -92,10 +92,10 @@ pub fn build(run: &RunFolder) -> Result<PathBuf, ReportError> {
 }
 
 impl Reading<'_> {
-    /// [`build`], with these limits.
+    /// Like [`build`], but reads the history within the limits of this `Reading`.
     ///
     /// # Errors
-    /// As for that.
+    /// The same as `build`.
     pub fn build_report(self, run: &RunFolder) -> Result<PathBuf, ReportError> {
         open_with(run, self, |contents| {
             build_from(contents, &Summary::of_contents(contents, run.path()), run)
@@ -116,7 +116,7 @@ pub(crate) fn build_from(
     Ok(run.index_html())
 }
 
-/// Writes the report of a bare history, with the results of `growler check`.
+/// Writes to `to` the report of a history `file` that belongs to no run directory, with the results of `growler check`.
 ///
 /// # Errors
 /// [`ReportError`] when the page cannot be written.
@@ -125,10 +125,10 @@ pub fn page_of(file: &Path, history: &History<'_>, results: &Results, to: &Path)
 }
 
 impl Recording {
-    /// [`page_of`] for a history of any length.
+    /// Like [`page_of`], for a recorded history of any length.
     ///
     /// # Errors
-    /// As for that.
+    /// The same as `page_of`.
     pub fn write_page(&self, file: &Path, results: &Results, to: &Path) -> Result<(), ReportError> {
         with_shown(self, file, Some(results), |history, abridged, _| {
             write_page(file, history, abridged, results, to)
@@ -231,7 +231,8 @@ fn render(
     render_page(&[&TEMPLATES[..], &diagram::TEMPLATES].concat(), summary, page)
 }
 
-/// Renders an `index.html` from the first of `templates`, which may include the head and the baseline of the `summary`.
+/// Renders an `index.html` from the first of `templates`. It may include the shared templates that show `summary` and
+/// its comparison with the baseline.
 pub(crate) fn render_page(
     templates: &[(&'static str, &'static str)],
     summary: &Summary,

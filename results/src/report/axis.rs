@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-/// The most ticks before zooming, apart from that at 0.
+/// The most ticks on the unzoomed axis, not counting the one at 0.
 const TICKS: u64 = 8;
 
 #[derive(Debug, Clone, Copy)]
@@ -21,18 +21,19 @@ pub(super) struct Tick {
 /// A labelled time on an axis.
 #[derive(Debug, Serialize)]
 pub(super) struct TimeTick {
-    /// Per cent from the left, or in a picture pixels.
+    /// The position: per cent from the left on the shared axis, or pixels in a finding's picture.
     pub(super) at: f64,
     pub(super) label: String,
-    /// The time and the decimals of the wall-clock time beside it. A run does not begin on a whole second, so it has one
-    /// at least.
+    /// The time of the tick, from which the wall-clock time beside the label is computed.
     pub(super) ns: u64,
+    /// The number of decimals of that wall-clock time. It is at least 1, because a run does not begin on a whole
+    /// second.
     pub(super) digits: usize,
 }
 
 impl TimeTick {
     pub(super) fn new(at: f64, ns: u64, digits: usize) -> Self {
-        // Cut off, not rounded, like the wall-clock time.
+        // Truncate instead of rounding, to agree with the wall-clock time.
         let shown_ns = ns - ns % 10_u64.pow(9_u32.saturating_sub(digits as u32));
         Self { at, label: format!("{:.digits$} s", shown_ns as f64 / 1e9), ns, digits: digits.max(1) }
     }
@@ -68,7 +69,8 @@ impl Axis {
     }
 }
 
-/// At most `most + 1` round times in an interval. `place` gives a time's position.
+/// At most `most + 1` ticks in an interval, spaced by 1, 2 or 5 ms times a power of ten. `place` maps a time to its
+/// position.
 pub(super) fn round_times(from_ns: u64, to_ns: u64, most: u64, place: impl Fn(u64) -> f64) -> Vec<TimeTick> {
     const MS: u64 = 1_000_000;
     let length = to_ns.saturating_sub(from_ns).max(1);

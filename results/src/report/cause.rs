@@ -1,8 +1,9 @@
 //! The context of a finding: the faults, the leaders and the nodes' log lines at its time.
 //!
-//! It lists the faults that were active or healed in the 5 s before. Two claims to lead are no violation by themselves:
-//! an isolated leader keeps its claim until it hears of its successor. Log lines are merged in the order of capture, so
-//! skewed clocks do not matter. Logs without capture times are only linked.
+//! The section lists the faults that were active, or were healed in the 5 s before. Two nodes that both claim
+//! leadership are not a violation: an isolated leader keeps its claim until it learns of its successor. Log lines are
+//! merged in the order in which growler captured them, so skewed clocks do not matter. Logs without capture times are
+//! only linked.
 
 mod excerpt;
 mod links;
@@ -26,7 +27,7 @@ pub(super) const STYLE: &str = include_str!("page/cause.css");
 
 /// The most entries in a list of faults, partitions or tenures.
 const LISTED_MAX: usize = 8;
-/// The most changes that are named for one power loss.
+/// The most undone changes to a disk that are listed for one power loss.
 const UNDONE_MAX: usize = 20;
 const SENTENCE_CHARS_MAX: usize = 240;
 
@@ -39,10 +40,10 @@ pub(super) struct Cause {
     healed: Vec<String>,
     /// The crashes up to that time, which explain why a node logged nothing.
     crashes: Vec<String>,
-    /// What the nodes' disks had lost.
+    /// Sentences on the changes that power losses had undone on the nodes' disks.
     undone: Vec<String>,
     leaders: Vec<Leader>,
-    /// Partitions beyond those in `leaders`.
+    /// The number of partitions that are left out of `leaders`.
     more_partitions: usize,
     log: Table,
     links: Vec<Link>,

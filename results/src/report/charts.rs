@@ -1,7 +1,8 @@
-//! Charts over the run's time, as paths for inline SVG, and those of rate and latency.
+//! Charts over the time of a run, as paths for inline SVG: the shared types and scales, and the charts of rate and
+//! latency.
 //!
-//! A chart is 1000 units wide and 100 high, and is stretched to fit. Labels and ticks must not stretch, so they are separate
-//! text, placed in per cent. Charts therefore need no script, and print well.
+//! A chart is 1000 units wide and 100 high, and is stretched to fit. Labels and ticks must not stretch, so they are
+//! separate text, placed in per cent. Charts therefore need no script, and print well.
 
 use std::fmt::Write as _;
 
@@ -34,8 +35,9 @@ pub(super) struct Curve {
 }
 
 impl Curve {
-    /// A stepped line through periods, which breaks at one without a value. `edge` gives the start of a period, and with the
-    /// number of periods the end of the last. Heights are per cent.
+    /// A step line with one height, in per cent, for each period. A height of `None` leaves a gap.
+    ///
+    /// Period `i` lasts from `edge(i)` to `edge(i + 1)`, in nanoseconds.
     pub(super) fn line(
         name: &'static str,
         axis: Axis,
@@ -87,13 +89,13 @@ impl LogScale {
         Self { high: self.high + 1, ..self }
     }
 
-    /// In per cent. A duration outside the scale is at its edge.
+    /// The height of a duration, in per cent. One outside the scale is clamped to its edge.
     pub(super) fn height(self, ns: u64) -> f64 {
         let decades = f64::from(self.high - self.low);
         ((ns.max(1) as f64).log10() - f64::from(self.low)).clamp(0.0, decades) / decades * HEIGHT
     }
 
-    /// The top, and as many decades below it as have room.
+    /// Ticks at powers of ten, counted down from the top. A tall scale skips decades, so that there are at most six.
     pub(super) fn ticks(self) -> Vec<Tick> {
         let powers = (self.low..=self.high).rev().step_by((self.high - self.low).div_ceil(5) as usize);
         let tick = |ns| Tick { at: rounded(self.height(ns)), label: round_duration(ns) };
@@ -158,7 +160,7 @@ fn edges(series: &Series) -> impl Fn(usize) -> u64 {
     |slot| (slot as u64).saturating_mul(series.bucket_ns)
 }
 
-/// `100 µs`, `1 ms`, `10 s`: a power of ten.
+/// Formats a duration that is a power of ten: `100 µs`, `1 ms`, `10 s`.
 pub(super) fn round_duration(ns: u64) -> String {
     match ns {
         0..1_000_000 => format!("{} µs", ns / 1_000),
@@ -186,7 +188,7 @@ fn linear_ticks(top: f64) -> Vec<Tick> {
     linear_ticks_of(top, |v| if v < 10.0 && v.fract() != 0.0 { format!("{v:.1}") } else { count(v as u64) })
 }
 
-/// The bottom, middle and top of a scale.
+/// Ticks at the bottom, middle and top of a linear scale from 0 to `top`.
 pub(super) fn linear_ticks_of(top: f64, label: impl Fn(f64) -> String) -> Vec<Tick> {
     [0.0, 0.5, 1.0].map(|part| Tick { at: part * 100.0, label: label(part * top) }).into()
 }

@@ -65,13 +65,15 @@ struct TableRow {
     bad: bool,
 }
 
-/// Probabilities over the time since a write. It is 1000 units wide and 100 high, like the other charts.
+/// A chart of the probability of a stale read by the time since a write. It is 1000 units wide and 100 high, like the
+/// other charts.
 #[derive(Debug, Serialize)]
 struct Chart {
     about: String,
     curves: Vec<Curve>,
-    /// The ticks of the horizontal and the vertical axis.
+    /// The ticks of the time axis.
     moments: Vec<Tick>,
+    /// The ticks of the probability axis.
     levels: Vec<Tick>,
 }
 
@@ -102,7 +104,7 @@ pub(super) fn shows_stats(check: &str) -> bool {
     CHECKS.iter().any(|(name, _)| *name == check)
 }
 
-/// `None` if none of these checks ran, or none counted anything.
+/// Builds the section. `None` if none of the checks in `CHECKS` ran, or none has anything to show.
 pub(super) fn section(contents: &Contents<'_>) -> Option<Section> {
     let checks = &contents.results.as_ref()?.checks;
     let block = |&(name, build): &(&str, BlockBuilder)| {
@@ -133,7 +135,7 @@ impl Block {
     }
 }
 
-/// The stats of one check, or an object in them.
+/// The stats of one check, or a JSON object nested in them.
 #[derive(Debug, Clone, Copy)]
 enum Stats<'a> {
     Of(&'a BTreeMap<String, Value>),
@@ -177,13 +179,14 @@ impl<'a> Stats<'a> {
         list.into_iter().flatten().map_while(Value::as_u64).collect()
     }
 
-    /// A number as a figure, if it is present.
+    /// The stat `name` as a figure, if it is present.
     fn figure(&self, name: &str, title: &'static str, note: &str) -> Option<Figure> {
         let value = count(self.number(name)?);
         Some(Figure { name: title, value, note: note.to_owned(), bad: false })
     }
 
-    /// These numbers as a row, formatted by `write`. A missing number is a dash. `None` if all are missing.
+    /// A row called `name` with the stats in `fields`, formatted by `write`. A missing stat is a dash. `None` if all
+    /// are missing.
     fn row(&self, name: &str, fields: &[&str], write: fn(u64) -> String) -> Option<TableRow> {
         let numbers: Vec<Option<u64>> = fields.iter().map(|field| self.number(field)).collect();
         let cells = numbers.iter().map(|number| number.map_or("–".to_owned(), write)).collect();

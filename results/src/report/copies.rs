@@ -34,7 +34,7 @@ impl From<String> for Cell {
     }
 }
 
-/// For each statistic of conflicts: its name, and its section's id and title.
+/// For each statistic of write conflicts: its name in the check's stats, and the HTML id and title of its section.
 const CONFLICTS: [(&str, &str, &str); 2] = [
     ("conflicts_without_skew", "conflicts", "Writes that lost a conflict, without a clock fault"),
     ("conflicts_with_skew", "conflicts-skewed", "Writes that lost a conflict during a clock fault"),
@@ -91,7 +91,8 @@ fn lag(pairs: &Value, start_ns: u64, axis: Axis) -> Section {
     }
 }
 
-/// For each pair of regions, the longest lag in each period from the first event, at `start_ns`. The charts share one scale.
+/// A chart for each pair of regions, of the longest lag in each period. The first period begins at `start_ns`, the time
+/// of the history's first event. The charts share one scale.
 fn lag_charts(pairs: &Value, start_ns: u64, axis: Axis) -> Vec<Chart> {
     const BOUNDS: [(&str, &str); 2] = [("shown by", "at_most_ns"), ("missed until", "at_least_ns")];
     // A lower bound is 0 if no read missed the put, and the scale need not reach down to that.

@@ -76,7 +76,8 @@ impl Diagram {
     }
 }
 
-/// The diagram of a finding. None if the picture of its operations says it all, or if the history does not bear it out.
+/// Draws the diagram of a finding. Returns `None` if the generic picture of its operations is enough, or if the history
+/// lacks the operations that the diagram needs.
 pub(super) fn draw(subject: Subject<'_>) -> Option<Diagram> {
     // In any data model, the pages of a read show best how it skipped or repeated an item.
     if subject.contents.abridged.is_none()
@@ -86,7 +87,7 @@ pub(super) fn draw(subject: Subject<'_>) -> Option<Diagram> {
     }
 
     match Shape::of(subject.facts, subject.anomaly, subject.details) {
-        // These are drawn from more operations than an excerpt has.
+        // These diagrams need more operations than an abridged history holds.
         Shape::Call(_) | Shape::Index(_) | Shape::Stream(_) if subject.contents.abridged.is_some() => None,
         Shape::Value(_) if !subject.contents.has_all_of(subject.anomaly) => None,
         Shape::Requests => api::draw(subject),

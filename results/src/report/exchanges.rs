@@ -15,7 +15,7 @@ const OPEN_MAX: usize = 4;
 #[derive(Debug, Default, Serialize)]
 pub(super) struct Section {
     primary: Vec<Row>,
-    /// Other pages, and nearby writes.
+    /// The less important exchanges: other pages of the same read, and nearby writes.
     secondary: Vec<Row>,
     missing: Vec<String>,
 }
@@ -39,7 +39,8 @@ pub(super) fn command(contents: &Contents<'_>, folder: &str, number: usize) -> O
     has_exchanges(contents).then(|| format!("growler repro {} --finding {number}", shell_quoted(folder)))
 }
 
-/// `unfolds`: the first exchanges start unfolded.
+/// The exchanges of finding `number`, or `None` if growler's own client did not send the requests. If `unfolds`, the
+/// first `OPEN_MAX` primary exchanges start unfolded.
 pub(super) fn section(
     contents: &Contents<'_>,
     number: usize,

@@ -30,19 +30,19 @@ use crate::verdict::Results;
 /// How many findings are shown in full. The first of each kind comes before the second of any.
 const DETAILED_MAX: usize = 40;
 
-/// How many have at least a picture of their operations, which takes about 5 kB.
+/// How many findings have at least a picture of their operations, which takes about 5 kB.
 const PICTURED_MAX: usize = 300;
 
-/// How many are on the page at all. With more, it would take many seconds to open.
+/// How many findings are on the page at all. With more, it would take many seconds to open.
 const LISTED_MAX: usize = 3_000;
 
 #[derive(Debug, Serialize)]
 pub(super) struct Findings {
     groups: Vec<Group>,
     detailed_max: usize,
-    /// How many of one name can have a mark.
+    /// The most findings of one anomaly that are marked on the time axis.
     marked_max: u64,
-    /// How many are only in `results.json`.
+    /// How many findings are only in `results.json`.
     unlisted: usize,
     /// What the findings have in common.
     common_traits: Option<String>,
@@ -67,7 +67,7 @@ impl Findings {
     }
 }
 
-/// The moment of a finding.
+/// The time span of a finding, and its place on the time axis.
 #[derive(Debug, Clone, Copy, Serialize)]
 pub(super) struct Period {
     pub(super) from_ns: u64,
@@ -82,7 +82,7 @@ struct Group {
     count: usize,
     /// How many of them `results.json` lists.
     listed: usize,
-    /// The simplest first; never empty.
+    /// The findings on the page, the simplest first. Never empty.
     told: Vec<Finding>,
 }
 
@@ -96,11 +96,11 @@ struct Finding {
     period: Option<Period>,
     /// The period with the operations that are shown for context.
     surroundings: Option<Interval>,
-    /// The faults and leaders of its time in one line, without a full stop.
+    /// The faults and leaders at the time of the finding, in one line without a full stop.
     situation: String,
     /// What the nodes' disks had lost, in sentences without a full stop.
     undone: Vec<String>,
-    /// The indexes of its proof.
+    /// The indexes of the operations in the proof.
     operations: Vec<u64>,
     /// The operation with the wrong response.
     wrong: Option<u64>,
@@ -108,20 +108,20 @@ struct Finding {
     command: Option<String>,
     /// The `growler shrink` command, if it came after a fault.
     shrink: Option<String>,
-    /// The headline of a counterexample that its diagram shows in full.
+    /// For a finding of the check `api`, the headline of its counterexample, which the diagram shows in full.
     headline: Option<String>,
     /// How many wrong responses it explains.
     count: u64,
     /// The other causes that fit.
     also_fits: String,
-    /// The explanations of other findings with its name, if they name no operations either.
+    /// If the finding cites no operations, the explanations of the other such findings of the same anomaly.
     others: Vec<String>,
     /// What its name means, in a few words and in full.
     title: &'static str,
     meaning: &'static str,
     /// Why it is forbidden.
     forbidden: String,
-    /// Whether it is no failure, because it was allowed or expected, or passes the baseline.
+    /// Whether the finding does not fail the run, because it is allowed or expected, or the baseline accepts it.
     allowed: bool,
     /// `allowed`, or how it compares with the baseline.
     label: Option<&'static str>,
@@ -152,8 +152,8 @@ struct StepRow {
     outcome: &'static str,
 }
 
-/// The page's anomalies in the order of their numbers, with their checks' names, and how many more there are. Those of one name
-/// that name no operations count as one.
+/// The anomalies on the page, in the order of their numbers and each with its check's name, and the number of those
+/// that do not fit. Anomalies of one name that cite no operations count as one.
 pub(super) fn numbered<'c>(contents: &'c Contents<'_>) -> (Vec<(&'c str, &'c Anomaly)>, usize) {
     let mut all = contents.results.iter().flat_map(Results::numbered);
     let listed = all.by_ref().take(LISTED_MAX).collect();
@@ -219,7 +219,8 @@ fn counts(contents: &Contents<'_>, kind: &str) -> (usize, usize) {
     (total.unwrap_or(usize::MAX), anomalies(contents).filter(|(_, anomaly)| anomaly.kind == kind).count())
 }
 
-/// Findings of one name without operations are shown as one. These are the explanations of all but the first.
+/// Findings of one anomaly that cite no operations are shown as one. If `first` is such a finding, this returns the
+/// explanations of the others.
 fn other_explanations(contents: &Contents<'_>, first: &Anomaly) -> Vec<String> {
     if !first.ops.is_empty() {
         return Vec::new();
@@ -229,7 +230,7 @@ fn other_explanations(contents: &Contents<'_>, first: &Anomaly) -> Vec<String> {
     alike.skip(1).map(|(_, other)| other.explanation.clone()).collect()
 }
 
-/// What every finding shows.
+/// Builds the fields that every finding has, even one that is not shown in full.
 fn brief(
     contents: &Contents<'_>,
     check: &str,
@@ -311,10 +312,11 @@ fn detailed<'c>(
     }
 }
 
-/// None for too many operations, and for one client's requests, which need no lanes.
+/// The picture of a finding's operations. `None` if there are too many, and for a finding of the check `api`, whose
+/// requests come from one client and need no lanes.
 fn picture(subject: Subject<'_>, axis: Axis) -> Option<Picture> {
     let Subject { anomaly, facts, details, contents, .. } = subject;
-    // The context is cut from its end, and the wrong response must stay.
+    // `tell` truncates a long context at its end, so the wrong response goes first.
     let others = anomaly.context.iter().copied().filter(|&index| Some(index) != details.wrong);
     let others = others.filter(|&index| !is_long_after(contents, index, details.wrong));
     let shown = Anomaly {
@@ -327,7 +329,8 @@ fn picture(subject: Subject<'_>, axis: Axis) -> Option<Picture> {
         .then(|| draw(&story, anomaly, facts, details, axis.run_ns))
 }
 
-/// A much later operation would fill the picture with the faults in between.
+/// Whether operation `index` began more than 10 s after the wrong one. Drawing it would fill the picture with the
+/// faults in between.
 fn is_long_after(contents: &Contents<'_>, index: u64, wrong: Option<u64>) -> bool {
     const LONG_NS: u64 = 10_000_000_000;
 

@@ -32,7 +32,7 @@ fn chart(evaluation: &Evaluation, periods: &Periods, axis: Axis) -> Option<Chart
     let objective: Objective = evaluation.objective.parse().ok()?;
     let figure = objective.figure();
     let whole = periods.first()?.0.start..periods.last()?.0.end;
-    // These two have one value for the whole run.
+    // The figures of `BASELINE` and `SURVIVOR` have only one value for the whole run.
     let (edges, values, unit): (Vec<u64>, Vec<Option<f64>>, _) =
         if matches!(figure.operation.as_deref(), Some(BASELINE | SURVIVOR)) {
             (vec![whole.start, whole.end], vec![Some(evaluation.measured?.value)], "whole run".to_owned())
@@ -82,14 +82,14 @@ impl Scale {
             };
         }
         if metric == Metric::Availability {
-            // What matters is the distance from 100 %.
+            // Availability is near 100 %, so the scale starts just below the worst value instead of at 0.
             let worst = finite.map(|share| 1.0 - share).fold(0.001, f64::max);
             return Self::Linear { bottom: (1.0 - nice(worst)).max(0.0), top: 1.0 };
         }
         Self::Linear { bottom: 0.0, top: nice(finite.fold(1.0, f64::max)) }
     }
 
-    /// In per cent. Infinity is at the top.
+    /// The height of a value, in per cent. Infinity is at the top.
     fn height(&self, value: f64) -> f64 {
         match self {
             Self::Logarithmic { decades, .. } => decades.height(value as u64),

@@ -10,7 +10,8 @@ use growler_checker::internal::CollectTree;
 use crate::text::words::{count, duration};
 use crate::verdict::figures::{Figure, Metric, Performance, Scope};
 
-/// A row for each kind of operation and scope. Each cell has a value, and whether that has enough samples.
+/// Builds the table, with a row for each kind of operation and scope. Each cell holds a value, and whether that value
+/// has enough samples.
 pub(super) fn table(performance: &Performance) -> Value {
     let has_relative = performance.figures().keys().any(|figure| figure.metric.is_relative());
     let is_column = |metric: &Metric| *metric != Metric::Recovery && (has_relative || !metric.is_relative());

@@ -25,9 +25,9 @@ use upright::Upright;
 const GUTTER: f64 = 92.0;
 const LANE: f64 = 46.0;
 const BAR: f64 = 36.0;
-/// What a callout adds to its lane.
+/// The height that a callout adds to its lane.
 const CALLOUT: f64 = 30.0;
-/// The least length of an arrow.
+/// The minimum length of an arrow.
 const ARROW: f64 = 36.0;
 const BAND_ROW: f64 = 20.0;
 const FOOT: f64 = 38.0;
@@ -39,7 +39,7 @@ const WIDTH_MAX: f64 = 1200.0;
 const LETTER: f64 = 7.3;
 /// Room in a bar beside its label: padding and the sign of its outcome.
 const PADDING: f64 = 34.0;
-/// The least distance between two tick labels.
+/// The minimum distance between two tick labels.
 const TICK: f64 = 108.0;
 
 /// What the template draws. Everything in pixels.
@@ -58,7 +58,7 @@ pub(super) struct Picture {
     headline: Option<String>,
     callout: Option<Callout>,
     arrows: Vec<Arrow>,
-    /// Operations of the context that had no room.
+    /// The number of context operations that were left out for lack of room.
     omitted: usize,
     upright: Upright,
 }
@@ -69,7 +69,7 @@ struct Callout {
     x: f64,
     y: f64,
     width: f64,
-    /// Where it points at the bar.
+    /// The x coordinate at which the callout points at the bar.
     pointer: f64,
     text: String,
 }
@@ -78,7 +78,7 @@ struct Callout {
 #[derive(Debug, Serialize)]
 struct Arrow {
     path: String,
-    /// Its tip.
+    /// The position of the arrow's tip.
     x: f64,
     y: f64,
     /// Whether it touches the marked bar.
@@ -99,7 +99,7 @@ struct Bar {
     height: f64,
     label: String,
     detail: String,
-    /// Empty if the detail names it.
+    /// The client's name. Empty in a shared lane, where `detail` names the client.
     client: String,
     outcome: &'static str,
     /// Whether it never completed.
@@ -120,7 +120,7 @@ struct Band {
 #[derive(Debug, Serialize)]
 struct Tick {
     time: TimeTick,
-    /// Whether its label has no room on its right.
+    /// Whether the tick is so near the right edge that its label goes on its left.
     last: bool,
 }
 
@@ -149,6 +149,7 @@ pub(super) fn draw(
     let steps = story.steps.iter().map(|step| Step { op: step.op, proof: is_needed(step) }).collect();
     let mut shown = Story { steps, untold: 0, faults: story.faults.clone(), span: story.span };
     let centre = shown.steps.iter().rfind(|step| step.proof).map_or(0, |step| step.op.index);
+    // While the picture is too wide, drop the context operation that is farthest from the end of the proof.
     loop {
         let picture = lay_out(&shown, contradiction.as_ref(), run_end_ns);
         let context = shown.steps.iter().enumerate().filter(|(_, step)| !step.proof);
@@ -212,9 +213,11 @@ fn lay_out(story: &Story<'_>, contradiction: Option<&Contradiction>, run_end_ns:
     }
 }
 
-/// The lanes' names, and each step's lane and bar. A bar has its minimum width and no position yet.
+/// Assigns the steps to lanes. Returns the lanes' names, and each step's lane and bar. A bar has its minimum width and
+/// no position yet.
 ///
-/// Clients are in order of their first operation. Those with only context share the last lanes.
+/// Each client with an operation in the proof gets its own lane, in the order of their first operations. The other
+/// clients share the last lanes.
 fn lanes(story: &Story<'_>) -> (Vec<String>, Vec<(usize, Bar)>) {
     let steps = &story.steps;
     let has_proof = |session| steps.iter().any(|step| step.proof && step.op.session() == session);
@@ -269,21 +272,23 @@ fn text_width(text: &str) -> f64 {
     text.chars().count() as f64 * LETTER
 }
 
-/// Under its bar, and left of `right` if it fits.
+/// Places a callout under its bar, moved left so that it ends before `right` if possible.
 fn callout(text: &str, bar: &Bar, right: f64) -> Callout {
     let width = rounded(text_width(text) + 20.0);
     let x = rounded(bar.x.min(right - width).max(GUTTER));
     Callout { x, y: bar.y + BAR + 8.0, width, pointer: rounded(bar.x + 20.0), text: text.to_owned() }
 }
 
-/// It turns just after the first bar, where no bar can begin or end.
+/// An arrow from the end of one bar to the start of another. Its vertical part is just after the first bar, where no
+/// other bar can begin or end.
 fn arrow(from: &Bar, to: &Bar) -> Arrow {
     let (start, y) = (rounded(from.x + from.width), to.y + BAR / 2.0);
     let path = format!("M{start} {}h4V{y}H{}", from.y + BAR / 2.0, rounded(to.x - 8.0));
     Arrow { path, x: to.x, y, marked: from.marked || to.marked }
 }
 
-/// Every mark with its time and position, in order, and the position of the right edge.
+/// Assigns x positions from left to right, leaving room for the bars' labels and for arrows. Returns each mark with its
+/// time and position, and the position of the right edge.
 fn places(
     story: &Story<'_>,
     bars: &[(usize, Bar)],
@@ -320,7 +325,8 @@ fn places(
     (places, end)
 }
 
-/// The marks in the history's order. A fault's start or end comes before the first later mark.
+/// The marks with their times, in the history's order. The start and end of a fault are inserted by time, if they are
+/// within the story's span.
 fn marks(story: &Story<'_>, run_end_ns: u64) -> Vec<(Mark, u64)> {
     let mut ordered: Vec<(u64, Mark, u64)> = Vec::new();
     for (i, step) in story.steps.iter().enumerate() {

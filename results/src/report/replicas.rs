@@ -27,12 +27,12 @@ pub(super) struct Replicas {
     /// The columns that any response fills.
     columns: Columns,
     rows: Vec<Row>,
-    /// Nodes that are not replicas of the key.
+    /// The names of the nodes that are not replicas of the key.
     others: String,
     missing: Missing,
     picture: KeyPicture,
     narrow_picture: KeyPicture,
-    /// Whether the operations of the anomaly are all in the table of replicas.
+    /// Whether the table of replicas shows all operations of the anomaly, so that they need no separate list.
     pub(super) tells_all: bool,
     /// When the first operation that is shown began.
     pub(super) since_ns: u64,

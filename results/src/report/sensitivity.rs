@@ -8,7 +8,7 @@ use crate::files::contents::Contents;
 use crate::text::words::{count, share};
 use crate::verdict::{by_kind, within};
 
-/// A row for each kind of mutation. Empty if nothing was measured.
+/// A row for each kind of mutation. Empty if the sensitivity was not measured.
 pub(super) fn rows(contents: &Contents<'_>) -> Vec<Value> {
     let Some(results) = &contents.results else { return Vec::new() };
     let undetected = |(name, &n): (&String, &u64)| {

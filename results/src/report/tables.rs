@@ -18,7 +18,7 @@ use crate::series::FunctionCounts;
 use crate::text::words::{count, counted_up, duration, join_and, seconds, share, unquoted};
 use crate::verdict::counts_by_name;
 
-/// The data of `tables.html`.
+/// The data of the report's tables, for the templates.
 pub(super) fn tables(
     contents: &Contents<'_>,
     functions: BTreeMap<String, FunctionCounts>,
@@ -103,7 +103,7 @@ fn in_words(value: &Json) -> String {
 fn field_in_words(name: &str, value: &Json) -> String {
     let spaced = name.replace('_', " ");
     match (name, value) {
-        // The random number from which the targets were chosen.
+        // Omit unset fields, and `pick`, which is only the random number from which the targets were chosen.
         (_, Json::Null | Json::Bool(false)) | ("pick", _) => String::new(),
         ("grudge", Json::Object(links)) => cut_links(links),
         (_, Json::Bool(true)) => spaced,
@@ -119,6 +119,7 @@ fn field_in_words(name: &str, value: &Json) -> String {
     }
 }
 
+/// Describes a grudge, which maps each node to those whose messages it drops:
 /// `n1 did not hear n2 or n3; n2 did not hear n1`.
 fn cut_links(links: &serde_json::Map<String, Json>) -> String {
     let mut phrases = Vec::new();

@@ -36,7 +36,7 @@ pub(super) struct Data {
     p99: Vec<Option<u64>>,
     /// The name of each finding, in the order of their numbers.
     anomalies: Vec<String>,
-    /// See [`columns`].
+    /// The operations, in the encoding of [`columns`].
     history: String,
 }
 
@@ -66,7 +66,8 @@ pub(super) fn data(
     (data, sentence)
 }
 
-/// An excerpt is small enough as it is.
+/// Encodes the operations of an abridged history, which are few enough to need no limit. Also returns the sentence that
+/// says which operations the report holds.
 fn encode_excerpt(contents: &Contents<'_>, anomalies: &[&Anomaly]) -> (String, String) {
     let all = contents.counts().ops;
     let which = match contents.long() {
@@ -93,7 +94,8 @@ fn encode_excerpt(contents: &Contents<'_>, anomalies: &[&Anomaly]) -> (String, S
     (encoded.unwrap_or_default(), sentence)
 }
 
-/// As many operations as fit into `limit` bytes, and the sentence about them.
+/// Encodes as many operations as fit into `limit` bytes. Also returns the sentence that says which operations the
+/// report holds.
 fn encode_within(operations: &[Operation<'_>], anomalies: &[&Anomaly], limit: usize) -> (String, String) {
     let citations = citations(anomalies);
     let all = operations.len();
@@ -107,7 +109,8 @@ fn encode_within(operations: &[Operation<'_>], anomalies: &[&Anomaly], limit: us
         Err(estimate) => estimate,
     };
     let ranking = Ranking::new(operations, &citations);
-    // The size is known only after compression. A margin that grows bounds the number of attempts.
+    // The size is known only after compression, so retry with an estimate of how many fit. The safety margin grows with
+    // each attempt, which bounds their number.
     for percent in [98, 96, 92, 84, 68, 50, 25, 10, 1] {
         let kept = estimate * percent / 100;
         let sentence = ranking.sentence(kept, limit);

@@ -115,12 +115,12 @@ fn band_labels(windows: &[((u64, u64), &FaultEntry)], axis: Axis) -> Value {
     stretches.into_iter().map(label).collect()
 }
 
-/// Plans store an annotation under another name than its command's.
+/// The kind of a fault for display. An annotation from `growler mark` is stored as `told`, but shown as `mark`.
 fn kind_of(fault: &FaultEntry) -> &str {
     if fault.fault == TOLD { "mark" } else { &fault.fault }
 }
 
-/// Its label has its whole length, also if it began in an earlier window.
+/// The bar of an outage. Its label gives the whole length, even if the outage began in an earlier window.
 fn outage(outage: &Outage, axis: Axis) -> Value {
     let place = axis.interval(outage.start_ns, outage.end_ns);
     let label =
@@ -151,7 +151,7 @@ fn fault_tracks(contents: &Contents<'_>, axis: Axis) -> Value {
     tracks.into()
 }
 
-/// Puts each bar into the first row in which it covers no other.
+/// Puts each bar into the first row in which it overlaps no other, or else into the last row.
 fn rows(mut bars: Vec<(Range<u64>, Value)>) -> Vec<Vec<Value>> {
     bars.index_sort_by_key(|(times, _)| times.start);
 
@@ -191,7 +191,8 @@ pub(super) fn outcome_name(fault: &FaultEntry) -> &'static str {
     fault.outcome.map_or(if fault.actual.is_some() { "recorded" } else { "planned" }, FaultOutcome::name)
 }
 
-/// A bar from each heal until the system served again. Its label goes `after` it, up to the next heal.
+/// A bar from each heal until the system served again. `after` is the room for its label, from its end to the next
+/// heal.
 fn recoveries(contents: &Contents<'_>, axis: Axis) -> Value {
     let recoveries = contents.recoveries().iter();
     let next_heals = recoveries.clone().skip(1).map(|next| next.healed_ns).chain([axis.run_ns]);
@@ -221,7 +222,7 @@ fn leader_tracks(tenures: &[Tenure], axis: Axis) -> Value {
     partitions.into_iter().map(|((_, partition), tenures)| leader_track(partition, &tenures, axis)).collect()
 }
 
-/// It has several rows if several nodes claimed to lead at once.
+/// The track of one partition's leaders. It has several rows if several nodes claimed leadership at once.
 fn leader_track(partition: &str, tenures: &[&Tenure], axis: Axis) -> Value {
     let partition = visible(partition);
     let led = if partition.is_empty() { "led".to_owned() } else { format!("led {partition}") };
@@ -238,7 +239,8 @@ fn leader_track(partition: &str, tenures: &[&Tenure], axis: Axis) -> Value {
     context! { partition, rows, claims }
 }
 
-/// The seconds of one node or partition, with equal ones joined into runs. Seconds without operations are left blank.
+/// The availability strip of one node or partition: a bar for each run of seconds with the same state. Seconds without
+/// operations are left blank.
 fn strip((what, name, part): (&str, &String, &Part), axis: Axis) -> Value {
     let mut runs = Vec::new();
     let mut from = 0;

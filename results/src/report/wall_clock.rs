@@ -22,7 +22,7 @@ fn time(started: Timestamp, ns: u64, digits: u8) -> String {
     formatted(started, ns, &format!("%H:%M:%S%.{digits}f"))
 }
 
-/// Empty for a time beyond the year 9999.
+/// Formats the wall-clock time `ns` after `started`. Returns an empty string for a time beyond the year 9999.
 fn formatted(started: Timestamp, ns: u64, format: &str) -> String {
     started
         .checked_add(Duration::from_nanos(ns))

@@ -1,15 +1,18 @@
 //! Chooses the lines of one log that a finding shows, folds repetitions, and counts the rest.
+//!
+//! Lines are chosen by their distance from the *markers*: the operations, faults and other events around the finding.
 
 use std::io;
 use std::ops::Range;
 
 use crate::files::node_log::{Line, Log, TAIL_BYTES, Times};
 
-/// A line is folded into an equal one among this many before it, since retries often log several lines in turn.
+/// How many preceding distinct messages are searched for a repetition. It is more than one, because a retry loop often
+/// logs several messages in turn.
 const FOLD_DISTANCE: usize = 4;
-/// A notable line counts as this many times nearer to a marker.
+/// When lines are ranked by their distance from a marker, that of a line that is not notable is multiplied by this.
 const NOTABLE_WEIGHT: usize = 8;
-/// Lines shown before the fatal line, from it on, and at the very end.
+/// How many lines of a crashed node's log are shown before the fatal line, from that line on, and at the very end.
 const TAIL_LINES: (usize, usize, usize) = (8, 20, 4);
 /// Fatal lines within this many lines of each other belong to one crash.
 const FATAL_DISTANCE: usize = 12;
@@ -22,7 +25,7 @@ pub(super) enum Entry {
         /// How often it was repeated, and the offset of the last repetition.
         repeats: Option<(usize, u64)>,
     },
-    /// `lines` is unknown if some were not read.
+    /// Omitted text. `lines` is `None` if part of it was not read, so that its lines could not be counted.
     Gap { lines: Option<u64>, bytes: u64 },
 }
 
@@ -36,7 +39,8 @@ pub(super) struct Budget {
     pub(super) lines: usize,
 }
 
-/// The lines captured in a window; if they are too many, those nearest to `points`, which are sorted times.
+/// The lines captured in the window `(from, to)`. If they exceed the budget, those nearest to `points` are kept.
+/// `points` are times, and must be sorted.
 pub(super) fn around(
     log: &Log,
     times: &Times,
@@ -44,10 +48,12 @@ pub(super) fn around(
     points: &[u64],
     budget: Budget,
 ) -> io::Result<Excerpt> {
+    // Convert the window and the points into byte offsets in the log.
     let range = from.checked_sub(1).map_or(0, |before| times.length_at(before))..times.length_at(to);
     let mut offsets: Vec<u64> =
         points.iter().map(|ns| times.length_at(*ns).clamp(range.start, range.end)).collect();
     offsets.dedup();
+    // Read the whole window if it fits the budget, or else an equal number of bytes around each point.
     let reach = match range.end - range.start {
         all if all <= budget.bytes => all,
         _ => budget.bytes / (2 * offsets.len().max(1) as u64),
@@ -58,6 +64,7 @@ pub(super) fn around(
         lines.extend(log.lines(offset.saturating_sub(reach).max(read)..end)?);
         read = end;
     }
+    // Fold repetitions, and keep the groups of lines that are nearest to a point.
     let groups = fold(&lines, &offsets);
     let places: Vec<usize> = offsets
         .iter()
@@ -73,7 +80,8 @@ pub(super) fn around(
     Ok(entries(&lines, &groups, &ranked, range, None))
 }
 
-/// The last lines before offset `end`, and those around the last fatal error, which a stack trace may follow.
+/// The last lines before offset `end`, and the lines around the last fatal error, which may be followed by a long stack
+/// trace.
 pub(super) fn tail(log: &Log, end: u64) -> io::Result<Excerpt> {
     let start = end.saturating_sub(TAIL_BYTES);
     let lines = log.lines(start..end)?;
@@ -93,7 +101,8 @@ pub(super) fn tail(log: &Log, end: u64) -> io::Result<Excerpt> {
     Ok(entries(&lines, &groups, &shown, start..end, fatal))
 }
 
-/// Groups the indexes of equal lines, but not across one of `offsets`, because a repetition after a marker is informative.
+/// Groups the indexes of nearby lines that have the same message. No group spans one of `offsets`, the positions of the
+/// markers, because it matters that a line recurs after a marker.
 fn fold(lines: &[Line], offsets: &[u64]) -> Vec<Vec<usize>> {
     let mut groups: Vec<Vec<usize>> = Vec::new();
     let mut recent: Vec<(String, usize)> = Vec::new();
@@ -117,7 +126,8 @@ fn fold(lines: &[Line], offsets: &[u64]) -> Vec<Vec<usize>> {
     groups
 }
 
-/// The groups in `shown`, and gaps for everything else in `range`.
+/// Builds an excerpt of `range` with one line for each of the groups in `shown`, and gaps for everything else. `shown`
+/// and `fatal` are indexes into `groups`.
 fn entries(
     lines: &[Line],
     groups: &[Vec<usize>],

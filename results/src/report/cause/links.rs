@@ -30,7 +30,8 @@ pub(crate) fn node_logs(contents: &Contents<'_>) -> NodeLogs {
     NodeLogs { nodes: nodes.iter().map(link).collect(), clients: clients.iter().map(link).collect() }
 }
 
-/// The logs of all nodes and clients. A client's log cannot be matched with an operation, so many clients share one link.
+/// The links that a finding shows: one for each log. A client's log cannot be matched to an operation, so if there are
+/// many clients they share one link to the section "Node logs".
 pub(super) fn of_finding(logs: &Logs) -> Vec<Link> {
     if logs.clients.len() <= CLIENT_LINKS_MAX {
         return logs.nodes.iter().chain(&logs.clients).map(link).collect();
@@ -57,7 +58,7 @@ fn link(log: &Log) -> Link {
     }
 }
 
-/// `17.3 kB`.
+/// Formats a size in decimal units, such as `17.3 kB`.
 pub(super) fn size(bytes: u64) -> String {
     match bytes {
         0..1_000 => format!("{bytes} B"),

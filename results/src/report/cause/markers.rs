@@ -12,7 +12,7 @@ use crate::text::words::displayed;
 const OPERATIONS_MAX: usize = 8;
 /// The most markers of faults, leaders and crashes.
 const EVENTS_MAX: usize = 24;
-/// An operation that took longer has a second marker at its end.
+/// An operation that took longer than this gets a second marker at its completion.
 const SLOW_NS: u64 = 100_000_000;
 const SENTENCE_CHARS_MAX: usize = 200;
 
@@ -59,7 +59,7 @@ pub(super) fn markers(
     (markers, omitted)
 }
 
-/// Markers for operations. Those of the proof take priority, then the first and last.
+/// Markers for at most `OPERATIONS_MAX` operations. Those of the proof take priority, then those nearest to either end.
 fn operations(steps: &[Step<'_>]) -> Vec<Marker> {
     let mut ranked: Vec<_> = steps.iter().enumerate().collect();
     ranked.index_sort_by_key(|(at, step)| (!step.proof, (*at).min(steps.len() - 1 - at)));

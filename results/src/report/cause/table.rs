@@ -15,11 +15,12 @@ use crate::text::words::{count, counted, join_and, seconds};
 
 /// How far the window reaches before and after the finding. Lines are captured a little after they are written.
 const MARGINS_NS: (u64, u64) = (2_000_000_000, 250_000_000);
-/// How far it reaches back for the beginning of a fault, which is when elections happen.
+/// The window is extended back to the start of a fault that began at most this long before the finding, because that is
+/// when elections happen.
 const FAULT_REACH_NS: u64 = 10_000_000_000;
-/// For all nodes together.
+/// The budget that the logs of all nodes share.
 const BUDGET: Budget = Budget { bytes: 2 << 20, lines: 90 };
-/// The most lines from all other nodes, if one node crashed.
+/// For a crash, the most lines shown from the other nodes' logs together.
 const BESIDE_CRASH_LINES: usize = 20;
 
 #[derive(Debug, Default, Serialize)]
@@ -29,7 +30,7 @@ pub(super) struct Table {
     rows: Vec<Row>,
     /// The line that gives a crash's reason.
     fatal: Option<Row>,
-    /// What is missing, as sentences.
+    /// Sentences on what the table lacks, such as unreadable logs or omitted markers.
     notes: Vec<String>,
 }
 
@@ -45,11 +46,13 @@ struct Row {
     op: Option<u64>,
 }
 
+/// Builds the table of the log lines and markers around a finding.
 pub(super) fn table(contents: &Contents<'_>, situation: &Situation<'_>) -> Table {
     let logs = &contents.logs.nodes;
     let (mut table, mut budget) = (Table::default(), BUDGET);
     let mut from = beginning(situation);
     let to = situation.span.1.saturating_add(MARGINS_NS.1);
+    // For a crash, start with the end of the crashed node's log.
     let crashed = match situation.incident {
         Incident::Crash(crash) => contents.logs.of_node(&crash.node),
         _ => None,
@@ -67,6 +70,7 @@ pub(super) fn table(contents: &Contents<'_>, situation: &Situation<'_>) -> Table
         from = table.rows.first().and_then(|row| row.ns).map_or(from, |first| first.min(from));
         budget.lines = BESIDE_CRASH_LINES;
     }
+    // Excerpt the other logs around the markers. Each log gets an equal part of the budget.
     let (markers, omitted) = markers(contents, situation, (from, to));
     let own = [situation.span.0].into_iter().chain(table.fatal.as_ref().and_then(|row| row.ns));
     let mut points: Vec<u64> = markers.iter().map(|marker| marker.ns).chain(own).collect();
@@ -95,6 +99,7 @@ pub(super) fn table(contents: &Contents<'_>, situation: &Situation<'_>) -> Table
     table
         .notes
         .extend((omitted > 0).then(|| format!("{omitted} more operations and events are not marked.")));
+    // Merge the markers with the lines by time, and join adjacent gaps.
     table.rows.extend(markers.into_iter().map(|marker| Row {
         ns: Some(marker.ns),
         kind: marker.kind,
@@ -114,6 +119,7 @@ pub(super) fn table(contents: &Contents<'_>, situation: &Situation<'_>) -> Table
     table
 }
 
+/// The start of the window: the margin before the finding, or the start of a recent fault if that is earlier.
 fn beginning(situation: &Situation<'_>) -> u64 {
     let from = situation.span.0;
     let faults = situation.active.iter().chain(situation.healed.iter().map(|(fault, _)| fault));

@@ -1,4 +1,4 @@
-//! The block of each check.
+//! Turns the stats of each check of eventual consistency into a block of figures, tables and notes.
 
 use serde_json::Value;
 
@@ -6,7 +6,7 @@ use super::{Block, Figure, Stats, Table, TableRow, milliseconds};
 use crate::analysis::time_to_converge::time_to_converge_ns;
 use crate::text::words::{count, duration, join_and, share};
 
-/// The points of a distribution in whole milliseconds.
+/// The fields of a distribution in the stats: its number of samples, then its percentiles in whole milliseconds.
 const POINTS: [&str; 5] = ["count", "p50", "p95", "p99", "p100"];
 const POINT_NAMES: [&str; 5] = ["number", "p50", "p95", "p99", "longest"];
 
@@ -53,7 +53,7 @@ fn time_to_converge(stats: &Stats<'_>) -> Option<Figure> {
     })
 }
 
-/// The same, with each key measured from its own last write.
+/// The time to converge from the stats of an earlier release, which measured each key from its own last write.
 fn time_of_keys(times: &Stats<'_>) -> Option<Figure> {
     let longest = times.number("p100")?;
     let half = times.number("p50").map(|ms| format!(", half of them within {}", milliseconds(ms)));
@@ -79,7 +79,7 @@ fn coverage(coverage: &str) -> Figure {
     Figure { name: "replicas", value: value.to_owned(), note: note.to_owned(), bad: false }
 }
 
-/// The outcomes of the elements of sets.
+/// How many of the elements added to sets were stable, lost, never read or stale, with their latencies.
 pub(super) fn sets(stats: &Stats<'_>) -> Block {
     let lost: u64 = ["lost", "lost_in_replicas"].into_iter().filter_map(|name| stats.number(name)).sum();
     let figures = [
@@ -129,12 +129,13 @@ fn latency(name: &str, points: &Stats<'_>) -> Option<TableRow> {
     Some(row)
 }
 
-/// The table, if it has rows.
+/// A list that holds the table, or an empty list if the table has no rows.
 pub(super) fn some(table: Table) -> Vec<Table> {
     if table.rows.is_empty() { Vec::new() } else { vec![table] }
 }
 
-/// A table of counts. Each field has its name in the stats, its label, and whether it indicates a problem.
+/// A table of counts. Each field is a stat's name, its label, and whether it indicates a problem. Problems that did not
+/// occur are omitted.
 fn counted(stats: &Stats<'_>, fields: &[(&str, &str, bool)]) -> Vec<Table> {
     let row = |(field, name, bad): &(&str, &str, bool)| {
         let number = stats.number(field)?;

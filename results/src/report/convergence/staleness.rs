@@ -16,9 +16,11 @@ const HEIGHT: f64 = 100.0;
 /// The most kinds of read that get a curve. The style sheet has this many styles.
 const CURVES_MAX: usize = 4;
 
-/// Reads by the age of the newest acknowledged write of their key.
+/// For one kind of read, the numbers of all and of stale reads, in buckets by the age of the key's newest acknowledged
+/// write.
 struct AgeHistogram<'a> {
     kind: &'a str,
+    /// The exclusive upper bound of each bucket.
     below_us: Vec<u64>,
     reads: Vec<u64>,
     stale: Vec<u64>,
@@ -81,7 +83,7 @@ impl<'a> AgeHistogram<'a> {
     }
 }
 
-/// The numbers behind the chart.
+/// A collapsed table with the numbers that the chart shows.
 fn by_age(ages: &[AgeHistogram<'_>]) -> Table {
     let rows = ages.iter().flat_map(|ages| {
         ages.buckets().map(|(from, below, reads, stale)| {

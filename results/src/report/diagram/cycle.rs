@@ -26,7 +26,7 @@ use transaction::{Transaction, key_name};
 /// The most boxes in a graph. In a longer cycle the last box represents all the rest.
 const BOXES_MAX: usize = 12;
 
-/// Edges that get a sentence.
+/// The most edges that get a sentence.
 const SENTENCES_MAX: usize = 60;
 
 #[derive(Debug, Serialize)]
@@ -34,7 +34,7 @@ struct View {
     headline: String,
     graph: Graph,
     edges: Vec<Edge>,
-    /// Edges without a sentence.
+    /// The number of edges that get no sentence.
     omitted: usize,
     /// Whether the cycle assumes one of several possible orders of the writes.
     assumed: bool,
@@ -73,21 +73,22 @@ fn lost<'f>(anomaly: &Anomaly, facts: &'f IsolationFacts) -> Option<(&'f Write, 
     }
 }
 
-/// Whether the cycle is one of several cases. Without facts, that is inferred from transactions of the proof that the cycle
-/// does not use.
+/// Whether the cycle holds for only one of several possible orders of the writes. Without `facts`, that is inferred if
+/// the proof has transactions that this cycle does not use.
 fn is_assumed(anomaly: &Anomaly, facts: Option<&IsolationFacts>) -> bool {
     let used: BTreeSet<u64> =
         anomaly.dependencies.iter().flat_map(|edge| edge.witness.into_iter().chain([edge.before])).collect();
     facts.and_then(IsolationFacts::cycle).map_or(used.len() < anomaly.ops.len(), |cycle| cycle.case_count > 1)
 }
 
+/// Draws a dependency cycle. `None` if the dependencies do not form a cycle, or do not match the history.
 fn cycle(anomaly: &Anomaly, facts: Option<&IsolationFacts>, contents: &Contents<'_>) -> Option<View> {
     let dependencies = &anomaly.dependencies;
     let count = dependencies.len();
     if (0..count).any(|at| dependencies[at].after != dependencies[(at + 1) % count].before) {
         return None;
     }
-    // The explanation numbers them in the same order.
+    // The finding's explanation numbers the transactions in the same order.
     let mut members = transactions(contents, dependencies.iter().map(|edge| edge.before))?;
     let assumed = is_assumed(anomaly, facts);
     let mut edges = Vec::new();
@@ -101,13 +102,15 @@ fn cycle(anomaly: &Anomaly, facts: Option<&IsolationFacts>, contents: &Contents<
         Some((at, Boxes { name: &anomaly.kind, members: &mut members }.unapplied(write, was_seen)?))
     });
     if !edges.iter().any(|edge| edge.marked) {
-        // The edge into the transaction whose write is missing, or else the one that closes the cycle.
+        // No `rw` edge is highlighted, so highlight the edge into the transaction whose write is missing, or else the
+        // one that closes the cycle.
         let target = unapplied.as_ref().map_or(0, |(at, _)| *at);
         edges[(target + count - 1) % count].marked = true;
     }
     let headline = reused_token(anomaly, &members)
         .or(unapplied.map(|(_, headline)| headline))
         .unwrap_or_else(|| cycle_headline(anomaly, &members, assumed));
+    // In a long cycle, one last box represents the transactions that do not fit.
     let drawn = if count > BOXES_MAX { BOXES_MAX - 1 } else { count };
     let mut cards: Vec<Card> = members[..drawn].iter().map(Transaction::card).collect();
     let mut labels: Vec<_> = edges[..drawn].iter().map(Edge::label).collect();
@@ -127,7 +130,8 @@ fn without_cycle(anomaly: &Anomaly, facts: &IsolationFacts, contents: &Contents<
     Some(View { headline, graph, edges: Vec::new(), omitted: 0, assumed: false })
 }
 
-/// The headline of a finding that the diagnosis traced to a reused token.
+/// The headline for a transaction that was accepted although it reused a `ClientRequestToken`. `None` for other
+/// findings.
 fn reused_token(anomaly: &Anomaly, members: &[Transaction<'_>]) -> Option<String> {
     let is_reused = |member: &&Transaction<'_>| member.op.via() == Some("used-token");
     let reused = members.iter().find(is_reused).filter(|_| anomaly.kind == TOKEN_MISMATCH_ACCEPTED)?;
@@ -144,7 +148,8 @@ fn cycle_headline(anomaly: &Anomaly, members: &[Transaction<'_>], assumed: bool)
     let count = members.len();
     let is_miss = |edge: &&Dependency| matches!(edge.kind, Anti | Update);
     let misses = anomaly.dependencies.iter().filter(is_miss).count();
-    // Starting at the first read that missed a write gives each shape one sequence of edge kinds.
+    // Rotate the cycle to start at the first read that missed a write, so that one pattern below matches all its
+    // rotations.
     let start = anomaly.dependencies.iter().position(|edge| is_miss(&edge)).unwrap_or(0);
     let edge = |at: usize| &anomaly.dependencies[(start + at) % count];
     let member = |at: usize| &members[(start + at) % count];

@@ -36,7 +36,7 @@ enum Row {
     Element {
         element: String,
         expected: &'static str,
-        /// The operation's effect that implies the expectation.
+        /// What happened to the element, such as `added` or `removed`, which is the reason for `expected`.
         reason: &'static str,
         op: Option<Quote>,
         returned: &'static str,

@@ -15,7 +15,7 @@ use super::table::{Link, Part, Summary, api, delay, find, fold, is_write, json, 
 use super::{Diagram, Subject};
 use crate::text::words::{counted, seconds};
 
-/// The most runs of equal index reads that are shown before the contradicting read.
+/// Consecutive reads of the index with equal results share a bar. This many such bars precede the contradicting read.
 const RUNS_MAX: usize = 2;
 
 #[derive(Debug, Serialize)]
@@ -24,7 +24,7 @@ struct View {
     key: String,
     index: String,
     grid: Grid,
-    /// Reads of the index in this period that are not drawn.
+    /// How many reads of the index in this period are not drawn, in words.
     earlier: Option<String>,
 }
 
@@ -34,13 +34,14 @@ struct Case<'h> {
     read: &'h Operation<'h>,
     /// The values of the item's entries in that read.
     entries: Vec<&'h Value>,
-    /// The operations on the table that the facts name, in their order.
+    /// The operations on the table that the finding's facts cite, in the order of the facts.
     cited: Vec<&'h Operation<'h>>,
     /// The item's writes that may have been applied.
     writes: Vec<&'h Operation<'h>>,
 }
 
-/// The rest of the headline after the index's name, what was expected, and the operation that the read had to reflect.
+/// A violation's text and cause: the part of the headline that follows the index's name, what was expected, and the
+/// operation on the table that the index read had to reflect.
 type Violation<'h> = (String, String, Option<&'h Operation<'h>>);
 
 pub(super) fn draw(subject: Subject<'_>, facts: &IndexFacts) -> Option<Diagram> {
@@ -88,7 +89,7 @@ fn entries<'h>(read: &Operation<'h>, key: &str) -> Vec<&'h Value> {
     values
 }
 
-/// The value that an operation on the table wrote or returned. Null: the item was absent.
+/// The value that an operation on the table wrote or returned. Null means that the item was deleted or absent.
 fn value<'h>(operation: &Operation<'h>) -> &'h Value {
     if is_write(operation) { operation.argument() } else { operation.result().unwrap_or(&Value::Null) }
 }
@@ -98,7 +99,7 @@ impl<'h> Case<'h> {
         index_key(&self.key, value.as_i64()?)
     }
 
-    /// `611 under p3`.
+    /// Formats a value with its index key: `611 under p3`.
     fn state(&self, value: &Value) -> String {
         match self.index_key(value) {
             Some(key) => format!("{value} under {key}"),
@@ -123,7 +124,8 @@ impl<'h> Case<'h> {
         }
     }
 
-    /// `, 11.9 s after DeleteItem deleted it`, if that operation preceded the read.
+    /// A clause for the headline, such as `, 11.9 s after DeleteItem deleted it`. Empty unless `operation` succeeded
+    /// before the index read began.
     fn since(&self, operation: &Operation<'_>) -> String {
         let action = match (is_write(operation), value(operation)) {
             (true, Value::Null) => "deleted it".to_owned(),
@@ -135,7 +137,7 @@ impl<'h> Case<'h> {
         delay.map(|delay| format!(", {delay} after {} {action}", api(operation))).unwrap_or_default()
     }
 
-    /// What the index had to show of an operation on the table.
+    /// Describes the entry that the index should have had after `operation` on the table.
     fn expected(&self, operation: &Operation<'_>) -> String {
         let value = value(operation);
         let entry = match self.index_key(value) {
@@ -184,7 +186,7 @@ impl<'h> Case<'h> {
                 );
                 (predicate, format!("{} or {}", self.state(before), self.state(after)), None)
             }
-            // This includes an outdated entry beside the one that replaces it.
+            // The index lists both versions. This includes an outdated entry next to the one that replaces it.
             (_, &[one, other]) if self.entries.contains(&value(other)) => {
                 let last = if one.ret < other.ret { other } else { one };
                 let predicate = format!("lists two versions of item {key}{}", self.since(last));
@@ -200,13 +202,14 @@ impl<'h> Case<'h> {
         })
     }
 
-    /// The proof, the last writes up to the read, and a read of the table that shows their result.
+    /// The bars of the table's lane: the cited operations, the last writes up to the index read, and a strongly
+    /// consistent read of the table that confirms their result.
     fn table_lane(&self, on_item: &[&'h Operation<'h>]) -> Vec<Bar> {
         let is_cited = |op: &Operation<'_>| self.cited.iter().any(|cited| cited.index == op.index);
         let begun = self.writes.partition_point(|write| Some(write.call) < self.read.ret);
         let (writes, later) = self.writes.split_at(begun);
         let settled = writes.iter().rposition(|write| write.ret < Some(self.read.call));
-        // A single version is hard to understand without the one before it.
+        // If only one operation is cited, start one write earlier, to show the version that it replaced.
         let context = usize::from(self.cited.len() < 2);
         let first =
             writes.iter().position(|write| is_cited(write)).or(settled).unwrap_or(0).saturating_sub(context);
@@ -229,6 +232,7 @@ impl<'h> Case<'h> {
         let mut bars: Vec<Bar> = fold(writes.len(), is_shown).into_iter().map(part).collect();
         let rest = self.cited.iter().filter(|op| writes.iter().all(|write| write.index != op.index));
         bars.extend(rest.map(|op| bar(op)));
+        // Add the nearest strongly consistent read between these writes and the next one.
         let quiet = writes.iter().filter_map(|write| write.ret).max();
         let confirms = |op: &&&Operation<'_>| {
             let is_strong = op.f() == "read" && op.outcome() == Outcome::Ok && !op.is_eventual();
@@ -241,8 +245,8 @@ impl<'h> Case<'h> {
         bars
     }
 
-    /// The reads of the index after a position in the history, grouped into runs with equal results, and the number left
-    /// out.
+    /// The bars of the index's lane, for the reads invoked after history position `from`, and the number of reads that
+    /// are left out. Consecutive reads with equal results share a bar.
     fn index_lane(&self, operations: &'h [Operation<'h>], from: usize) -> (Vec<Bar>, usize) {
         let partition = self.key.rsplit_once('/').map(|(pk, _)| pk);
         let covers = |op: &&Operation<'_>| {
@@ -275,17 +279,17 @@ impl<'h> Case<'h> {
     }
 }
 
-/// The class of a bar for a period without operations. It begins where another bar ends.
+/// The CSS class of the bar for a period without writes. It begins where another bar ends.
 const QUIET: &str = "quiet";
 
-/// One operation, or a run of them.
+/// A bar in a lane, for one operation or several consecutive ones.
 #[derive(Debug, Default, Serialize)]
 struct Bar {
     class: &'static str,
     state: String,
     link: Option<Link>,
     time: String,
-    /// Positions in the history. The layout replaces them with grid lines.
+    /// The bar's first and last position in the history. `Grid::new` replaces them with grid lines.
     span: [usize; 2],
     row: usize,
 }
@@ -341,7 +345,10 @@ struct Grid {
 }
 
 impl Grid {
-    /// `delay` lies between two positions at which bars end and begin.
+    /// Lays out both lanes on a CSS grid, with a grid line for each start and end of a bar. Bars that overlap go into
+    /// separate rows.
+    ///
+    /// `delay` holds the history positions of the end of one bar and the start of another, and the time between them.
     fn new(table: Vec<Bar>, index: Vec<Bar>, delay: Option<(usize, usize, String)>) -> Self {
         // An operation that never completed begins and ends at one position, and still needs a column.
         let own_edges = |bar: &Bar| [(bar.span[0], bar.class == QUIET), (bar.span[1], true)];

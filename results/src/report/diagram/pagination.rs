@@ -14,7 +14,7 @@ use crate::text::words::{counted, seconds};
 use pages::{Item, Page, Pages};
 use violation::{Evidence, Violation};
 
-/// Items that are shown on each side of a mark, and at each end of a page.
+/// How many items are shown on each side of a marked item, and at each end of a page.
 const NEIGHBOURS: usize = 2;
 
 /// A page with no more items than this is shown whole.
@@ -24,7 +24,7 @@ const ITEMS_MAX: usize = 7;
 struct View {
     summary: Summary,
     read: Link,
-    /// When it ran, and the members that all its requests have.
+    /// When the read ran, and the request parameters that its pages share, such as `IndexName`.
     request: String,
     rows: Vec<Row>,
     /// A skipped item whose place is unknown.
@@ -46,7 +46,7 @@ struct Member {
     is_marked: bool,
 }
 
-/// An item, a gap, or a count of items.
+/// One entry in a page's row: an item, the place of a skipped item, or a count of omitted items.
 #[derive(Debug, Clone, Serialize)]
 struct Chip {
     class: &'static str,

@@ -39,7 +39,7 @@ pub(super) fn call(op: &Operation<'_>) -> String {
     op.api().map_or_else(|| text(op.f()), str::to_owned)
 }
 
-/// The same as the subject of a sentence: `GetItem`, or `a read`.
+/// Like `call`, as the subject of a sentence: `GetItem`, or `a read`.
 pub(super) fn caller(op: &Operation<'_>) -> String {
     let article = if op.f() == "add" { "an" } else { "a" };
     op.api().map_or_else(|| format!("{article} {}", call(op)), str::to_owned)

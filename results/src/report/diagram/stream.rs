@@ -15,7 +15,7 @@ use super::table::{Link, Part, Summary, api, delay, find, fold, is_write, json, 
 use super::{Diagram, Subject};
 use crate::text::words::{counted, seconds};
 
-/// Records that are shown before and after the violation.
+/// How many records are shown before and after the violation.
 const NEIGHBOURS: usize = 2;
 
 #[derive(Debug, Serialize)]
@@ -34,8 +34,10 @@ struct Row {
     record: Option<RecordCells>,
     /// The record repeats an earlier one.
     is_copy: bool,
-    /// What is wrong: `lost`, `again`, `phantom`, `early`, `late`, `event` or `old`. `proof` marks an old image that names a
-    /// lost change, `first` the original of a duplicate, and `between` the rows that a crossing passes.
+    /// The row's mark, or empty. The violations are `lost`, `again` (a duplicate), `phantom`, `early` and `late` (two
+    /// swapped records), `event` (a wrong event name) and `old` (a wrong old image). `proof` marks an old image that
+    /// shows a lost change, `first` the original of a duplicate, and `between` the folded rows between two swapped
+    /// records.
     mark: &'static str,
 }
 
@@ -67,10 +69,10 @@ struct Log<'h> {
     deliveries: Vec<Delivery<'h>>,
 }
 
-/// What to mark.
+/// A violation's summary, and the records to mark for it.
 struct Violation {
     summary: Summary,
-    /// Positions of records, in order.
+    /// The positions of the marked records, in order, each with a value for `Row::mark`.
     marks: Vec<(usize, &'static str)>,
     /// A lost change, and the position of the record that it had to precede, if any.
     lost: Option<(Change, Option<usize>)>,
@@ -84,7 +86,7 @@ pub(super) fn draw(subject: Subject<'_>, facts: &StreamFacts) -> Option<Diagram>
     let log = Log::new(subject)?;
     let violation =
         delivery_violation(subject, facts, &log.key).or_else(|| record_violation(facts, &log.key))?;
-    // Stored facts may not be those of this history.
+    // The facts come from a file and may belong to another history, so their positions are checked.
     let records = log.deliveries.len();
     if violation.marks.iter().any(|(at, _)| *at >= records)
         || violation.lost.is_some_and(|(_, at)| at > Some(records))
@@ -131,7 +133,7 @@ impl<'h> Log<'h> {
         let last = marked().max().unwrap_or(first);
         let is_crossing = violation.marks.iter().any(|(_, mark)| *mark == "early");
         let is_between = |at| is_crossing && first < at && at < last;
-        // The record after a gap is itself a neighbour.
+        // The record that follows a lost one already counts as a neighbour.
         let end = last + NEIGHBOURS + usize::from(lost.is_none());
         let is_near = |at: usize| at + NEIGHBOURS >= first && at < end && (at <= first || at >= last);
         let is_shown = |at| is_near(at) || (!is_crossing && at == first + 1 && at + 1 == last);
@@ -155,7 +157,8 @@ impl<'h> Log<'h> {
                 }
             };
             rows.extend(gap(at));
-            // Another undelivered write would otherwise look like a wrong old image.
+            // If the old image comes from another undelivered write, show that write too. Otherwise the image would
+            // look wrong.
             let previous = self.deliveries[at].record.old.as_i64().map(Change::Write);
             let previous = previous.filter(|change| self.writes.contains_key(change) && !is_crossing);
             rows.extend(
@@ -212,7 +215,7 @@ fn record_cells(Delivery { poll, record }: &Delivery<'_>) -> RecordCells {
     }
 }
 
-/// A member that should be a string.
+/// Formats a member of a record that should be a string. Any other value is shown as JSON.
 fn word(value: &Value) -> String {
     value.as_str().map_or_else(|| json(value), text)
 }

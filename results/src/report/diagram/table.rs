@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::Subject;
 use crate::text::words::{displayed, duration};
 
-/// Characters of a key or value that are shown.
+/// The most characters shown of a key or value.
 const TEXT_CHARS_MAX: usize = 64;
 
 /// The contradiction in words.
@@ -32,7 +32,7 @@ impl Link {
         Self { index: operation.index, text }
     }
 
-    /// `PutItem by client 4`.
+    /// A link that names the call and its client: `PutItem by client 4`.
     pub(super) fn to(operation: &Operation<'_>) -> Self {
         let client = operation.session().map(|client| format!(" by client {client}")).unwrap_or_default();
         Self::new(operation, format!("{}{client}", api(operation)))
@@ -53,7 +53,8 @@ pub(super) fn is_write(operation: &Operation<'_>) -> bool {
     matches!(operation.f(), "write" | "cas")
 }
 
-/// How long after the success of `first` the other began, if it did.
+/// The formatted time from the completion of `first` to the invocation of `second`. `None` unless `first` succeeded
+/// before `second` began.
 pub(super) fn delay(first: &Operation<'_>, second: &Operation<'_>) -> Option<String> {
     let precedes = first.outcome() == Outcome::Ok && first.ret? < second.call;
     let ns = second.start_ns().saturating_sub(first.end_ns()?);
@@ -82,6 +83,7 @@ pub(super) enum Part {
     Folded(Range<usize>),
 }
 
+/// Divides the row indexes `0..rows` into those that are shown and the runs of hidden ones between them.
 pub(super) fn fold(rows: usize, is_shown: impl Fn(usize) -> bool) -> Vec<Part> {
     let mut parts = Vec::new();
     for at in 0..rows {

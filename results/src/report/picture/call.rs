@@ -8,10 +8,10 @@ use crate::narrative::{label, returned};
 use crate::text::visible::visible;
 use crate::text::words::fitted;
 
-/// Characters of a value or a name.
+/// The most characters shown of a value or a name.
 const VALUE_CHARS_MAX: usize = 32;
 
-/// Steps of a transaction that are spelled out.
+/// The most steps of a transaction that are spelled out.
 const STEPS_MAX: usize = 2;
 
 pub(super) fn short(text: &str) -> String {
@@ -117,7 +117,7 @@ fn steps(transaction: &Value) -> String {
     words.join(", ")
 }
 
-/// A bar's second line: the key if it is wanted, a transaction's steps, the old image or the error, and the node.
+/// A bar's second line: the key if `with_key`, a transaction's steps, the old image or the error, and the node.
 pub(super) fn detail(op: &Operation<'_>, with_key: bool) -> String {
     let key = op.key().filter(|_| with_key).map(|key| short(&key.to_string()));
     let steps = Some(payload(op)).filter(|value| is_transaction(value)).map(steps);
@@ -129,7 +129,8 @@ pub(super) fn detail(op: &Operation<'_>, with_key: bool) -> String {
     let manner = match op.via() {
         Some("renewed") => Some("extends TTL"),
         Some("expires-soon") => Some("short TTL"),
-        // Its `eventual` flag means that the regions still had time to converge. The read itself is strongly consistent.
+        // On a final read, the `eventual` flag means only that the regions still had time to converge. The read itself
+        // is strongly consistent.
         _ if op.f() == FINAL_READ => Some("final"),
         _ => op.is_eventual().then_some("eventual"),
     };

@@ -19,22 +19,24 @@ use crate::analysis::meaning;
 use crate::narrative::{Story, returned};
 use crate::text::words::duration;
 
-/// Operations are named by their indexes.
+/// The text and arrows that explain a wrong response. Operations are identified by their indexes in the history.
 #[derive(Debug)]
 pub(super) struct Contradiction {
+    /// The operation with the wrong response.
     pub(super) culprit: u64,
     pub(super) headline: String,
     pub(super) callout: String,
-    /// Pairs of which the first completed before the second began.
+    /// The arrows to draw: pairs of operations of which the first completed before the second began.
     pub(super) arrows: Vec<(u64, u64)>,
     /// The other operations that the text cites.
     pub(super) cited: Vec<u64>,
 }
 
+/// A finding and the operations of its picture.
 struct Case<'a, 'h> {
     anomaly: &'a Anomaly,
     kind: &'a str,
-    /// `k7`, or `the item`.
+    /// The finding's key for use in a sentence: `k7`, or `the item` if it has none.
     key: String,
     /// The operations in the picture.
     all: Vec<Operation<'h>>,
@@ -65,7 +67,7 @@ fn precedes(one: &Operation<'_>, other: &Operation<'_>) -> bool {
     one.is_served() && one.ret.is_some_and(|end| end < other.call)
 }
 
-/// `1.20 s earlier`, or `earlier` in a history without times.
+/// How long before `other` began `one` completed: `1.20 s earlier`, or just `earlier` in a history without times.
 fn earlier(one: &Operation<'_>, other: &Operation<'_>) -> String {
     let pause = one.end_ns().and_then(|end| other.start_ns().checked_sub(end)).filter(|&ns| ns > 0);
     pause.map_or_else(|| "earlier".to_owned(), |ns| format!("{} earlier", duration(ns)))
@@ -122,7 +124,7 @@ impl<'h> Case<'_, 'h> {
         steps.fold(found, |found, (one, other)| found.citing(one, other))
     }
 
-    /// The words for one rule, if it has its own.
+    /// The explanation that is specific to the finding's kind, if there is one.
     fn of_facts(&self, facts: &Facts) -> Option<Contradiction> {
         match facts {
             Facts::Register(facts) => self.of_register(facts),
@@ -169,7 +171,7 @@ impl<'h> Case<'_, 'h> {
         }
     }
 
-    /// A poll that lacks a record.
+    /// Explains a poll that lacks a record which another operation appended or polled.
     fn missed_record(&self, record: &Sighting) -> Option<Contradiction> {
         let poll = &self.wrong;
         let witness = self.other.as_ref()?;
@@ -181,7 +183,8 @@ impl<'h> Case<'_, 'h> {
         Some(Contradiction::new(poll, headline, callout).citing(witness, poll))
     }
 
-    /// A response that contradicts itself.
+    /// Explains a response that contradicts its own request, so that no other operation is needed. `None` for any other
+    /// response.
     fn alone(&self) -> Option<Contradiction> {
         let Self { wrong: op, key, .. } = self;
         let call = name(op);
@@ -216,7 +219,8 @@ impl<'h> Case<'_, 'h> {
         Some(Contradiction::new(op, headline, callout))
     }
 
-    /// An operation that observed a value before its write, if any, could have set it.
+    /// Explains a value that was observed although it was never written, its write failed, or its write was sent only
+    /// later.
     fn too_early(&self) -> Option<Contradiction> {
         let op = &self.wrong;
         let value = seen(op).filter(|value| value.is_number() || value.is_string())?;
@@ -238,7 +242,7 @@ impl<'h> Case<'_, 'h> {
         }
     }
 
-    /// Two writes that replaced the same value.
+    /// Explains two writes, `rival` and the wrong one, that both replaced the value `old`.
     fn both(&self, rival: &Operation<'h>, old: &Value) -> Contradiction {
         let Self { wrong: op, key, .. } = self;
         let [one, other] = if rival.call < op.call { [rival, op] } else { [op, rival] };
@@ -256,7 +260,7 @@ impl<'h> Case<'_, 'h> {
         Contradiction::new(op, headline, callout).citing(one, other)
     }
 
-    /// A response that shows a value after another response had shown a newer one.
+    /// Explains a response that shows an old value after another operation had written or observed a newer one.
     fn outdated(&self) -> Option<Contradiction> {
         let newer = self
             .other
@@ -267,7 +271,10 @@ impl<'h> Case<'_, 'h> {
         Some(self.missed(old, (newer, new), None))
     }
 
-    /// The wrong response showed the old value after `newer` had shown the new one. `older` shows which came first.
+    /// Explains that the wrong response showed `old` after `newer` had written or observed `new`.
+    ///
+    /// `older` is an operation that proves that `old` came first. Without it, the arrows of the finding's cycle show
+    /// the order.
     fn missed(
         &self,
         old: &Value,
@@ -339,7 +346,8 @@ impl<'h> Case<'_, 'h> {
         Some(Contradiction::new(op, headline, callout).citing(enqueue, op))
     }
 
-    /// The words for any finding: the part of the response that the check excluded, or else the anomaly's definition.
+    /// The fallback explanation for any finding. It names the part of the response that the check had to exclude, or
+    /// else the anomaly.
     fn in_general(&self) -> Contradiction {
         let op = &self.wrong;
         let excluded = self.anomaly.dropped.iter().find(|dropped| dropped.op == Some(op.index));

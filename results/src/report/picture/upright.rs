@@ -1,7 +1,7 @@
-//! The picture for a narrow window, in which time runs downward.
+//! The picture of a counterexample for a narrow window, in which time runs downward.
 //!
-//! Each start and end has a row of a grid. An operation's text stands in the row of its start, and a line beside it reaches
-//! down to its end. So the order stays exact, and the text has the whole width however many clients there are.
+//! Each start and end has a row of a grid. An operation's text is in the row of its start, and a line beside it reaches
+//! down to its end. The order thus stays exact, and the text has the whole width however many clients there are.
 
 use serde::Serialize;
 
@@ -13,7 +13,7 @@ use crate::narrative::Story;
 pub(super) struct Upright {
     /// How many lines run side by side.
     columns: usize,
-    /// In the order of their starts.
+    /// The operations and faults, in the order of their starts.
     entries: Vec<Entry>,
 }
 
@@ -33,12 +33,12 @@ struct Entry {
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "lowercase")]
 enum Subject {
-    /// Its place among the picture's bars.
+    /// An operation, by its index in the picture's bars.
     Bar(usize),
     Fault(String),
 }
 
-/// `marks` are in order, with their times.
+/// Lays out the story's operations and faults. `marks` are their starts and ends in order, with their times.
 pub(super) fn lay_out(story: &Story<'_>, marks: &[(Mark, u64)]) -> Upright {
     let position = |wanted: Mark| marks.iter().position(|(mark, _)| *mark == wanted);
     let earlier_faults = (0..story.faults.len()).filter(|&i| position(Mark::FaultStart(i)).is_none());
@@ -62,7 +62,8 @@ pub(super) fn lay_out(story: &Story<'_>, marks: &[(Mark, u64)]) -> Upright {
     Upright { columns: busy_until.len().max(1), entries }
 }
 
-/// Takes the first column that is free from this row on. `busy_until` has the last row of each column's latest line.
+/// Reserves the first column that is free from `first_row` on, and returns its number, from 1. `busy_until` holds the
+/// last occupied row of each column.
 fn claim_column(busy_until: &mut Vec<usize>, first_row: usize, last_row: usize) -> usize {
     let free = busy_until.iter().position(|&until| until < first_row).unwrap_or(busy_until.len());
     busy_until.resize(busy_until.len().max(free + 1), 0);

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use crate::text::words::{clipped, count, counted_up};
 
-/// The most entries of a clock in a cell, and the most elements of a list in the picture.
+/// The most entries of a vector clock in a cell, and the most elements of a list that the picture shows.
 const NAMED_MAX: usize = 8;
 
 #[derive(Debug, Serialize)]
@@ -42,7 +42,7 @@ pub(super) struct Line {
 }
 
 impl Cells {
-    /// A short form of the replica's value. For a list that lacks elements, it names those.
+    /// A short form of the replica's value. For a list that lacks elements, it names the missing ones.
     pub(super) fn held(&self) -> ReplicaValue {
         let text = match self.value.lines.as_slice() {
             [_] if self.value.elements > NAMED_MAX => format!("{} elements", self.value.elements),
@@ -59,7 +59,7 @@ impl Cell {
     }
 }
 
-/// The cells of all responses, in order.
+/// The cells of each response in `answers`, in the same order.
 pub(super) fn side_by_side(answers: &[Operation<'_>]) -> Vec<Cells> {
     let extras: Vec<Option<&Extra>> = answers.iter().map(|op| answered(op).map(Event::extra)).collect();
     let column = |of: fn(&Extra) -> Option<Cell>| {
@@ -149,7 +149,7 @@ fn nothing(extra: &Extra) -> String {
     if tombstone { "nothing (a tombstone)" } else { "nothing" }.to_owned()
 }
 
-/// The elements of a list; absence is an empty one.
+/// The elements of a list as JSON text. Null counts as an empty list, and any other value gives `None`.
 fn elements(value: &Value) -> Option<BTreeSet<String>> {
     match value {
         Value::Null => Some(BTreeSet::new()),
@@ -181,8 +181,8 @@ fn timestamp(timestamp: &Timestamp) -> Cell {
     })
 }
 
-/// The vector clocks, entry by entry: `n1/3: 5 of 7` if another replica is at 7. Entries that differ come first, and those
-/// beyond the limit are counted.
+/// The cells of the vector clocks, with a line for each entry: `n1/3: 5 of 7` if this replica is at 5 and another at 7.
+/// Entries that differ come first, and those beyond `NAMED_MAX` are only counted.
 fn contexts(extras: &[Option<&Extra>]) -> Vec<Option<Cell>> {
     let clock = |extra: &&Option<&Extra>| -> Option<BTreeMap<String, u64>> {
         let entries = extra.as_ref()?.context.as_ref()?.clock()?.iter();

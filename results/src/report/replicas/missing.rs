@@ -14,11 +14,13 @@ use crate::text::words::{clipped, join_and, seconds};
 #[derive(Debug, Default, Serialize)]
 pub(super) struct Missing {
     pub(super) writes: Vec<Write>,
-    /// How many more there are.
+    /// How many more such writes are not listed.
     untold: usize,
-    /// Which of the columns any write fills.
+    /// Whether any write has a version. The column is hidden otherwise.
     versions: bool,
+    /// Whether any write fills the column `known`.
     known: bool,
+    /// Whether any write happened during a fault.
     faults: bool,
     /// Whether the key may have been deleted, so that replicas may have forgotten writes.
     forgetful: bool,

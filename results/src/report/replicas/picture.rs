@@ -1,9 +1,9 @@
-//! The history of one key as a picture: a lane for each replica with the writes that it coordinated, the faults across all
-//! lanes, and each replica's final value on the right.
+//! The history of one key as a picture: a lane for each replica with the writes that it coordinated, the faults across
+//! all lanes, and each replica's final value on the right.
 //!
-//! Time is to scale, unlike in a counterexample's picture: writes lost in a partition precede the reads that show it by
-//! seconds, and their exact order rarely matters. So a write is a mark, not a bar. Only the writes in the table below get a
-//! label, if there is room.
+//! Time is to scale, unlike in a counterexample's picture: writes lost in a partition precede the reads that reveal the
+//! loss by seconds, and their exact order rarely matters. A write is therefore a mark, not a bar. Only the writes that
+//! the table of missing writes lists get a label, if there is room.
 
 use growler_checker::history::{Operation, Outcome, REPLICA_READ};
 use growler_checker::internal::details::is_write;
@@ -24,9 +24,9 @@ pub(super) struct Frame {
     /// Where the lanes begin and end.
     left: f64,
     right: f64,
-    /// Where the text of what a replica holds begins.
+    /// The x coordinate of each replica's final value.
     held_x: f64,
-    /// The height of a line above each lane for its texts. Without one, they stand beside it.
+    /// The height of a line above each lane for its name and final value. If it is 0, they are beside the lane.
     heading: f64,
     ticks: u64,
 }
@@ -43,14 +43,15 @@ const TICK_LABEL: f64 = 80.0;
 const LANE: f64 = 46.0;
 const BAND_ROW: f64 = 20.0;
 const FOOT: f64 = 38.0;
-/// The height of an ordinary write's mark, and of a listed write's.
+/// The height of an ordinary write's mark.
 const MARK: f64 = 10.0;
+/// The height of the mark of a write that the table of missing writes lists.
 const TALL: f64 = 18.0;
 /// The width of a letter.
 const LETTER: f64 = 7.3;
 /// The most writes that are drawn. The last ones are kept.
 const MARKS_MAX: usize = 2_000;
-/// The margin before the first listed write, as a fraction of the period.
+/// The margin before the period that is shown, as a fraction of its length.
 const BEFORE: f64 = 0.05;
 
 /// What the template draws. Everything in pixels.
@@ -72,7 +73,7 @@ pub(super) struct KeyPicture {
 
 #[derive(Debug, Serialize)]
 struct Lane {
-    /// Its middle.
+    /// The y coordinate of the lane's middle.
     y: f64,
     /// The baseline of its texts.
     text_y: f64,
@@ -123,7 +124,7 @@ struct Scale {
 }
 
 impl Frame {
-    /// Where a lane begins, below the top of the first.
+    /// The y coordinate of a lane's top, relative to that of the first lane.
     fn lane_top(self, lane: usize) -> f64 {
         (self.heading + LANE) * lane as f64
     }
@@ -178,7 +179,7 @@ pub(super) fn draw(
     let asked = of_key.iter().filter(|op| op.invocation.f == REPLICA_READ && op.outcome() == Outcome::Ok);
     let reads: Vec<&Operation<'_>> = asked.filter(in_view).collect();
     let mut reads = if reads.is_empty() { answers.iter().collect() } else { reads };
-    // The wrong one comes last, so that no other covers it.
+    // Draw the wrong read last, so that no other covers it.
     reads.retain(|op| Some(op.index) != wrong);
     reads.extend(marked);
     let mut ticks = round_times(scale.from_ns, scale.to_ns, frame.ticks, |ns| scale.x(ns));
@@ -231,7 +232,7 @@ fn lanes(
     nodes.iter().enumerate().map(lane).collect()
 }
 
-/// The windows of the faults, a row for each kind, and the number of rows.
+/// A band for each fault, with one row for each kind of fault, and the number of rows.
 fn bands(faults: &[&FaultEntry], scale: Scale, run_ns: u64) -> (Vec<Band>, usize) {
     let mut kinds: Vec<&str> = Vec::new();
     let mut bands = Vec::new();

@@ -1,8 +1,8 @@
 //! The format of the history in the page: base64 of a zlib stream, which holds a line of JSON and then ten columns.
 //!
-//! The JSON has the dictionaries and the columns' lengths. Each column holds similar numbers, mostly as differences, so it
-//! compresses well. Browsers inflate zlib themselves. Only `page/history.js` reads this format, and it is in the same file,
-//! so the format may change freely.
+//! The JSON has the dictionaries and the columns' lengths. Each column holds similar numbers, mostly as differences, so
+//! it compresses well. Browsers inflate zlib themselves. Only `page/history.js` reads this format, and each report
+//! embeds that script, so the format may change freely.
 
 use std::io::{self, Write};
 
@@ -18,7 +18,8 @@ use super::priority::Citations;
 use super::slots::{Column, Dictionary, Slots};
 use crate::text::visible::visible;
 
-/// How many times the size limit the data may take before compression. This bounds memory, here and in the browser.
+/// The data may be at most this many times the size limit before compression. This bounds memory, here and in the
+/// browser.
 const INFLATION_MAX: usize = 4;
 
 #[derive(Serialize)]
@@ -31,7 +32,7 @@ struct Header<'a> {
     keys: Vec<String>,
     words: Vec<String>,
     forms: Vec<Form<'a>>,
-    /// Positions, each with the numbers of its findings.
+    /// The position of each operation that findings cite, with the numbers of those findings.
     findings: Vec<(usize, &'a [usize])>,
     columns: [usize; 10],
     key_slots: usize,
@@ -40,13 +41,13 @@ struct Header<'a> {
 
 #[derive(Default)]
 struct Table<'h> {
-    /// The index of the invocation, less that of the previous one.
+    /// The index of the invocation minus that of the previous invocation.
     index: Column,
-    /// The index of the completion, less that of the invocation. No entry if there is none.
+    /// The index of the completion minus that of the invocation. An operation without a completion has no entry.
     completion: Column,
     /// Microseconds since the previous start.
     start: Column,
-    /// Microseconds plus 1; 0 if there is no completion.
+    /// The duration in microseconds plus 1, or 0 if there is no completion.
     length: Column,
     form: Column,
     client: Column,
@@ -61,10 +62,10 @@ struct Table<'h> {
     last_start: u64,
 }
 
-/// Encodes `operations`, which are some of `all`, in at most `limit` bytes.
+/// Encodes `operations`, out of the `all` that the history has, in at most `limit` bytes.
 ///
 /// # Errors
-/// If they do not fit: an estimate of how many would, which is less than their number unless that is 0.
+/// If they do not fit, an estimate of how many would. It is less than their number, unless that is 0.
 pub(super) fn encode<'a>(
     operations: impl Iterator<Item = &'a Operation<'a>>,
     all: usize,
@@ -124,7 +125,7 @@ impl<'h> Table<'h> {
             .map(|column| column.0.as_slice())
     }
 
-    /// About the size before compression.
+    /// The approximate size before compression.
     fn bytes(&self) -> usize {
         let names = self.clients.bytes + self.nodes.bytes + self.slots.keys.bytes + self.slots.words.bytes;
         self.columns().into_iter().map(<[u8]>::len).sum::<usize>() + self.forms.bytes + names
@@ -155,12 +156,12 @@ impl<'h> Table<'h> {
             key_slots: self.slots.key_slots,
             value_slots: self.slots.value_slots,
         };
-        // Higher levels search longer for repeats, which random latencies do not have.
+        // Higher levels spend more time searching for repeats, which random latencies do not have.
         let mut stream = ZlibEncoder::new(Vec::new(), Compression::new(2));
         stream.write_all(&serde_json::to_vec(&header)?)?;
         stream.write_all(b"\n")?;
         for column in self.columns() {
-            // A new block gets a Huffman code of its own.
+            // Flushing starts a new deflate block, so that each column gets its own Huffman code.
             stream.flush()?;
             stream.write_all(column)?;
         }

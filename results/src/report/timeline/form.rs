@@ -1,7 +1,9 @@
-//! Splits an operation into its form, which many operations share, and the keys and values that fill the form's slots.
+//! Splits an operation into its *form*, a template that many operations share, and the keys and values that fill the
+//! form's *slots*.
 //!
-//! `cas [3, 4]` has the argument `[␁,␁]` and the atoms 3 and 4. Slots are control characters, which JSON text never
-//! contains. This module is the one place that knows where a value names a key.
+//! For example, the form of `cas [3, 4]` has the argument `[␁,␁]`, and its slots hold 3 and 4, which are *atoms* (JSON
+//! scalars). A slot is written as a control character, which JSON text never contains. This module is the one place
+//! that knows where a value names a key.
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
@@ -19,7 +21,8 @@ const SAME_AS_ARGUMENT: char = '=';
 /// Shorter arrays, such as the pair of a `cas`, are part of the form.
 const LIST_LENGTH_MIN: usize = 3;
 
-/// All of an operation but its times, client, node, keys and values. Empty text means absent.
+/// Everything about an operation except its times, client, node, keys and values. An empty string means that a field is
+/// absent.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize)]
 pub(super) struct Form<'h> {
     #[serde(serialize_with = "escaped")]
@@ -63,9 +66,9 @@ pub(super) struct Splitter<'h> {
 /// Where the keys are in a value.
 #[derive(Clone, Copy)]
 enum Shape {
-    /// It has none.
+    /// The value contains no keys.
     Plain,
-    /// It is one.
+    /// The value itself is a key.
     Key,
     /// `[[f, key, value], …]`.
     Transaction,
@@ -139,7 +142,8 @@ impl<'h> Splitter<'h> {
     }
 }
 
-/// The value. Dereferencing a packed transaction would keep it unpacked for as long as the history lives.
+/// Borrows the value, or decodes a temporary copy of a packed one. Dereferencing a packed value would keep it decoded
+/// for as long as the history lives.
 fn unpacked(value: &LazyValue) -> Cow<'_, Value> {
     if value.is_transaction() || value.is_text() {
         Cow::Owned(value.to_value())
@@ -172,7 +176,8 @@ impl Walk<'_> {
         (self.fill)(Slot::Key(str::from_utf8(self.key).unwrap_or_default()));
     }
 
-    /// Appends the value's form to `text`. The history's reader bounds the depth.
+    /// Appends the value's form to `text`, and passes its slots to `fill`. The history's reader bounds the depth of the
+    /// recursion.
     fn value(&mut self, value: &Value, shape: Shape, text: &mut String) {
         match (value, shape) {
             (_, Shape::Key) => {
@@ -232,7 +237,7 @@ fn is_atom(value: &Value) -> bool {
 }
 
 fn push_string(string: &str, text: &mut String) {
-    // Most are names of fields, which need no escape.
+    // Most strings are field names, which need no escaping.
     if string.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_') {
         text.extend(["\"", string, "\""]);
         return;

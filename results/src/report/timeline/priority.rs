@@ -1,7 +1,8 @@
-//! Which operations a report keeps when not all fit, and the sentence that says what it left out.
+//! Chooses the operations that a report keeps when not all fit, and says what it left out.
 //!
-//! Within a tier, those closest in time to a finding come first; without findings, the earliest. So it keeps whole periods.
-//! In a sample, a read could lack the write that explains it.
+//! Operations are ranked by `Tier`. Within a tier, those closest in time to a finding come first, or the earliest if
+//! there are no findings. This keeps whole periods, whereas a random sample could keep a read without the write that
+//! explains it.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -11,13 +12,13 @@ use growler_checker::verdict::Anomaly;
 use super::form::{Slot, Splitter};
 use crate::text::words::{count, join_and, seconds};
 
-/// How close in time to an operation of a finding another must be to be kept whatever its key.
+/// An operation this close in time to one that a finding cites is in `Tier::Near`, whatever its key.
 const NEAR_NS: u64 = 1_000_000_000;
 
 /// The numbers of the findings that cite an operation, by its index.
 pub(super) type Citations = BTreeMap<u64, Vec<usize>>;
 
-/// `anomalies` are in the order of their numbers.
+/// Collects the operations that each finding cites. `anomalies` must be in the order of their numbers.
 pub(super) fn citations(anomalies: &[&Anomaly]) -> Citations {
     let mut citations = Citations::new();
     for (anomaly, number) in anomalies.iter().zip(1..) {
@@ -90,14 +91,14 @@ impl Ranking {
         Self { ranks, has_findings }
     }
 
-    /// The positions of the first `kept` operations, ascending.
+    /// The positions of the `kept` operations of the highest priority, in ascending order.
     pub(super) fn first(&self, kept: usize) -> Vec<usize> {
         let mut positions: Vec<usize> = self.ranks[..kept].iter().map(|rank| rank.position).collect();
         positions.sort_unstable();
         positions
     }
 
-    /// Says what is left out if the first `kept` are kept.
+    /// The sentence that says what the report leaves out if it keeps `kept` operations.
     pub(super) fn sentence(&self, kept: usize, limit: usize) -> String {
         let tiers = self.ranks[kept..].chunk_by(|one, other| one.tier == other.tier);
         let omitted: Vec<String> = tiers.map(|tier| self.describe(tier)).collect();
@@ -111,7 +112,7 @@ impl Ranking {
         )
     }
 
-    /// `ranks` are of one tier, and not empty.
+    /// Counts and describes the omitted operations of one tier. `ranks` must not be empty.
     fn describe(&self, ranks: &[Rank]) -> String {
         let what = match ranks[0].tier {
             Tier::Cited => return format!("{} cited by findings", count(ranks.len() as u64)),
@@ -122,7 +123,7 @@ impl Ranking {
             Tier::Rest if self.has_findings => "successful on other keys",
             Tier::Rest => "successful",
         };
-        // Rounded down, so that the bound holds.
+        // Round down, so that "at least" and "or later" remain true.
         let bound = seconds(ranks[0].distance / 1_000_000 * 1_000_000);
         let number = count(ranks.len() as u64);
         if self.has_findings {

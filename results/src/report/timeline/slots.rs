@@ -1,10 +1,11 @@
-//! Codes for the keys and values of operations, chosen so that the usual ones are small.
+//! Encodes the keys and values of operations as numbers, so that the common cases get small ones.
 //!
-//! - A **key** is how many keys were first used since its own first use, itself included; 0 is a new key.
-//! - An **atom** is an integer or a word, which is any other JSON scalar. Codes 0 to 3 repeat one of the last four atoms
-//!   of the current key, as reads and old images do. Other codes give the difference from the last such integer or word,
-//!   since written values count up.
-//! - A **list** is a number of edits of the key's previous list, so a growing set costs only its new elements.
+//! - A **key** is 0 on its first use. Later it is its distance from the end of the dictionary of keys, so the newest
+//!   key is 1.
+//! - An **atom** is an integer or a *word*, which is any other JSON scalar and is numbered by a dictionary. Codes 0 to
+//!   3 repeat one of the last four atoms of the current key, as reads and old images do. Other codes give the
+//!   difference from the last integer or word that was not such a repetition, since written values count up.
+//! - A **list** is a sequence of edits to the key's previous list, so a growing set costs only its new elements.
 
 use std::borrow::Borrow;
 use std::collections::HashMap;
@@ -20,7 +21,7 @@ const INTEGER_MAX: u64 = 1 << 48;
 /// How many consecutive elements a list may have lost and still be matched with its predecessor.
 const SKIP_MAX: usize = 16;
 
-/// LEB128 numbers.
+/// A sequence of unsigned numbers in LEB128, a variable-length encoding.
 #[derive(Default)]
 pub(super) struct Column(pub(super) Vec<u8>);
 
@@ -76,14 +77,15 @@ impl<T: Hash + Eq> Dictionary<T> {
     }
 }
 
-/// The last values of a key. An atom is 2n for the integer n, and 2n + 1 for word n.
+/// The recent atoms and the last list of a key. An atom is stored as 2n for the integer n, and as 2n + 1 for word n.
 #[derive(Default)]
 struct KeyState {
     recent: [i64; RECENT_ATOMS],
     list: Vec<i64>,
 }
 
-/// One step from a list to the next: skip and copy elements of the old one, then add new ones.
+/// One step in building a list from its predecessor: skip `skip` elements of the old list, copy the next `copy`, then
+/// add `add` new ones. For example, `[1, 2, 3]` becomes `[2, 3, 4]` by skipping 1, copying 2 and adding 1.
 #[derive(Default, Clone, Copy)]
 struct Edit {
     skip: usize,
@@ -97,9 +99,9 @@ pub(super) struct Slots {
     pub(super) key_codes: Column,
     pub(super) atom_codes: Column,
     pub(super) edit_codes: Column,
-    /// As JSON. Key 0 is empty, and means no key.
+    /// The distinct keys, as JSON. Key 0 is the empty string, which means no key.
     pub(super) keys: Dictionary<String>,
-    /// As JSON.
+    /// The distinct words, as JSON.
     pub(super) words: Dictionary<String>,
     pub(super) key_slots: usize,
     pub(super) value_slots: usize,

@@ -1,4 +1,5 @@
-//! Round trips through the page's own decoder, under Node.js. They are skipped, with a notice, where that is missing.
+//! Round trips through the page's own decoder, under Node.js. The tests are skipped, with a notice, if Node.js is
+//! missing.
 
 #[path = "../../../../tools/test-support/skip.rs"]
 mod skip;
@@ -36,7 +37,8 @@ struct Decoded {
     bytes: usize,
 }
 
-/// One operation after another, 10 ms apart. Each has the fields of its events, and `result` and `type` for its completion.
+/// Builds a history of sequential operations that start 10 ms apart. Each JSON object gives the fields of both events,
+/// plus `result` and `type` for the completion. The type `open` means that there is no completion.
 fn history(operations: impl IntoIterator<Item = Value>) -> Vec<Event> {
     let mut events = Vec::new();
     for (mut fields, n) in operations.into_iter().zip(0_u64..) {

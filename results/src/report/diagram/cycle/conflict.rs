@@ -1,4 +1,4 @@
-//! Marks the steps that contradict each other, where no cycle shows them.
+//! Marks the contradicting steps of transactions, for findings that no dependency cycle explains.
 
 use growler_checker::anomaly::dynamodb::{PARTIAL_TRANSACTION, TOKEN_APPLIED_TWICE};
 use growler_checker::internal::Op;
@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::transaction::{MicroOp, Transaction, key_name, text};
 
-/// The transactions that get a box. None of them is repeated, and the earliest is first.
+/// The indexes of the transactions that get a box, in ascending order and without duplicates.
 pub(super) fn members(facts: &IsolationFacts) -> Vec<u64> {
     let ops = match facts {
         IsolationFacts::DependencyCycle { .. } => Vec::new(),
@@ -32,8 +32,10 @@ pub(super) fn members(facts: &IsolationFacts) -> Vec<u64> {
     indexes
 }
 
-/// The boxes of a finding with this name. Each method returns a headline, or `None` if the boxes lack a step that the facts
-/// name.
+/// The transactions drawn for a finding, whose anomaly is `name`.
+///
+/// The method for each kind of finding marks the steps involved and returns a headline. It returns `None` if the
+/// transactions lack a step that the facts name.
 pub(super) struct Boxes<'a, 'h> {
     pub(super) name: &'a str,
     pub(super) members: &'a mut [Transaction<'h>],
@@ -108,6 +110,7 @@ impl<'h> Boxes<'_, 'h> {
         self.member(read.op)?.steps.get_mut(read.step).filter(|step| step.is_read() && *step.key == read.key)
     }
 
+    /// Finds the step that performed `write`, and makes it visible in its box.
     fn write(&mut self, write: &Write) -> Option<&mut MicroOp<'h>> {
         let is_it =
             |step: &&mut MicroOp<'h>| !step.is_read() && *step.key == write.key && *step.value == write.value;
@@ -116,7 +119,7 @@ impl<'h> Boxes<'_, 'h> {
         Some(step)
     }
 
-    /// Marks a value in a read: `GetItem T2 read 17 in k4`.
+    /// Marks `value` in a read with `remark`, and returns the start of a headline: `GetItem T2 read 17 in k4`.
     fn saw(&mut self, read: &Read, value: &Value, remark: String) -> Option<String> {
         self.read(read)?.mark(Some(value), remark);
         Some(format!("{} read {} in {}", self.title(read.op)?, text(value), key_name(&read.key)))

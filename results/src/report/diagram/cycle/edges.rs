@@ -1,4 +1,5 @@
-//! The edges of a cycle: each dependency is looked up in its two transactions, which then show the steps behind it.
+//! The edges of a dependency cycle. Creating an edge also makes the steps that cause it visible in its two
+//! transactions.
 
 use growler_checker::anomaly::{Dependency, DependencyKind};
 use serde::Serialize;
@@ -10,23 +11,23 @@ use crate::text::words::duration;
 
 #[derive(Debug, Serialize)]
 pub(super) struct Edge {
-    /// Its name in `results.json`.
+    /// The kind of dependency, as `results.json` names it.
     kind: DependencyKind,
-    /// Its label.
+    /// The label in the graph: `ww`, `wr`, `rw`, `session` or `real-time`.
     name: &'static str,
     from: String,
     to: String,
-    /// The key and the values, or the time between the two.
+    /// The rest of the label: the key and the values, the client, or the time between the two transactions.
     detail: String,
     sentence: String,
-    /// Another transaction that read the order of two writes, and what it read.
+    /// The index of a third transaction whose read proves the order of two writes, and what it read.
     witness: Option<(u64, String)>,
-    /// Whether it is highlighted. Reads that missed a write are; in a cycle without any, one other edge is.
+    /// Whether the edge is highlighted. All `rw` edges are; in a cycle without any, one other edge is.
     pub(super) marked: bool,
 }
 
 impl Edge {
-    /// None if the transactions lack the steps that the dependency names.
+    /// Describes a dependency from `before` to `after`. Returns `None` if they lack the steps that it names.
     pub(super) fn new(
         dependency: &Dependency,
         before: &mut Transaction<'_>,
@@ -72,6 +73,7 @@ impl Edge {
     }
 }
 
+/// Shows the steps of a write-write (`ww`) dependency, and returns its sentence.
 fn overwrote(
     before: &mut Transaction<'_>,
     after: &mut Transaction<'_>,
@@ -91,6 +93,7 @@ fn overwrote(
     })
 }
 
+/// Shows the steps of a write-read (`wr`) dependency, and returns its sentence.
 fn read(
     writer: &mut Transaction<'_>,
     reader: &mut Transaction<'_>,
@@ -105,6 +108,7 @@ fn read(
     Some(format!("{}{saw} {} in {}, which {} {wrote}", reader.name, text(value), key_name(key), writer.name))
 }
 
+/// Marks the read of an anti-dependency (`rw`), which missed the writer's `value`, and returns its sentence.
 fn missed(
     reader: &mut Transaction<'_>,
     writer: &mut Transaction<'_>,
@@ -150,7 +154,8 @@ fn ordered(
     Some(("real-time", detail, sentence))
 }
 
-/// The time from the end of one to the start of the other, if the history has times.
+/// The formatted time from the completion of `before` to the invocation of `after`. `None` unless it is positive, which
+/// it is not in a history without times.
 pub(super) fn pause(before: &Transaction<'_>, after: &Transaction<'_>) -> Option<String> {
     after.op.start_ns().checked_sub(before.op.end_ns()?).filter(|&ns| ns > 0).map(duration)
 }

@@ -1,16 +1,18 @@
-//! Places boxes and arrows, in pixels.
+//! Lays out the boxes and arrows of a graph of transactions, in pixels.
 //!
-//! A cycle runs clockwise through two columns, so arrows never cross, and each label has a gap to itself.
+//! A cycle runs clockwise through two columns, so arrows never cross and labels never overlap.
 
 use growler_checker::anomaly::DependencyKind;
 use serde::Serialize;
 
-/// The width of a character in a step or a label, and in a box's smaller line.
+/// The width of a character in a step or a label.
 const LETTER: f64 = 7.3;
+/// The width of a character in the smaller line of a box's heading.
 const SMALL_LETTER: f64 = 6.7;
 const PADDING: f64 = 10.0;
-/// The height of a box's heading, and of each line below it.
+/// The height of a box's heading.
 const HEAD: f64 = 42.0;
+/// The height of each line below the heading.
 const LINE: f64 = 19.0;
 const ROW_GAP: f64 = 48.0;
 /// Room for the outline of the boxes.
@@ -75,7 +77,7 @@ struct Arrow {
     path: String,
     /// The transform that puts the arrowhead at the end of the path.
     head: String,
-    /// The first of the label's two lines.
+    /// The position of the first of the label's two lines.
     x: f64,
     y: f64,
     anchor: &'static str,
@@ -100,7 +102,7 @@ impl Line {
 }
 
 impl Card {
-    /// One box for the transactions with these numbers.
+    /// A single box that represents the transactions numbered `first` to `last`.
     pub(super) fn folded(first: usize, last: usize) -> Self {
         Self {
             name: format!("T{first} to T{last}"),
@@ -143,7 +145,7 @@ fn graph(boxes: Vec<Frame>, arrows: Vec<Arrow>) -> Graph {
     Graph { width, height: largest(boxes.iter().map(|frame| frame.y + frame.height)) + MARGIN, boxes, arrows }
 }
 
-/// Boxes side by side.
+/// Lays out boxes side by side, without arrows.
 pub(super) fn row(cards: Vec<Card>) -> Graph {
     let height = largest(cards.iter().map(Card::height));
     let mut next = MARGIN;
@@ -155,7 +157,7 @@ pub(super) fn row(cards: Vec<Card>) -> Graph {
     graph(boxes.collect(), Vec::new())
 }
 
-/// Two or more boxes, with an arrow from each to the next.
+/// Lays out a cycle of two or more boxes. `labels[i]` belongs to the arrow from box `i` to the next.
 pub(super) fn ring(cards: Vec<Card>, labels: Vec<Label>) -> Graph {
     let count = cards.len();
     let rows = count.div_ceil(2);
@@ -184,7 +186,8 @@ pub(super) fn ring(cards: Vec<Card>, labels: Vec<Label>) -> Graph {
     graph(boxes, arrows)
 }
 
-/// `gap` is the distance between the columns. `is_pair`: another arrow joins the same two boxes.
+/// Routes an arrow between two boxes. `gap` is the distance between the columns. If `is_pair`, an opposite arrow joins
+/// the same boxes, so this one is moved off their centre line.
 fn arrow(from: &Frame, to: &Frame, gap: f64, is_pair: bool, label: Label) -> Arrow {
     let middle = |frame: &Frame| (frame.x + frame.width / 2.0).round();
     let level = (from.y + from.height / 2.0).round();

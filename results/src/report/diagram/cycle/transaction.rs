@@ -7,13 +7,13 @@ use serde_json::Value;
 use super::layout::{Card, Line, Span};
 use crate::text::words::{fitted, seconds};
 
-/// Characters of a key or an element.
+/// The most characters shown of a key or an element.
 const NAME_CHARS_MAX: usize = 16;
 
-/// Steps in a box.
+/// The most steps shown in a box.
 const STEPS_MAX: usize = 6;
 
-/// Highlighted elements in a list.
+/// The most highlighted elements shown in a list.
 const HIGHLIGHTS_MAX: usize = 3;
 
 #[derive(Debug)]
@@ -24,6 +24,7 @@ pub(super) struct Transaction<'h> {
     pub(super) steps: Vec<MicroOp<'h>>,
 }
 
+/// One step of a transaction, `[function, key, value]` in the history, and how its box shows it.
 #[derive(Debug)]
 pub(super) struct MicroOp<'h> {
     function: &'h str,
@@ -31,7 +32,7 @@ pub(super) struct MicroOp<'h> {
     pub(super) value: &'h Value,
     shown: bool,
     highlights: Vec<&'h Value>,
-    /// What is wrong with it.
+    /// The remark on what is wrong with this step.
     remark: Option<String>,
 }
 
@@ -45,7 +46,8 @@ impl<'h> MicroOp<'h> {
         if self.function == "append" { "appended" } else { "wrote" }
     }
 
-    /// The number of elements that a read of a list omits, and those that follow. None for a register.
+    /// For a read of a list: how many leading elements the response omits, and the elements that it has. `None` if the
+    /// value is not a list.
     pub(super) fn list(&self) -> Option<(usize, &'h [Value])> {
         let elements = self.value.get("last").unwrap_or(self.value).as_array()?;
         let length = self.value["length"].as_u64().and_then(|length| u32::try_from(length).ok());
@@ -61,12 +63,12 @@ impl<'h> MicroOp<'h> {
         self.elements().contains(value)
     }
 
-    /// Whether it returned only the end of a list.
+    /// Whether this is a read that returned only the end of a list.
     pub(super) fn is_partial(&self) -> bool {
         self.list().is_some_and(|(skipped, _)| skipped > 0)
     }
 
-    /// Puts the step into the box, and keeps this element visible.
+    /// Makes the step visible in its box, and highlights `element` if the step's value contains it.
     pub(super) fn show(&mut self, element: Option<&Value>) {
         self.shown = true;
         let found = element.and_then(|element| self.elements().iter().find(|own| *own == element));
@@ -79,7 +81,7 @@ impl<'h> MicroOp<'h> {
         self.remark = Some(remark);
     }
 
-    /// Its value, with a list folded to the highlighted elements, or else to its end: `[…, 41, 42]`.
+    /// The step's value as text. A long list is shortened to its highlighted elements and its end: `[…, 41, 42]`.
     pub(super) fn spans(&self) -> Vec<Span> {
         let span = |value: &Value| Span { text: text(value), strong: self.highlights.contains(&value) };
         let Some((skipped, elements)) = self.list().filter(|_| self.is_read()) else {
@@ -116,7 +118,7 @@ impl<'h> MicroOp<'h> {
 }
 
 impl<'h> Transaction<'h> {
-    /// `None` if the operation is not a transaction.
+    /// Parses the steps of an operation, and names it `T<number>`. `None` if the operation is not a transaction.
     pub(super) fn new(op: Operation<'h>, number: usize) -> Option<Self> {
         let result = op.result().filter(|value| op.outcome() == Outcome::Ok && value.is_array());
         let steps = Some(result.unwrap_or_else(|| op.argument())).filter(|steps| is_transaction(steps))?;
@@ -131,12 +133,12 @@ impl<'h> Transaction<'h> {
         Some(Self { op, name: format!("T{number}"), steps: steps.as_array()?.iter().map(step).collect() })
     }
 
-    /// `TransactGetItems T2`.
+    /// The API call and the name, such as `TransactGetItems T2`.
     pub(super) fn title(&self) -> String {
         self.op.api().map_or_else(|| self.name.clone(), |api| format!("{api} {}", self.name))
     }
 
-    /// Whether its reads are conditions, since the API call returns no items.
+    /// Whether the transaction's reads are really conditions, because `TransactWriteItems` returns no items.
     pub(super) fn reads_by_condition(&self) -> bool {
         self.op.api() == Some("TransactWriteItems")
     }
@@ -145,7 +147,7 @@ impl<'h> Transaction<'h> {
         self.steps.iter_mut().filter(move |step| step.is_read() && step.key == key)
     }
 
-    /// Shows its write of this value, and returns that write's verb.
+    /// Shows the step that wrote `value` to `key`, and returns its verb: `wrote` or `appended`.
     pub(super) fn show_write(&mut self, key: &Value, value: &Value) -> Option<&'static str> {
         let is_it = |step: &&mut MicroOp<'h>| !step.is_read() && step.key == key && step.value == value;
         let write = self.steps.iter_mut().find(is_it)?;
@@ -203,12 +205,12 @@ impl<'h> Transaction<'h> {
     }
 }
 
-/// An element or a register's value.
+/// Formats an element or a register's value, shortened to fit a box.
 pub(super) fn text(value: &Value) -> String {
     if value.is_null() { "nothing".to_owned() } else { fitted(&value.to_string(), NAME_CHARS_MAX) }
 }
 
-/// `k4`, or `key 4` where a bare number would read like a value.
+/// Formats a key: `k4`, or `key 4` for a number, which could be mistaken for a value.
 pub(super) fn key_name(key: &Value) -> String {
     key.as_str().map_or_else(|| format!("key {}", text(key)), |name| fitted(name, NAME_CHARS_MAX))
 }

@@ -65,7 +65,8 @@ fn write_words(write: &Operation<'_>) -> &'static str {
     }
 }
 
-/// The last faults that were active in an interval, each with its start, and a count of the earlier ones.
+/// The start time and description of each fault that was active in an interval. If there are many, all but the last
+/// `FAULTS_MAX` are replaced by one entry that counts them.
 fn faults(contents: &Contents<'_>, from_ns: u64, to_ns: u64) -> Vec<(u64, String)> {
     let run_ns = contents.end_ns();
     let active = contents.faults().filter(|fault| fault.overlaps(from_ns, to_ns, run_ns));

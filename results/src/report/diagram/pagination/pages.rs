@@ -9,16 +9,16 @@ use serde_json::Value;
 
 use crate::report::diagram::table::{list, text};
 
-/// Operations that one request can consist of.
+/// How far back, in operations, `Pages::of` searches for the first operation of a request.
 const OPERATIONS_MAX: usize = 5_000;
 
-/// Operations on an item that are searched for a Scan that returned it.
+/// How many other Scans that returned an item are examined to find its place.
 const WITNESSES_MAX: usize = 32;
 
 /// An item or a cursor.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Item {
-    /// As histories write it: `pk` or `pk/sk`.
+    /// The key in the history's notation: `pk` or `pk/sk`.
     pub(super) key: String,
     pk: String,
     pub(super) sk: String,
@@ -26,7 +26,7 @@ pub(super) struct Item {
 }
 
 impl Item {
-    /// From `[pk, sk, value, index key]`, or from DynamoDB's JSON.
+    /// Parses `[pk, sk, value, index key]` or DynamoDB's JSON, and strips `prefix` from the partition key.
     fn new(item: &Value, prefix: &str) -> Self {
         let part = |at: usize, name: &str| item[at].as_str().or(item[name]["S"].as_str());
         let pk = part(0, "pk").map_or("(none)", |pk| pk.strip_prefix(prefix).unwrap_or(pk));
@@ -55,7 +55,7 @@ pub(super) struct Page {
     pub(super) segment: Option<u64>,
     /// The partition key that a Query of the table names.
     partition: Option<String>,
-    /// From 1 in each segment, as the check counts.
+    /// The page's number within its segment, from 1, as the check counts it.
     pub(super) number: usize,
     pub(super) start: Option<Item>,
     pub(super) items: Vec<Item>,
@@ -85,7 +85,7 @@ impl Page {
     }
 }
 
-/// The position of a page, and of an item on it.
+/// The index of a page in `Pages::list`, and the index of an item on that page.
 pub(super) type Place = (usize, usize);
 
 /// The pages of one read, segment by segment.
@@ -101,13 +101,14 @@ pub(super) fn is_paged(operation: &Operation<'_>) -> bool {
 }
 
 impl Pages {
-    /// A request about several items has one operation for each, and the first holds the calls.
+    /// Finds the recorded pages of `read`. A request that covers several items is recorded as one operation for each
+    /// item, and only the first holds the calls, so this searches backwards among the client's overlapping operations.
     pub(super) fn of(read: &Operation<'_>, operations: &[Operation<'_>]) -> Option<Self> {
         let earlier = &operations[..operations.partition_point(|other| other.call <= read.call)];
         let same_client =
             earlier.iter().rev().take(OPERATIONS_MAX).filter(|op| op.session() == read.session());
         let mut request = same_client.take_while(|op| op.api() == read.api() && op.ret > Some(read.call));
-        // The checker exposes `calls` only as a field of the line.
+        // The checker exposes `calls` only as a field of the JSON line, so the event is serialized to read it.
         request.find_map(|op| Some(Self::new(serde_json::to_value(op.completion?).ok()?.get("calls")?)))
     }
 
@@ -158,7 +159,7 @@ impl Pages {
         self.items().filter(move |(_, item)| item.key == key)
     }
 
-    /// Where the sort key puts an item that a Query lacks.
+    /// The place where a Query of the table should have returned the item `key`, going by the order of sort keys.
     pub(super) fn place_in_query(&self, key: &str) -> Option<Place> {
         let (pk, sk) = key.rsplit_once('/')?;
         let first = self.list.first().filter(|page| page.is_query && page.request["IndexName"].is_null())?;
@@ -167,7 +168,8 @@ impl Pages {
         self.place(covers, |item| (item.pk == pk).then(|| first.precedes(item, &missing)))
     }
 
-    /// A Scan has no documented order, so only another Scan that returned the item can show its place. Returns that too.
+    /// The place where this Scan should have returned the item `key`. A Scan has no documented order, so the place is
+    /// inferred from another Scan that did return the item, which is returned too.
     pub(super) fn place_in_scan<'h>(
         &self,
         key: &str,
@@ -198,7 +200,11 @@ impl Pages {
         })
     }
 
-    /// The single gap, on the pages that cover an item, between the items and cursors that precede it and those that do not.
+    /// Finds the place of a missing item: just after the last item or cursor that precedes it.
+    ///
+    /// `covers` selects the pages that could hold the item. `is_before` says whether another item precedes it, or
+    /// returns `None` if that is unknown. The result is `None` if the answers contradict each other or allow several
+    /// places.
     fn place(
         &self,
         covers: impl Fn(&Page) -> bool,

@@ -15,7 +15,7 @@ use crate::report::diagram::Subject;
 use crate::report::diagram::table::{Link, Summary, api, delay, find, json, list, text};
 use crate::text::words::{counted, seconds};
 
-/// Operations that are quoted to show that a skipped item existed.
+/// The most operations that are quoted to show that a skipped item existed.
 const EVIDENCE_MAX: usize = 3;
 
 /// A sentence about another operation.
@@ -25,13 +25,13 @@ pub(super) struct Evidence {
     predicate: String,
 }
 
-/// What to mark.
+/// A violation's summary, and the parts of the pages to mark for it.
 #[derive(Debug)]
 pub(super) struct Violation {
     pub(super) summary: Summary,
     /// Returned items, each with a label.
     pub(super) items: Vec<(Place, &'static str)>,
-    /// Members of a page's request or response.
+    /// The marked members of requests and responses, each as a page's index and a name such as `Limit`.
     pub(super) members: Vec<(usize, &'static str)>,
     /// The key of a skipped item, and its place if the history shows one.
     pub(super) skipped: Option<(String, Option<Place>)>,
@@ -45,7 +45,7 @@ impl Violation {
     }
 }
 
-/// The read that a finding is about, its pages, and what is wrong with them. None if the pages do not show it.
+/// The read that a finding is about, its pages, and what is wrong with them.
 pub(super) type Located<'a> = (&'a Operation<'a>, Pages, Violation);
 
 fn marked<'a>(
@@ -72,7 +72,7 @@ pub(super) fn of_diagnosis(subject: Subject<'_>) -> Option<Located<'_>> {
         Facts::Diagnosis(DiagnosisFacts::SkippedAccount { read, account }) => {
             marked(subject, *read, &|case| case.skipped(&case.key_of_account(account)?))
         }
-        // The model saw only the item's values, so its places come from the pages.
+        // The data model saw only the item's values, so its two places are looked up in the pages.
         Facts::Diagnosis(DiagnosisFacts::RepeatedItem { read, key, .. }) => marked(subject, *read, &|case| {
             let mut places = case.pages.find(key.as_str()?).map(|(place, _)| place);
             case.repeated(places.next()?, places.next()?)
@@ -90,7 +90,7 @@ struct Case<'a> {
 }
 
 impl Case<'_> {
-    /// `call` is the position of the call that breaks the rule.
+    /// Describes the violation of `rule` by the call at index `call` of the operation's calls.
     fn broken(&self, rule: &PageRule, call: usize) -> Option<Violation> {
         let (at, page) = self.pages.of_call(call)?;
         match rule {
@@ -154,7 +154,8 @@ impl Case<'_> {
         Some(text(&self.pages.list.get(at)?.items.get(slot)?.key))
     }
 
-    /// A bank's finding names only the account, which is the sort key. Another Query shows the whole key.
+    /// The full key of a bank account. The finding names only the account, which is the sort key, so the key is taken
+    /// from another paged read that returned it.
     fn key_of_account(&self, account: &str) -> Option<String> {
         let operations = self.subject.contents.operations;
         let has_it =
@@ -260,7 +261,7 @@ impl Case<'_> {
     }
 }
 
-/// The value of the item that an operation wrote or saw, with the verb for it.
+/// Evidence that the item `key` existed: a value that `operation` wrote or observed, with the verb that says which.
 fn sighting<'h>(operation: &Operation<'h>, key: &str) -> Option<(&'static str, &'h Value)> {
     let result = returned(operation);
     let own = match operation.f() {

@@ -1,4 +1,5 @@
-//! A read of a bank: its total, and each balance against an earlier one and the transfers since.
+//! The diagram of a wrong read of a bank: its total, and each balance compared with an earlier balance plus the
+//! transfers since then.
 
 use growler_checker::anomaly::{ABORTED_READ, DOUBLE_APPLY, LOST_WRITE};
 use growler_checker::finding::Facts;
@@ -37,14 +38,14 @@ struct Total {
     what: &'static str,
     op: Option<Quote>,
     total: String,
-    /// Empty if the total is correct.
+    /// How far the total is off, such as `1 too low`. Empty if it is correct.
     gap: String,
 }
 
 #[derive(Debug, Serialize)]
 struct Accounts {
     read: Quote,
-    /// Whether the read had to be up to date. Otherwise it has no ranges.
+    /// Whether the read had to be up to date. A read that may be stale has no range of allowed balances.
     has_ranges: bool,
     rows: Vec<Row>,
     folded: usize,
@@ -61,7 +62,7 @@ struct Row {
     balance: String,
     /// What is wrong with the balance, if anything.
     wrong: String,
-    /// The range's ends and the balance, as percentages of a small scale.
+    /// The positions of the range's two ends and of the balance on the row's small scale, in per cent.
     scale: Option<[f64; 3]>,
 }
 
@@ -80,7 +81,7 @@ fn parts(transfer: &Operation<'_>) -> [String; 3] {
     ["amount", "from", "to"].map(|part| text(&unquoted(&transfer.argument()[part])))
 }
 
-/// Balances that lack a transfer, have one too many, or are overdrawn.
+/// Draws a read whose balances lack a transfer, include one too many, or are negative.
 pub(in crate::report::diagram) fn draw_balances(
     subject: Subject<'_>,
     bounds: Option<&(String, Box<Bounds>)>,
@@ -129,7 +130,7 @@ fn suspect(contents: &Contents<'_>, suspect: &details::Suspect) -> Option<Suspec
     Some(Suspect { op: Quote::of(transfer), what: format!("{amount} from {from} to {to}"), condition })
 }
 
-/// A snapshot with a wrong total.
+/// Draws a read whose balances add up to the wrong total.
 pub(in crate::report::diagram) fn draw_totals(
     subject: Subject<'_>,
     totals: &Totals,

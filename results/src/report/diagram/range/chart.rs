@@ -1,7 +1,11 @@
-//! A value over time: the band that the changes allow, the responses, and the one outside it.
+//! A chart of a counter or balance over time: the band of values that its changes allow, the values that responses
+//! returned, and the wrong response outside the band.
 //!
-//! The horizontal axis is the order of events, so that operations a millisecond apart and a final read seconds later are all
-//! legible, and a history without times is drawn too. Coordinates are percentages.
+//! The *gap* is the distance from the wrong value to the nearest allowed one. The *base* is the earlier operation whose
+//! value the band starts from.
+//!
+//! The horizontal axis is the order of events, so that operations a millisecond apart and a final read seconds later
+//! are all legible, and a history without times is drawn too. Coordinates are percentages.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +19,7 @@ use crate::report::axis::rounded;
 use crate::report::diagram::quote::{Quote, call};
 use crate::text::words::seconds;
 
-/// How many changes before the response are in view, at least and at most.
+/// The minimum and maximum number of changes in view before the wrong response.
 const CHANGES: (usize, usize) = (6, 200);
 const RESPONSES_MAX: usize = 100;
 /// The vertical axis extends at most this many gaps from the wrong value, so that a small gap stays visible.
@@ -27,9 +31,10 @@ pub(super) struct Chart {
     band: String,
     responses: Vec<Mark>,
     wrong: Mark,
-    /// The top and bottom of the wrong response's range, and the end that is nearer to it.
+    /// The top and bottom of the range that the wrong response had to be in.
     top: f64,
     bottom: f64,
+    /// The end of that range that is nearer to the wrong value.
     edge: f64,
     label: String,
     range: String,
@@ -55,17 +60,18 @@ pub(super) struct Term {
     class: &'static str,
 }
 
-/// `1 too low`.
+/// Formats a gap: `1 too low`.
 pub(super) fn gap_words(gap: i128) -> String {
     format!("{} too {}", gap.abs(), if gap < 0 { "low" } else { "high" })
 }
 
-/// An increment shows the value that it found, not the one that it left.
+/// The verb for an operation's value. An increment reports the value from before its change, so it `found` that value.
 pub(super) fn verb(op: &Operation<'_>) -> &'static str {
     if op.f() == "add" { "found" } else { "returned" }
 }
 
-/// The sum from the base to the range, and the response against it. `noun` is what a change is called.
+/// The rows of the sum that gives the allowed range: the starting value, the certain and the possible changes, the
+/// range, and the wrong value. `noun` names a change, such as `transfer`.
 pub(super) fn terms(contents: &Contents<'_>, bounds: &Bounds, noun: &str) -> Vec<Term> {
     let Bounds { certain, possible, .. } = bounds;
     let term = |what: &str, op: Option<u64>, amount, class| Term {
@@ -114,7 +120,8 @@ pub(super) fn terms(contents: &Contents<'_>, bounds: &Bounds, noun: &str) -> Vec
     terms
 }
 
-/// The position at which the view begins: far enough back to show changes of a few times the gap.
+/// The history position at which the view begins, between `since` and `until`. It is far enough back that the changes
+/// in view add up to more than three times the gap, within the limits of `CHANGES`.
 fn beginning(series: &Series<'_>, since: usize, until: usize, gap: i128) -> usize {
     let between = series.amounts().rev().filter(|&(call, _)| since < call && call < until);
     let mut moved = 0;
@@ -127,12 +134,14 @@ fn beginning(series: &Series<'_>, since: usize, until: usize, gap: i128) -> usiz
     since
 }
 
-/// The band's range at the beginning of the view, and its steps from there on.
+/// The band's range just before position `from`, and its steps from there on. Before any step, the band is the single
+/// value `start`.
 fn steps(band: &[(usize, Range)], start: i128, from: usize) -> (Range, Vec<(usize, Range)>) {
     let (before, steps) = band.split_at(band.partition_point(|step| step.0 < from));
     let first = before.last().map_or(Range { low: start, high: start }, |step| step.1);
 
-    // Only a very slow response has more steps than this. Each group of them becomes its envelope.
+    // Only a very slow response spans more steps than this. Then each group of steps is merged into one that covers
+    // their ranges.
     let group = steps.len().div_ceil(4 * CHANGES.1).max(1);
     let envelope = |group: &[(usize, Range)]| {
         let both = |(at, a): (usize, Range), &(_, b): &(usize, Range)| {
@@ -152,7 +161,8 @@ pub(super) fn chart(contents: &Contents<'_>, bounds: &Bounds, series: &Series<'_
     let to = seen.op.ret.unwrap_or(seen.op.call);
     let (first, steps) = steps(&series.band(bounds, &seen.op), bounds.start.0, from);
 
-    // The band says nothing about responses that overlap its base, or that include the wrong operation's own change.
+    // Omit the responses that the band does not constrain: those that overlap its base, or that may include the wrong
+    // operation's own change.
     let in_view = |other: &&Observation<'_>| {
         let follows = base.is_none_or(|base| base.call == other.op.call || precedes(base, &other.op));
         let limit = if seen.op.f() == "read" { to } else { seen.op.call };
@@ -162,12 +172,14 @@ pub(super) fn chart(contents: &Contents<'_>, bounds: &Bounds, series: &Series<'_
     let others: Vec<_> =
         others.iter().step_by(others.len().div_ceil(RESPONSES_MAX).max(1)).copied().collect();
 
+    // Horizontal scale: the events in view are evenly spaced, in history order.
     let ends = others.iter().chain([&seen]).flat_map(|one| [one.op.call, one.op.ret.unwrap_or(one.op.call)]);
     let mut ranks: BTreeMap<usize, usize> =
         steps.iter().map(|step| step.0).chain(ends).map(|at| (at, 0)).collect_tree();
     ranks.values_mut().enumerate().for_each(|(rank, slot)| *slot = rank + 1);
     let x = |position: usize| rounded(ranks[&position] as f64 / (ranks.len() as f64 + 0.5) * 97.0);
 
+    // Vertical scale: fit the band and the wrong value, but stay within `GAPS_MAX` gaps of that value.
     let ranges = steps.iter().map(|step| step.1).chain([first, bounds.range]);
     let values = ranges.flat_map(|range| [range.low, range.high]).chain([seen.value]);
     let reach = gap.abs() * GAPS_MAX;
@@ -177,6 +189,7 @@ pub(super) fn chart(contents: &Contents<'_>, bounds: &Bounds, series: &Series<'_
         rounded((86.0 - (value - low) as f64 / (high - low).max(1) as f64 * 72.0).clamp(-5.0, 105.0))
     };
 
+    // The polygon runs along the band's upper edge, and back along its lower edge.
     let outline = |end: fn(Range) -> i128| {
         let (mut points, mut level) = (vec![(0.0, y(end(first)))], y(end(first)));
         for &(position, range) in &steps {
@@ -192,6 +205,7 @@ pub(super) fn chart(contents: &Contents<'_>, bounds: &Bounds, series: &Series<'_
         let value = if is_base { bounds.start.0 } else { one.value };
         Mark { from: x(one.op.call), to: x(one.op.ret.unwrap_or(one.op.call)), y: y(value) }
     };
+    // Label the wrong value, the nearest allowed value and the ends of the scale, unless the labels would overlap.
     let mut levels: Vec<(f64, String)> = Vec::new();
     for value in [seen.value, seen.value - gap, low, high] {
         if levels.iter().all(|level| (level.0 - y(value)).abs() > 7.0) {

@@ -20,9 +20,9 @@ struct Figure {
 #[derive(Debug, Serialize)]
 struct Collision {
     found: String,
-    /// Each with its amount and the value that it left.
+    /// Each increment with its amount and its resulting value.
     increments: [(Quote, String, String); 2],
-    /// What both together should have left.
+    /// The value that both increments together should have produced.
     sum: String,
 }
 
