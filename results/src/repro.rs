@@ -1,8 +1,9 @@
 //! A bug report and a standalone boto3 script for one finding (`docs/guides/debugging.md#bug-reports`).
 //!
-//! [`case`] turns the finding's exchanges into a table, its items and a sequence of requests. [`script`] prints them as
-//! Python, followed by the modules of `repro/python/` that replay and check them. The script computes what to expect
-//! from the requests alone, so a badly chosen case can miss an anomaly but cannot invent one.
+//! [`case`] turns the finding's *exchanges*, the recorded requests and responses, into a table, its items and a
+//! sequence of requests. [`script`] prints them as Python, followed by the modules of `repro/python/` that replay and
+//! check them. The script computes what to expect from the requests alone, so a badly chosen case can miss an anomaly
+//! but cannot invent one.
 //!
 //! A finding of the check `api` brings its own counterexample, which [`sequence`] turns into a case.
 
@@ -65,12 +66,13 @@ pub struct Repro {
     pub bug_report: String,
     /// The script, or why none can be derived.
     pub script: Result<String, String>,
-    /// Whether a fault, which no script injects, had begun by the time of the finding.
+    /// Whether a fault had begun by the time of the finding. The script injects no faults, so it may then fail to
+    /// reproduce it.
     pub may_need_fault: bool,
 }
 
 impl Repro {
-    /// Builds both for the finding with this number, from 1.
+    /// Builds the bug report and the script for finding `number`, counted from 1.
     ///
     /// # Errors
     /// When the run's files cannot be read, or it has no such finding.

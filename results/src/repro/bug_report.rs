@@ -19,7 +19,8 @@ use crate::text::escape::{code_block, escaped};
 use crate::text::visible::visible;
 use crate::text::words::{clip, sentence_case};
 
-/// Exchanges beyond this are left out, so that the report fits in a GitHub issue (65,536 characters).
+/// No more exchanges are added once they exceed this many bytes, so that the report fits in a GitHub issue (65,536
+/// characters).
 const EXCHANGE_BYTES_MAX: usize = 30_000;
 const BODY_CHARS_MAX: usize = 16 << 10;
 const SENTENCE_CHARS_MAX: usize = 400;
@@ -44,7 +45,8 @@ impl BugReport<'_> {
         format!("{}{key}", self.anomaly.kind)
     }
 
-    /// The text, and whether a fault had begun by the end of the finding's operations. `no_script`: why there is none.
+    /// Renders the report, and also returns whether a fault had begun by the end of the finding's operations.
+    /// `no_script` is the reason why there is no script, if there is none.
     pub(super) fn render(&self, contents: &Contents<'_>, no_script: Option<&str>) -> (String, bool) {
         let test = self.test;
         let end_ns = contents.end_ns();
@@ -84,7 +86,7 @@ impl BugReport<'_> {
         let Some(situation) = Situation::of(contents, self.check, self.anomaly, true) else {
             return String::new();
         };
-        // Without a recent fault or a known leader it would only repeat the list.
+        // Without a recently healed fault or a known leader, the paragraph would only repeat the list of active faults.
         if situation.healed.is_empty() && situation.leadership.is_empty() {
             return String::new();
         }
@@ -222,7 +224,8 @@ fn step_line(step: &Step<'_>) -> String {
     format!("{}, operation {}: {}", step.time(), step.op.index, clip(&step.sentence(), SENTENCE_CHARS_MAX))
 }
 
-/// A list of the faults that were active in a period, or else of why there are none.
+/// A Markdown list of the faults that were active in a period. If there were none, it says so and names the last
+/// earlier one.
 fn active_faults(contents: &Contents<'_>, from: u64, to: u64) -> String {
     let end_ns = contents.end_ns();
     let begun: Vec<_> = contents.faults().filter(|fault| fault.overlaps(0, to, end_ns)).collect();
@@ -239,7 +242,7 @@ fn active_faults(contents: &Contents<'_>, from: u64, to: u64) -> String {
     list(lines.into_iter())
 }
 
-/// The texts of the most important exchanges, by their positions.
+/// Renders the most important exchanges until they exceed `EXCHANGE_BYTES_MAX`. The keys are indexes into `exchanges`.
 fn exchanges_that_fit(exchanges: &[Exchange]) -> BTreeMap<usize, String> {
     let mut ranked: Vec<_> = exchanges.iter().enumerate().collect();
     ranked.index_sort_by_key(|(_, exchange)| (!exchange.is_primary(), exchange.role));

@@ -15,7 +15,7 @@ use crate::files::exchanges::items::ItemKey;
 use crate::files::exchanges::{Exchange, FindingExchanges, Role};
 use crate::files::test_file::TestFile;
 
-/// A script searches the orders of its requests, and has a thread for each.
+/// The most requests that a script replays. It needs a thread for each, and searches their possible orders.
 const REQUESTS_MAX: usize = 16;
 
 /// How a script decides whether it has seen the anomaly.
@@ -46,13 +46,15 @@ pub(super) struct Case {
 }
 
 impl Case {
-    /// The error says why no script can be derived.
+    /// Derives the case from a finding's exchanges and those of the run's `set_up`. The error says why there can be no
+    /// script.
     pub(super) fn derive(
         anomaly: &Anomaly,
         finding: &FindingExchanges,
         set_up: &[Exchange],
         test: &TestFile,
     ) -> Result<Self, &'static str> {
+        // Reject the findings that a script cannot reproduce.
         if test.options.get("store").is_some_and(|store| store == "quorum") {
             return Err(
                 "the quorum store's guarantees depend on versions and replicas that boto3 cannot see",
@@ -73,6 +75,7 @@ impl Case {
         if !finding.exchanges.iter().any(|exchange| exchange.role == Role::Proof) {
             return Err("the exchanges of the finding's operations were not kept");
         }
+        // Collect the reads and writes of items, in the order in which they were sent.
         let key = anomaly.key.as_ref().map(ToString::to_string);
         let mut requests: Vec<_> = finding.exchanges.iter().filter_map(Request::parse).collect();
         requests.retain(Request::is_about_items);
@@ -80,11 +83,13 @@ impl Case {
         let name = requests.iter().find_map(Request::table).ok_or(NO_REQUESTS)?.to_owned();
         // A script must touch no table but the one that it creates.
         requests.retain(|request| request.table() == Some(&name));
+        // Recover the table's definition, and the later changes to it that these requests depend on.
         let mut set_up: Vec<_> = set_up.iter().filter_map(Request::parse).collect();
         set_up.retain(|request| request.table() == Some(&name));
         let table = definition(&set_up).ok_or("the table's definition was not recorded")?;
         set_up.retain(|change| is_needed(change, &requests));
 
+        // Choose how the script detects the anomaly, which decides the requests and initial items that it needs.
         let oracle = match anomaly.kind == ITEM_NOT_CREATED {
             true => Oracle::Creation,
             false => oracle(finding, &table, &set_up, &requests),
@@ -109,7 +114,7 @@ const PERMITTED: &str =
     "DynamoDB's documentation does not rule this out, so a script could accuse a correct server";
 const NO_REQUESTS: &str = "the finding has no request that a script can repeat";
 
-/// The parameters of `CreateTable`. A run with `--table` has only a description, of which the key is enough.
+/// The parameters of `CreateTable`. A run with `--table` recorded only a `DescribeTable`, whose key schema is enough.
 fn definition(set_up: &[Request<'_>]) -> Option<Value> {
     let find = |api| set_up.iter().find(|request| request.api() == api);
     if let Some(create) = find("CreateTable") {
@@ -126,6 +131,7 @@ fn definition(set_up: &[Request<'_>]) -> Option<Value> {
     }))
 }
 
+/// Whether the script must repeat a set-up request: one that configures TTL, or adds an index that `requests` read.
 fn is_needed(change: &Request<'_>, requests: &[Request<'_>]) -> bool {
     let added = &change.params["GlobalSecondaryIndexUpdates"][0]["Create"]["IndexName"];
     let is_read = requests.iter().any(|request| request.params.get("IndexName") == Some(added));
@@ -167,8 +173,10 @@ fn keep_one_item(requests: &mut Vec<Request<'_>>, key: Option<&str>) -> Result<(
     Ok(())
 }
 
-/// The requests as the script sends them. It follows cursors and segments itself, so the pages of a read become one
-/// request. Reads become strongly consistent where they can, because an eventual read may return anything older.
+/// The requests as the script sends them, each with the times at which it was sent and its response received.
+///
+/// The script follows cursors and segments itself, so the pages of a read become one request. Reads become strongly
+/// consistent where they can, because an eventually consistent read may return any older value.
 fn replayed<'a>(mut requests: Vec<Request<'a>>, table: &Value) -> Vec<(Request<'a>, [u64; 2])> {
     let mut merged: Vec<(Request<'a>, [u64; 2])> = Vec::new();
     requests.index_sort_by_key(|request| (request.exchange.role, request.exchange.secondary));
@@ -219,8 +227,8 @@ fn steps(requests: Vec<(Request<'_>, [u64; 2])>, test: &TestFile, oracle: Oracle
     steps
 }
 
-/// A finding about a token may hold only one of its two uses: the first was long before, or the second was a copy that
-/// a fault delivered. This adds the other.
+/// Adds the missing use of a `ClientRequestToken`. A finding may hold only one of the token's two uses, if the first
+/// was long before or the second was a duplicate that a fault delivered.
 fn complete_token_pair(steps: &mut Vec<Vec<Value>>, script: Script, table: &Value) {
     let own = steps.iter().flatten().filter(|entry| entry.get("optional").is_none());
     let uses: Vec<Value> = own.filter(|entry| entry["api"] == "TransactWriteItems").cloned().collect();

@@ -9,10 +9,10 @@ use serde_json::Value;
 use super::request::Request;
 use crate::files::exchanges::items::{ItemKey, items_in};
 
-/// Enough for several pages.
+/// The most initial items, which is enough to fill several pages.
 const ITEMS_MAX: usize = 48;
 
-/// The items to write first. `requests` are in the order in which they were sent.
+/// The items that the script writes before it replays `requests`, which must be in the order in which they were sent.
 pub(super) fn estimate(requests: &[Request<'_>], table: &Value, finding_key: Option<&str>) -> Vec<Value> {
     let mut by_relevance: Vec<_> = requests.iter().collect();
     by_relevance.index_sort_by_key(|request| (request.is_nearby(), request.exchange.secondary));
@@ -32,8 +32,8 @@ pub(super) fn estimate(requests: &[Request<'_>], table: &Value, finding_key: Opt
     items
 }
 
-/// Whether an item has only the types that workloads write. Images come from a broken server, and a correct one need
-/// not return anything else, such as a set, exactly as it was written.
+/// Whether an item has only the types that workloads write. The item comes from a faulty server, and even a correct
+/// server need not return another type, such as a set, exactly as it was written.
 fn is_plain_item(item: &Value) -> bool {
     item.get("sk").is_none_or(|sk| sk["S"].is_string())
         && item.as_object().is_some_and(|attributes| attributes.values().all(is_plain))
@@ -45,14 +45,16 @@ fn is_plain(value: &Value) -> bool {
         && (value["S"].is_string() || value["N"].is_string() || is_list || is_plain_item(&value["M"]))
 }
 
-/// The items that a response shows, and those that a nearby write put.
+/// The items that a request's response shows. For a nearby write, which is not part of the proof, also those that it
+/// put.
 fn images<'r>(request: &'r Request<'_>) -> Vec<(ItemKey, &'r Value)> {
     let shown = ["Item", "Items", "Responses", "Attributes"].map(|field| &request.response[field]);
     let put = request.actions().filter(|_| request.is_nearby()).map(|(_, action)| &action["Item"]);
     put.chain(shown).flat_map(items_in).collect()
 }
 
-/// One item before the finding's own writes, given the first image of it that anyone saw.
+/// Estimates an item's state before the finding's own writes, from the most relevant `image` of it. `None` means that
+/// the item should start absent.
 fn before_writes(key: &ItemKey, image: Option<&Value>, requests: &[Request<'_>]) -> Option<Value> {
     let own = requests.iter().filter(|request| !request.is_nearby());
     let actions =
@@ -68,10 +70,12 @@ fn before_writes(key: &ItemKey, image: Option<&Value>, requests: &[Request<'_>])
         let mut written = updated.chain([&first["Item"]["v"]]);
         *item != first["Item"] && !written.any(|value| item.get("v") == Some(value))
     };
+    // If the first write returned the old image, that is the state before it.
     if request.exchange.error.is_none() && first["ReturnValues"] == "ALL_OLD" {
         let old = &request.response["Attributes"];
         return (ItemKey::of(old).as_ref() == Some(key) && is_older(old)).then(|| old.clone());
     }
+    // Otherwise adjust the image so that it satisfies the condition of the first conditional write that succeeded.
     let mut item = image.cloned();
     let accepted = writes.iter().filter(|(request, _)| request.exchange.error.is_none());
     let condition =
@@ -94,7 +98,7 @@ fn before_writes(key: &ItemKey, image: Option<&Value>, requests: &[Request<'_>])
     Some(item)
 }
 
-/// Cuts the item's list before the element that this action appends.
+/// If `action` appends an element to the item's list, truncates the list just before that element.
 fn undo_append(item: &mut Value, action: &Value) {
     let appended = &action["ExpressionAttributeValues"][":e"]["L"][0];
     if action["UpdateExpression"].is_string()

@@ -11,7 +11,7 @@ const READ_APIS: [&str; 5] = ["GetItem", "BatchGetItem", "TransactGetItems", "Qu
 pub(super) struct Request<'a> {
     pub(super) exchange: &'a Exchange,
     pub(super) params: Value,
-    /// Null if there was none, or it is not JSON.
+    /// The response's body. Null if there was none, or it is not JSON.
     pub(super) response: Value,
 }
 
@@ -57,7 +57,8 @@ impl<'a> Request<'a> {
         entries.filter_map(Value::as_object).flat_map(|entry| entry.values()).chain([&self.params])
     }
 
-    /// What a write does to each item.
+    /// For a write, the key of each item that it names, with the part of the request that concerns that item. Empty for
+    /// a read.
     pub(super) fn actions(&self) -> impl Iterator<Item = (ItemKey, &Value)> {
         let parts = self.parts().filter(|_| self.is_write());
         parts.filter_map(|part| Some((ItemKey::of(part.get("Key").or(part.get("Item"))?)?, part)))

@@ -72,7 +72,8 @@ const ASPECTS: &str = include_str!("python/aspects.py");
 const RECORDS: &str = include_str!("python/records.py");
 const SEQUENCE: &str = include_str!("python/sequence.py");
 
-/// Imports of these are dropped, because their code is in the same file.
+/// Imports of these modules are dropped. The script contains the local modules' code, and has its own `__future__`
+/// import.
 const LOCAL_MODULES: [&str; 9] =
     ["__future__", "runtime", "rounds", "model", "ordering", "items", "pages", "aspects", "records"];
 const LINE_CHARS_MAX: usize = 160;
@@ -105,7 +106,7 @@ pub(super) fn render(case: &Case, anomaly: &Anomaly, number: usize) -> String {
     script.render(anomaly, number, &fields)
 }
 
-/// The script of a counterexample, from the fields of its case.
+/// Renders the script for a finding of the check `api`. `fields` are the entries of its `CASE`.
 pub(super) fn render_sequence(fields: &[(&str, Value)], anomaly: &Anomaly, number: usize) -> String {
     let script = Script {
         table: None,
@@ -167,7 +168,8 @@ if __name__ == "__main__":
     }
 }
 
-/// A module's code, with its docstring as a comment. Its imports are moved to `imports`, one name a line.
+/// Returns a module's code for inclusion in the script, with its docstring turned into a comment. Its imports are moved
+/// to `imports`, one name per line.
 fn inline(module: &str, imports: &mut BTreeSet<String>) -> String {
     let (docstring, rest) = module.trim_start_matches('"').split_once("\"\"\"").unwrap_or(("", module));
     let mut code = Vec::new();

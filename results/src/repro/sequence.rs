@@ -1,6 +1,8 @@
-//! What the script of a finding of the check `api` sends: exactly the requests of its counterexample, on tables of its own.
+//! Builds the script's case for a finding of the check `api`: exactly the requests of its counterexample, on renamed
+//! tables.
 //!
-//! The reference model adds what the script has to wait for: the records of a stream, and the entries of a global index.
+//! The requests are applied to the reference model to compute what the script has to wait for: the records of a stream,
+//! and the entries of a global index.
 
 use std::sync::Arc;
 
@@ -12,7 +14,7 @@ use serde_json::{Value, json};
 
 use crate::narrative::api::subject;
 
-/// The script replaces this start of each table's name by a unique one.
+/// The prefix of each table's name in the case. The script replaces it with a unique one.
 const TABLE_PREFIX: &str = "repro-table-";
 
 const UNSPECIFIED: &str = "AWS does not document the effect of one of the requests";
@@ -88,13 +90,13 @@ fn renamed(counterexample: &Counterexample) -> (Vec<Schema>, Vec<Arc<Request>>) 
     (tables, requests.collect())
 }
 
-/// A correct server.
+/// The state that a correct server would have, according to the reference model.
 #[derive(Default)]
 struct Model {
     database: Database,
     /// Every item that a table has held, with the table's name.
     versions: Vec<(Text, Item)>,
-    /// A write had an unspecified result.
+    /// Whether a write had an unspecified effect, so that the model's state may be wrong.
     is_uncertain: bool,
 }
 
@@ -124,7 +126,8 @@ impl Model {
                 let before = self.items();
                 self.is_uncertain |= !self.database.assume(request);
                 let after = self.items();
-                // The last response shows nothing if an earlier write had another outcome than the model's.
+                // Record whether the write must succeed. If its outcome differs from the model's, the last response
+                // proves nothing.
                 if before != after {
                     entry["succeeds"] = true.into();
                 } else if self.database.invalidity(request).is_some() {
@@ -136,7 +139,8 @@ impl Model {
         Ok(entry)
     }
 
-    /// The entry of a request that did not end as on DynamoDB. The rest of the script counts only if it ends so again.
+    /// The entry of a request whose recorded outcome differed from DynamoDB's. The script's result counts only if the
+    /// request has that outcome again.
     fn irregular_step(&mut self, request: &Request, irregularity: Irregularity) -> Value {
         let is_rejected =
             irregularity == Irregularity::Rejected && !matches!(request.call, Call::BatchWrite(_));
@@ -152,7 +156,8 @@ impl Model {
             .collect()
     }
 
-    /// The Scan of the index that a request reads, the entries that it must come to hold, and those that it may show before.
+    /// For a read of a global index: a Scan of that index, the entries that it must eventually hold, and the outdated
+    /// entries that it may show until then.
     fn global_index(&self, search: &Search) -> Option<Value> {
         let table = self.database.table(&search.table)?;
         let index = table.schema.index(search.index.as_ref()?)?;
@@ -169,7 +174,8 @@ impl Model {
         )
     }
 
-    /// What a plain read must return now. None for other requests.
+    /// What a plain read must return in the model's current state. `None` for other requests, or if the state is
+    /// uncertain.
     fn stored(&self, read: &Request, aspect: Aspect) -> Option<Value> {
         let table = self
             .database

@@ -18,8 +18,8 @@ pub struct SuiteRepro {
 }
 
 impl SuiteRepro {
-    /// The distinct findings of each row: one of each name, or of each cause that the check `api` tells apart. It has a script
-    /// if any of the row's seeds yields one.
+    /// The distinct findings of each row: one for each anomaly, and for the check `api` one for each headline. If the
+    /// row has several seeds, a run that yields a script is preferred.
     #[must_use]
     pub fn all(folder: &SuiteFolder, suite: &SuiteFile) -> Vec<Self> {
         let (mut all, mut names) = (Vec::new(), BTreeSet::new());

@@ -1,4 +1,4 @@
-//! From exchanges to cases. `harness/tests/runs/repro.rs` runs the scripts.
+//! Tests of deriving cases from exchanges. `harness/tests/runs/repro.rs` runs the scripts.
 
 use growler_checker::anomaly::descriptor::Descriptor;
 use growler_checker::anomaly::{self, dynamodb};
