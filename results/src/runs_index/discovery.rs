@@ -35,7 +35,8 @@ pub(super) fn search(root: &Path) -> Result<Found, RunError> {
 }
 
 impl Found {
-    /// Adds what can be reached without following a link, and returns the links.
+    /// Adds the result directories that can be reached without following a symbolic link, and returns the links that it
+    /// skipped.
     fn add_directories(&mut self, root: &Path) -> Vec<PathBuf> {
         let mut links = Vec::new();
         let mut pending = vec![PathBuf::new()];

@@ -201,7 +201,8 @@ impl Entry {
         }
     }
 
-    /// Reads one JSON file. None if it is absent, or unreadable, which marks the entry.
+    /// Reads one JSON file. Returns `None` if it is absent or unreadable. An unreadable file also sets the entry's
+    /// status and adds a note.
     fn file<T: DeserializeOwned>(&mut self, directory: &Path, name: &str) -> Option<T> {
         let path = directory.join(name);
         // Opening a named pipe would block.

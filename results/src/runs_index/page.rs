@@ -28,7 +28,7 @@ const TEXT_CHARS_MAX: usize = 1_000;
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum PageError {
-    /// Another file has its name, or the directory is read-only.
+    /// The page was skipped, because `index.html` is some other file or the directory is read-only.
     #[error("{} was not written: {reason}", path.display())]
     Skipped {
         /// The page.
@@ -113,7 +113,7 @@ fn url(path: &Path) -> String {
     path.as_os_str().as_bytes().iter().map(encode).collect()
 }
 
-/// `3 pass, 1 violation, 1 without a verdict`.
+/// Counts the entries by verdict: `3 pass, 1 violation, 1 without a verdict`.
 fn tally(entries: &[Entry]) -> String {
     let counts = Verdict::ALL.into_iter().map(Some).chain([None]).filter_map(|verdict| {
         let count = entries.iter().filter(|entry| entry.verdict == verdict).count();

@@ -66,7 +66,7 @@ fn verdict(entry: &Entry) -> String {
     joined(entry.verdict.map(Verdict::name).into_iter().chain(status))
 }
 
-/// The most frequent first.
+/// The entry's anomalies with their counts, the most frequent first.
 fn anomalies(entry: &Entry) -> String {
     let mut found: Vec<_> = entry.anomalies.iter().collect();
     found.index_sort_by(|a, b| b.1.cmp(a.1));
@@ -93,7 +93,7 @@ fn joined(items: impl Iterator<Item = impl ToString>) -> String {
     items.map(|item| item.to_string()).collect::<Vec<_>>().join(", ")
 }
 
-/// The same cells on three lines: the result, the test and the directory.
+/// An entry's cells on three lines: the result, the test and the directory.
 pub(super) fn summary(entry: &Entry) -> [String; 3] {
     let [start, name, verdict, anomalies, workload, system, faults, operations, seed, length, directory] =
         COLUMNS.map(|column| visible(&(column.text)(entry)).into_owned());
