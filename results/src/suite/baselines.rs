@@ -28,7 +28,8 @@ struct RunComparison {
 }
 
 impl SuiteBaselines {
-    /// Replaces what is known of a run. It has no comparison without results, or if the server could not run its workload.
+    /// Records how a run compares with its baseline, replacing any earlier record. The record is removed if the run has
+    /// no results or no baseline, or if the server could not run its workload.
     pub fn record(&mut self, row: &str, seed: u64, results: Option<&Results>) {
         let tested = results.filter(|results| results.limitation.is_none());
         let comparison = tested.and_then(|results| {
@@ -37,7 +38,7 @@ impl SuiteBaselines {
         self.replace(row, seed, comparison);
     }
 
-    /// Takes the comparison of a run from the shard that ran it.
+    /// Copies the comparison of a run from `shard`, the shard that ran it.
     pub fn copy(&mut self, row: &str, seed: u64, shard: &Self) {
         let comparison = shard.of_row(row).iter().find(|comparison| comparison.seed == seed);
         self.replace(row, seed, comparison.cloned());
@@ -64,7 +65,8 @@ impl SuiteBaselines {
         self.0.get(row).map_or(&[], Vec::as_slice)
     }
 
-    /// The digest of these rows. None unless their runs all have the same baseline.
+    /// A digest of how the runs of these rows differ from their baseline. `None` unless they all used the same baseline
+    /// file.
     pub(super) fn digest<'r>(&self, rows: impl IntoIterator<Item = &'r str>) -> Option<Digest> {
         let runs = rows.into_iter().flat_map(|row| self.of_row(row));
         let changes: Vec<Changes> = runs.map(|run| run.changes.clone()).collect();

@@ -18,8 +18,9 @@ pub struct Ending<'a> {
 
 /// The verdict that a run counts as, and a reason if it missed the expected one.
 ///
-/// - If the row is only measured, only verdicts that are unrelated to the system under test count.
-/// - If it expects a verdict, that one is a pass. Any other result of the checks is a violation, as with
+/// - If `judge` is false, the row is only measured, and only verdicts that are unrelated to the system under test
+///   count.
+/// - If the row expects a verdict, that one is a pass. Any other result of the checks is a violation, as with
 ///   `growler test --expect`, and unrelated verdicts stay as they are.
 /// - Otherwise the run's own verdict counts, combined with the unrelated verdicts of its measurements.
 #[must_use]

@@ -139,8 +139,11 @@ impl<'de> Visitor<'de> for PathOrTable {
     }
 }
 
-/// The value at a path: names separated by dots (`stats.ok`, `reasons.0`, and `sides.side=n1.served` for the item
-/// of a list whose `side` is `n1`), or a JSON pointer, which also finds names that hold a dot (`/measured/a.b`).
+/// The value at a path, which has one of two forms:
+///
+/// - Names separated by dots, such as `stats.ok` or `reasons.0`. In `sides.side=n1.served`, `side=n1` selects the item
+///   of the list whose field `side` is `n1`.
+/// - A JSON pointer, which can also reach names that contain a dot: `/measured/a.b`.
 fn value_at<'a>(document: &'a Value, path: &str) -> Option<&'a Value> {
     if path.starts_with('/') {
         return document.pointer(path);

@@ -162,7 +162,8 @@ pub struct Measured {
 }
 
 impl SuiteFile {
-    /// Sets how a finished run counts, and updates its row's verdict.
+    /// Call this after setting the verdict of run `run` in row `row`, both indexes. It sets what the run counts as, and
+    /// updates the row's verdict.
     pub fn note_end(&mut self, row: usize, run: usize) {
         let Some(row) = self.rows.get_mut(row) else { return };
         let (judge, expect) = (row.judge, row.expect_verdict);
@@ -213,7 +214,7 @@ impl SuiteFile {
         self.rows.iter().flat_map(|row| &row.runs)
     }
 
-    /// Its name, and which shard it is.
+    /// The suite's name, followed by its shard number if it is a shard.
     pub(crate) fn title(&self) -> String {
         self.shard.map_or_else(|| self.name.clone(), |shard| format!("{} (shard {shard})", self.name))
     }
@@ -233,14 +234,15 @@ impl SuiteFile {
         self.merge.as_ref().map_or(&[], |merge| &merge.problems)
     }
 
-    /// Says that a shard's verdict is partial.
+    /// For a shard, a note that its verdict covers only part of the suite.
     pub(super) fn partial_note(&self) -> Option<String> {
         let own = self.runs().count();
         let (shard, all) = (self.shard?, self.rows.len() * self.seeds.len());
         Some(format!("shard {shard} covers {own} of {all} runs; `growler merge` gives the suite's verdict"))
     }
 
-    /// The notes of all rows, each after its row's name. A shard's first note says that it is one.
+    /// The notes of all rows, each after its row's name. For a shard, the first note says that it covers only part of
+    /// the suite.
     pub fn note_lines(&self) -> impl Iterator<Item = String> {
         let mut lines = Vec::from_iter(self.partial_note());
         for row in &self.rows {
@@ -249,7 +251,8 @@ impl SuiteFile {
         lines.into_iter()
     }
 
-    /// What differs from a row's baseline, its notes, and its commands, as plain text.
+    /// A row's notes as plain text: how it differs from its baseline, the notes of its runs, and the commands that
+    /// rerun a case.
     pub(super) fn notes_of(&self, row: &Row) -> Vec<String> {
         let mut notes = self.baselines.notes(&row.name);
         notes.extend(self.notes.get(&row.name).into_iter().flatten().cloned());
@@ -277,7 +280,7 @@ impl Run {
         self.counts_as.is_some_and(|verdict| verdict != Verdict::Pass)
     }
 
-    /// Whether the target could not run it, and that counts as a pass. Only an audit allows this.
+    /// Whether the target could not run the workload, and the run counts as a pass anyway. Only an audit allows this.
     pub(super) fn is_skipped(&self) -> bool {
         self.verdict == Some(Verdict::Usage) && self.counts_as == Some(Verdict::Pass)
     }

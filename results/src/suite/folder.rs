@@ -48,7 +48,7 @@ impl SuiteFolder {
     /// [`RunError::Io`] when they cannot be listed, [`RunError::TestName`] when the name is not usable.
     pub fn newest_first(out: &Path, name: &str) -> Result<Vec<Self>, RunError> {
         let current = folder_name(name)?;
-        // Earlier releases replaced the letters of other scripts too.
+        // Earlier releases also replaced non-ASCII letters in the name, so look under that name too.
         let earlier = current.replace(|c: char| !c.is_ascii(), "-");
         let earlier = (earlier != current).then_some(earlier);
         let mut paths: Vec<PathBuf> = Vec::new();
@@ -65,20 +65,20 @@ impl SuiteFolder {
         Ok(paths.into_iter().rev().map(|path| Self { path }).collect())
     }
 
-    /// Prepares one of [`Self::newest_first`] for more runs. Archives drop empty directories, and may turn links into
-    /// copies.
+    /// Prepares a directory from [`Self::newest_first`] for more runs. It may have been restored from an archive, which
+    /// drops empty directories and may turn symbolic links into copies.
     ///
     /// # Errors
     /// [`RunError::Io`] when a directory or `<out>/latest` cannot be made.
     pub fn reopen(&self) -> Result<(), RunError> {
         self.create_parts()?;
-        // A copy in place of this link would keep runs from starting.
+        // If an archive turned the link `runs/latest` into a directory, runs could not start.
         let copy = self.runs().join("latest");
         if is_directory(&copy) {
             fs::remove_dir_all(&copy).map_err(io_error("remove", &copy))?;
         }
         match self.path.ancestors().nth(2) {
-            // Outside the suite's directory, nothing is removed.
+            // If `<out>/latest` is a real directory, leave it: nothing outside the suite's directory is removed.
             Some(out) if !is_directory(&out.join("latest")) => {
                 point_latest(out, self.path.strip_prefix(out).unwrap_or(&self.path))
             }
@@ -116,7 +116,7 @@ impl SuiteFolder {
         run_file::inside(&self.path, relative.as_ref()).ok().filter(|path| path.is_file())
     }
 
-    /// The same for a directory.
+    /// The directory at this relative path, unless it is absent or a link leads out of the suite's directory.
     #[must_use]
     pub fn directory(&self, relative: &str) -> Option<PathBuf> {
         let exists = run_file::inside(&self.path, relative.as_ref()).is_ok_and(|path| path.is_dir());

@@ -18,7 +18,8 @@ use crate::text::escape::xml_text;
 use crate::text::visible::visible;
 use crate::verdict::Verdict;
 
-/// Renders the file from the record alone. Characters that are invalid in XML are escaped.
+/// Renders the JUnit file from `suite.json` alone, without the runs' findings. Characters that are invalid in XML are
+/// escaped.
 ///
 /// # Errors
 /// [`ReportError::Render`] on a defect of the XML writer.

@@ -57,7 +57,8 @@ pub struct Drawn {
 pub struct Panel {
     /// The option values that select it.
     pub title: String,
-    /// The value of the first panel option, if there are several and this panel starts a line of panels with that value.
+    /// If several options select panels, the first one groups them into lines. This is the heading of a line, such as
+    /// `n = 1`, on the panel that starts it.
     pub line: Option<String>,
     /// The title without the value in `line`.
     pub caption: String,
@@ -74,7 +75,7 @@ pub struct Cell {
     pub text: String,
     /// Its CSS class: `shade-0` (best) to `shade-5`, `held`, `broken`, `unknown`, `plain` or `none`.
     pub style: String,
-    /// The number of its row in the suite, from 1, if it has exactly one.
+    /// The number, from 1, of the suite's row that the cell shows. `None` unless it shows exactly one.
     pub row: Option<usize>,
 }
 
@@ -139,7 +140,8 @@ fn grids(suite: &SuiteFile, map: &Map, figure: &Figure) -> Vec<Grid> {
 }
 
 fn coloured(grids: Vec<Grid>, map: &Map, figure: &Figure, scale: &Scale) -> Vec<Panel> {
-    // With one option or none, all panels are on one line, which needs no name.
+    // The first panel option groups the panels into lines, but only if there are several options. Otherwise all panels
+    // are on one line without a heading.
     let lines = usize::from(map.panels.len() > 1);
     let mut last = None;
     let panel = |grid: Grid| {

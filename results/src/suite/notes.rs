@@ -6,7 +6,7 @@ use super::file::{Row, SuiteFile};
 use crate::summary::data::Summary;
 use crate::text::words::{abridged, distinct, grouped};
 
-/// With more notes on what was not tested, a short summary only names their rows.
+/// If there are more notes than this on what was not tested, a short summary only names their rows.
 const UNTESTED_MAX: usize = 2;
 
 /// Notes by the name of their row.
@@ -16,7 +16,8 @@ type RowNotes = BTreeMap<String, Vec<String>>;
 type RowNote<'r> = (&'r String, String);
 
 impl Summary {
-    /// As in a run's own summary, the minor notes are details. Rows with different baselines each have their digest here.
+    /// Adds the notes of a suite's runs. Minor notes are details, as in a run's own summary. If the rows share no
+    /// baseline, each row's comparison with its own baseline becomes a note.
     pub(super) fn add_suite_notes(&mut self, suite: &SuiteFile) {
         let mut limiting = Vec::new();
         let mut untested = Vec::new();
@@ -42,7 +43,8 @@ impl Summary {
         self.add_detailed_notes(merged(&minor));
     }
 
-    /// Adds what the runs left out. A server that lacks one operation gets such a note from many workloads.
+    /// Adds the notes on what the runs did not test. Many are condensed into one, because a server that lacks one
+    /// operation gets such a note from many workloads.
     pub(crate) fn add_untested(&mut self, untested: &[RowNote<'_>]) {
         let notes = merged(untested);
         if notes.len() <= UNTESTED_MAX {

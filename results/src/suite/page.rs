@@ -1,6 +1,7 @@
 //! The HTML report of a suite: the verdict, the map and the table of all runs.
 //!
-//! It opens from disk, needs no network or script, and links to each run's report by a relative path. Failures come first. Expected and merely measured results come last, collapsed.
+//! It opens from disk, needs no network or script, and links to each run's report by a relative path. Failures come
+//! first. Expected and merely measured results come last, collapsed.
 
 use growler_checker::verdict::Validity;
 use minijinja::value::Serde;
@@ -27,7 +28,7 @@ const TEMPLATES: [(&str, &str); 4] = [
 /// Additional styles for reports about many runs.
 pub(crate) const SUITE_STYLE: &str = include_str!("page/suite.css");
 
-/// Renders the page from the record alone.
+/// Renders the page from `suite.json` alone, without the evidence stored in the runs' directories.
 ///
 /// # Errors
 /// [`ReportError::Render`] on a defect of the template.

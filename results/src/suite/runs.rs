@@ -15,12 +15,12 @@ use crate::verdict::Verdict;
 /// The most runs whose diagnostics are kept. The others are shown by their reasons.
 const WITH_DIAGNOSTICS_MAX: usize = 100;
 
-/// What is known of a suite's runs beyond `suite.json`. By default that is nothing.
+/// What the runs' directories add to `suite.json`. The default value is empty, for reports made from that file alone.
 #[derive(Debug, Default)]
 pub struct SuiteRuns {
     /// The suite's directory.
     pub(crate) directory: Option<String>,
-    /// By the name of the row, and the seed.
+    /// Each run's diagnostics, by its row's name and its seed.
     diagnostics: BTreeMap<(String, u64), Vec<Diagnostic>>,
     /// Whether `growler repro` has a finding to work on.
     pub(super) has_reproducible_finding: bool,
@@ -29,7 +29,8 @@ pub struct SuiteRuns {
 }
 
 impl SuiteRuns {
-    /// Reads what can be read. The directory may come from anybody, so links that leave it are not followed.
+    /// Reads the runs' directories, and ignores files that are missing or unreadable. The suite's directory is
+    /// untrusted, so links that leave it are not followed.
     #[must_use]
     pub fn read(folder: &SuiteFolder, suite: &SuiteFile) -> Self {
         let mut known = Self { directory: Some(folder.path().display().to_string()), ..Self::default() };
@@ -73,14 +74,15 @@ impl SuiteRuns {
         self.diagnostics.iter().filter(move |((name, _), _)| name == row).flat_map(|(_, found)| found)
     }
 
-    /// The findings by which a run fails the suite.
+    /// The findings that make a run count as a violation. Empty for any other run.
     pub(super) fn failing(&self, row: &Row, run: &Run) -> Vec<&Diagnostic> {
         let is_violation = run.counts_as == Some(Verdict::Violation);
         let found = self.diagnostics.get(&(row.name.clone(), run.seed)).filter(|_| is_violation);
         found.into_iter().flatten().filter(|finding| !finding.is_accepted()).collect()
     }
 
-    /// `, under kill and partition`. Empty if the faults are not known.
+    /// A clause that names the faults that took effect: `, under kill and partition`. Empty if the faults are not
+    /// known.
     pub(crate) fn under_faults(&self) -> String {
         let Some(kinds) = &self.faults else { return String::new() };
         format!(", {}", under_faults(&Vec::from_iter(kinds.iter().cloned())))

@@ -15,10 +15,10 @@ use crate::verdict::Verdict;
 
 const RERUNS_MAX: usize = 5;
 
-/// Further kinds of finding are only named among the reasons.
+/// The most kinds of finding that get a diagnostic. Further kinds are only named among the reasons.
 const KINDS_MAX: usize = 500;
 
-/// Renders `summary.md` from the record alone.
+/// Renders `summary.md` from `suite.json` alone, without the evidence stored in the runs' directories.
 #[must_use]
 pub fn render(suite: &SuiteFile) -> String {
     Summary::of_suite(suite, &SuiteRuns::default()).markdown()
@@ -69,7 +69,7 @@ fn findings(suite: &SuiteFile, runs: &SuiteRuns) -> Vec<Diagnostic> {
     merged
 }
 
-/// The suite's reasons. That of a run whose findings are shown only names them.
+/// The suite's reasons. For a run whose findings the summary shows, the reason is shortened to their names.
 fn reasons(suite: &SuiteFile, runs: &SuiteRuns) -> Vec<String> {
     let mut reasons = suite.reasons.clone();
     for (row, run) in suite.runs_with_rows() {
@@ -103,7 +103,7 @@ fn target_of(row: &Row) -> String {
     row.option("cluster").map_or_else(|| "the bundled store".to_owned(), |file| format!("the cluster {file}"))
 }
 
-/// `items and bank in 4 rows with 3 seeds, under kill`.
+/// Describes what ran: `items and bank in 4 rows with 3 seeds, under kill`.
 fn tested(suite: &SuiteFile, runs: &SuiteRuns) -> String {
     let started: Vec<&Row> = suite.rows.iter().filter(|row| row.runs.iter().any(has_tested)).collect();
     if started.is_empty() {
@@ -121,7 +121,8 @@ fn tested(suite: &SuiteFile, runs: &SuiteRuns) -> String {
     )
 }
 
-/// The only operations of a workload that the server cannot run are its probes.
+/// Whether a run tested anything. One with the verdict `usage` did not, even if it has operations: those are only the
+/// probes that showed that the server cannot run the workload.
 fn has_tested(run: &Run) -> bool {
     let has_operations = run.stats.is_some_and(|stats| stats.ops > 0);
     has_operations && run.verdict != Some(Verdict::Usage)

@@ -10,7 +10,7 @@ use crate::verdict::Verdict;
 #[allow(deprecated)]
 pub use crate::compat::{lines, text};
 
-/// With more rows, or if all runs passed, a short summary leaves out the rows that simply passed.
+/// A short summary leaves out the rows that simply passed if there are more rows than this, or if all runs passed.
 const ALL_SHOWN_MAX: usize = 6;
 
 pub(super) fn of(suite: &SuiteFile) -> Table {
