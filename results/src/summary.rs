@@ -44,7 +44,8 @@ use self::data::Summary;
 use crate::files::contents::{ReportError, open, results_of};
 use crate::files::run::{RunError, RunFolder};
 
-/// Draws the variable `summary` as the head of a page, and has the macro that draws a diagnostic.
+/// The templates that all HTML reports share: the head of a page, which shows the variable `summary`, and the macro
+/// that draws a diagnostic.
 pub(crate) const TEMPLATES: [(&str, &str); 2] = [
     ("head.html", include_str!("summary/head.html")),
     ("diagnostic.html", include_str!("summary/diagnostic.html")),

@@ -13,7 +13,7 @@ use crate::text::words::duration;
 use crate::verdict::figures::{CHECK, Evaluation, Status};
 use crate::verdict::{PLACES_MIN, Results, by_kind, failure_lines, on_keys, within};
 
-/// The keys for which a bare history says how far the search came.
+/// The most keys for which the summary of a bare history, one without a run, says how far the search got.
 const REACHES_MAX: usize = 3;
 
 /// A line for each check that bears on the verdict, and for each objective.
@@ -26,18 +26,19 @@ pub(super) fn outcomes(results: &Results) -> Vec<Fact> {
     facts
 }
 
-/// Why each of the other checks did not apply.
+/// A line for each check that did not apply, with the reason.
 pub(super) fn inapplicable(results: &Results) -> Vec<Fact> {
     let others = checks(results).filter(|(name, check)| is_inapplicable(name, check));
     others.map(|(name, check)| Fact::new(name, outcome(results, check))).collect()
 }
 
-/// All but that of the objectives, which have their own lines.
+/// All checks except that of the objectives, which get their own lines.
 fn checks(results: &Results) -> impl Iterator<Item = (&String, &CheckResult)> {
     results.checks.iter().filter(|(name, _)| *name != CHECK)
 }
 
-/// Such as `recovery` in a run without faults. A check of the consistency model that examined nothing limits the verdict.
+/// Whether a check had nothing to examine and that is harmless, as for `recovery` in a run without faults. It is never
+/// harmless for a check of the consistency model.
 fn is_inapplicable(name: &str, check: &CheckResult) -> bool {
     matches!(CheckStatus::of(check), CheckStatus::NotExamined(_)) && !is_of_the_promise(name)
 }
@@ -52,7 +53,7 @@ fn outcome(results: &Results, check: &CheckResult) -> String {
     let is_known =
         !check.anomalies.is_empty() && check.anomalies.iter().all(|a| results.allowed.contains(&a.kind));
     let excuse = match &results.baseline {
-        // A case or a feature can fail the gate without a finding.
+        // A case or a feature of `api` can fail the comparison with the baseline even if all findings are allowed.
         Some(changes) if changes.is_worse() || changes.incomparable_cases().next().is_some() => "",
         Some(_) => ", without failing the gate",
         None => ", as allowed",
@@ -69,7 +70,8 @@ fn time_to_converge(check: &CheckResult) -> String {
         .unwrap_or_default()
 }
 
-/// Users of other checkers expect to see how far the search came. A run has its report for that.
+/// Lines that say how far the search for a valid order got, which users of other checkers expect to see. Only a bare
+/// history gets them, since a run has its report for that.
 fn reaches(results: &Results, check: &CheckResult) -> Vec<String> {
     let reaches = check.reach.iter().filter(|reach| results.run.is_none() && reach.ordered != Some(0));
     let mut lines = Vec::new();
@@ -80,7 +82,7 @@ fn reaches(results: &Results, check: &CheckResult) -> Vec<String> {
     lines
 }
 
-/// Why an objective is undecided is among the reasons.
+/// The line of one objective. An undecided one gets no explanation here, because that is among the verdict's reasons.
 fn objective(results: &Results, evaluation: &Evaluation) -> Fact {
     let is_allowed = results.allowed.iter().any(|name| name == growler_checker::anomaly::SLO_MISSED);
     let text = match evaluation.status {
@@ -136,7 +138,8 @@ pub(super) fn sensitivity(results: &Results) -> Option<Fact> {
     Some(Fact { parts: parts.collect(), ..Fact::new("sensitivity", text) })
 }
 
-/// The main figures. They never stand without what distorts them, such as requests that waited for a client.
+/// The main performance figures, followed by the caveats that distort them, such as requests that waited for a free
+/// client.
 pub(super) fn performance(results: &Results) -> Vec<Fact> {
     let Some(performance) = &results.performance else { return Vec::new() };
     let mut facts: Vec<_> =

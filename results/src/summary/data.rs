@@ -1,4 +1,5 @@
-//! What a command has to say about its verdict, without any layout. Its text is neither redacted nor escaped yet.
+//! The data of a summary: a command's verdict and everything reported with it, without any layout. Its text is not yet
+//! redacted or escaped.
 
 use serde::Serialize;
 
@@ -21,7 +22,7 @@ pub struct Summary {
     /// The target, and what was tested under which faults.
     pub(crate) scope: Vec<Fact>,
     pub(crate) baseline: Option<Digest>,
-    /// One for each kind. Those that fail the command come first.
+    /// One diagnostic for each kind of finding. Those that fail the command come first.
     pub(crate) findings: Vec<Diagnostic>,
     pub(crate) table: Table,
     /// The result of each check, and the counts.
@@ -42,14 +43,14 @@ pub struct Summary {
 pub(crate) struct Fact {
     pub(crate) label: String,
     pub(crate) text: String,
-    /// Lines that belong to it.
+    /// Further lines, shown below it.
     pub(crate) parts: Vec<String>,
 }
 
 /// A command for the user to copy.
 #[derive(Debug, Clone, Serialize)]
 pub(crate) struct Command {
-    /// Follows "to": `write a bug report`.
+    /// What the command is for, as a phrase that follows "to": `write a bug report`.
     pub(crate) purpose: &'static str,
     pub(crate) line: String,
 }
@@ -64,7 +65,7 @@ pub(crate) struct Table {
 #[derive(Debug, Serialize)]
 pub(crate) struct TableRow {
     pub(crate) cells: Vec<String>,
-    /// Whether the outcomes say enough about it, so that a short summary can leave it out.
+    /// Whether a short summary can leave the row out, because the summary's outcomes already cover it.
     pub(crate) is_routine: bool,
     pub(crate) has_passed: bool,
 }
@@ -93,14 +94,15 @@ impl Summary {
         self.scope.push(Fact::new(label, text));
     }
 
-    /// Sets the command to run next, unless it has one.
+    /// Suggests a command to run next, unless the summary already suggests one.
     pub fn suggest(&mut self, purpose: &'static str, line: String) {
         if self.next.is_empty() {
             self.next.push(Command { purpose, line });
         }
     }
 
-    /// Adds commands that each rerun a failing case. They come first, unless the command passed in spite of those cases.
+    /// Adds commands that each rerun a failing case. They become the first next steps, unless the verdict is a pass
+    /// despite those cases.
     pub(crate) fn add_reruns<'l>(&mut self, lines: impl Iterator<Item = &'l String>) {
         let commands = lines.map(|line| Command { purpose: "rerun one case", line: line.clone() });
         if self.verdict == Some(Verdict::Pass) {
@@ -129,7 +131,8 @@ pub(crate) fn under_faults(kinds: &[String]) -> String {
     format!("under {}", join_and(kinds, "and"))
 }
 
-/// A line for each way in which findings are accepted: `known findings: 3 wrong-item, 1 lost-write`.
+/// A line that counts the accepted findings for each reason of acceptance, such as
+/// `known findings: 3 wrong-item, 1 lost-write`.
 pub(crate) fn accepted_totals<'d>(findings: impl IntoIterator<Item = &'d Diagnostic>) -> Vec<Fact> {
     let accepted = findings.into_iter().filter(|finding| finding.is_accepted());
     let by_label = grouped(accepted.map(|finding| (finding.standing.label().unwrap_or_default(), finding)));

@@ -7,10 +7,10 @@ use crate::text::visible::visible;
 use crate::text::words::{count, grouped};
 use crate::verdict::Standing;
 
-/// The lines of an explanation in a short summary.
+/// The most lines of an explanation in a short summary.
 const EXPLANATION_LINES_MAX: usize = 12;
 
-/// The first finding of a kind.
+/// The description of one finding, which represents all findings of its kind.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Diagnostic {
@@ -21,7 +21,7 @@ pub(crate) struct Diagnostic {
     /// What the name means, in a few words.
     pub(crate) title: String,
     pub(crate) standing: Standing,
-    /// The number of findings that it stands for, with itself.
+    /// The number of findings that it represents, including itself.
     pub(crate) count: u64,
     /// The operations or requests that show it.
     pub(crate) evidence: Vec<Vec<String>>,
@@ -34,7 +34,8 @@ pub(crate) struct Diagnostic {
     pub(crate) notes: Vec<String>,
     /// Whether a fault was injected before its wrong response.
     pub(crate) follows_fault: bool,
-    /// The command that repeats it. No file may suggest one.
+    /// The command that replays the finding. It is never deserialized, so that an untrusted file cannot suggest a
+    /// command.
     #[serde(skip)]
     pub(crate) replay: Option<String>,
     /// The report of its run, relative to the page of a suite.
@@ -47,7 +48,7 @@ impl Diagnostic {
         self.standing.is_accepted()
     }
 
-    /// Whether one of the two can stand for both.
+    /// Whether the two have the same kind, title and standing, so that they can be merged.
     pub(crate) fn is_like(&self, other: &Self) -> bool {
         self.kind == other.kind && self.title == other.title && self.standing == other.standing
     }
@@ -90,7 +91,7 @@ impl Diagnostic {
         if !self.has_steps {
             return wrapped(&self.explanation, "  ", "  ", width);
         }
-        // A secret may contain a full stop.
+        // Redact before splitting into sentences, because a secret may contain a full stop.
         let text = visible(&self.explanation);
         text.split_inclusive(". ")
             .flat_map(|sentence| wrapped(sentence.trim_end(), "  ", "    ", width))
@@ -106,7 +107,7 @@ impl Diagnostic {
     }
 }
 
-/// `3 wrong-item, 1 lost-write`.
+/// Counts findings by kind: `3 wrong-item, 1 lost-write`.
 pub(super) fn totals(findings: &[&Diagnostic]) -> String {
     let by_kind = grouped(findings.iter().map(|finding| (&finding.kind, finding.count)));
     let mut totals = Vec::new();

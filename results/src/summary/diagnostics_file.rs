@@ -1,6 +1,7 @@
-//! `diagnostics.json`, which is no part of the public interface.
+//! `diagnostics.json`, which is not part of the public interface.
 //!
-//! A diagnostic needs the history, so a run stores its own. A suite or a replay can then show them without reading that.
+//! Building a diagnostic needs the history, so each run stores its diagnostics. A suite or a replay can then show them
+//! without reading the history.
 
 use growler_checker::anomaly;
 use serde::{Deserialize, Serialize};
@@ -8,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::diagnostic::Diagnostic;
 use crate::files::run::{RunError, RunFolder};
 
-/// Growler's own diagnostics are far below these limits.
+/// This limit and the next three reject implausible files. Growler's own diagnostics are far below them.
 const DIAGNOSTICS_MAX: usize = 500;
 const LINES_MAX: usize = 20;
 const CELLS_MAX: usize = 5;
@@ -22,7 +23,7 @@ pub(crate) struct DiagnosticsFile {
 impl DiagnosticsFile {
     pub(crate) const NAME: &str = "diagnostics.json";
 
-    /// Most runs have no findings, and no such file.
+    /// Writes the file, unless there are no diagnostics, as in most runs.
     pub(crate) fn write(run: &RunFolder, diagnostics: &[Diagnostic]) -> Result<(), RunError> {
         if diagnostics.is_empty() {
             return Ok(());
@@ -30,7 +31,8 @@ impl DiagnosticsFile {
         run.write_json(&run.path().join(Self::NAME), &Self { diagnostics: diagnostics.to_vec() })
     }
 
-    /// None unless the run has a plausible file. Its findings are then shown by their sentences.
+    /// Reads a run's diagnostics. Returns `None` if the file is missing, unreadable or implausible, and the caller then
+    /// shows the findings without evidence.
     pub(crate) fn read(run: &RunFolder) -> Option<Vec<Diagnostic>> {
         let Self { diagnostics } = run.read_json(&run.path().join(Self::NAME)).ok()??;
         let is_plausible = diagnostics.len() <= DIAGNOSTICS_MAX && diagnostics.iter().all(is_plausible);
@@ -38,7 +40,8 @@ impl DiagnosticsFile {
     }
 }
 
-/// The file may come from anybody. A heading begins a line, so it must begin with an anomaly's name and not with `verdict`.
+/// Whether a diagnostic from an untrusted file is safe to print. It must be small, and its heading must begin with an
+/// anomaly's name, so that it cannot forge a line such as `verdict: pass`.
 fn is_plausible(diagnostic: &Diagnostic) -> bool {
     let Diagnostic { kind, subject, title, evidence, explanation, notes, .. } = diagnostic;
     let is_named = anomaly::find(kind).is_some() && subject.split(' ').next() == Some(kind);

@@ -14,10 +14,10 @@ use crate::files::contents::Contents;
 use crate::text::words::{clip, clipped, grouped, join_and};
 use crate::verdict::{Crash, Results, Standing};
 
-/// Later diagnostics have no evidence, which keeps a server with hundreds of defects from filling a file with them.
+/// Only this many diagnostics get evidence, so that a server with hundreds of defects does not produce a huge file.
 const WITH_EVIDENCE_MAX: usize = 100;
 
-/// The characters of an explanation. The report has all of it.
+/// The most characters kept of an explanation. The report has all of it.
 const EXPLANATION_CHARS_MAX: usize = 4_000;
 
 /// An anomaly, and the name of the check that found it.
@@ -32,7 +32,8 @@ pub(super) fn diagnostics(contents: &Contents<'_>) -> Vec<Diagnostic> {
 
     let mut diagnostics = Vec::new();
     for ((kind, ..), members) in &groups {
-        // Checks count by name, also what they do not list.
+        // The checks' totals include unlisted findings, but are only by name. They apply only if this group is the only
+        // one of its name.
         let has_all_of_kind = groups.iter().filter(|((other, ..), _)| other == kind).count() == 1;
         let total = totals.iter().find(|(name, _)| name == kind && has_all_of_kind);
         let count = total.map_or(members.len() as u64, |(_, total)| *total);
@@ -50,7 +51,8 @@ pub(super) fn diagnostics(contents: &Contents<'_>) -> Vec<Diagnostic> {
     diagnostics
 }
 
-/// Findings are alike if they have the same name and standing. Those of `api` must also concern the same features.
+/// The key by which findings are grouped into one diagnostic: their name and standing, and for `api` also the headline,
+/// which names the features involved.
 fn group_of<'c>(
     contents: &Contents<'_>,
     results: &Results,
@@ -109,7 +111,7 @@ fn add_evidence(diagnostic: &mut Diagnostic, contents: &Contents<'_>, (check, an
     if let Incident::Crash(crash) = situation.incident {
         diagnostic.evidence = last_lines(contents, crash);
     }
-    // A run without faults has nothing to tell of them.
+    // A run without faults gets no notes about them.
     if has_faults {
         diagnostic.notes.extend(Some(situation.clauses()).filter(|clauses| !clauses.is_empty()));
         diagnostic.notes.extend(situation.undone(contents));
@@ -117,13 +119,14 @@ fn add_evidence(diagnostic: &mut Diagnostic, contents: &Contents<'_>, (check, an
     }
 }
 
-/// A row for each line that the node logged last.
+/// A row for each of the last lines that a crashed node logged.
 fn last_lines(contents: &Contents<'_>, crash: &Crash) -> Vec<Vec<String>> {
     let Some(log) = contents.logs.of_node(&crash.node) else { return Vec::new() };
     log.last_lines(crash.at_ns).into_iter().map(|line| vec![format!("{} logged", log.name), line]).collect()
 }
 
-/// Whether its sentence tells only what the operations did: it has no diagnosis, no caveat and nothing to add up.
+/// Whether a finding's explanation would only repeat its operations: it is about a register, and has no diagnosis or
+/// caveat.
 fn is_plain_register_finding(finding: &Finding) -> bool {
     let has_caveat = !finding.anomaly.irreducible
         || finding.undiagnosed

@@ -74,7 +74,7 @@ fn violated(contents: &Contents<'_>, promised: &str) -> String {
     }
 }
 
-/// A case of `api` can fail the run although the finding that counts it is allowed.
+/// Whether a case of `api` failed the run, which can happen even if the finding that counts it is allowed.
 fn has_failing_case(contents: &Contents<'_>) -> bool {
     contents.results.iter().flat_map(|results| &results.typed_reasons).any(|reason| reason.anomaly.is_some())
 }

@@ -116,7 +116,7 @@ fn write_facts(text: &mut String, facts: &[Fact]) {
     write_omitted(text, facts.len());
 }
 
-/// The rows that passed come last, so that they are the ones to be cut.
+/// Writes the table with the rows that passed last, so that they are the ones cut from a long table.
 fn write_table(text: &mut String, table: &Table) {
     if table.rows.is_empty() {
         return;

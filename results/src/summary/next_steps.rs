@@ -16,7 +16,7 @@ pub(super) fn next(contents: &Contents<'_>, first: Option<&Diagnostic>, folder: 
         Verdict::Violation => shrink(contents, first, folder).or_else(|| bug_report(test, results, folder)),
         Verdict::Unknown => recheck(test, results, folder),
         Verdict::Vacuous => longer_run(test, results),
-        // Their reasons have the remedy.
+        // The reasons of these verdicts already say what to do, if anything.
         Verdict::Pass | Verdict::Environment | Verdict::Interrupted | Verdict::Usage | Verdict::Internal => {
             None
         }
@@ -31,14 +31,16 @@ pub(super) fn again(test: Option<&TestFile>, folder: &str) -> Vec<Command> {
     run.into_iter().chain(check).collect()
 }
 
-/// The script of a bug report cannot inject a fault.
+/// Suggests `growler shrink` if the first finding followed a fault, because the script of a bug report cannot inject
+/// one.
 fn shrink(contents: &Contents<'_>, first: Option<&Diagnostic>, folder: &str) -> Option<Command> {
     let first = first.filter(|first| first.follows_fault && !first.is_accepted())?;
     let line = contents.shrink_line(folder, &first.kind)?;
     Some(Command { purpose: "find the faults that it needs", line })
 }
 
-/// `growler repro` needs a finding, and the requests that only growler's own client records.
+/// Suggests `growler repro` for the first finding. That needs requests recorded by growler's own client, so for an
+/// external client, or a finding about the run itself, this suggests repeating the test.
 fn bug_report(test: &TestFile, results: &Results, folder: &str) -> Option<Command> {
     let first =
         results.findings.first().filter(|first| !results.allowed.iter().any(|name| name == first.name()))?;
@@ -52,14 +54,15 @@ fn bug_report(test: &TestFile, results: &Results, folder: &str) -> Option<Comman
     })
 }
 
-/// A run limits the time of its checks, and `growler check` does not.
+/// Suggests `growler check` if a check was undecided: a run limits the time of its checks, and that command does not.
 fn recheck(test: &TestFile, results: &Results, folder: &str) -> Option<Command> {
     let has_undecided_check = results.checks.values().any(|check| !check.unknown.is_empty());
     let line = check_line(Some(test), folder).filter(|_| has_undecided_check)?;
     Some(Command { purpose: "check it without a time limit", line })
 }
 
-/// More time helps only a run that did too little, although its load ran to its end and its requests mostly succeeded.
+/// Suggests a longer run if this one did too little. More time helps only if the load ran to its end and its requests
+/// mostly succeeded.
 fn longer_run(test: &TestFile, results: &Results) -> Option<Command> {
     let is_sound = test.timings.stopped_early.is_none() && results.failed_requests.is_none();
     let coverage = &test.end.as_ref()?.coverage;
@@ -75,7 +78,8 @@ fn longer_run(test: &TestFile, results: &Results) -> Option<Command> {
     Some(Command { purpose: "test for longer", line: TestFile { command, ..test.clone() }.command_line() })
 }
 
-/// Three times as long, or enough for half as many operations again as are required.
+/// The duration of a longer run, in seconds: enough to reach 1.5 times `min_ok` successful operations at the rate of
+/// `ok` in `seconds`, but at least three times as long, and at least 10 s.
 fn longer_time(seconds: u64, ok: u64, min_ok: u64) -> u64 {
     let factor = min_ok.saturating_add(min_ok / 2).div_ceil(ok);
     seconds.max(1).saturating_mul(factor.max(3)).max(10)

@@ -13,7 +13,7 @@ use crate::files::contents::Contents;
 use crate::narrative::{brief, found, label, returned};
 use crate::text::words::{LABEL_CHARS_MAX, clip, clipped, counted, seconds, unquoted};
 
-/// The most rows. The wrong response, and the operation that it contradicts, are always among them.
+/// The most operations shown. The wrong response, and the operation that it contradicts, are always among them.
 const ROWS_MAX: usize = 6;
 
 const CALL_CHARS_MAX: usize = 56;
@@ -28,7 +28,7 @@ pub(super) struct Excerpt {
 struct Roles {
     /// The responses at which the contradiction shows.
     wrong: Vec<u64>,
-    /// The operation that they are at odds with.
+    /// The operation that those responses contradict.
     contradicted: Option<u64>,
     /// The write that one of two diverged replicas missed.
     missed: Option<u64>,
@@ -38,7 +38,7 @@ impl Roles {
     fn of(contents: &Contents<'_>, check: &str, anomaly: &Anomaly) -> Self {
         let details = contents.details(check, anomaly, false);
         let mut wrong = Vec::from_iter(details.wrong);
-        // It takes a second response to tell a loss from a stale read.
+        // A second wrong response is what distinguishes a lost write from a stale read.
         if let Facts::Register(RegisterFacts::RolledBack { again, .. }) = contents.facts(check, anomaly) {
             wrong.extend(again.index());
         }
@@ -47,7 +47,7 @@ impl Roles {
     }
 }
 
-/// None if the history has none of the finding's operations.
+/// The rows that show a finding's operations. `None` if the history has none of them.
 pub(super) fn excerpt(contents: &Contents<'_>, check: &str, anomaly: &Anomaly) -> Option<Excerpt> {
     if contents.proof(anomaly).is_empty() {
         return None;
@@ -98,9 +98,11 @@ fn place(op: &Operation<'_>) -> String {
     clipped(&names.join(" "))
 }
 
-/// `PutItem 2427`, `GetItem → 2347`. Without a recorded API call, the function stands in its place.
+/// Formats the call: `PutItem 2427`, `GetItem → 2347`. If no API call was recorded, the operation's function is used
+/// instead.
 fn call(op: &Operation<'_>, anomaly: &Anomaly) -> String {
-    // A call for several items is one operation for each, so `Query → nothing` would mislead.
+    // A call on several items is recorded as one operation for each. Name the key, or `Query → nothing` would suggest
+    // that the whole Query was empty.
     let is_one_of_many = matches!(op.api(), Some("Query" | "Scan" | "BatchGetItem" | "BatchWriteItem"));
     let other_key = op.key().filter(|key| is_one_of_many || Some(*key) != anomaly.key.as_ref());
     let key = other_key.map(|key| format!(" {}", clipped(&key.to_string()))).unwrap_or_default();
@@ -143,7 +145,7 @@ fn result(read: &Operation<'_>, value: &Value) -> String {
     if value.to_string().len() > LABEL_CHARS_MAX { found(read) } else { brief(value) }
 }
 
-/// `r(1) = [4, 5], append(2, 7)`. None unless the value is a list of steps.
+/// Formats a transaction's steps: `r(1) = [4, 5], append(2, 7)`. `None` unless the value is a list of steps.
 fn steps(value: &Value, outcome: Outcome) -> Option<String> {
     let mut steps = Vec::new();
     for step in value.as_array()? {
@@ -158,7 +160,7 @@ fn steps(value: &Value, outcome: Outcome) -> Option<String> {
     Some(steps.join(", "))
 }
 
-/// A list by its last elements, since appends change only its end.
+/// Formats only the last elements of a list, since appends change only its end.
 fn list_end(value: &Value) -> String {
     const SHOWN: usize = 2;
     let Some(elements) = value.get("last").unwrap_or(value).as_array() else { return brief(value) };
@@ -169,7 +171,7 @@ fn list_end(value: &Value) -> String {
     format!("[{earlier}{}]", last.join(", "))
 }
 
-/// None for a read that succeeded, whose call has the result.
+/// The text of an operation's outcome. `None` for a successful read, because `call` already shows its result.
 fn outcome(op: &Operation<'_>) -> Option<String> {
     let error = op.completion.and_then(|end| end.error_name()).map(|name| format!(" ({})", clipped(name)));
     let error = error.unwrap_or_default();
@@ -189,7 +191,8 @@ fn is_read(op: &Operation<'_>) -> bool {
     matches!(op.f(), "read" | FINAL_READ | REPLICA_READ) && CustomCall::of_operation(op).is_none()
 }
 
-/// Points at a response that shows the contradiction, and says why if another row explains it.
+/// The `←` remark that points at a wrong response, or at a write that a replica missed. It names the conflicting write
+/// if that is among the rows `shown`.
 fn remark(op: &Operation<'_>, shown: &[&Operation<'_>], roles: &Roles) -> Option<String> {
     if roles.missed == Some(op.index) {
         return Some("← missed by a replica".to_owned());
@@ -216,7 +219,7 @@ fn is_acknowledged_write(op: &Operation<'_>) -> bool {
     op.outcome() == Outcome::Ok && written(op).is_some()
 }
 
-/// What it read, or its old image.
+/// The value that an operation observed: the result of a read, or the old image of a write.
 fn seen<'h>(op: &Operation<'h>) -> Option<&'h Value> {
     if is_read(op) { returned(op) } else { op.observed() }
 }
@@ -234,7 +237,7 @@ fn write_name(write: &Operation<'_>) -> String {
     value.map_or_else(|| "the delete".to_owned(), |value| format!("the write of {}", brief(value)))
 }
 
-/// The value that it gave a register. Null for a delete.
+/// The value that an operation wrote to a register. JSON null for a delete.
 fn written<'h>(op: &Operation<'h>) -> Option<&'h Value> {
     match op.f() {
         _ if CustomCall::of_operation(op).is_some() => None,

@@ -9,10 +9,11 @@ use crate::narrative::api::subject;
 use crate::text::redaction::known::masked;
 use crate::text::words::counted;
 
-/// A longer counterexample is shown by its last requests.
+/// Of a longer counterexample, only this many of the last requests are shown.
 const REQUESTS_MAX: usize = 8;
 
-/// What is wrong with which features. None for the findings of other checks.
+/// The title of a finding of `api`: what is wrong, and with which features of the request. `None` for the findings of
+/// other checks.
 pub(super) fn title(facts: &Facts) -> Option<String> {
     let Facts::Api(ApiFacts::Mismatch { kind, features, .. }) = facts else { return None };
     let mut title = headline(*kind, *features);
@@ -42,7 +43,8 @@ pub(super) fn rows(facts: &ApiFacts) -> Vec<Vec<String>> {
     rows
 }
 
-/// Secrets are masked before any cut, after which they might not be recognized.
+/// Formats a result for comparison. Secrets are masked here, because they might not be recognized after the text is
+/// shortened.
 fn notation(value: &Value) -> String {
     masked(&result_summary(value)).into_owned()
 }

@@ -36,7 +36,8 @@ impl Summary {
     #[must_use]
     pub fn of_check(recording: &Recording, file: &Path, run: Option<&RunFolder>, results: &Results) -> Self {
         let mut summary = Self::of_recording(recording, file, run, results);
-        // The commands for a run work from what it stored, and this check may have had other options.
+        // The suggested commands use the run's stored results. Drop them if this check, which may have had other
+        // options, did not find the same violation.
         if !run.is_some_and(|run| has_same_violation(run, results)) {
             summary.next.clear();
         }
@@ -44,7 +45,7 @@ impl Summary {
     }
 
     fn of_recording(recording: &Recording, file: &Path, run: Option<&RunFolder>, results: &Results) -> Self {
-        // Finding the operations takes a pass over a long history.
+        // Loading the cited operations takes a pass over a long history, so skip it if the findings cite none.
         let has_operations = results.all_worth_telling().iter().any(|(_, anomaly)| !anomaly.ops.is_empty());
         let path = run.map_or(file, RunFolder::path);
         if has_operations
@@ -57,7 +58,8 @@ impl Summary {
         Self::of_contents(&checked(&History::default(), run, results), path)
     }
 
-    /// `path` is that of the run's directory, or of the bare history.
+    /// The summary of a run or a bare history whose files were already read. `path` is the run's directory, or the
+    /// history's file.
     pub(crate) fn of_contents(contents: &Contents<'_>, path: &Path) -> Self {
         Self::with_findings(contents, path, diagnostics(contents))
     }
@@ -88,16 +90,16 @@ impl Summary {
         self.verdict = Some(results.verdict);
         self.seed = results.seed.or(self.seed);
         self.reasons = self.unexplained_reasons(results);
-        // A workload that could not run shows nothing about its baseline.
+        // A workload that could not run cannot be compared with its baseline.
         self.baseline = Digest::of(results.baseline.as_slice()).filter(|_| results.verdict != Verdict::Usage);
 
-        // A note counts the allowed findings.
+        // Count only the findings that the baseline accepts, since a note already counts the allowed ones.
         let compared = self.findings.iter().filter(|finding| finding.standing.is_from_baseline());
         self.outcomes = accepted_totals(compared);
         self.outcomes.extend(checks::outcomes(results));
 
         let may_explain_verdict = !matches!(results.verdict, Verdict::Pass | Verdict::Violation);
-        // The owner of a cluster expects that crashes and recovery are checked.
+        // Someone who tests a cluster expects crashes and recovery to be checked, so always say if they were not.
         let is_cluster = test.is_some_and(|test| !test.values_of("cluster").is_empty());
         self.add_facts(checks::inapplicable(results), is_cluster);
         self.outcomes.push(checks::operations(results));
@@ -140,8 +142,11 @@ pub fn minor_notes(results: &Results) -> Vec<String> {
     minor.map(ToString::to_string).collect()
 }
 
-/// A violation stands whether or not a verifier saw it. A baseline tracks the warnings of `api`, and reports what changes.
-/// It also says which part of the sweep it covers.
+/// Whether a note is only a detail. These are:
+///
+/// - that no verifier confirmed a finding, since it is a violation either way;
+/// - with a baseline, that only part of the `api` sweep ran, since the comparison states its own coverage;
+/// - with a baseline, the warnings of `api`, since the comparison reports those that change.
 fn is_minor(note: &Note, results: &Results) -> bool {
     let tracked = results.checks.get("api").filter(|_| results.baseline.is_some());
     match note.kind {
@@ -160,7 +165,8 @@ fn has_same_violation(run: &RunFolder, results: &Results) -> bool {
         && first(&stored) == first(results)
 }
 
-/// The run's small files. A summary is still of use without them.
+/// The run's `test.json` and `plan.json` with these results, but no history. An unreadable file is ignored, since a
+/// summary is still useful without it.
 fn without_history<'h>(run: &RunFolder, results: &Results) -> Contents<'h> {
     Contents {
         test: run.read_json(&run.test_json()).unwrap_or_default(),
@@ -217,7 +223,7 @@ fn target(test: &TestFile) -> String {
     target
 }
 
-/// `register against linearizable for 30.0 s, under kill and partition`.
+/// Describes what ran: `register against linearizable for 30.0 s, under kill and partition`.
 fn tested(contents: &Contents<'_>, test: &TestFile) -> String {
     let has_operations = contents.results.as_ref().is_none_or(|results| results.stats.ops > 0);
     if !has_operations {
@@ -239,7 +245,7 @@ fn tested(contents: &Contents<'_>, test: &TestFile) -> String {
             text += &format!(", {}", under_faults(&kinds));
         }
 
-        // A mark may stand for a fault that somebody else injected.
+        // An annotation from `growler mark` may record a fault that was injected from outside.
         let marks = plan.faults.iter().filter(|fault| fault.fault == TOLD).count();
         if marks > 0 {
             text += &format!(", apart from {}", counted(marks, "marked event"));

@@ -8,14 +8,16 @@ use crate::text::visible::visible;
 /// The width of findings and tables where no terminal gives one.
 pub(crate) const WIDTH: usize = 100;
 
-/// A narrower terminal wraps the lines by itself.
+/// The minimum width of the layout. A narrower terminal wraps the lines itself.
 const WIDTH_MIN: usize = 40;
 
-/// A short summary shows so many findings in full, and so many more by their headings.
+/// The most findings that a short summary shows in full.
 const DETAILED_MAX: usize = 3;
+/// The most further findings that it lists by their headings.
 const HEADINGS_MAX: usize = 7;
 
-/// It shows fewer in full if they would take more lines than this, so that the verdict stays on the screen.
+/// A short summary shows fewer findings in full if they would take more lines than this, so that the verdict stays on
+/// the screen.
 const FINDING_LINES_MAX: usize = 25;
 
 /// How to lay a summary out.
@@ -43,7 +45,7 @@ impl Layout {
         let mut lines = Vec::new();
         for Fact { label, text, parts } in facts {
             let line = format!("{label}: {text}");
-            // Scripts read the short ones, such as `operations:`, also on a narrow terminal.
+            // Scripts parse short facts such as `operations:`, so these are not wrapped even on a narrow terminal.
             let layout = if line.chars().count() <= WIDTH { Self::default() } else { self };
             lines.extend(layout.paragraph(&line, ""));
             lines.extend(parts.iter().flat_map(|part| self.paragraph(part, "  ")));
@@ -89,14 +91,15 @@ impl Summary {
         lines
     }
 
-    /// Only the findings, indented to stand below another line.
+    /// Only the findings, indented to appear below another line.
     #[must_use]
     pub fn indented_findings(&self, layout: Layout) -> Vec<String> {
         let narrower = Layout { columns: Some(layout.width() - 2), ..layout };
         self.finding_lines(narrower).iter().map(|line| format!("  {line}").trim_end().to_owned()).collect()
     }
 
-    /// A short summary has those that fail the command.
+    /// The lines of the findings: all of them in full if the layout is verbose, and otherwise only those that fail the
+    /// command.
     fn finding_lines(&self, layout: Layout) -> Vec<String> {
         let width = layout.width();
         if layout.is_verbose {
@@ -119,7 +122,7 @@ impl Summary {
     }
 }
 
-/// As many in full as fit, and always the first.
+/// Shows as many findings in full as fit, but at least the first, and the others by their headings.
 fn short_findings(findings: &[&Diagnostic], width: usize) -> Vec<String> {
     let mut detailed = findings.len().min(DETAILED_MAX);
     loop {
@@ -137,7 +140,7 @@ fn short_findings(findings: &[&Diagnostic], width: usize) -> Vec<String> {
     }
 }
 
-/// The findings that are not shown in full.
+/// Lists the findings that are not shown in full by their headings, and only counts those beyond `HEADINGS_MAX`.
 fn headings(findings: &[&Diagnostic], width: usize) -> Vec<String> {
     let (listed, counted) = findings.split_at(findings.len().min(HEADINGS_MAX));
     let mut lines: Vec<_> = listed.iter().flat_map(|finding| finding.heading_lines(width)).collect();

@@ -8,10 +8,12 @@ use crate::text::visible::visible;
 
 const GAP: &str = "  ";
 
-/// With less room than this for the last column, its text continues at the left margin.
+/// If less room than this is left for the last column, a wrapped row continues near the left margin instead of under
+/// that column.
 const LAST_COLUMN_MIN: usize = 30;
 
-/// The lines of a paragraph, which begin with `first` and then with `later`. None for an empty one. A link stays whole.
+/// Wraps a paragraph. The first line is indented by `first` and the others by `later`. An empty paragraph has no lines.
+/// If the text has a link, no word is broken.
 pub(super) fn wrapped(text: &str, first: &str, later: &str, width: usize) -> Vec<String> {
     let has_url = text.contains("https://");
     wrap(text, Options::new(width).initial_indent(first).subsequent_indent(later).break_words(!has_url))
@@ -28,11 +30,13 @@ fn wrap(text: &str, options: Options<'_>) -> Vec<String> {
     }
     let text = visible(text);
     let lines = textwrap::wrap(&text, options.word_splitter(WordSplitter::NoHyphenation));
-    // A line may now begin with something that CI systems take for a command.
+    // Escape again: after wrapping, a line may begin with something that CI systems interpret as a command, such as
+    // `::error::`.
     lines.iter().map(|line| visible(line).into_owned()).collect()
 }
 
-/// Aligns the cells of each column, and leaves out the columns that are empty. A row that is too wide wraps in the last one.
+/// Aligns the cells of each column, and leaves out the columns that are empty. A row that is too wide wraps in its last
+/// column.
 pub(crate) fn columns(rows: &[Vec<String>], indent: &str, width: usize) -> Vec<String> {
     let rows: Vec<Vec<_>> = rows.iter().map(|row| row.iter().map(|cell| visible(cell)).collect()).collect();
     let mut widths = vec![0; rows.iter().map(Vec::len).max().unwrap_or(0)];
