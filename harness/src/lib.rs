@@ -172,7 +172,7 @@ pub fn main() -> ExitCode {
             }
             exit(e.verdict())
         }
-        // The panic has told its message already.
+        // The panic hook has already printed the message.
         Err(_) => exit(Verdict::Internal),
     }
 }
@@ -181,8 +181,8 @@ fn exit(verdict: Verdict) -> ExitCode {
     ExitCode::from(verdict.exit_code())
 }
 
-/// Logs go to standard error: warnings and a store node's events, unless `-q`, `-v` or `RUST_LOG` asks otherwise.
-/// Warnings also go to the status file.
+/// Sends logs to standard error: warnings and a store node's events, unless `-q`, `-v` or `RUST_LOG` sets another
+/// level. Warnings also go to the status file.
 fn start_logging(verbose: u8, quiet: bool, has_status_file: bool) {
     use tracing_subscriber::filter::{Targets, filter_fn};
     use tracing_subscriber::layer::{Layer, SubscriberExt};
@@ -195,14 +195,13 @@ fn start_logging(verbose: u8, quiet: bool, has_status_file: bool) {
         2 => "debug,openraft=warn,fuser=warn",
         _ => "trace",
     };
-    // A filter that cannot be read is as none.
+    // An invalid `RUST_LOG` is ignored.
     let asked = std::env::var("RUST_LOG").ok().filter(|filter| !filter.is_empty());
     let filter = asked.and_then(|filter| filter.parse::<Targets>().ok());
     let filter = filter.unwrap_or_else(|| default.parse().unwrap_or_default());
     // The signer's trace includes the access key ID.
     let filter = filter.with_target("aws_sigv4", tracing::level_filters::LevelFilter::OFF);
-    // What goes wrong with a line is not told on standard error by the library itself, which would panic where that is
-    // what went away.
+    // `tracing_subscriber` must not report a failed write: it does so on standard error, and panics if that is closed.
     let lines = || {
         tracing_subscriber::fmt::layer()
             .with_writer(|| terminal::Log)
@@ -218,7 +217,7 @@ fn start_logging(verbose: u8, quiet: bool, has_status_file: bool) {
     tracing_subscriber::registry().with(plain.and_then(others).and_then(warnings).with_filter(filter)).init();
 }
 
-/// Whether a line is a store node's event or a warning of the harness. The name of its module would only take room.
+/// Whether a log line is a store node's event or a warning of the harness. Such lines are printed without their module's name.
 fn is_for_users(line: &tracing::Metadata<'_>) -> bool {
     match line.target().split("::").next() {
         Some("growler_store") => *line.level() == tracing::Level::INFO,

@@ -2,8 +2,8 @@
 
 use std::process::ExitCode;
 
-/// A history of a million operations is tens of millions of small pieces: reading and checking one takes a sixth less
-/// time with mimalloc than with the system's allocator. The benchmarks use the same one.
+/// A history of a million operations takes tens of millions of small allocations. Reading and checking one takes a
+/// sixth less time with mimalloc than with the system's allocator. The benchmarks use the same allocator.
 #[global_allocator]
 static ALLOCATOR: growler::Allocator = growler::Allocator;
 
@@ -14,8 +14,8 @@ static ALLOCATOR: growler::Allocator = growler::Allocator;
 #[unsafe(link_section = ".init_array.00100")]
 static BEFORE_ALLOCATOR: extern "C" fn() = reserve_nothing_under_an_rlimit;
 
-/// Mimalloc reserves address space in arenas of 128 MiB or 1 GiB. One that only just fits under an rlimit would leave no
-/// room for any stack.
+/// Turns off mimalloc's arenas if an rlimit bounds the address space or the data segment. Mimalloc reserves arenas of
+/// 128 MiB or 1 GiB, and one that only just fits under the limit would leave no room for a thread's stack.
 #[cfg(target_os = "linux")]
 #[allow(unsafe_code)]
 extern "C" fn reserve_nothing_under_an_rlimit() {

@@ -4,18 +4,19 @@
 //! set-up → warm-up → main (nemesis) → heal → recovery → final reads → tear-down → check → report
 //! ```
 //!
-//! Data flows one way: generator → worker → client → system under test → recorder → `history.jsonl` →
-//! checks → verdict. Beside it runs plan → nemesis → evidence → `plan.json`. Nothing flows back but
-//! completions into the generator, and the signal to stop.
+//! Data flows one way: generator → worker → client → system under test → recorder → `history.jsonl` → checks → verdict.
+//! Faults take a parallel path: plan → nemesis → evidence → `plan.json`. Only completions (to the generator) and the
+//! stop signal flow back.
 //!
-//! [`phases`] are the sequence, and `set_up` what comes around it; [`control`] knows everything that can end a phase early.
-//! Whatever happens in one of them, the run goes on to the tear-down: what was broken is healed, what was started is
-//! stopped, and what was recorded stays. What happens to the nodes goes into the [`NodeLog`], and the rest into [`Notes`].
-//! Both end in one [`record`]. Then [`mod@end`] reads the history back from its file: what is judged is exactly what was kept.
+//! [`phases`] runs the phases under load, `set_up` does the set-up and the tear-down, and [`control`] ends a phase early.
+//! Whatever happens in a phase, the run reaches the tear-down: faults are healed, processes are stopped, and the history is kept.
+//! Events of the nodes go into the [`NodeLog`], and everything else into [`Notes`]. Both are merged into one [`record`]. Then
+//! [`mod@end`] reads the history back from its file, so that the checks see exactly what was stored.
 //!
-//! Running out of file descriptors or disk space is an `environment` verdict, never a finding. Growler raises its
-//! open-file limit as far as the system allows, and rejects a run that could need more. A run continues if stdout or
-//! stderr is closed.
+//! A *watch* (`growler watch`) is a series of runs against a system that stays up. Each of them is called a *window*.
+//!
+//! Running out of file descriptors or disk space is an `environment` verdict, never a finding. Growler raises its open-file limit
+//! as far as the system allows, and rejects a run that could need more. A run continues if stdout or stderr is closed.
 
 mod control;
 mod custom;
@@ -73,10 +74,10 @@ use crate::spec::TestSpec;
 use crate::status_file::{self, Record};
 use crate::target::{Connector, enter_namespaces};
 
-/// A wait for tables, streams or indexes of this length gets a note.
+/// A wait for tables, streams or indexes gets a note in the report if it takes at least this long.
 const NOTABLE_WAIT: Duration = Duration::from_secs(5);
 
-/// A run that has a folder and a clock.
+/// The state of a run, from the creation of its directory until its history is checked.
 struct Run {
     spec: TestSpec,
     /// The AWS settings; none with an external client.
@@ -90,11 +91,11 @@ struct Run {
     test: TestFile,
     notes: Notes,
     node_log: NodeLog,
-    /// What the workload is judged by; none before it has been set up.
+    /// Supplies the workload's checks and required functions. `None` until the workload's set-up has been attempted.
     driver: Option<Arc<dyn Criteria>>,
     /// The programs of the custom workload, once they have started.
     custom: Option<Arc<custom::Custom>>,
-    /// In a watch: the window's number, and what it shares with the others.
+    /// In a watch: this window's number, and the state that all windows share.
     window: Option<(u64, Arc<Tenancy>)>,
 }
 
@@ -105,19 +106,19 @@ struct Notes {
     usage: Vec<String>,
     /// What went wrong around the system under test: exit code 4.
     environment: Vec<String>,
-    /// The faults that are still active, each with the command that heals it.
+    /// The faults that could not be healed, each with the command that heals it.
     unhealed: Vec<String>,
-    /// Things a person should know that are no failure.
+    /// Remarks for the report, which do not affect the verdict.
     warnings: Vec<String>,
-    /// The same, where the kind of note matters.
+    /// Like `warnings`, for notes that have a kind of their own.
     typed: Vec<growler_checker::finding::Note>,
-    /// Defects of growler that showed.
+    /// Bugs in growler itself that the run ran into.
     internal: Vec<String>,
     /// The phase in which the user interrupted.
     interrupted: Option<String>,
-    /// The violation that became certain while the run was watched (`--fail-fast`).
+    /// The violation that the online monitor of `--fail-fast` found.
     alarm: Option<Alarm>,
-    /// The cap that ended the load.
+    /// The spending cap, such as `--max-requests`, that ended the load.
     cap: Option<CapReached>,
     /// The requests, write units and read units that the caps counted.
     spent: [u64; 3],
@@ -128,13 +129,13 @@ struct Notes {
     long_lags: Vec<std::ops::Range<u64>>,
 }
 
-/// Checks that the faults of a spec can be planned. Gives [`faults::plan`], as if the main phase began at once.
+/// Checks that the faults of a spec can be planned. Returns [`faults::plan`] for a main phase that begins at time zero.
 pub(crate) fn check(spec: &TestSpec) -> Result<Plan, CommandError> {
-    // A plan that cannot be made for this length is the user's mistake: say so before anything starts.
+    // Faults that do not fit the run's length are a usage error, which is reported before anything starts.
     faults::plan(spec, 0).usage()
 }
 
-/// Whether the monitor can be certain of every kind of violation in this test.
+/// Whether the online monitor of `--fail-fast` can detect every kind of violation that this test checks for.
 pub(crate) fn can_monitor_all(spec: &TestSpec) -> bool {
     fail_fast::limit(spec).is_none()
 }
@@ -143,7 +144,7 @@ pub(crate) fn can_monitor_all(spec: &TestSpec) -> bool {
 pub(crate) fn prepare_process() {
     crate::panics::watch();
     descriptors::raise();
-    // Fails only where a provider is installed already, which is as good.
+    // This fails only if a provider is already installed, and any provider will do.
     let _ = rustls::crypto::ring::default_provider().install_default();
 }
 
@@ -158,7 +159,7 @@ pub(crate) fn prepare(spec: &TestSpec) -> Result<(), CommandError> {
     Ok(())
 }
 
-/// Runs one test. An error is one that came before there was anything to judge.
+/// Runs one test. Returns an error only if the run could not begin: later failures are part of its verdict.
 pub(crate) fn run_test(spec: TestSpec) -> Result<Finished, CommandError> {
     prepare(&spec)?;
     let panics = crate::panics::Panics::current();
@@ -184,13 +185,13 @@ pub(crate) fn run_test(spec: TestSpec) -> Result<Finished, CommandError> {
         };
         Ok(Run::begin(spec, connector, interrupt, Progress::new())?.finish().await)
     });
-    // Tasks that are still waiting for an answer have nothing left to say.
+    // Do not wait for tasks that still await a response: the verdict is already written.
     runtime.shutdown_background();
     finished
 }
 
 impl Run {
-    /// Makes the folder and starts the clock.
+    /// Creates the run's directory and history file, and starts its clock.
     fn begin(
         spec: TestSpec,
         connector: Option<Arc<Connector>>,
@@ -230,7 +231,7 @@ impl Run {
         })
     }
 
-    /// Goes through all phases, and judges.
+    /// Runs all phases, then checks the history and writes the report.
     async fn finish(mut self) -> Finished {
         self.write_test();
         self.with_system().await;
@@ -248,7 +249,7 @@ impl Run {
         end::finish(context, self.folder, record).await
     }
 
-    /// None with an external client.
+    /// The log of requests and responses, with the secrets to redact from it. `None` with an external client.
     fn exchanges(&self) -> Option<end::Exchanges> {
         let secrets = self.connector.as_ref()?.credentials.secrets();
         Some(end::Exchanges { log: Arc::clone(&self.exchanges.log), secrets })
@@ -261,13 +262,13 @@ impl Run {
         }
     }
 
-    /// Tells of a phase that begins, and when that is.
+    /// Shows that a phase begins, and returns its start time for `end_phase`.
     fn begin_phase(&self, phase: PhaseKind, detail: &str) -> u64 {
         self.progress.phase(phase.name(), detail);
         self.clock.now_ns()
     }
 
-    /// Notes a phase that has ended.
+    /// Records the times of a phase that has ended, and whether the user interrupted the run during it.
     fn end_phase(&mut self, phase: PhaseKind, start_ns: u64) {
         let name = phase.name();
         let end_ns = self.clock.now_ns();

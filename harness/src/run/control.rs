@@ -84,12 +84,12 @@ impl Control {
         self.early_end.signal.alarm()
     }
 
-    /// Ends the monitoring, before the final reads: a part of them proves nothing.
+    /// Stops the online monitor. Call it before the final reads, because an incomplete set of them proves nothing.
     pub(crate) fn stop_monitoring(&self) {
         self.watcher.iter().for_each(Watcher::stop);
     }
 
-    /// The online monitor's result. No event may be recorded after this.
+    /// Waits for the online monitor and returns its result. No event may be recorded after this.
     pub(crate) async fn finish(self) -> Watched {
         match self.watcher {
             Some(watcher) => watcher.finish().await,

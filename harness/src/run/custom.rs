@@ -1,11 +1,11 @@
-//! `--workload custom`: the client names the functions and proposes their arguments, and `--model-command` judges the results
-//! (`docs/reference/protocols.md#proposing-operations`).
+//! `--workload custom`: the client names the functions and proposes their arguments, and `--model-command` checks the
+//! results (`docs/reference/protocols.md#proposing-operations`).
 //!
-//! Together they make a [`CustomModel`], which runs as that of a Rust program does. One more process of the client serves
-//! only proposals, so that none waits for the system under test.
+//! The two programs form a [`CustomModel`], which runs like a model written in Rust. An extra process of the client
+//! serves only proposals, so that a proposal never waits for the system under test.
 //!
-//! Recovery probes send the first function that changes the state, and the first read, to unused keys. At the end, each read
-//! goes to every key.
+//! Recovery probes send the first function that changes the state, and the first read, to unused keys. The final reads
+//! call each read-only function on every key.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -22,19 +22,19 @@ use crate::judge::model_command::{ModelCommand, Process, START};
 use crate::linked::model::{AnyModel, CustomModel, RESERVED};
 use crate::spec::{ClientCommand, PROPOSE, TestSpec, UserClient, check_operations};
 
-/// The functions of the protocol, which are no operations.
+/// The functions that belong to the client protocol itself, and are not operations of the workload.
 const OF_PROTOCOL: [&str; 3] = [PROPOSE, "set-up", "tear-down"];
 /// How long a proposal may take. The load waits for it.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// The user's two programs.
+/// The user's two programs: the model, and the client process that proposes arguments.
 pub(super) struct Custom {
     pub(super) model: ModelCommand,
     proposer: Mutex<Proposer>,
 }
 
 struct Proposer {
-    /// The error is why it has ended early.
+    /// `Ok(None)` once the proposals have ended normally, and `Err` with the reason if the process failed.
     process: Result<Option<Process>, String>,
     last_id: u64,
     /// Each function's latest argument.
@@ -42,7 +42,7 @@ struct Proposer {
 }
 
 impl Custom {
-    /// Asks both programs what they offer, and blocks meanwhile. `nodes` are names and URLs.
+    /// Starts both programs, and builds the workload from the functions that they list. It blocks. `nodes` are `(name, URL)`.
     pub(super) fn start(
         spec: &TestSpec,
         nodes: &[(String, String)],
@@ -57,6 +57,7 @@ impl Custom {
         let (reads, writes) = functions(offered, &read_only).map_err(SetUpFailure::Usage)?;
         let needs = [writes, reads].concat().leak();
         check_operations(&spec.options.slo, needs).map_err(|e| SetUpFailure::Usage(e.to_string()))?;
+        // Request one argument for each function now, so that `latest` has a fallback for all of them.
         let mut proposer = Proposer { process: Ok(Some(process)), last_id: 0, latest: HashMap::new() };
         needs.iter().for_each(|f| proposer.propose(f, 1, 0));
         if let Err(why) = proposer.process {
@@ -75,7 +76,7 @@ impl Custom {
 }
 
 impl AnyModel for Custom {
-    /// A generator cannot fail, so after a failure it gets the function's latest argument again.
+    /// Requests an argument from the client. A generator cannot fail, so once the client has, the last argument is reused.
     fn argument(&self, function: &str, unique: u64, random: u64) -> Value {
         let mut proposer = self.proposer.lock();
         proposer.propose(function, unique, random);
@@ -91,7 +92,7 @@ impl Proposer {
     fn propose(&mut self, f: &str, unique: u64, random: u64) {
         let Ok(Some(process)) = &mut self.process else { return };
         self.last_id += 1;
-        // Every language can hold 32 bits.
+        // The seed is cut to 32 bits, which every language can represent exactly.
         let call = Call::custom(PROPOSE, None, json!({"f": f, "unique": unique, "seed": random >> 32}));
         let argument = process.exchange(&call.line(self.last_id), PATIENCE).and_then(|line| {
             match call.reply(self.last_id, &line) {
@@ -106,7 +107,7 @@ impl Proposer {
     }
 }
 
-/// Starts the client, and returns it with the functions that it names.
+/// Starts the client process for proposals, and returns it with the functions that its `ready` message lists.
 fn greet(
     spec: &TestSpec,
     client: &ClientCommand,
@@ -131,7 +132,7 @@ fn greet(
 
 type Functions = &'static [&'static str];
 
-/// The client's read-only functions and its others, each as often as it names them.
+/// Splits the client's functions into reads and writes. Duplicates are kept, so a function listed twice is drawn twice as often.
 fn functions(
     mut offered: Vec<String>,
     read_only: &BTreeSet<String>,

@@ -19,19 +19,20 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use super::load::burst;
 use crate::spec::{TestSpec, needs};
 
-/// Standard streams, the runtime's own, signals, the history, the scratch folder's lock, a file being written.
+/// What growler always needs: standard streams, the runtime, signals, the history, the scratch directory's lock, and a
+/// file that is being written.
 const OF_A_PROCESS: u64 = 32;
 /// The kinds of request that a probe makes, at most ([`growler_workloads::probe::Service`]).
 const SERVICES: u64 = 3;
 /// A node keeps two connections to each of the others, and dials a new one before the old one has ended.
 const PER_PEER: u64 = 4;
-/// A reserved port and a listener.
+/// A proxied link has a reserved port and a listener.
 const PER_LINK: u64 = 2;
 /// A proxied connection has two sockets.
 const PER_PROXIED: u64 = 2;
 /// An external client has three pipes, a process to wait for, and a socket to its watchdog. One is spare for a restart.
 const PER_CLIENT_PROCESS: u64 = 6;
-/// A node's `node.times`, and its leader probe: a connection, or a command's output and process.
+/// Sampling a node takes its `node.times` file and its leader probe: a connection, or a command's pipes and process.
 const PER_SAMPLED: u64 = 6;
 
 /// Raises the soft limit as far as the system allows.
@@ -80,13 +81,13 @@ struct Load {
     intercepted: bool,
     /// Whether the nodes' logs and leaders are sampled.
     sampled: bool,
-    /// Keys that a probe asks for.
+    /// The number of probe keys: one for each partition.
     probed: u64,
     /// How often a client may time out and reconnect while a fault holds its old connections open.
     given_up: u64,
     /// The clients that each node has for bursts.
     burst: u64,
-    /// The clients of surges and noise.
+    /// The extra clients of the fault `surge` and of the workload `noisy-neighbour`.
     extra: u64,
     /// The read-only clients, each of which stays with its node.
     readers: u64,
@@ -118,12 +119,12 @@ impl Load {
         }
     }
 
-    /// The most that one process may need.
+    /// The most descriptors that any one process may need: growler, or a node of the bundled store.
     fn most(self) -> u64 {
         total(&self.harness()).max(if self.bundled { self.node() } else { 0 })
     }
 
-    /// What growler itself may have open, and what for.
+    /// The descriptors that growler itself may have open, as `(purpose, count)`.
     fn harness(self) -> Vec<(String, u64)> {
         let Self { clients, nodes, probed, .. } = self;
         let sides = 1 + PER_PROXIED * (u64::from(self.proxied) + u64::from(self.intercepted));
@@ -165,7 +166,7 @@ impl Load {
         besides_clients(nodes as usize - 1) + clients * (1 + given_up) + probes + self.burst() + self.extra
     }
 
-    /// Bursts shrink with the concurrency, including one that the error message suggests.
+    /// The burst clients of each node. The cap on them is applied again here, because `check` also tries lower concurrencies.
     fn burst(self) -> u64 {
         self.burst.min(2 * self.clients)
     }
@@ -175,7 +176,7 @@ fn total(parts: &[(String, u64)]) -> u64 {
     parts.iter().map(|(_, count)| count).sum()
 }
 
-/// The longest time for which a fault hides from one end of a connection that the other has closed it.
+/// The longest planned fault that keeps connections half-open: one end does not learn that the other has closed.
 fn longest_hold(plan: &Plan) -> Duration {
     let holds = plan.faults.iter().filter(|fault| Property::HoldsConnections.holds_for(&fault.fault));
     Duration::from_nanos(holds.map(|f| f.planned[1].saturating_sub(f.planned[0])).max().unwrap_or_default())

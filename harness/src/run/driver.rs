@@ -1,6 +1,7 @@
 //! How a run talks to the system under test: through growler's own [`dynamodb`] client, or an [`external`] one.
 //!
-//! The phases see only a [`Driver`]. It supplies the workload, and everything that depends on the protocol.
+//! The phases see only a [`Driver`]. It supplies the workload, and everything that depends on the protocol. An *executor* sends
+//! one client's operations, by default to its *home* node. A *service* is a kind of request, such as a strong read or a write.
 
 pub(crate) mod adaptation;
 pub(crate) mod carried_registers;
@@ -34,11 +35,11 @@ const PROBE_KEY: &str = "probe";
 pub(crate) struct Prepared {
     /// One probe key for each partition, as `(key, partition)`.
     pub(crate) keys: Vec<(String, String)>,
-    /// What recovery probes ask for.
+    /// The kinds of request that recovery probes send.
     pub(crate) services: &'static [Service],
     /// The events that the set-up recorded.
     pub(crate) before: Vec<Event>,
-    /// What the system lacks and the workload does without.
+    /// Notes on features that the system lacks, and that the workload therefore does not use.
     pub(crate) notes: Vec<Note>,
     /// Whether the system has each optional feature that was probed.
     pub(crate) features: FeatureSupport,
@@ -48,15 +49,15 @@ pub(crate) struct Prepared {
 pub(crate) enum SetUpFailure {
     /// The workload cannot run this way: exit code 254.
     Usage(String),
-    /// The same, although nothing is wrong with the server or the options.
+    /// Like `Usage`, but because the server does not offer what the workload tests, or growler cannot test it there.
     Limited(Limitation, String),
-    /// Something did not work: exit code 4.
+    /// The system or the machine failed: exit code 4.
     Environment(String),
 }
 
-/// What a workload's history is judged by.
+/// The checks and the coverage requirements that apply to a workload's history.
 pub(crate) trait Criteria: Send + Sync {
-    /// The checks of the history against `promise`.
+    /// The checks of the history against the consistency model `promise`.
     fn checks(&self, promise: &str) -> Vec<Box<dyn Check>>;
 
     /// Functions that must succeed at least once.
@@ -72,7 +73,7 @@ pub(crate) trait Driver: Criteria {
     /// Prepares the system for the load. Called once, and may be cancelled.
     async fn set_up(&mut self) -> Result<Prepared, SetUpFailure>;
 
-    /// Opens an executor whose home is `node`.
+    /// Opens an executor that sends to `node`, unless an operation names another node.
     fn executor(&self, node: usize) -> anyhow::Result<Box<dyn Executor>>;
 
     /// Opens an executor of `node` whose connection no other executor uses, so that it never waits for a write.
@@ -85,13 +86,14 @@ pub(crate) trait Driver: Criteria {
         false
     }
 
-    /// Asks `node` for one service, once, outside the history.
+    /// Sends one request of the kind `service` to `node`, without a retry. It is not recorded in the history.
     async fn probe(&self, node: usize, key: &str, service: Service) -> Result<(), RequestError>;
 
-    /// The same at a follower, or past the cluster's endpoint. None if the client cannot reach the node by itself.
+    /// Like `probe`, but reaches the node itself even if it is a follower or is behind the cluster's shared endpoint.
+    /// Returns `None` if the client has no way to do that.
     async fn probe_directly(&self, node: usize, service: Service) -> Option<Result<(), RequestError>>;
 
-    /// After a failed set-up: tries to make probes possible, and returns what they may ask for.
+    /// After a failed set-up, tries to make probes possible. If they are, returns the kinds of request that they may send.
     async fn salvage_probes(&self) -> Option<&'static [Service]>;
 
     /// Undoes the set-up, also a partial one, and returns notes for the report.
@@ -100,10 +102,11 @@ pub(crate) trait Driver: Criteria {
     /// The source of operations. Called once, after the set-up.
     fn generator(&self) -> Box<dyn Generator>;
 
-    /// Why the clients, and not the system, may have made this node, or any, miss a round of probes.
+    /// Returns a reason if a failure of the clients, not of the system, may explain why `node` missed this round of
+    /// probes. Without `node`, it concerns the probes of the cluster as a whole.
     fn hindrance(&self, node: Option<&str>, round: &Round) -> Option<String>;
 
-    /// The cluster, with the faults that the clients add to it.
+    /// Wraps the cluster so that the nemesis can also inject request faults, which the clients implement.
     fn with_faults(&self, cluster: Arc<dyn Cluster>) -> Arc<dyn Cluster> {
         cluster
     }
@@ -116,7 +119,7 @@ pub(crate) trait Driver: Criteria {
         Vec::new()
     }
 
-    /// Why the clients cannot go on.
+    /// Why the clients cannot continue, for example because their credentials have expired.
     fn lapse(&self) -> Option<String> {
         None
     }
@@ -126,7 +129,7 @@ pub(crate) trait Driver: Criteria {
         None
     }
 
-    /// Releases what the caps reserve for the final reads.
+    /// Lets the final reads use the part of the spending caps that is reserved for them.
     fn begin_final_reads(&self) {}
 
     /// The requests, write units and read units that the caps have counted.

@@ -109,7 +109,7 @@ fn selected_cases(spec: &TestSpec) -> usize {
     spec.cases.selected.as_ref().map_or_else(|| sweep_ids().count(), BTreeSet::len)
 }
 
-/// What all these runs would do to the endpoints, taken together, with so many at a time.
+/// Describes the combined duration, tables and cost of these runs, when `at_a_time` of them run in parallel.
 pub(crate) fn outlook_of_all(specs: &[TestSpec], at_a_time: u32) -> Vec<String> {
     let (untimed, timed): (Vec<_>, Vec<_>) = specs.iter().partition(|spec| spec.ends_with_cases());
     let load: Duration = timed.iter().map(|spec| spec.load.time).sum();
@@ -128,7 +128,7 @@ pub(crate) fn outlook_of_all(specs: &[TestSpec], at_a_time: u32) -> Vec<String> 
     lines
 }
 
-/// What a watch with such windows would spend in an hour. None unless growler's own client tests an endpoint.
+/// Estimates what a watch with this spec for each window spends in an hour. `None` unless growler's own client tests an endpoint.
 pub(crate) fn hourly_outlook(window: &TestSpec, caps: [Option<u64>; 3]) -> Option<String> {
     if window.client.is_some() || !matches!(window.target, Target::Endpoints(_)) {
         return None;
@@ -214,7 +214,7 @@ fn describe_limits(limits: &[Limit]) -> String {
         return only.to_string();
     }
 
-    // Several runs may each have a part of what the user gave, so the values are left out.
+    // The runs may divide the user's `--rate` and caps among them, so only the flags are named, not their values.
     let mut flags = BTreeSet::new();
     let mut assumption = None;
     for limit in limits {

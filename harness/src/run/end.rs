@@ -26,11 +26,11 @@ use crate::interrupt::Interrupt;
 use crate::judge::{Checked, Checks, Loaded, Pace, baseline, sensitivity};
 use crate::spec::TestSpec;
 
-/// What a run came to.
+/// The outcome of a run.
 pub(crate) struct Finished {
     /// The verdict and all that led to it.
     pub(crate) results: Results,
-    /// The run's folder.
+    /// The run's directory.
     pub(crate) folder: PathBuf,
 }
 
@@ -43,7 +43,7 @@ pub(super) struct Exchanges {
     pub(super) secrets: Vec<String>,
 }
 
-/// What the process that checks a run brings to it.
+/// The inputs of the checks that are not in the run's record. The child that checks a window of a watch builds its own.
 pub(super) struct Context {
     pub(super) spec: TestSpec,
     pub(super) interrupt: Interrupt,
@@ -54,7 +54,7 @@ pub(super) struct Context {
     pub(super) exchanges: Option<Exchanges>,
 }
 
-/// A run between its record and its verdict.
+/// A run whose load has ended, while its verdict is being computed.
 struct Ending {
     context: Context,
     run: RecordedRun,
@@ -63,7 +63,7 @@ struct Ending {
     loaded: Loaded,
 }
 
-/// Checks, judges and reports.
+/// Checks the history, decides the verdict, and writes the results and the report.
 pub(super) async fn finish(context: Context, folder: RunFolder, record: Record) -> Finished {
     context.progress.phase("check", "");
     let run = RecordedRun { folder, test: record.test, end: record.end };
@@ -72,7 +72,7 @@ pub(super) async fn finish(context: Context, folder: RunFolder, record: Record) 
     let loaded = read.clone().unwrap_or_else(|_| Loaded::empty());
     let mut ending = Ending { context, run, load: record.load, guard, loaded };
 
-    // Before the checks, which may use up the memory: `growler check` can repeat those, but not this.
+    // Coverage comes first, since the checks may use up the memory. `growler check` can repeat the checks, but not this.
     let covered = match read {
         Ok(_) => ending.measure_coverage().await,
         Err(gap) => Err(gap),
@@ -100,7 +100,7 @@ pub(super) async fn finish(context: Context, folder: RunFolder, record: Record) 
 }
 
 impl Ending {
-    /// Keeps a gap that no later check can fill.
+    /// Stores an unfinished step in the run's record, so that it also affects the verdict of a later `growler check`.
     fn store(&mut self, (verdict, why): Gap) {
         if verdict == Verdict::Internal {
             self.run.end.internal.push(why);
@@ -140,21 +140,22 @@ impl Ending {
         }
     }
 
-    /// Whether these anomalies could be those of a system without a disk. It may also have lost its tables, and not recover.
+    /// Whether the anomalies `found` may only mean that the cluster keeps its data in memory: all nodes were restarted
+    /// at once, and then data was lost or the cluster did not recover (it may have lost its tables).
     fn may_have_lost_memory(&self, found: &[&str]) -> bool {
         let has_restarted = self.run.test.disruptions.as_ref().is_some_and(|all| all.full_restarts > 0);
         let has_loss =
             found.iter().any(|name| name.starts_with("lost-")) || !self.run.end.not_recovered.is_empty();
-        // A single node has no minority to set.
+        // The note advises limiting faults to a minority of the nodes, which a single node does not have.
         has_restarted
             && has_loss
             && self.context.spec.target.cluster().is_some_and(|file| file.nodes.len() > 1)
     }
 
-    /// The defect, if the checks do not confirm the alarm of `--fail-fast`.
+    /// Describes a bug in growler if the checks do not confirm the alarm of `--fail-fast`.
     fn false_alarm(&self, evaluation: &Evaluation) -> Option<String> {
         let events = match self.loaded.long() {
-            // Its findings may be too many to list those of every key.
+            // A long history may have too many findings to list them for every key, so any finding confirms the alarm.
             Some(_) if evaluation.validity() == Validity::Invalid => return None,
             Some(_) => self.loaded.history.events().last()?.index as usize,
             None => self.loaded.history.events().len(),
@@ -198,7 +199,8 @@ impl Ending {
         self.run.test.baseline = Some(gate);
     }
 
-    /// The step that chooses the workload's checks, and those that its recorded calls allow. It may copy the history.
+    /// Returns a closure that selects the checks: the workload's, and those that the recorded API calls allow. It may
+    /// copy the history, so run it under the memory limit. `None` if the workload was never created.
     fn planning(&self) -> Option<impl FnOnce() -> Plan + Send + use<>> {
         let spec = &self.context.spec;
         let history: &'static History<'static> = self.loaded.history;
@@ -209,8 +211,7 @@ impl Ending {
         Some(move || Plan::of_checks(model, &promise, checks, history, strict_indexes))
     }
 
-    /// Runs the checks. When the time for the end of the run is over, or the user insists, those that have not answered are
-    /// *unknown*.
+    /// Runs the checks. Those that are unfinished at the time limit, at the memory limit or at a second Ctrl-C are *unknown*.
     async fn check(&self, pace: &Pace) -> Evaluation {
         let Context { spec, interrupt, progress, .. } = &self.context;
         let memory = self.guard.memory;
@@ -254,8 +255,8 @@ impl Ending {
         checks.run(over, |line| progress.phase("check", line)).await
     }
 
-    /// Asks how much a run that passes so far would have shown. An interruption ends that; what was measured by then is
-    /// dropped.
+    /// If the run passes so far, measures its sensitivity: the fraction of anomalies that the checks detect when these
+    /// are inserted into copies of the history. An interruption discards the measurement.
     async fn measure_sensitivity(&mut self, checked: &Checked, pace: &Pace) {
         let Context { spec, interrupt, progress, .. } = &self.context;
         if interrupt.requested() || !sensitivity::matters(checked, &self.run) {
@@ -286,14 +287,15 @@ impl Ending {
         }
     }
 
-    /// Writes every file of the run's folder. A finding stands, whatever the disk says; a pass that cannot be kept is no pass.
+    /// Writes the results, the exchanges and the report. If a write fails, a violation is still reported, but a pass
+    /// becomes `environment`.
     async fn write_down(&mut self, mut checked: Checked) -> Results {
         self.context.progress.phase("report", "");
         let loaded = self.loaded;
         let folder = self.run.folder.clone();
 
-        // The log is discarded before the verdict is written, and the exchanges are written after it: on a full disk the
-        // verdict gets the space.
+        // The exchange log is deleted before the verdict is written, and `exchanges.json` is written after it, so that
+        // the verdict gets the space on a full disk.
         let exchanges = self.collect_exchanges(&checked).await.unwrap_or_else(|(_, why)| {
             self.remark(why);
             None
@@ -306,6 +308,7 @@ impl Ending {
             results = self.keep(&checked);
         }
 
+        // Render the report. If that cannot finish, render one without operations.
         let shown = results.clone();
         let show = move || {
             let failures = loaded.recording.show(&folder, &shown, step_summary().as_deref());

@@ -1,14 +1,14 @@
 //! `--fail-fast`: checks the history as it is recorded, and ends the run at a certain violation.
 //!
 //! The load passes each event on under the lock that orders the history. A thread of its own, the *monitor*, runs the
-//! workload's checks on them ([`periodic_check`]), and no worker waits for it. If [`BACKLOG`] events ever queue up, the rest
-//! of the run is not monitored, and a warning says so. [`Growing`] decides which findings are certain and will not be
-//! allowed. Only such a finding raises the alarm.
+//! workload's checks on them ([`periodic_check`]), and no worker waits for it. If [`BACKLOG`] events ever queue up, the
+//! rest of the run is not monitored, and a warning says so. [`Growing`] decides which findings are *certain*: no later
+//! event can explain them, and they will not be allowed. Only such a finding raises the *alarm*.
 //!
-//! An alarm ends the load as `--time` would: open operations complete or time out, active faults are healed, and later ones
-//! are skipped. Recovery is neither awaited nor checked. Final reads follow if the system serves them soon: they
-//! distinguish a stale read from a lost write. Then the whole history is checked as usual, and only that check decides the
-//! verdict. If it finds nothing where the alarm was, that is a defect of growler ([`contradiction`]).
+//! An alarm ends the load as `--time` would: open operations complete or time out, active faults are healed, and later
+//! ones are skipped. Recovery is neither awaited nor checked. Final reads follow if the system serves them soon: they
+//! distinguish a stale read from a lost write. Then the whole history is checked as usual, and only that check decides
+//! the verdict. If it does not confirm the alarm, that is a bug in growler ([`contradiction`]).
 
 mod periodic_check;
 
@@ -33,15 +33,15 @@ use crate::spec::TestSpec;
 /// The models whose alarms have the general name [`OF_REGISTERS`], because the final reads may still change the specific one.
 const REGISTERS: [&str; 2] = ["register", "cas-register"];
 const OF_REGISTERS: &str = "nonlinearizable";
-/// Events that may wait for the monitor: some tens of megabytes.
+/// The most events that may be queued for the monitor. They take some tens of megabytes.
 const BACKLOG: usize = 1 << 16;
-/// The footprint of the events that the monitor keeps.
+/// The most memory that the events kept by the monitor may take.
 const BYTES_MAX: u64 = 128 << 20;
 
 /// How long the monitor may take to end its last check.
 const LAST_CHECK: Duration = Duration::from_secs(2);
 
-/// How a run is monitored.
+/// The configuration and the growing history of a monitor, before its thread starts.
 pub(crate) struct Watching {
     history: Growing,
     is_of_registers: bool,
@@ -78,7 +78,7 @@ fn subject(spec: &TestSpec) -> Subject<'_> {
     }
 }
 
-/// What the monitor of this test cannot be certain of, as a sentence.
+/// A sentence that names the violations which the monitor cannot detect in this test, if there are any.
 pub(crate) fn limit(spec: &TestSpec) -> Option<String> {
     let checks = match checks_for(spec.workload.model, &spec.promise) {
         Ok(checks) => checks.iter().map(|check| check.name()).collect(),
@@ -91,12 +91,12 @@ pub(crate) fn limit(spec: &TestSpec) -> Option<String> {
 /// A violation that has become certain.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Alarm {
-    /// The anomaly's name so far. None in the history of a register.
+    /// The anomaly's name so far. `None` if a register is not linearizable, since the final reads may change that name.
     kind: Option<String>,
     key: Option<Key>,
     /// The last event that was checked.
     index: u64,
-    /// When that was, ns since the run began.
+    /// The time of that event, in nanoseconds since the run began.
     time: u64,
 }
 
@@ -106,7 +106,7 @@ impl Alarm {
         self.kind.as_deref().unwrap_or(OF_REGISTERS)
     }
 
-    /// What is certain, as the beginning of a sentence.
+    /// Says when and on which key the violation became certain, as the beginning of a sentence.
     pub(crate) fn describe(&self) -> String {
         let Self { kind, index, time, .. } = self;
         let (key, seconds) = (self.key(), *time as f64 / 1e9);
@@ -119,7 +119,7 @@ impl Alarm {
     }
 }
 
-/// Where the load hands the events over.
+/// The bounded queue through which the load sends events to the monitor.
 #[derive(Debug)]
 pub(crate) struct EventFeed {
     /// None once monitoring has ended.
@@ -134,7 +134,7 @@ impl EventFeed {
         (Self { sender, overflowed: AtomicBool::new(false) }, receiver)
     }
 
-    /// Hands an event over; it was recorded right now, and no other since. Never waits.
+    /// Queues an event without blocking. Call it in the order of the history. A full queue ends the monitoring.
     pub(crate) fn send(&self, event: Event) {
         let mut sender = self.sender.lock();
         let Some(open) = sender.as_ref() else { return };
@@ -150,7 +150,7 @@ impl EventFeed {
     }
 }
 
-/// What the monitor's thread and the driver share.
+/// The flags that the monitor's thread shares with its `Watcher`.
 #[derive(Debug, Default)]
 struct Shared {
     stop: AtomicBool,
@@ -173,9 +173,9 @@ pub(crate) struct Watcher {
 pub(crate) struct Watched {
     /// The alarm, if there was one.
     pub(crate) alarm: Option<Alarm>,
-    /// What was not watched, as a sentence.
+    /// A sentence that says why a part of the history was not monitored.
     pub(crate) warning: Option<String>,
-    /// A defect of growler, as a sentence.
+    /// A sentence that reports a panic of the monitor.
     pub(crate) defect: Option<String>,
 }
 
@@ -242,12 +242,12 @@ impl Watcher {
 pub(crate) struct AlarmSignal(Option<watch::Receiver<Option<Alarm>>>);
 
 impl AlarmSignal {
-    /// One that never rings.
+    /// A signal that is never raised.
     pub(crate) fn never() -> Self {
         Self(None)
     }
 
-    /// Waits for the alarm; for ever, where none comes.
+    /// Waits for the alarm. It never returns if none is raised.
     pub(crate) async fn raised(&self) {
         if let Some(mut alarm) = self.0.clone()
             && alarm.wait_for(Option::is_some).await.is_ok()
@@ -262,8 +262,9 @@ impl AlarmSignal {
     }
 }
 
-/// A defect of growler, as a sentence: the check of the whole history, of so many events, found nothing
-/// where the alarm was. None where the check could not decide, or the event did not get into the history.
+/// Describes a bug in growler if the checks of the whole history do not confirm the alarm. `events` is the history's length.
+///
+/// Returns `None` also if a check could not decide, or if the alarm's event was never written to the history.
 pub(crate) fn contradiction(
     alarm: &Alarm,
     checks: &BTreeMap<String, CheckResult>,

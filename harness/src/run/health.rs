@@ -1,7 +1,8 @@
-//! Reports a watch's events as they happen, and detects outages: for each endpoint, and for reads and writes apart.
+//! Detects outages during a watch, and reports them and the watch's other events as they happen. Each endpoint is
+//! tracked separately, and so are its reads and its writes.
 //!
-//! An outage belongs to one endpoint while another is known to serve such requests. Otherwise it belongs to the whole system,
-//! so that one cause is reported once.
+//! An outage is attributed to one endpoint while another is known to serve the same kind of request. Otherwise it is
+//! attributed to the whole system, so that one cause is reported once.
 
 mod record;
 #[cfg(test)]
@@ -53,12 +54,12 @@ pub(crate) struct Outage {
     pub(crate) scope: Scope,
     /// The URL, unless several endpoints are affected.
     pub(crate) endpoint: Option<String>,
-    /// Whether no request of a kind succeeds. Otherwise most fail.
+    /// True if no request of the affected kind succeeds, and false if only most of them fail.
     pub(crate) is_total: bool,
     pub(crate) began: Instant,
-    /// For its alarm: what had failed for how long when it was noticed.
+    /// The text of its alert: what had been failing, and for how long, when the outage was detected.
     pub(crate) explanation: String,
-    /// What failed and where, when it was noticed.
+    /// Like `explanation`, without the duration.
     symptom: String,
 }
 
@@ -87,18 +88,18 @@ pub(crate) trait Listener: Send + Sync {
     /// The online monitor is certain of a violation.
     fn violation(&self, kind: &str, explanation: String);
     fn outage_begins(&self, outage: &Outage);
-    /// `is_narrowed`: it continues as the outage of single endpoints.
+    /// `is_narrowed` means that an outage of the whole system continues as outages of single endpoints.
     fn outage_ends(&self, outage: &Outage, is_narrowed: bool);
-    /// An endpoint has begun or ceased to serve such requests.
+    /// An endpoint has started or stopped serving this kind of request.
     fn serves(&self, endpoint: &str, access: Access, serves: bool);
 }
 
-/// What each endpoint serves, across windows. Indexes wrap around, so one endpoint can stand for a whole cluster.
+/// The health of each endpoint, across windows. Node indexes wrap around, so that all nodes can map to one shared endpoint.
 pub(crate) struct Health {
     pub(crate) listener: Arc<dyn Listener>,
     urls: Vec<String>,
     outage_after: Duration,
-    /// Nodes that growler runs are never avoided: their silence is a finding.
+    /// Whether the load may avoid failing endpoints. False for nodes that growler runs, whose failure to respond is a finding.
     may_avoid: bool,
     state: Mutex<State>,
     avoided: watch::Sender<Vec<usize>>,
@@ -109,7 +110,7 @@ struct State {
     /// By endpoint and [`Access`].
     records: Vec<[Record; 2]>,
     outages: BTreeMap<Scope, Outage>,
-    /// The outages that are over but belong to no window yet, with their ends.
+    /// The outages that have ended since the last window did, with their end times.
     ended: Vec<(Outage, Instant)>,
     expects_failures: bool,
 }
@@ -141,12 +142,13 @@ impl Health {
         self.served_at(Instant::now(), node % self.urls.len(), access);
     }
 
-    /// A request that was sent at `sent` was not served.
+    /// Records the failure of a request that was sent at `sent`.
     pub(crate) fn failed(&self, node: usize, access: Access, sent: Instant, error: &str) {
         self.failed_at(Instant::now(), node % self.urls.len(), access, sent, error);
     }
 
-    /// Has these requests probed, unless they are already.
+    /// Counts one failure, so that probes of this kind of request start at this endpoint. Does nothing if failures are
+    /// already counted there, or are expected.
     pub(crate) fn doubt(&self, node: usize, access: Access, sent: Instant) {
         let mut state = self.state.lock();
         let is_excused = state.expects_failures;
@@ -178,10 +180,12 @@ impl Health {
             return;
         }
         record.fail(sent);
+        // Steer the load away from an endpoint that keeps failing.
         if !record.is_unfit && record.has_failed_for(now, self.outage_after.min(AVOID_AFTER)) {
             record.is_unfit = true;
             self.steer(&state);
         }
+        // Then begin an outage, or move these requests from the system's outage to one of their endpoint.
         let record = state.records[node][access as usize];
         let Some(scope) = self.new_scope(&state, now, node, access) else { return };
         state.records[node][access as usize].outage = Some(scope);
@@ -196,7 +200,7 @@ impl Health {
         }
     }
 
-    /// The outage that these requests belong to from now on, if that changes.
+    /// The scope of the outage that this endpoint's `access` requests now belong to. `None` if it is unchanged.
     fn new_scope(&self, state: &State, now: Instant, node: usize, access: Access) -> Option<Scope> {
         let record = &state.records[node][access as usize];
         let mut others = state.others(node, access);
@@ -206,7 +210,7 @@ impl Health {
                 let is_alone = others.any(|other| other.is_healthy() && other.served > Some(began));
                 Some(if is_alone { Scope::Endpoint(node) } else { Scope::System })
             }
-            // Others have come back. While the system's outage lasts, their next failure would not be reported.
+            // Narrow the outage once another endpoint has recovered. Otherwise that one's next failure would not be reported.
             Some(Scope::System) if record.is_silent_for(now, self.outage_after) => {
                 let wait = self.outage_after.max(AVOID_AFTER);
                 others.any(|other| other.is_healthy_for(wait)).then_some(Scope::Endpoint(node))
@@ -225,7 +229,7 @@ impl Health {
     ) -> Outage {
         let (records, url) = (&state.records[node], &self.urls[node]);
         let record = &records[access as usize];
-        // Where most requests fail, one endpoint can be silent by chance.
+        // If most requests fail everywhere, all at one endpoint may fail by chance. That is not a total outage.
         let serves = |other: &Record| other.served.is_some_and(|at| now - at < self.outage_after / 2);
         let is_total = record.is_silent_for(now, self.outage_after)
             && (scope != Scope::System || !state.others(node, access).any(serves));
@@ -242,7 +246,7 @@ impl Health {
         Outage { scope, endpoint: is_one.then(|| url.clone()), is_total, began, explanation, symptom }
     }
 
-    /// Ends an outage if nothing belongs to it any more.
+    /// Ends the outage of `scope` if no endpoint's reads or writes belong to it any more.
     fn leave(&self, state: &mut State, now: Instant, scope: Scope, is_narrowed: bool) {
         if state.records.iter().flatten().all(|record| record.outage != Some(scope))
             && let Some(outage) = state.outages.remove(&scope)
@@ -270,12 +274,13 @@ impl Health {
         self.avoided.subscribe()
     }
 
-    /// While faults are injected, failures begin no outage: the recovery probes decide.
+    /// Sets whether faults are being injected. If so, failures begin no outage, and the recovery probes decide instead.
     pub(crate) fn expect_failures(&self, expects: bool) {
         self.state.lock().expects_failures = expects;
     }
 
-    /// Whether a probe would tell something: if these requests have recovered, or if they share the trouble of others.
+    /// Whether to probe this kind of request at this endpoint: to see if it has recovered from its own failures, or if
+    /// it is affected by failures elsewhere.
     pub(crate) fn needs_probe(&self, node: usize, access: Access) -> bool {
         let state = self.state.lock();
         let record = &state.records[node][access as usize];
@@ -286,7 +291,7 @@ impl Health {
         suspects.any(|suspect| !record.is_healthy() || record.served <= suspect.troubled_since)
     }
 
-    /// Whether more of these requests have failed lately than have succeeded.
+    /// Whether recent failures of this kind of request at this endpoint outnumber the successes.
     pub(crate) fn is_troubled(&self, node: usize, access: Access) -> bool {
         self.state.lock().records[node % self.urls.len()][access as usize].is_troubled()
     }
@@ -298,7 +303,7 @@ impl Health {
         used.all(|(_, records)| records[Access::Read as usize].is_silent_for(now, Duration::ZERO))
     }
 
-    /// Whether these requests are part of a reported outage.
+    /// Whether this kind of request at this endpoint is part of a reported outage.
     pub(crate) fn is_down(&self, node: usize, access: Access) -> bool {
         self.state.lock().records[node % self.urls.len()][access as usize].outage.is_some()
     }

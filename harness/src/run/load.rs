@@ -1,8 +1,9 @@
 //! The load: workers that take operations from the generator, send them, and record the results.
 //!
-//! Each client is a tokio task. The generator's lock also orders the recording, so the generator sees events in the order of
-//! the history. A worker has one request in flight: one operation, or several of the same session (`client`), each with its
-//! own process number.
+//! Each client is a tokio task. The generator's lock also orders the recording, so the generator sees events in the
+//! order of the history. A worker has one request in flight: one operation, or several of the same session (`client`),
+//! each with its own process number. Without `--rate`, the load is a *closed loop*: a worker sends again as soon as it
+//! has a response. With `--rate`, it is an *open loop*: operations are due at random times, the *arrivals*.
 //!
 //! A worker never retries. A duplicate that a fault injects is an operation of its own. A recorded event is never retracted.
 
@@ -71,11 +72,11 @@ pub enum Mode {
 /// Completions so far.
 #[derive(Debug, Default)]
 pub struct Counters {
-    /// Happened.
+    /// Operations that took effect.
     pub ok: AtomicU64,
-    /// Certainly did not happen.
+    /// Operations that definitely had no effect.
     pub fail: AtomicU64,
-    /// May or may not have happened.
+    /// Indeterminate operations, which may or may not have taken effect.
     pub info: AtomicU64,
     /// Operations that are open right now.
     pub open: AtomicU64,
@@ -102,9 +103,9 @@ struct Source {
     minimums: Minimums,
     /// None if stale final reads are not repeated.
     stale_finals: Option<StaleFinals>,
-    /// Only final reads come from now on.
+    /// Whether the final reads have begun.
     is_ending: bool,
-    /// The cases that the generator gave up when the load ended.
+    /// The number of pending test cases that the generator dropped when the load ended.
     dropped_cases: usize,
 }
 
@@ -118,7 +119,7 @@ pub struct Load {
     stalls: Stalls,
     /// The read-only functions of a custom model.
     custom_reads: Option<&'static [&'static str]>,
-    /// What the history records for each node's index.
+    /// By node index, the name that the history records as an operation's `node`.
     destinations: Vec<Name>,
     concurrency: u64,
     arrivals: Option<Mutex<Arrivals>>,
@@ -181,7 +182,7 @@ impl Load {
         }
     }
 
-    /// Also sends every event to `feed`, in the order of the history.
+    /// Also sends every event to the online monitor's `feed`, in the order of the history.
     #[must_use]
     pub(crate) fn watched_by(self, feed: Option<Arc<EventFeed>>) -> Self {
         Self { feed, ..self }
@@ -209,7 +210,7 @@ impl Load {
         self.source.lock().rerouting = Rerouting::around(lost, self.nodes.len());
     }
 
-    /// From now on only final reads come, as fast as the workers can send them. Cases that are owed keep to the rate.
+    /// Switches to the final reads, which ignore `--rate`. If the generator still has test cases to run, the rate stays.
     pub fn begin_final_reads(&self) {
         let mut source = self.source.lock();
         source.is_ending = true;
@@ -224,9 +225,9 @@ impl Load {
         }
     }
 
-    /// Whether bursts and witnesses have taken the coming arrivals.
+    /// Whether bursts and witnesses have used up arrivals that are not due yet, so that the workers must wait.
     pub(crate) fn is_ahead_of_rate(&self) -> bool {
-        // Each waiting worker holds one.
+        // Each waiting worker has already taken one arrival, so some lead is normal.
         let usual = 2 * self.concurrency;
         self.arrivals
             .as_ref()
@@ -247,12 +248,12 @@ impl Load {
         source.generator.outage_begins();
     }
 
-    /// Workers return to the nodes of this fault.
+    /// Lets workers return to the nodes of this fault, and returns the kind of outage that it had caused.
     pub(crate) fn outage_ends(&self, fault: FaultId) -> Option<Outage> {
         self.source.lock().outages.end(fault)
     }
 
-    /// One worker, until the generator is done or the mode says stop.
+    /// Runs one worker, until the generator is done or the mode is `Stop`.
     pub async fn work(&self, client: u64, executor: impl Executor) {
         exchange::capturing(self.send_operations(client, executor)).await;
     }
@@ -278,7 +279,7 @@ impl Load {
 
             match self.begin(client, &mut processes, home, intended) {
                 NextRequest::Done => return,
-                // Arrivals pace an open loop. A pause here or below would queue the next ones, and count as their latency.
+                // In an open loop, a pause here or below would delay the next arrivals, and count as their latency.
                 NextRequest::Wait(_) if intended.is_some() => {
                     self.arrivals.iter().for_each(|all| all.lock().skipped += 1);
                 }
@@ -304,7 +305,7 @@ impl Load {
         }
     }
 
-    /// Lets the executor do its slow work before an operation is timed. False if the load is stopped meanwhile.
+    /// Lets the executor do slow work, such as starting a process, before an operation is timed. False if the load stops first.
     pub(crate) async fn prepare(&self, executor: &dyn Executor) -> bool {
         let stopped = async { self.mode.clone().wait_for(|m| *m == Mode::Stop).await.is_ok() };
         tokio::select! {
@@ -386,7 +387,7 @@ impl Load {
         }
     }
 
-    /// As [`Load::begin`], for an operation of a burst or a witness at `node`.
+    /// Like [`Load::begin`], for the operation of a burst or a witness that `choose` returns. It is sent to `node`.
     fn begin_aimed(
         &self,
         client: u64,
@@ -400,7 +401,7 @@ impl Load {
             return None;
         }
         let op = Invocation { node: Some(node), ..choose(&mut *source.generator)? };
-        // It takes the place of a later operation, so that the average rate holds.
+        // It uses up an arrival, so that the average rate is unchanged.
         if let Some(arrivals) = &self.arrivals {
             arrivals.lock().take();
         }
@@ -430,7 +431,7 @@ impl Load {
         (op, begun)
     }
 
-    /// Records the completions of one request, which this session served.
+    /// Records the completions of one request. `session` is the session that served it, if the client reports sessions.
     fn end(
         &self,
         begun: Vec<Event>,
@@ -469,7 +470,7 @@ impl Load {
     }
 }
 
-/// An operation, and the invocations of its request, with its own first.
+/// An operation, and the recorded invocations of its request. The operation's own invocation comes first.
 pub(crate) type Invoked = (Invocation, Vec<Event>);
 
 struct Delivery {

@@ -1,4 +1,4 @@
-//! The phases of a run under load, one after the other, each of which an interruption can end.
+//! Runs the phases under load in order: warm-up, main, recovery and final reads. An interruption can end each of them.
 
 mod heals;
 mod last_probe;
@@ -45,7 +45,7 @@ const READING: Duration = Duration::from_secs(60);
 /// The backups and restores that the final reads may wait for, each up to `--table-wait`.
 const FINAL_RESTORES: u32 = 3;
 
-/// What the phases look at.
+/// The started system and its workload, which all phases use.
 pub(crate) struct Scene<'a> {
     /// The system under test.
     pub(crate) system: &'a System,
@@ -58,7 +58,7 @@ pub(crate) struct Scene<'a> {
 }
 
 impl Run {
-    /// Warm-up, main phase with the nemesis, heal, recovery, final reads.
+    /// Runs the warm-up, the main phase with the nemesis, the heals, the recovery and the final reads.
     pub(crate) async fn under_load(&mut self, scene: &Scene<'_>) -> anyhow::Result<()> {
         let readers = open_readers(&self.spec, scene).await?;
         let watching = Watching::of(&self.spec, || scene.driver.checks(&self.spec.promise));
@@ -66,11 +66,12 @@ impl Run {
         let control = Control::new(self.interrupt.clone(), watching).context("cannot start a thread")?;
         let load = Arc::new(self.new_load(scene, &control));
         let following = super::load::members::follow(&load, &scene.probes.roster, &scene.probes.nodes);
-        // Ends with this scope.
+        // Background tasks, which are aborted when this function returns.
         let mut halting = JoinSet::new();
         self.follow_watch(&load, &control, &mut halting);
         let mut workers = start(&load, scene, self.spec.load.concurrency)?;
 
+        // Plan the timed faults, and start the extra clients that react to them.
         let warm_up_end = self.clock.elapsed() + self.spec.load.warm_up;
         let main_end = warm_up_end + self.spec.load.time - self.spec.load.warm_up;
         let plan = faults::timed(&self.spec, &*scene.system.cluster(), nanoseconds(warm_up_end))?;
@@ -86,6 +87,7 @@ impl Run {
         let nemesis = self.new_nemesis(plan, scene).observed_by(bursts).controlling(surges);
         let in_force = nemesis.in_force();
 
+        // Start the progress display and the recovery probes.
         let (due, phase_end) = watch::channel(Some(warm_up_end));
         let theirs = scene.system.is_foreign() && !self.spec.target.capabilities().peer_links;
         let display =
@@ -121,6 +123,7 @@ impl Run {
         let began = self.clock.now_ns();
         going = self.recover(scene, going, nemesis, monitor, &mut halting).await;
 
+        // Make the final reads, unless the run was cut short or the system cannot serve them.
         going &= !self.interrupt.requested();
         control.stop_monitoring();
         let alarmed = self.heed(&control);
@@ -140,7 +143,7 @@ impl Run {
         Ok(())
     }
 
-    /// The phase of the last heals. Returns whether the run is still `going`.
+    /// Runs the recovery phase: waits for the last heals and their probes. Returns whether the run is still `going`.
     async fn recover(
         &mut self,
         scene: &Scene<'_>,
@@ -168,7 +171,7 @@ impl Run {
         going
     }
 
-    /// A watch says it once, and not in each window.
+    /// Prints which violations `--fail-fast` cannot detect. A watch prints that once, not in each window.
     fn say_limit_of_fail_fast(&self) {
         if self.spec.fail_fast
             && self.window.is_none()
@@ -186,7 +189,7 @@ impl Run {
         self.notes.internal.extend(watched.defect);
     }
 
-    /// The phase of the final reads. After an alarm it is short.
+    /// Runs the final reads. `alarmed` means that `--fail-fast` has found a violation, which shortens their time limit.
     async fn read_finally(
         &mut self,
         scene: &Scene<'_>,
@@ -219,7 +222,7 @@ impl Run {
         self.end_phase(PhaseKind::FinalReads, began);
     }
 
-    /// How long the final reads may take, if replicas get this time to catch up.
+    /// The time limit of the final reads, including `catch_up` for lagging streams, indexes or regions.
     fn final_reads_limit(&self, catch_up: Duration, alarmed: bool) -> FinalLimit {
         // The violation is already found, so only stale reads are waited for.
         if alarmed {
@@ -233,7 +236,7 @@ impl Run {
         FinalLimit { usual, overtime: self.clock.elapsed() }
     }
 
-    /// Lets the load run until then. False if the run must end early.
+    /// Lets the load run until `end`, or until it has no reason to continue. False if the run must skip its final reads.
     async fn until(&mut self, end: Duration, scene: &Scene<'_>, load: &Load, control: &Control) -> bool {
         loop {
             let left = end.saturating_sub(self.clock.elapsed());
@@ -272,7 +275,7 @@ impl Run {
         }
     }
 
-    /// Whether the alarm has been raised. The run then ends early, and reports that once.
+    /// Returns whether `--fail-fast` has raised its alarm. The first time, it also reports and records the early stop.
     fn heed(&mut self, control: &Control) -> bool {
         let Some(alarm) = control.alarm() else { return false };
         if self.notes.alarm.is_none() {
@@ -437,7 +440,7 @@ impl Run {
         }
     }
 
-    /// Waits for the open operations, which their deadlines end, unless the user interrupts again.
+    /// Waits for the workers, whose open operations end at their timeouts. A second Ctrl-C aborts them.
     async fn join(&mut self, workers: &mut JoinSet<()>) {
         tokio::select! {
             () = drain(workers) => (),
@@ -446,7 +449,7 @@ impl Run {
     }
 }
 
-/// What the final reads of this workload wait for.
+/// Names what lags behind this workload's writes, and must catch up during the final reads. `None` if nothing does.
 fn lagging(workload: &Description) -> Option<&'static str> {
     use TableKind::{
         Expiring, Generated, Global, Indexed, Neighbours, Plain, Restored, Streamed, StrongGlobal,
@@ -460,7 +463,7 @@ fn lagging(workload: &Description) -> Option<&'static str> {
     }
 }
 
-/// Opens the readers' executors. Those with work are started now, or a slow client would miss the first fault.
+/// Opens the executors of readers and followers. If they have work, they start now, or a slow client would miss the first fault.
 async fn open_readers(spec: &TestSpec, scene: &Scene<'_>) -> anyhow::Result<Vec<Box<dyn Executor>>> {
     let all =
         (0..readers::clients(spec)).chain(0..followers::clients(spec)).map(|node| scene.driver.reader(node));
@@ -473,7 +476,7 @@ async fn open_readers(spec: &TestSpec, scene: &Scene<'_>) -> anyhow::Result<Vec<
     Ok(all)
 }
 
-/// Starts the workers, each with a client that is at home at one of the nodes.
+/// Starts the workers, and assigns their home nodes round-robin among the current members.
 fn start(load: &Arc<Load>, scene: &Scene<'_>, concurrency: usize) -> anyhow::Result<JoinSet<()>> {
     let homes = super::load::members::present(&scene.probes.roster, &scene.probes.nodes);
     let mut workers = JoinSet::new();

@@ -1,10 +1,8 @@
-//! Waits for the placement to settle after faults that change a cluster's shape, and records it for the check.
+//! After faults that move data between nodes, waits for the placement of replicas to settle, and records it.
 //!
-//! A replica is misplaced if it is on a node that left, or shares a zone needlessly. Ranges with a gap or an overlap, and a
-//! placement that is still changing, get the same name.
-//!
-//! The check `placement` reports `under-replicated` or `misplaced-replica` if the cluster does not settle within 30 s, or
-//! `--recovery` if longer.
+//! The check `placement` reports `under-replicated` or `misplaced-replica` if the cluster does not settle within 30 s,
+//! or `--recovery` if longer. A replica is misplaced if it is on a node that left, or shares a zone needlessly. Key
+//! ranges with a gap or an overlap, and a placement that is still changing, are reported under the same name.
 
 use std::time::Duration;
 
@@ -19,7 +17,7 @@ use crate::clock::nanoseconds;
 const SETTLES_WITHIN: Duration = Duration::from_secs(30);
 const POLL_EVERY: Duration = Duration::from_millis(250);
 
-/// The first placement that passes the check, or else the last one before the deadline.
+/// Polls the placement, and returns the first one that passes the check, or else the one at the deadline.
 pub(crate) async fn settled(cluster: &dyn Cluster, roster: &Roster, recovery: Duration) -> FinalPlacement {
     let mut record = FinalPlacement::default();
     record.members = roster.with(&[Standing::Joining, Standing::Member, Standing::Leaving]);

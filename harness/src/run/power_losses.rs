@@ -6,7 +6,7 @@ use growler_nemesis::internal::{FaultFacts, discarded_anything};
 use growler_results::internal::nodes::{NodeEvent, NodeVerdict, Time};
 use growler_results::internal::undone_before_outage;
 
-/// The note on those that discarded nothing. A pass may mean that the system syncs, or that the fault missed its writes.
+/// A note on the power losses that discarded no data. Either the system syncs every write, or the fault missed its writes.
 pub(super) fn note(plan: &Plan) -> Option<Note> {
     let losses: Vec<bool> = plan.faults.iter().filter_map(discarded_anything).collect();
     let subject = match (losses.iter().filter(|discarded| !**discarded).count(), losses.len()) {
@@ -19,7 +19,8 @@ pub(super) fn note(plan: &Plan) -> Option<Note> {
     )))
 }
 
-/// What the disks had lost before the first outage that no finding tells of. It may be why the run has no verdict.
+/// Notes on the data that disk faults discarded before a node first failed to return. That loss may explain why the run
+/// has no verdict. Empty if the node log already has findings.
 pub(super) fn before_outage(plan: &Plan, log: &[NodeEvent], nodes: &NodeVerdict) -> Vec<Note> {
     if nodes.has_findings() {
         return Vec::new();
@@ -36,7 +37,7 @@ pub(super) fn before_outage(plan: &Plan, log: &[NodeEvent], nodes: &NodeVerdict)
     sentences.map(|sentence| Note::remark(format!("before a node failed to return, {sentence}"))).collect()
 }
 
-/// The end of the last fault that killed this node, or took changes from its disk.
+/// When the last fault that killed this node, or discarded changes on its disk, was healed.
 fn last_heal(plan: &Plan, node: &str) -> Option<Time> {
     let has_hit = |facts: FaultFacts| facts.killed.contains(node) || facts.undone.contains(node);
     let kills = plan.faults.iter().filter(|fault| has_hit(FaultFacts::of(fault)));

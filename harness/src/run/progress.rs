@@ -148,7 +148,8 @@ impl CaseProgress {
         Self { total, owed: total, dropped: 0, began: now, elapsed: Duration::ZERO }
     }
 
-    /// Repeats and shrinking add work, but no cases. Those that were `dropped` are no longer due.
+    /// Updates the counts. `owed` never grows, since repeating and shrinking a case adds no new one. `dropped` cases
+    /// leave the total.
     fn update(&mut self, owed: usize, dropped: usize, now: Duration) {
         self.total = self.total.saturating_sub(dropped.saturating_sub(self.dropped));
         self.dropped = dropped;
@@ -160,7 +161,7 @@ impl CaseProgress {
         self.total - self.owed
     }
 
-    /// At the pace so far.
+    /// Estimates the remaining time from the mean time per case so far.
     fn seconds_left(&self) -> Option<u64> {
         let per_case = self.elapsed.checked_div(u32::try_from(self.done()).ok()?)?;
         Some(per_case.checked_mul(u32::try_from(self.owed).ok()?)?.as_secs())

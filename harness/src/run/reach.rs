@@ -41,7 +41,7 @@ fn of_network_fault(fault: &PlannedFault, has_peer_links: bool) -> Reach {
     if may_hit_peers && has_peer_links { Reach::Cluster } else { Reach::ClientLinks(nodes) }
 }
 
-/// What links between nodes would need, if this kind of fault affects only client links.
+/// If this kind of fault can affect only client links, says what the target would need for it to affect links between nodes.
 pub(super) fn lacks_peer_links(spec: &TestSpec, kind: &str) -> Option<&'static str> {
     if spec.target.endpoints().is_some() && needs(kind).contains(&Capability::Network) {
         return Some("links between nodes need a cluster file");

@@ -1,4 +1,4 @@
-//! The record in which a run's load ends. With the history and the options, it is all that the verdict depends on.
+//! The record that a run leaves when its load ends. The verdict depends only on it, the history and the options.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -21,17 +21,17 @@ use crate::clock::nanoseconds;
 use crate::spec::{ClusterFile, TestSpec, missing_crash_points};
 use crate::target::OwnCluster;
 
-/// A watch sends it to the child that checks the window, so no field may be skipped.
+/// A run's record. A watch serializes it for the child that checks the window, so serde must not skip any field.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Record {
-    /// With the notes, and without `end`.
+    /// The content of `test.json`, with the notes but without `end`.
     pub(super) test: TestFile,
-    /// Without the coverage, which is measured on the history.
+    /// How the run ended. Its coverage is filled in later, from the history.
     pub(super) end: RunEnd,
     pub(super) load: LoadRecord,
 }
 
-/// What the history is measured against. In a watch, it may differ from the options.
+/// The requirements that the history's coverage is measured against. In a watch, they may differ from the options.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct LoadRecord {
     /// The functions that must succeed.
@@ -45,7 +45,7 @@ pub(super) struct LoadRecord {
     /// Whether clients contended for keys on purpose.
     pub(super) races: bool,
     pub(super) has_rate: bool,
-    /// Whether each node had a reader.
+    /// Whether each node had a read-only client of its own.
     pub(super) has_readers: bool,
     /// Whether only the system can be to blame for final reads that fail.
     pub(super) must_serve_final_reads: bool,
@@ -71,7 +71,7 @@ impl Run {
         is_whole
     }
 
-    /// Judges the node log, and takes all that was noted.
+    /// Evaluates the node log, and moves its result and all notes into the run's record.
     pub(super) fn take_record(&mut self) -> Record {
         self.notes.internal.extend(crate::panics::seen());
         self.notes.environment.extend(self.custom.as_ref().and_then(|custom| custom.finish()));
@@ -187,7 +187,7 @@ pub(super) fn interrupted_during(phase: &str, why: Option<&str>) -> String {
     format!("interrupted during {phase}{}", why.map(|why| format!(": {why}")).unwrap_or_default())
 }
 
-/// What the user may believe that the run tested, although it did not.
+/// Notes on what the user may believe that the run tested, although it did not.
 fn untested(spec: &TestSpec) -> Vec<String> {
     let mut notes = Vec::from_iter(missing_crash_points(spec));
     if let Some(remedy) = spec.faults.kinds.iter().find_map(|kind| reach::lacks_peer_links(spec, kind)) {

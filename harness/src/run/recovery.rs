@@ -1,13 +1,12 @@
 //! Measures how long after a heal every partition takes to serve again through every node.
 //!
-//! Whenever the last active fault is healed, probes request a canary item until they are served: one for each node,
-//! partition and kind of request that the workload makes. The next fault cuts the measurement short. The last measurement is
-//! cut short only with the run (Ctrl-C, `--fail-fast`). Each measurement is a round of the node log.
+//! Whenever the last active fault is healed, probes request a *canary* item until they are served: one probe for each
+//! node, partition and kind of request that the workload makes. The canary items have their own table, and are not in
+//! the history. Each measurement is stored in the node log as a *round*. The next fault cuts a round short. The last
+//! round is cut short only with the run (Ctrl-C, `--fail-fast`).
 //!
-//! What only a shared endpoint or the leader serves is requested there instead, and each node's own health is probed.
-//!
-//! Corrupted nodes, non-members and the endpoints that a watch avoids are left out.
-//! The canary items have their own table, and are not in the history.
+//! Requests that only a shared endpoint or the leader serves are sent there instead, and each node's own health is
+//! probed. Corrupted nodes, non-members and the endpoints that a watch avoids are left out.
 //!
 //! To follow a recovery, read this module and `recovery/health.rs` (the probes), `recording/stalls.rs`,
 //! `recording/node_log.rs`, `nodes/outages.rs` (the decision), `verdict/service.rs` (the finding).
@@ -39,7 +38,7 @@ use crate::target::{DiskFaults, Route, refusing};
 
 const RETRY: Duration = Duration::from_millis(50);
 
-/// Between two health probes of a node while no fault is active.
+/// The pause between two health probes of a node while no fault is active.
 const HEALTH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The most probes in flight to one node. Hundreds at once can overload a store so that none is ever served.
@@ -52,7 +51,7 @@ const CORRUPTED_WAIT: Duration = Duration::from_secs(3);
 #[derive(Clone)]
 pub(crate) struct Probes {
     pub(crate) driver: Arc<dyn Driver>,
-    /// (key, partition)
+    /// One canary key for each partition, as `(key, partition)`.
     pub(crate) keys: Vec<(String, String)>,
     /// The kinds of request that the workload makes.
     pub(crate) services: &'static [Service],
@@ -66,8 +65,8 @@ pub(crate) struct Probes {
     pub(crate) direct_urls: BTreeMap<String, String>,
     pub(crate) clock: RunClock,
     pub(crate) deadline: Duration,
-    /// The deadline of the recovery from a long lag, until a round of probes has decided that. The node may need as long again
-    /// to catch up.
+    /// An extended deadline after a long lag, since a node may need as long to catch up as it lagged. It is reset to
+    /// zero by the first round of probes that uses it and is not cut short.
     pub(crate) catch_up_end: Arc<Mutex<Duration>>,
     pub(crate) log: NodeLog,
 }
@@ -81,14 +80,14 @@ impl Probes {
 
     async fn note_faults(&self, mut faults: watch::Receiver<Vec<ActiveFault>>) {
         while faults.changed().await.is_ok() {
-            // A stall before a later one may be the work of the first, whose injection can be slow.
+            // Only the earliest active fault counts. Its injection can be slow, so it may have caused a stall before a later one.
             if let Some(fault) = faults.borrow_and_update().first() {
                 self.stalls.note_fault(Duration::from_nanos(fault.since));
             }
         }
     }
 
-    /// Probes the nodes that somebody else may stop, where the load would not show that. It never ends.
+    /// Keeps probing the health of nodes that somebody else may stop, where the load would not notice that. It never returns.
     async fn watch_health(&self) {
         if let Some(health) = &self.health {
             let members = self.roster.serving();
@@ -126,7 +125,7 @@ impl Probes {
             let cut_short = async {
                 let another = async {
                     if next.wait_for(|f| !f.is_empty()).await.is_err() {
-                        // The nemesis is gone: nothing but the user or an alarm cuts this one short.
+                        // The nemesis has ended, so only an interruption or an alarm cuts this round short.
                         std::future::pending::<()>().await;
                     }
                 };
@@ -213,7 +212,7 @@ impl Probes {
         round
     }
 
-    /// Starts a task for each probe of these nodes, which fills it in.
+    /// Starts a task for each probe of these nodes. Returns the probes' states, which the tasks update, and the tasks.
     fn start_probes(&self, nodes: &[usize]) -> (Vec<Arc<Mutex<Attempts>>>, JoinSet<()>) {
         let mut all = Vec::new();
         let mut pending = JoinSet::new();
@@ -265,7 +264,7 @@ impl Probes {
         Attempts { probe, obstacle: None }
     }
 
-    /// Returns whether it was served.
+    /// Sends one probe request, and records its outcome in `attempts`. Returns whether it was served.
     async fn request(
         &self,
         node: Option<usize>,
@@ -293,7 +292,7 @@ impl Probes {
         self.stalls.note_served(demand, self.clock.elapsed());
     }
 
-    /// A health probe that could not ask says nothing against its node.
+    /// Logs the health probes that could not determine a node's state as client failures, so that the node is not blamed.
     fn log_obstacles(&self, round: &Round, all: &[Arc<Mutex<Attempts>>]) {
         let period = Period { from: round.began, until: Some(round.deadline) };
         for attempts in all {
@@ -305,7 +304,8 @@ impl Probes {
         }
     }
 
-    /// Whether a probe's endpoint is among those that refuse connections. The cluster's one endpoint stands for no node.
+    /// Whether a probe's endpoint refuses connections. `gone` lists the nodes whose endpoints do. A shared endpoint
+    /// that refuses them says nothing about a single node.
     fn is_unreachable(&self, probe: &Probe, gone: &[String]) -> bool {
         match &probe.node {
             None => gone.len() == self.nodes.len(),
@@ -314,7 +314,7 @@ impl Probes {
     }
 }
 
-/// A probe so far.
+/// The state of a probe that is being retried.
 struct Attempts {
     probe: Probe,
     /// Why its last attempt says nothing about the node.
@@ -330,10 +330,10 @@ impl Attempts {
     }
 }
 
-/// What one probe asks for. Nodes and keys are indexes.
+/// What one probe tests. Nodes and keys are indexes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Subject {
-    /// Without a node, along the clients' route.
+    /// A request for a canary item. Without a node, it goes to the shared endpoint or the leader.
     Item {
         node: Option<usize>,
         key: usize,

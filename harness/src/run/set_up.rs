@@ -50,7 +50,7 @@ impl Run {
         self.notes.environment.extend(system.shut_down().await);
     }
 
-    /// Runs the workload against a system that is up, and notes what became of its nodes.
+    /// Runs the workload against a system that is up, and records its nodes' leaders, exits and resource shortages.
     pub(crate) async fn use_system(&mut self, system: &System, began: u64) {
         self.test.system = system.describe();
         self.test.nodes = system.nodes();
@@ -71,7 +71,7 @@ impl Run {
         self.notes.warnings.extend(leaders.stop().await);
         self.notes.warnings.extend(system.own_cluster().into_iter().flat_map(OwnCluster::take_proof_notes));
 
-        // Until then, the load has looked for shortages.
+        // The load has already checked for resource shortages until its end.
         let load_end = PhaseKind::Main.find(&self.test.timings).map_or(0, |phase| phase.end_ns);
         self.node_log.extend(system.shortages(self.clock, Time::from_ns(load_end)));
         self.node_log.extend(system.take_events(self.clock, &self.interrupt).await);
@@ -145,7 +145,7 @@ impl Run {
         Ok(())
     }
 
-    /// Adds advice to the reason of a failed set-up if an endpoint refuses connections. Only a watch's start can wait.
+    /// If an endpoint refuses connections, adds the advice to wait for it to `why`. Later windows of a watch get no advice.
     async fn with_advice_if_gone(&self, system: &System, why: String) -> String {
         let is_start = self.window.as_ref().is_none_or(|(number, _)| *number <= 1);
         match self.spec.target.endpoints() {
@@ -154,7 +154,8 @@ impl Run {
         }
     }
 
-    /// Learns the functions of the custom workload, if the run has it. False if the run cannot go on.
+    /// Starts the programs of `--workload custom`, if the run uses it, and adopts their functions. False if the run
+    /// cannot continue.
     async fn start_custom(&mut self, system: &System) -> anyhow::Result<bool> {
         if self.spec.options.model_command.is_none() {
             return Ok(true);
@@ -187,12 +188,12 @@ impl Run {
         Ok(Box::new(DynamoDb::new(self, system, &connector)?))
     }
 
-    /// Notes what the load suffered from its own clients, so that the system is not blamed for it.
+    /// Records failures of the run's own clients, so that the system is not blamed for the probes that these made it miss.
     fn note_client_trouble(&mut self, driver: &dyn Driver) {
         self.notes.environment.extend(driver.lapse());
 
         for round in self.node_log.missed_rounds() {
-            // A probe of health reports its own obstacles.
+            // Health probes log such failures themselves.
             let requests = round.missed().filter(|probe| matches!(probe.request, ProbeRequest::Item { .. }));
             let mut nodes: Vec<_> = requests.map(|probe| probe.node.clone()).collect();
             nodes.dedup();

@@ -1,4 +1,4 @@
-//! The shape of a run's load, as the workloads take it.
+//! Translates a run's spec into the parameters of its workload: `Shape` and `Options`.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use crate::clock::RunClock;
 use crate::judge::terms;
 use crate::spec::{Endpoints, TestSpec};
 
-/// The shape of the load, which writes to these tables.
+/// The keys, concurrency, seed and read mode of a workload that writes to `tables`.
 pub(crate) fn shape(spec: &TestSpec, tables: Tables) -> Shape {
     Shape {
         keys: spec.load.keys,
@@ -50,7 +50,7 @@ pub(super) fn is_remote(spec: &TestSpec) -> bool {
     spec.target.endpoints().is_some_and(Endpoints::is_remote)
 }
 
-/// A server stamps writes with its own clock, so a restore may be off by as much as that is.
+/// How far a point-in-time restore may be off. A server timestamps writes with its own clock, so the planned skew is added.
 fn restore_tolerance(spec: &TestSpec, plan: &Plan) -> Duration {
     spec.restores.tolerance.saturating_add(plan.largest_skew())
 }

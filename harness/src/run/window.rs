@@ -1,7 +1,7 @@
-//! Runs in a row against one system that stays up: the windows of a watch.
+//! The windows of a watch: consecutive runs against one system that stays up.
 //!
-//! A window goes through the phases of any run, up to its tear-down. A child process checks it ([`checking`]), so that no
-//! history stays in this one.
+//! A window goes through the phases of any run, up to its tear-down. A child process then checks it ([`checking`]), so
+//! that no history accumulates in the memory of the watch's own process.
 
 mod avoided;
 mod checking;
@@ -29,7 +29,7 @@ use crate::interrupt::Interrupt;
 use crate::spec::TestSpec;
 use crate::target::{Connector, System};
 
-/// An endpoint that has served nothing for this long is asked whether it accepts a connection.
+/// If an endpoint has served nothing for this long, growler tests whether the endpoints still accept connections.
 const IDLE: Duration = Duration::from_secs(2);
 
 /// How long the end of a window waits to learn whether its last failures are an outage.
@@ -42,7 +42,7 @@ pub(crate) struct Session {
     connector: Arc<Connector>,
     tenancy: Arc<Tenancy>,
     interrupt: Interrupt,
-    /// Where the nodes log until a window takes the lines.
+    /// The directory of the nodes' live logs. Each window moves the new lines into its own directory.
     logs: PathBuf,
 }
 
@@ -83,6 +83,7 @@ impl Session {
             Some(cluster) => cluster.heal_again().await,
             None => Vec::new(),
         };
+        // Inject no further faults while one of an earlier window is still unhealed.
         if !unhealed.is_empty() {
             spec.faults.kinds.clear();
             spec.faults.plan = None;
@@ -114,7 +115,7 @@ impl Session {
             }
         }
         let (health, ended) = (&self.tenancy.health, Instant::now());
-        // Under faults, or after a violation, the verdict does not depend on it.
+        // Wait to see if the last failures become an outage. Under faults, or after a violation, that cannot change the verdict.
         let matters = self.spec.faults.kinds.is_empty() && run.notes.alarm.is_none();
         while matters
             && health.is_undecided()
@@ -154,12 +155,12 @@ impl Session {
         }
     }
 
-    /// The reads and the writes of the health probes that were served since the last call. No cap rejects them.
+    /// The numbers of health probes served since the last call, as `[reads, writes]`. Spending caps do not limit probes.
     pub(crate) fn take_probes(&self) -> [u64; 2] {
         self.tenancy.prober.take_served()
     }
 
-    /// Removes the tables and stops the system. Returns what is left of each.
+    /// Removes the tables and stops the system. Returns notes on the data left behind, and the errors of the shutdown.
     pub(crate) async fn end(self) -> (Vec<String>, Vec<String>) {
         let tables = Vec::from_iter(self.tenancy.vacate(&self.spec, &self.interrupt).await);
         let troubles = self.system.shut_down().await;

@@ -1,4 +1,4 @@
-//! Notes on the server's oddities that growler adapted to, so that none goes unreported.
+//! Reports the harmless deviations from DynamoDB's response format that growler tolerated.
 
 use std::collections::BTreeMap;
 

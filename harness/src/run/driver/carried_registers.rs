@@ -1,9 +1,10 @@
-//! Registers that are carried across the windows of a watch, to find writes that are lost long after.
+//! Registers that are carried across the windows of a watch, to find writes that are lost long after they were acknowledged.
 //!
-//! Each is written once, under a key that is never used again, and is carried only if that write was acknowledged. So no
-//! late write can change it. Every later history begins with that write, and the ordinary checks judge the reads.
+//! Each is written once, under a key that is never used again, and is carried only if that write was acknowledged. So no late
+//! write can change it. Every later window's history begins with a copy of that write, and the ordinary checks verify the reads.
 //!
-//! Slot `i` gets a new key every `2^(i+1)` windows, so the keys have all ages from one window upwards.
+//! Slot `i` gets a new key every `2^(i+1)` windows, so the keys have a wide range of ages. For example, slot 0 is
+//! replaced after windows 1, 3, 5, …, slot 1 after windows 2, 6, 10, …, and slot 2 after windows 4, 12, 20, ….
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,11 +17,11 @@ use serde_json::Value;
 
 /// What the keys begin with.
 pub(crate) const PREFIX: &str = "carried-";
-/// Above every value that a workload writes in one window.
+/// The values of carried registers count up from here, above every value that a workload writes in one window.
 const FIRST_VALUE: u64 = 1_000_000_000_000;
 /// Every key is read at least this often, if the rate allows.
 const PERIOD: Duration = Duration::from_secs(20);
-/// The workload has at least this many operations between two of these.
+/// The workload gets at least this many turns between two operations on carried registers.
 const SPACING: u32 = 3;
 
 /// Whether an operation on this key is one on a carried register.
@@ -34,7 +35,7 @@ struct Register {
     value: Value,
     /// The window and the time of the acknowledgement; none while the write is open.
     acknowledged: Option<(u64, jiff::Timestamp)>,
-    /// A read returned something else. The window's checks report that once.
+    /// Whether a read returned another value. The register is then retired, so that only one window reports it.
     differed: bool,
 }
 
@@ -70,7 +71,8 @@ impl Carried {
         self.slots.iter().flatten().map(Register::write).collect()
     }
 
-    /// Ends a window. Returns a note on each register that did not have its value.
+    /// Ends a window, and retires the registers that are due for replacement, were never acknowledged, or were read
+    /// with a wrong value. Returns a note on each wrong one that an earlier window wrote.
     pub(crate) fn end(&mut self) -> Vec<String> {
         let oldest = self.window.trailing_zeros() as usize;
         let mut notes = Vec::new();
@@ -93,7 +95,7 @@ impl Carried {
         notes
     }
 
-    /// Ends the watch.
+    /// Retires every register, at the end of the watch.
     pub(crate) fn retire_all(&mut self) {
         self.retired.extend(self.slots.drain(..).flatten().map(|old| old.key.to_string()));
     }
@@ -132,10 +134,10 @@ pub(crate) struct Carrying {
     clients: u64,
     interval: Duration,
     due: Duration,
-    /// The workload's operations since the last one of these.
+    /// The workload's turns since the last operation on a carried register.
     since: u32,
     is_ending: bool,
-    /// They follow the workload's.
+    /// The final reads of the carried registers, which follow those of the workload.
     final_reads: Option<FinalReads>,
 }
 

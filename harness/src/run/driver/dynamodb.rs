@@ -1,4 +1,5 @@
-//! The driver of growler's own DynamoDB client: tables, the canary, spending caps, request faults and credentials.
+//! The driver of growler's own DynamoDB client: tables, spending caps, request faults and credentials. It also owns the
+//! *canary*, a separate table whose items the probes read and write.
 
 mod leader_search;
 mod prober;
@@ -54,19 +55,19 @@ const LONG_WAIT: Duration = Duration::from_secs(1);
 /// A workload that is sent in DynamoDB's protocol.
 pub(crate) struct DynamoDb {
     spec: TestSpec,
-    /// Not shared before the set-up has ended.
+    /// The set-up needs exclusive access to it, so it must not be cloned earlier.
     workload: Arc<DynamoDbWorkload>,
     clients: ClientFactory,
-    /// For the nodes' own endpoints, if the clients use the cluster's.
+    /// Creates clients for the nodes' own endpoints, if the load uses the cluster's shared endpoint.
     direct_clients: Option<ClientFactory>,
-    /// Sets up and tears down.
+    /// The client of the set-up and the tear-down.
     client: Arc<Client>,
     route: Route,
     search: LeaderSearch,
     credentials: Arc<CredentialCache>,
     canary: Arc<Canary>,
     tracker: Tracker,
-    /// The task that marks the run as alive.
+    /// The task that writes the run's heartbeat.
     marks: Mutex<JoinSet<()>>,
     journal: Probing,
     exchanges: ExchangeRecorder,
@@ -76,7 +77,7 @@ pub(crate) struct DynamoDb {
 }
 
 impl DynamoDb {
-    /// The driver of this run, whose exchanges are observed from now on.
+    /// Creates the driver, and makes the run record its API calls in the history from now on.
     pub(crate) fn new(run: &mut Run, system: &System, connector: &Connector) -> anyhow::Result<Self> {
         let existing = run.spec.target.access().and_then(|access| access.table.clone());
         let tables = Tables { prefix: table_prefix(run.folder.path()), existing };
@@ -143,7 +144,7 @@ impl DynamoDb {
         key: &str,
         service: Service,
     ) -> Result<(), RequestError> {
-        // A fresh client each time: what an earlier connection met must not stand in the way.
+        // Each probe gets a new client, so that a connection which a fault broke cannot fail it.
         let Ok(client) = clients.client(node) else { return std::future::pending().await };
         let Err(Failure { error, message, .. }) = self.canary.ask(&client, node, key, service).await else {
             return Ok(());
@@ -151,7 +152,7 @@ impl DynamoDb {
         Err(RequestError::new(&error, &message, is_refusal(&error, &message)))
     }
 
-    /// A long wait for new credentials, as a sentence.
+    /// A sentence that reports a long wait for new credentials, if there was one.
     fn delay(&self) -> Option<String> {
         let wait = self.credentials.longest_wait();
         (wait >= LONG_WAIT)
@@ -173,13 +174,13 @@ impl Criteria for DynamoDb {
     }
 }
 
-/// A node's own endpoint need not be one that the client can use. Probes are never capped.
+/// Creates clients for the nodes' own endpoints, without spending caps. `None` if this client cannot use those endpoints.
 fn direct_clients(system: &System, connector: &Connector, timeout: Duration) -> Option<ClientFactory> {
     let endpoints = system.own_cluster().and_then(OwnCluster::direct_endpoints)?;
     connector.factory(endpoints, timeout, Caps::default()).ok()
 }
 
-/// What an error of the set-up means for the run.
+/// Classifies an error of the set-up, which decides the run's exit code.
 fn failure(error: PrepareError) -> SetUpFailure {
     let failure: fn(String) -> SetUpFailure = match error {
         PrepareError::Limited { limitation: audit::Limitation::NotOffered, .. } => {
@@ -287,7 +288,7 @@ impl Driver for DynamoDb {
     }
 }
 
-/// The keys for whose final reads the caps leave room.
+/// Estimates the number of keys, so that the spending caps can reserve room for their final reads.
 fn expected_keys(spec: &TestSpec) -> u64 {
     let seconds = spec.load.time.as_secs_f64();
     let has_keys_written_once =

@@ -61,11 +61,11 @@ use crate::run::shape::shape;
 use crate::spec::UserClient;
 use crate::target::{Route, System};
 
-/// Starting a client, `set-up` and `tear-down` may each take so many times `--recovery`.
+/// Starting a client, `set-up` and `tear-down` may each take this many times `--recovery`.
 const PATIENCE: u32 = 3;
-/// Clients that start at the same time.
+/// The most client processes that are started in parallel.
 const AT_ONCE: usize = 8;
-/// The set-up gives up on a request that breaks the client so often.
+/// The set-up gives up on a request after this many protocol violations by the client.
 const MOST_BREACHES: u32 = 3;
 /// Schemes whose clients verify the host name.
 const TLS: [&str; 3] = ["https", "rediss", "wss"];
@@ -78,11 +78,12 @@ pub(crate) struct External {
     route: Route,
     request_faults: RequestFaults,
     concurrency: usize,
-    /// Whether the promise is about sessions that end with their client process, even if that reports none.
+    /// Whether the consistency model orders each session's operations. Each client process is then a session, even if
+    /// it reports none.
     orders_sessions: bool,
     /// The indexes of the nodes that set-up and tear-down may use.
     members: Mutex<Vec<usize>>,
-    /// The clients that the set-up started, with their nodes and whether an executor has taken them.
+    /// The clients that the set-up started, as `(node, client, whether an executor has taken it)`.
     started: Mutex<Vec<(usize, Shared, bool)>>,
     /// Whether the client may have something to tear down.
     is_set_up: bool,
@@ -179,7 +180,7 @@ impl External {
         }
     }
 
-    /// A client that the set-up started, or else a new one.
+    /// Takes an unused client of `node` that the set-up started, or else creates one.
     fn take_client(&self, node: usize) -> Shared {
         match self.started.lock().iter_mut().find(|(home, _, is_taken)| *home == node && !is_taken) {
             Some((_, client, is_taken)) => {
@@ -247,7 +248,7 @@ impl Driver for External {
         }
         let pool = Arc::clone(&self.pool);
         let (nodes, deadline) = (self.members.get_mut().clone(), pool.launcher.deadline());
-        // One first: it shows a mistake in the command once, and may have to compile.
+        // Start one client first, so that a wrong command is reported once, and a client that must compile does so alone.
         start(&pool.probers[nodes[0]]).await?;
         self.is_set_up = true;
         self.functions = pool.probers[nodes[0]].lock().await.listed_functions().to_vec();
@@ -261,6 +262,7 @@ impl Driver for External {
             })?;
         }
 
+        // Wait until each node serves every kind of request. Those that only the cluster must serve go to its entry node first.
         let entry = self.route.entry(nodes[0]);
         let from_entry: Vec<_> =
             [entry].into_iter().chain(nodes.iter().copied().filter(|node| *node != entry)).collect();
@@ -274,6 +276,7 @@ impl Driver for External {
         }
         try_join_all(nodes.iter().map(|node| start(&pool.probers[*node]))).await?;
 
+        // Start the workers' clients now, so that no operation waits for a process.
         let homes =
             (0..self.concurrency).flat_map(|worker| nodes_in_use(&self.route, nodes[worker % nodes.len()]));
         let workers: Vec<_> = homes.map(|node| (node, pool.add(node), false)).collect();
@@ -297,7 +300,7 @@ impl Driver for External {
     }
 
     fn reader(&self, node: usize) -> anyhow::Result<Box<dyn Executor>> {
-        // Outside the pool, where nobody can borrow it.
+        // This client is not in the pool, so no other worker can borrow it.
         let client = Arc::new(tokio::sync::Mutex::new(Client::new(&self.pool.launcher, node)));
         Ok(Box::new(Worker::new(&self.pool, node, client)))
     }
@@ -315,7 +318,8 @@ impl Driver for External {
         if !client.is_running() {
             hindered();
         }
-        // The next fault cancels a probe, which must not cost the client its process.
+        // The next fault cancels this probe. The call runs in its own task, because cancelling it would kill the
+        // client's process.
         let outcome = tokio::spawn(async move { client.call(&call, deadline).await }).await;
         if matches!(outcome, Ok(Ok(_))) {
             self.hindrances.lock().note_reply(node, second());
@@ -345,7 +349,7 @@ impl Driver for External {
 
     async fn tear_down(&self) -> Vec<Note> {
         let launcher = &self.pool.launcher;
-        // A failed set-up is the verdict's reason already.
+        // After a failed set-up, the verdict already names the client's error.
         let remarks = if self.is_set_up { launcher.notes() } else { Vec::new() };
         let mut notes: Vec<_> = remarks.into_iter().map(Note::remark).collect();
         let left = self.remove_data().await;

@@ -15,7 +15,7 @@ use crate::target::Leader;
 
 const SURVEY_INTERVAL: Duration = Duration::from_millis(500);
 
-/// As [`Leader::find`].
+/// Calls [`Leader::find`], with the driver's probe writes as the test of leadership.
 pub(crate) async fn find(
     driver: &dyn Driver,
     leader: &Leader,
@@ -29,7 +29,7 @@ pub(crate) async fn find(
         .await
 }
 
-/// As [`Leader::follow`], among the current members.
+/// Calls [`Leader::follow`], with probe writes to the current members as the test of leadership.
 pub(crate) async fn follow(driver: &dyn Driver, leader: &Leader, roster: &Roster) -> Infallible {
     leader
         .follow(|node| async move {
@@ -42,7 +42,7 @@ async fn write(driver: &dyn Driver, node: usize) -> Result<(), RequestError> {
     driver.probe(node, PROBE_KEY, Service::Write).await
 }
 
-/// Looks for a leader in a cluster whose file says that every node serves.
+/// Detects a cluster that accepts writes only at its leader, although its file does not declare `leader-only`.
 pub(crate) struct Survey<'a> {
     pub(crate) driver: &'a dyn Driver,
     pub(crate) nodes: &'a [String],
@@ -51,7 +51,8 @@ pub(crate) struct Survey<'a> {
 }
 
 impl Survey<'_> {
-    /// What to change, if only one node accepts writes for this long. The others may merely be starting.
+    /// Returns advice for the cluster file if only one node accepts writes throughout `patience`. The wait is needed
+    /// because the other nodes may still be starting.
     pub(crate) async fn advice(&self, patience: Duration) -> Option<String> {
         let began = Instant::now();
         loop {

@@ -20,7 +20,7 @@ pub(crate) struct Probing {
     exchanges: ExchangeRecorder,
     destinations: Vec<String>,
     route: Route,
-    /// Clients of the load: their numbers come before this one's.
+    /// The number of the load's workers, which is also this client's number.
     concurrency: u64,
     processes: Mutex<Processes>,
     open: Mutex<Vec<Event>>,
@@ -28,7 +28,7 @@ pub(crate) struct Probing {
 }
 
 impl Probing {
-    /// The journal of a client that asks the first node or the leader, before a load of so many others.
+    /// Creates the journal of a client that sends to the first node or the leader. `concurrency` is that of the later load.
     pub(crate) fn new(
         recorder: &Recorder,
         exchanges: &ExchangeRecorder,
@@ -49,7 +49,7 @@ impl Probing {
         }
     }
 
-    /// All that was recorded.
+    /// Takes the events that were recorded so far.
     pub(crate) fn take_events(&self) -> Vec<Event> {
         std::mem::take(&mut *self.events.lock())
     }

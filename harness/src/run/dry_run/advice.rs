@@ -1,4 +1,4 @@
-//! Warns of runs that may not reach a verdict, and names the lowest rate, time and caps that should do.
+//! Warns of runs that may not reach a verdict, and advises the lowest rate, time and caps that should suffice.
 
 use super::estimate::{CAP_FLAGS, is_cut_before};
 use super::need::Need;
@@ -7,19 +7,21 @@ use crate::spec::TestSpec;
 /// The highest rate that is advised.
 const RATE_MAX: u32 = 100_000;
 
-/// What a command allows its runs.
+/// The time and the spending caps that a command gives its runs.
 pub(crate) struct Allowance {
     /// The caps of all runs together.
     pub(crate) caps: [Option<u64>; 3],
-    /// The seconds of load for each.
+    /// The seconds of load that each run gets.
     pub(crate) load: f64,
     /// How many runs share the command's `--rate`.
     pub(crate) peak: u32,
 }
 
 impl Allowance {
-    /// A line for each set of options with which these runs should reach a verdict, unless they do already. `load_at` gives the
-    /// load that they need at a rate, and `time_for` the `--time` that gives such a load.
+    /// Returns a line for each alternative set of options with which these runs should reach a verdict, or none if the
+    /// given ones suffice.
+    ///
+    /// `load_at` gives the seconds of load that the runs need at a rate, and `time_for` the `--time` that provides them.
     pub(crate) fn advice(
         &self,
         needs: &[Need<'_>],
@@ -38,7 +40,7 @@ impl Allowance {
         let choices = if load_at(rate) > self.load {
             [rate.and_then(least_rate), Some(format!(" --time {}s{caps}", time_for(load_at(rate))))]
         } else if rate.is_none() && lasting.clone().any(|need| is_cut_before(need.spec, need.time)) {
-            // Without a rate, nobody knows how long a cap lasts.
+            // Without a rate, a cap may be used up at any time, so advise a rate.
             [least_rate(0.0), None]
         } else if caps.is_empty() {
             [None, None]

@@ -16,10 +16,10 @@ use crate::spec::TestSpec;
 /// The latency that is assumed without `--rate`.
 pub(super) const LATENCY: Duration = Duration::from_millis(5);
 
-/// In the order of a load's caps.
+/// The flags of the spending caps, in the order in which every array of caps holds them.
 pub(crate) const CAP_FLAGS: [&str; 3] = ["--max-requests", "--max-write-units", "--max-read-units"];
 
-/// The canary's requests and the probes of a simple workload.
+/// What the set-up spends: the canary's requests, and the feature probes of a simple workload.
 const SET_UP: Spending = spending(12.0, 7.0, 1.0, 4.0);
 
 /// What limits the requests of a run.
@@ -44,12 +44,13 @@ impl fmt::Display for Limit {
     }
 }
 
-/// Operations a second: given, or assumed.
+/// Operations per second: `--rate`, or else what the workers reach at the assumed latency.
 fn rate(spec: &TestSpec) -> f64 {
     spec.load.rate.unwrap_or(spec.load.concurrency as f64 / LATENCY.as_secs_f64())
 }
 
-/// The operations of the load, with its surges and the time that follows the last one, or those of its cases.
+/// The expected number of operations, including surges and the extra load after the last one. For a run that ends with
+/// its test cases, it is the operations of those cases.
 pub(super) fn operations(spec: &TestSpec) -> f64 {
     if spec.ends_with_cases() {
         return sweep_operations(spec.cases.selected.as_ref());
@@ -79,7 +80,7 @@ pub(super) fn estimate(spec: &TestSpec) -> (Spending, Limit) {
     capped(uncapped(spec, operations(spec), load.time), limit, load.caps, "")
 }
 
-/// What a run is expected to spend if its load has so many operations in this time.
+/// What a run would spend without caps, if its load sends `operations` in `time`.
 pub(super) fn uncapped(spec: &TestSpec, operations: f64, time: Duration) -> Spending {
     let Cost { per_operation, items, per_item, probes } = cost(spec, operations, time);
     let mut total = SET_UP.plus(operations, per_operation).plus(items, per_item);
@@ -98,7 +99,7 @@ pub(super) fn is_cut_before(spec: &TestSpec, time: Duration) -> bool {
     capped(total, Limit::Latency, spec.load.caps, "").0.requests < total.requests
 }
 
-/// What an hour of such runs, one after the other, is expected to spend under these hourly caps.
+/// What a watch is expected to spend in an hour of windows, under these hourly caps.
 pub(super) fn per_hour(window: &TestSpec, caps: [Option<u64>; 3]) -> (Spending, Limit) {
     let (each, limit) = estimate(window);
     capped(Spending::default().plus(3600.0 / window.load.time.as_secs_f64(), each), limit, caps, "-per-hour")
@@ -117,7 +118,7 @@ fn capped(total: Spending, mut limit: Limit, caps: [Option<u64>; 3], suffix: &st
     (Spending::default().plus(fraction, total), limit)
 }
 
-/// Nothing for a workload that is not built in: it does not use growler's DynamoDB client.
+/// The workload's cost model for this load. It is zero for a custom workload, which does not use growler's DynamoDB client.
 fn cost(spec: &TestSpec, operations: f64, time: Duration) -> Cost {
     let load = Load {
         mode: Mode::of(&spec.promise),

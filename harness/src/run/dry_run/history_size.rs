@@ -8,10 +8,10 @@ use super::estimate::{LATENCY, operations};
 use crate::judge::{needs_whole_history, terms};
 use crate::spec::TestSpec;
 
-/// For a workload without a descriptor, whose values only its client knows: about that of `cas-register`.
+/// The footprint assumed for a custom workload, whose values only its client knows. It is about that of `cas-register`.
 const ASSUMED: Footprint = Footprint { disk_bytes: 300, memory_bytes: 800, has_checks_across_keys: false };
 
-/// The history, and at most two temporary copies while it is checked.
+/// The copies on disk: the history, and at most two temporary ones while it is checked.
 const COPIES: f64 = 3.0;
 
 /// The expected history of a run.
@@ -35,7 +35,7 @@ impl Size {
     }
 }
 
-/// Says that a history will be checked although it is too large to be loaded.
+/// A line that announces checking in batches, if the history is too large for the memory but can be divided.
 pub(super) fn batches(spec: &TestSpec) -> Option<String> {
     let Size { operations, footprint, is_divisible } = Size::of(spec);
     let is_too_large = operations * f64::from(footprint.memory_bytes) > crate::memory::available()? as f64;
@@ -43,7 +43,7 @@ pub(super) fn batches(spec: &TestSpec) -> Option<String> {
         .then(|| format!("history: about {operations:.0} operations, checked in batches to fit the memory"))
 }
 
-/// The warnings that this run needs on this machine.
+/// Warnings if this run's history may not fit this machine's memory or disk.
 pub(crate) fn size_warnings(spec: &TestSpec) -> Vec<String> {
     let Size { operations, footprint, is_divisible } = Size::of(spec);
     let in_memory = if is_divisible { operations.min(operations_per_group(spec)) } else { operations };

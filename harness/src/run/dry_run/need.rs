@@ -25,33 +25,33 @@ use crate::run::faults;
 use crate::run::shape::{is_remote, shape};
 use crate::spec::TestSpec;
 
-/// A cap over the expected spending: the load may use nine tenths, and the estimate may be low.
+/// The factor by which a cap must exceed the expected spending: the load may use only 90 % of it, and the estimate may be low.
 const CAP_MARGIN: f64 = 1.4;
 
-/// What a cap needs besides: room for reservations, and for the polls of a stream, an index or an expiring item.
+/// What each cap needs in addition: room for reservations, and for polling a stream, an index or an expiring item.
 const CAP_SLACK: [f64; 3] = [400.0, 150.0, 400.0];
 
 /// The seconds that an operation on a remote endpoint is assumed to take at most.
 const REMOTE_LATENCY: f64 = 0.09;
 
-/// The least share of the operations that count towards `--min-exposure` without a rate, when all clients are always busy.
+/// The least fraction of operations that count towards `--min-exposure` in a closed loop, where all clients are always busy.
 const BUSY_CONTENDED: f64 = 0.05;
 
-/// The operations that are drawn to find the share of one function.
+/// The most operations that are drawn from a generator to estimate the fraction that one function has.
 const DRAWS: u32 = 4000;
 
-/// The share of a function that cannot be drawn.
+/// The fraction assumed for a function if that estimate is not possible.
 const SHARE_ASSUMED: f64 = 0.25;
 
 /// What a run needs for a verdict.
 pub(crate) struct Need<'s> {
     pub(super) spec: &'s TestSpec,
     each: Contribution,
-    /// The operations for `--min-ok` or for the most demanding objective, and that option.
+    /// The operations that `--min-ok` or the most demanding `--slo` needs, and the option that needs them.
     samples: (f64, String),
     /// The seconds that an operation is assumed to take at most.
     latency: f64,
-    /// The seconds that its clients take for the `samples`, whatever the rate.
+    /// The seconds that the clients need to complete `samples`, however high the rate is.
     busy: f64,
     /// How long its load must last, for a restore or for each kind of fault.
     pub(super) time: Duration,
@@ -73,9 +73,9 @@ impl<'s> Need<'s> {
                 samples = (needed, format!("--slo '{objective}'"));
             }
         }
-        // A tunnel has a loopback address.
+        // The endpoint's address cannot show that it is remote, because a tunnel has a loopback address.
         let is_distant = options.allow_remote;
-        // Faults hold requests up, which makes many of them contend.
+        // Contention needs no extra operations with one client, or if faults delay local requests, which makes many overlap.
         if load.concurrency == 1 || !(is_distant || spec.faults.kinds.is_empty()) {
             each.contended = 0.0;
         }
@@ -138,20 +138,20 @@ impl fmt::Display for Need<'_> {
     }
 }
 
-/// The trials that give so many successes, if this share succeeds, with a margin of three standard deviations.
+/// The trials needed for `successes`, if each yields `share` of one on average, with a margin of three standard deviations.
 fn trials(successes: u64, share: f64) -> f64 {
     let successes = successes as f64;
     ((successes + 3.0 * (successes * share.max(1.0)).sqrt()) / share).ceil()
 }
 
-/// When each kind of fault has had its first window.
+/// The time by which each kind of fault in the plan has been injected and healed once.
 fn last_debut(plan: &Plan) -> Duration {
     let mut seen = std::collections::BTreeSet::new();
     let debuts = plan.faults.iter().filter(|fault| seen.insert(&fault.fault));
     Duration::from_nanos(debuts.map(|fault| fault.planned[1]).max().unwrap_or(0))
 }
 
-/// The share of the operations that are samples of an objective. None if more operations would not help.
+/// The fraction of all operations that are samples for an objective. `None` if more operations would not give more samples.
 pub(crate) fn sampled_share(spec: &TestSpec, objective: &Objective) -> Option<f64> {
     let figure = objective.figure();
     if matches!(figure.metric, Metric::Recovery | Metric::Goodput | Metric::Slowdown) {
@@ -160,6 +160,7 @@ pub(crate) fn sampled_share(spec: &TestSpec, objective: &Objective) -> Option<f6
     let (time, plan) = (nanoseconds(spec.load.time), faults::plan(spec, nanoseconds(spec.load.warm_up)));
     let mut windows: Vec<_> = plan.iter().flat_map(|plan| &plan.faults).map(|fault| fault.planned).collect();
     windows.sort_unstable();
+    // Sum the time with an active fault, counting overlaps once.
     let (faulty, _) = windows.iter().fold((0, 0), |(sum, end): (u64, u64), [from, to]| {
         let to = (*to).min(time);
         (sum + to.saturating_sub(end.max(*from)), end.max(to))
@@ -178,7 +179,8 @@ pub(crate) fn sampled_share(spec: &TestSpec, objective: &Objective) -> Option<f6
     (in_scope > 0).then(|| of_function * in_scope as f64 / time as f64)
 }
 
-/// The share of a figure's function among the first operations of the workload's generator, if they all succeed.
+/// Estimates the fraction of operations that call a figure's function. It runs the workload's generator, as if every
+/// operation succeeded, until it has more than `wanted` samples.
 fn drawn_share(spec: &TestSpec, figure: &Figure, wanted: u64) -> Option<f64> {
     let workload = growler_workloads::create(spec.workload.name, &shape(spec, Tables::own("growler-")));
     let mut generator = workload.ok().filter(|_| spec.client.is_none())?.generator();

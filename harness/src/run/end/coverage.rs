@@ -1,7 +1,7 @@
-//! What a run covered, against what it had to.
+//! Measures what a run exercised, and attaches the minimums that it must reach in order not to be vacuous.
 //!
-//! A kind of fault is not covered if it never took effect, or if no operation was invoked while it was active. A fault that
-//! restarts a node or changes the cluster's shape has a lasting effect, so an operation after it is enough.
+//! A kind of fault is not covered if it never took effect, or if no operation was invoked while it was active. A fault
+//! that restarts a node or changes the cluster's shape has a lasting effect, so an operation after it is enough.
 
 use growler_checker::Evaluation;
 use growler_results::internal::{LoadCoverage, PhaseKind};
@@ -16,7 +16,7 @@ use crate::run::load::readers;
 const LOSS: &str = "the coverage of the run was not measured";
 
 impl Ending {
-    /// Also notes the nodes that no read reached.
+    /// Measures the coverage from the history, and adds a note for each node that no read reached during its fault.
     pub(super) async fn measure_coverage(&mut self) -> Result<(), Gap> {
         let loaded = self.loaded;
         let load = self.load_coverage();
@@ -33,7 +33,7 @@ impl Ending {
         Ok(())
     }
 
-    /// Takes the writes whose outcome a finding denies out of the contention.
+    /// Measures the contention again, without the writes whose recorded outcome a finding contradicts.
     pub(super) async fn exclude_findings(&mut self, evaluation: &Evaluation) -> Result<(), Gap> {
         let dropped: Vec<_> =
             evaluation.findings().flat_map(|finding| &finding.anomaly.dropped).cloned().collect();
@@ -47,7 +47,7 @@ impl Ending {
         Ok(())
     }
 
-    /// The plan as it was written down: what is judged is what was kept.
+    /// Reads `plan.json` back, so that the verdict depends on exactly what was stored.
     pub(super) fn stored_plan(&self) -> PlanFile {
         let folder = &self.run.folder;
         folder.read_json(&folder.plan_json()).ok().flatten().unwrap_or_default()
@@ -69,16 +69,16 @@ impl Ending {
 
     fn with_requirements(&self, mut covered: Coverage) -> Coverage {
         let spec = &self.context.spec;
-        // Chosen cases only have to finish.
+        // A run with `--case` has no minimums: its cases only have to finish.
         if spec.options.case.is_some() {
             return Coverage::default();
         }
 
         if spec.custom_model().is_some() {
-            // Contention is recognised by the built-in models' functions.
+            // Contention is measured only for the functions of the built-in models.
             covered.exposure = None;
         } else if spec.workload.name == crate::spec::API {
-            // Its operations have no key, and never share a table.
+            // The operations of `api` have no key and never share a table, so they never contend.
             covered.exposure = Some(Exposure::default());
         }
         if let Some(ending) = &mut covered.ending {

@@ -10,7 +10,7 @@ use crate::judge::{Loaded, reading_progress};
 use crate::memory::MemoryLimit;
 use crate::run::progress::Progress;
 
-/// Reading a smaller history takes no time worth interrupting.
+/// A smaller history is read so quickly that Ctrl-C need not interrupt it.
 const INTERRUPTIBLE_BYTES: u64 = 16 << 20;
 
 /// Why a step did not finish, and the verdict that follows.
@@ -30,7 +30,8 @@ impl Guard {
         }
     }
 
-    /// Does a step, until memory runs out or the user insists. `loss` says what is missing then.
+    /// Runs a step until it ends, memory runs out, or the user interrupts twice. The message of a failure begins with
+    /// `loss`, which says what is then missing.
     pub(super) async fn run<T: Send + 'static>(
         &self,
         loss: &str,
@@ -49,7 +50,7 @@ impl Guard {
         Err((verdict, format!("{loss}: {why}")))
     }
 
-    /// The history as it was recorded.
+    /// Reads the history back from its file, within the memory limit.
     pub(super) async fn read_back(&mut self, run: &RecordedRun, progress: &Progress) -> Result<Loaded, Gap> {
         const LOSS: &str = "the recorded history cannot be read back";
         let file = run.folder.history();
@@ -67,7 +68,7 @@ impl Guard {
         };
         let loaded =
             self.run(LOSS, read).await?.map_err(|why| (Verdict::Internal, format!("{LOSS}: {why}")))?;
-        // Whoever insists on ending a slow search still wants the evidence, which is quick for a short history.
+        // A second Ctrl-C is meant to end a slow search. The other steps are quick for a short history, so let them finish.
         if loaded.long().is_none() && limits.is_short(loaded.history.events()) {
             self.interrupt = Interrupt::default();
         }

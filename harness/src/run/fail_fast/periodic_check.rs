@@ -14,10 +14,10 @@ use super::Shared;
 
 /// The least time between two checks.
 const EVERY: Duration = Duration::from_millis(200);
-/// A pause as a multiple of the check before it.
+/// The pause after a check is this multiple of the check's duration.
 const PAUSE: u32 = 3;
 
-/// A violation, and the last event that the check had.
+/// A violation, with the index and time of the last event that was checked.
 pub(super) struct Found {
     pub(super) finding: Finding,
     pub(super) index: u64,

@@ -1,16 +1,16 @@
-//! How one kind of request has fared at one endpoint.
+//! The recent outcomes of one kind of request at one endpoint.
 //!
-//! Trouble begins with a failure, and ends when successes have made up for the failures. So one success among many failures
-//! does not end an outage.
+//! Each failure raises a counter, the *excess*, and each success lowers it. The requests are *troubled* while the excess is above
+//! zero, so one success among many failures does not end an outage. They are *silent* while none succeeds.
 
 use std::time::{Duration, Instant};
 
 use super::Scope;
 
-/// Fewer equal outcomes in a row show nothing, however low the rate is.
+/// It takes this many equal outcomes in a row to count as healthy or silent, however low the rate is.
 const STREAK_MIN: u32 = 3;
 
-/// This excess of failures over successes shows that most requests fail. So many successes end any trouble.
+/// The excess stops at this value, which means that most requests fail. So this many successes in a row end any trouble.
 const EXCESS_MAX: u32 = 10;
 
 #[derive(Debug, Default, Clone, Copy)]
@@ -23,10 +23,10 @@ pub(super) struct Record {
     pub(super) silent_since: Option<Instant>,
     /// The first success since the last failure.
     serving_since: Option<Instant>,
-    /// Outcomes in a row like the last one.
+    /// The number of consecutive successes or failures, up to the latest outcome.
     streak: u32,
     excess: u32,
-    /// Whether the load should go elsewhere. It lasts until the trouble ends, as does `outage`.
+    /// Whether the load should avoid this endpoint. Like `outage`, it is cleared when the trouble ends.
     pub(super) is_unfit: bool,
     pub(super) outage: Option<Scope>,
 }
@@ -78,7 +78,7 @@ impl Record {
 
     /// Whether all or most requests have failed for this long.
     pub(super) fn has_failed_for(&self, now: Instant, time: Duration) -> bool {
-        // During a streak, wait to see if all fail: a dying endpoint may have served a request after its first failure.
+        // Not during a streak, which may become a total outage: a dying endpoint may serve a request after its first failure.
         let most = self.excess == EXCESS_MAX
             && self.streak < STREAK_MIN
             && self.troubled_since.is_some_and(|since| now - since >= time);

@@ -14,7 +14,7 @@ pub(crate) struct Arrivals {
     ended: bool,
     /// Arrivals for which there was no operation to send.
     pub(crate) skipped: u64,
-    /// About how many were dropped by [`Arrivals::shed`].
+    /// The approximate number of arrivals that [`Arrivals::shed`] dropped.
     pub(crate) shed: u64,
 }
 
@@ -58,7 +58,7 @@ impl Arrivals {
         self.next = self.next.max(before);
     }
 
-    /// No more arrivals: what follows is sent as fast as it can be.
+    /// Ends the arrivals. Later operations are sent as fast as possible.
     pub(crate) fn end(&mut self) {
         self.ended = true;
     }

@@ -1,14 +1,15 @@
-//! Bursts: operations on recently written keys, sent to a node at the moment it returns.
+//! Bursts: operations on recently written keys, sent to a node at the moment it returns from a fault.
 //!
-//! A node that wakes with an old state may serve it for a millisecond, which the ordinary load rarely hits. So each node has extra
-//! clients, idle until then. Half of them send an operation just before a resume or heal, which waits at the node. The other half
-//! follow in the next milliseconds: a lease may be renewed by an old message that the node reads only after the waiting requests.
-//! An unreachable node gets all after its return. The operations come from the generator and are recorded like all others.
+//! A node that wakes with an old state may serve it for a millisecond, which the ordinary load rarely hits. So each
+//! node has extra clients, idle until then. Half of them, the *early* ones, send an operation just before a resume or
+//! heal, which waits at the node. The *late* ones follow in the next milliseconds: a lease may be renewed by an old
+//! message that the node reads only after the waiting requests. An unreachable node gets all operations after its
+//! return. The operations come from the generator and are recorded like all others.
 //!
-//! There are 32 such clients, but at most twice `--concurrency` and one second's worth of `--rate`. Bursts are reads, in
-//! `cas-register` also conditional writes, and count towards `--rate` and the caps. `upsert`, `index`, `stream`, `ttl`,
-//! `mutex`, `long-fork` and registers with eventual reads have none. `burst_waiting` in the fault's evidence counts the
-//! operations that were open at the heal.
+//! A burst has 32 clients, but at most twice `--concurrency`, and sends about one second's worth of `--rate` at most.
+//! Bursts are reads, in `cas-register` also conditional writes, and count towards `--rate` and the caps. `upsert`,
+//! `index`, `stream`, `ttl`, `mutex`, `long-fork` and registers with eventual reads have none. `burst_waiting` in the
+//! fault's evidence counts the operations that were open at the heal.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -63,7 +64,8 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
-    /// Bursts are smaller if the user asked for a light load: twice the concurrency, and one second of the rate.
+    /// Sizes the extra clients. Under a light load, a burst has at most twice `--concurrency` clients, and half of
+    /// `--rate`, since each sends up to two operations.
     pub(crate) fn of(spec: &TestSpec) -> Self {
         let most = if spec.client.is_some() { EXTERNAL_CLIENTS } else { CLIENTS };
         let by_rate = spec.load.rate.map_or(most, |rate| (rate / 2.0).ceil() as usize);
@@ -83,7 +85,7 @@ impl Settings {
         }
     }
 
-    /// All extra clients of a system with so many nodes.
+    /// The total number of extra clients in a system with this many nodes.
     pub(crate) fn all(self, nodes: usize) -> usize {
         nodes * self.per_node() + self.others + self.readers
     }
@@ -93,7 +95,8 @@ impl Settings {
     }
 }
 
-/// With `leader-only`, the numbers of the clients that keep to one node: those of bursts and witnesses, and the last ones.
+/// With `leader-only`, the ranges of client numbers that deliberately send to a fixed node, even a follower: those of
+/// bursts and witnesses, and those of readers and followers.
 pub(crate) fn deliberate_clients(spec: &TestSpec) -> Vec<Range<u64>> {
     if !spec.is_leader_only() {
         return Vec::new();
@@ -106,7 +109,7 @@ pub(crate) fn deliberate_clients(spec: &TestSpec) -> Vec<Range<u64>> {
     vec![bursts, first_reader..first_reader + settings.readers as u64]
 }
 
-/// The first `clients` of a node get ready, and each sends so many operations.
+/// Tells the first `clients` of a node to send `operations` each. With zero operations, they only get ready.
 #[derive(Debug, Clone, Copy, Default)]
 struct Order {
     clients: usize,
@@ -115,7 +118,7 @@ struct Order {
     is_early: bool,
 }
 
-/// Aims a load at the faults of a nemesis. Its clients end when it is dropped.
+/// Sends bursts and steers the load as the nemesis injects and heals faults. Its clients end when it is dropped.
 pub(crate) struct Bursts {
     load: Arc<Load>,
     settings: Settings,
@@ -149,7 +152,7 @@ impl Bursts {
                 let client = Client {
                     load: Arc::clone(load),
                     executor: executor(index)?,
-                    // After the workers and the client that probes.
+                    // Burst clients are numbered after the workers and the set-up's probing client.
                     number: load.concurrency() + 1 + extra,
                     rank,
                     processes: Processes::of_extra(extra, all, load.concurrency(), before),
@@ -196,7 +199,7 @@ impl Bursts {
 impl Observer for Bursts {
     fn outage_begins(&self, fault: FaultId, outage: Outage, nodes: &[NodeName]) {
         let nodes: Vec<_> = nodes.iter().filter_map(|node| self.index(node)).collect();
-        // A client process needs time to start.
+        // An order without operations starts external client processes now, so that they are ready for the heal.
         self.order(&nodes, 0, false);
         self.load.outage_begins(fault, outage, nodes);
     }
@@ -236,7 +239,7 @@ struct Client {
     load: Arc<Load>,
     executor: Box<dyn Executor>,
     number: u64,
-    /// Its place among the clients of its node.
+    /// Its index among the burst clients of its node. Those with an odd index are the late ones.
     rank: usize,
     processes: Processes,
     rng: ChaCha8Rng,

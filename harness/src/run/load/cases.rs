@@ -1,4 +1,5 @@
-//! What a generator says about its progress. A load of cases may end before its time, or go on after it.
+//! The generator's progress through its test cases, and the time limit of the final phase. A workload with test cases,
+//! such as `api`, may end before `--time`, or continue after it.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -9,7 +10,7 @@ use tokio::time::{Instant, sleep};
 use super::Load;
 
 const LOOK_EVERY: Duration = Duration::from_millis(100);
-/// Final reads without a success for so long have stalled. It exceeds the wait before a stale read is repeated.
+/// The final reads count as stalled after this long without a success. It exceeds the wait before a stale read is repeated.
 const STALL: Duration = Duration::from_secs(10);
 
 impl Load {
@@ -22,18 +23,19 @@ impl Load {
         self.source.lock().generator.owed_cases()
     }
 
-    /// The cases that it no longer owed once the load had ended.
+    /// The number of pending cases that the generator dropped when the load ended.
     pub(crate) fn dropped_cases(&self) -> usize {
         self.source.lock().dropped_cases
     }
 
-    /// What the workload has stopped testing.
+    /// Notes on what the workload has stopped testing during this run.
     pub(crate) fn blind_spots(&self) -> Vec<Note> {
         let spots = self.source.lock().generator.blind_spots();
         spots.into_iter().map(|spot| Note::new(NoteKind::BlindSpot, spot)).collect()
     }
 
-    /// Waits until the final phase has taken too long, and returns the time since it last finished a case that it owes.
+    /// Waits until the final phase exceeds `limit`, and returns the time that counted. That time restarts whenever the
+    /// number of pending cases changes.
     pub(crate) async fn exceeds(&self, limit: FinalLimit) -> Duration {
         let successes = || self.counters.ok.load(Ordering::Relaxed);
         let mut owed = Change::new(self.owed_cases());
@@ -63,7 +65,7 @@ impl FinalLimit {
     }
 }
 
-/// The latest change of a value.
+/// A value, and when it last changed.
 struct Change<T> {
     value: T,
     at: Instant,

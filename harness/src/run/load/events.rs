@@ -18,13 +18,14 @@ pub(crate) fn invoked(op: &Invocation, process: u64, client: u64, node: Option<N
     event
 }
 
-/// The completions of one request's operations. The first holds the calls, and the others name the API call.
+/// Builds the completion events of one request's operations. Only the first event stores the observed API calls. The
+/// others store just the API's name.
 pub(crate) fn completions(
     begun: Vec<Event>,
     mut first: Completion,
     mut observation: Option<Observation>,
 ) -> Vec<Event> {
-    // An operation without a result of its own ends as the first did, and keeps the value that it was invoked with.
+    // An operation without a result of its own gets the first one's outcome, and keeps the value that it was invoked with.
     let mut others = std::mem::take(&mut first.with);
     for invocation in begun.iter().skip(1 + others.len()) {
         others.push(Completion { value: invocation.value.to_value(), ..first.clone() });

@@ -25,7 +25,7 @@ const PATIENCE: Duration = Duration::from_millis(100);
 /// How long a client of a closed loop waits when the generator has nothing for it.
 const IDLE: Duration = Duration::from_millis(5);
 
-/// With more operations of a surge open, it prefers reads of recent keys: concurrent writes are what makes checks expensive.
+/// Once a surge has this many operations open, it prefers reads of recent keys, since concurrent writes are expensive to check.
 const OPEN_MAX: u64 = 48;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,7 +34,7 @@ pub(crate) enum Purpose {
     Noise,
 }
 
-/// The first `clients` send: at these arrivals, or else in a closed loop.
+/// Tells the first `clients` of a crowd to send: at these arrivals, or else in a closed loop.
 #[derive(Clone, Default)]
 struct Order {
     clients: usize,
@@ -124,14 +124,14 @@ impl Shared {
         }
     }
 
-    /// How long it is until the next arrival that is not too old.
+    /// Drops the arrivals that have waited too long, takes the next one, and returns the time until it is due.
     fn next_arrival(&self, arrivals: &Mutex<Arrivals>) -> Option<Duration> {
         let (now, mut arrivals) = (self.load.clock.elapsed(), arrivals.lock());
         arrivals.shed(now.saturating_sub(PATIENCE));
         Some(arrivals.take()?.saturating_sub(now))
     }
 
-    /// Sends one operation. Returns how long a closed loop pauses then.
+    /// Sends one operation. Returns how long a closed loop should pause afterwards, if at all.
     async fn send(
         &self,
         client: u64,

@@ -17,7 +17,7 @@ use super::routing::service_of;
 use super::{Invoked, Load, Member, Mode, NextRequest};
 use crate::spec::{TestSpec, judges_errors};
 
-/// The least pause, which follows a write that the node accepted.
+/// The polling interval, which is also the pause after a write that the node accepted.
 const TICK: Duration = Duration::from_millis(50);
 const PAUSE: Duration = Duration::from_millis(250);
 const PAUSE_MAX: Duration = Duration::from_secs(16);
@@ -35,7 +35,7 @@ pub(crate) fn start(load: &Arc<Load>, members: Vec<Member>, workers: &mut JoinSe
     }
 }
 
-/// The pauses of one client under one leader.
+/// Computes one client's pauses. It is reset when the leader changes.
 #[derive(Default)]
 struct BackOff {
     indeterminate_writes: u32,
@@ -119,7 +119,7 @@ impl Client {
         outcome
     }
 
-    /// Releases what it may hold, such as a lock, at the leader. No other client can.
+    /// Releases, through the leader, whatever this client may hold, such as a lock. No other client can release it.
     async fn release(&mut self) {
         while self.load.source.lock().generator.holds(self.number) && *self.load.mode.borrow() != Mode::Stop {
             let leader = self.leader();

@@ -8,7 +8,7 @@ use growler_nemesis::stage::FaultId;
 
 use super::Load;
 
-/// The outage of all nodes that are not members. No plan has so many faults.
+/// A made-up fault ID under which non-members are registered as unreachable. No plan has this many faults.
 const ABSENCE: FaultId = FaultId::MAX;
 
 /// The indexes of the nodes that do not serve: spares, joining nodes and those that have left.
@@ -17,7 +17,7 @@ pub(crate) fn absent(roster: &Roster, nodes: &[String]) -> Vec<usize> {
     (0..nodes.len()).filter(|node| !serving.contains(&nodes[*node])).collect()
 }
 
-/// The indexes of the others.
+/// The indexes of the nodes that serve.
 pub(crate) fn present(roster: &Roster, nodes: &[String]) -> Vec<usize> {
     let absent = absent(roster, nodes);
     (0..nodes.len()).filter(|node| !absent.contains(node)).collect()
@@ -31,7 +31,7 @@ pub(crate) fn follow(
 ) -> impl Future<Output = ()> + use<> {
     let (load, roster, nodes, mut changes) =
         (Arc::clone(load), roster.clone(), nodes.to_vec(), roster.subscribe());
-    // Workers' home nodes are founders, so the load must be spread even while every spare is a member.
+    // Workers are homed on the initial members. An index beyond the nodes keeps them spread even once all spares have joined.
     let spread = Vec::from_iter((!absent(&roster, &nodes).is_empty()).then_some(nodes.len()));
     let steer = move || {
         let absent = absent(&roster, &nodes);

@@ -1,4 +1,5 @@
-//! Follows whether a load without `--time` has done enough for a pass. The verdict measures that again, on the history.
+//! Tracks whether a load without `--time` has reached `--min-ok` and `--min-exposure`, so that it can end. The verdict
+//! measures both again, on the history.
 
 use std::sync::atomic::Ordering;
 
@@ -7,19 +8,20 @@ use growler_results::verdict::{Exposure, OPEN_MIN};
 
 use super::Load;
 
-/// A load that has too little contention in this many events will not get enough.
+/// Contention is no longer awaited after this many events: a load that still has too little will not get enough.
 const EVENTS_MAX: usize = 100_000;
 
 /// Contention is measured each time the events have grown by this factor.
 const GROWTH: f64 = 1.1;
 
-/// The final reads raise the mean number of open operations, and so may make contention a requirement.
+/// Contention is awaited even if the mean number of open operations is this far below the threshold that makes it a
+/// requirement, because the final reads raise that mean.
 const OPEN_MARGIN: f64 = 0.5;
 
 #[derive(Debug, Default)]
 pub(crate) struct Minimums {
     ok: u64,
-    /// None once there is enough.
+    /// `None` if contention is not required, is sufficient, or is no longer awaited.
     contention: Option<Contention>,
 }
 
@@ -59,7 +61,7 @@ impl Load {
         self.source.lock().minimums = minimums;
     }
 
-    /// A load without any success lacks more than time.
+    /// Whether the load should continue in order to reach its minimums. False if nothing has succeeded: more time would not help.
     pub(crate) fn lacks_minimums(&self) -> bool {
         let minimums = &self.source.lock().minimums;
         let lacks_contention = minimums.contention.as_ref().is_some_and(|contention| {

@@ -1,4 +1,5 @@
-//! The noise of the workload `noisy-neighbour`: when it comes, and where the two tables are.
+//! The noise of the workload `noisy-neighbour`: extra load on one table, which must not disturb the other, quiet table.
+//! This module schedules the noise and places the two tables.
 
 use std::time::Duration;
 
@@ -14,13 +15,13 @@ use crate::spec::TestSpec;
 /// The noisy table's requests per second during the noise.
 const LOUD: f64 = 10.0 * CAPACITY;
 
-/// The same for the rest of the run, so that there are always requests for both tables.
+/// The noisy table's requests per second for the rest of the run, so that there are always requests for both tables.
 const LOW: f64 = CAPACITY / 2.0;
 
-/// The part of the main phase that has the noise. The rest of it lets the table regain capacity for the final reads.
+/// The start and end of the noise, as fractions of the main phase. The table then regains capacity for the final reads.
 const PART: [f64; 2] = [0.4, 0.9];
 
-/// They deliver the noise up to a latency of half a second.
+/// Enough clients to sustain the noise at latencies of up to half a second.
 const CLIENTS: usize = 256;
 
 /// The clients that a run's noise needs.
@@ -35,13 +36,14 @@ pub(crate) fn requests(spec: &TestSpec) -> f64 {
     if spec.workload.name == NAME { all } else { 0.0 }
 }
 
-/// If the store has several cells, extends the prefix of `tables` so that the two are in different ones, and says where.
+/// If the bundled store has several cells, extends the prefix of `tables` so that the quiet and the noisy table land in
+/// different cells. Returns the nodes of each table.
 pub(crate) fn separate(spec: &TestSpec, tables: &mut Tables) -> Option<Neighbours> {
     let roster = spec.target.store().filter(|_| spec.workload.name == NAME)?.roster();
     let cells = || roster.iter().filter_map(|node| node.cell.as_deref());
     let cells_of =
         |prefix: &str| [QUIET, NOISY].map(|table| cell_of_table(&format!("{prefix}{table}"), cells()));
-    // With two cells or more, at least every other prefix will do.
+    // With two or more cells, about every second prefix separates the tables.
     let mut prefixes = (0..64).map(|nth| format!("{}{nth}-", tables.prefix));
     let prefix = prefixes.find(|prefix| matches!(cells_of(prefix), [quiet, noisy] if quiet != noisy))?;
     let nodes = |cell: Option<&str>| -> Vec<String> {

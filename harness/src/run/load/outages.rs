@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use growler_nemesis::run::Outage;
 use growler_nemesis::stage::FaultId;
 
-/// One client in so many leaves a node that is cut off from its peers. The others are there to see what it serves alone.
+/// One in this many clients leaves a node that is cut off from its peers. The others stay to see what it serves alone.
 const LEAVES_CUT_OFF: usize = 4;
 
 /// The active outages, with the indexes of their nodes.
@@ -19,7 +19,7 @@ pub(crate) struct Outages {
     active: BTreeMap<FaultId, (Outage, Vec<usize>)>,
     /// The region of each node, if there are regions. No client leaves its own.
     pub(crate) regions: Vec<String>,
-    /// Whether the nodes that are out are to fall far behind. All their clients then leave.
+    /// Whether a scenario wants the affected nodes to fall far behind. All their clients then leave.
     pub(crate) is_long_lag: bool,
 }
 
@@ -32,7 +32,7 @@ impl Outages {
         self.active.remove(&fault).map(|(outage, _)| outage)
     }
 
-    /// The nodes that will answer once this fault is healed.
+    /// The nodes of this fault that will respond once it is healed, because no other fault keeps them paused or unreachable.
     pub(crate) fn returning(&self, fault: FaultId) -> Vec<usize> {
         let nodes = self.active.get(&fault).map_or(&[][..], |(_, nodes)| nodes);
         let is_held = |node| self.of(node).any(|(other, outage)| other != fault && outage != Outage::CutOff);
@@ -44,7 +44,7 @@ impl Outages {
         self.of(node).any(|(_, outage)| outage == Outage::Unreachable)
     }
 
-    /// Those of so many nodes that have this outage and no other, or that have none.
+    /// The nodes, out of `nodes`, whose only kind of outage is `wanted`. With `None`, those without an outage.
     pub(crate) fn with_only(&self, wanted: Option<Outage>, nodes: usize) -> Vec<usize> {
         let have_one = (0..nodes).filter(|node| self.of(*node).next().is_some() == wanted.is_some());
         have_one.filter(|node| self.of(*node).all(|(_, outage)| Some(outage) == wanted)).collect()

@@ -1,8 +1,11 @@
 //! Assigns the process numbers of a client's operations.
 //!
-//! A process has one operation open at a time, and none after an indeterminate one. So a client needs a new number after
-//! each of those, and several at once for a request about several objects. Two clients never share a number, and
+//! A process has one operation open at a time, and none after an indeterminate one. So a client needs a new number
+//! after each of those, and several at once for a request about several objects. Two clients never share a number, and
 //! neither do two sessions of a client.
+//!
+//! Numbers come in rounds of `concurrency + 1`. With 3 workers, worker 0 uses 0, 4, 8, …, and worker 1 uses 1, 5, 9, ….
+//! The last number of each round (3, 7, 11, …) belongs to the set-up's probing client, and later to the extra clients.
 
 use growler_checker::history::{Event, Process};
 
@@ -10,11 +13,11 @@ use growler_checker::history::{Event, Process};
 pub(crate) struct Processes {
     free: Vec<u64>,
     next: u64,
-    /// The step between fresh numbers. One number of each round belongs to the client that probes before the load.
+    /// The step between this client's fresh numbers.
     clients: u64,
     /// The executor's session at the last operation.
     session: Option<u64>,
-    /// How often that has changed.
+    /// How often the session has changed.
     pub(super) earlier_sessions: u64,
 }
 
@@ -24,8 +27,8 @@ impl Processes {
         Self::counting(client, concurrency + 1)
     }
 
-    /// The numbers of one of `all` extra clients. They divide up those that the probing client left unused `before` the
-    /// load.
+    /// The numbers of extra client `extra`, out of `all`. The extra clients take turns with the probing client's
+    /// numbers, after those that it used in the events `before` the load.
     pub(crate) fn of_extra(extra: u64, all: u64, concurrency: u64, before: &[Event]) -> Self {
         let round = concurrency + 1;
         let rounds = |event: &Event| match event.process {

@@ -1,7 +1,7 @@
 //! A read-only client on each node of a cluster file, and the note for a node that no read reached during its fault.
 //!
 //! The few workers of an isolated node soon all wait for writes, so nobody would see its stale reads. Readers also read
-//! between faults, because an isolated node may accept no new session. They take no arrivals of `--rate`.
+//! between faults, because an isolated node may accept no new session. They do not count towards `--rate`.
 //!
 //! They read recently written keys up to 20 times a second, under any fault other than `request` or `surge`, in the
 //! workloads that have bursts. Their reads count towards the caps and `--min-ok`, but not towards the objectives.
@@ -33,10 +33,10 @@ use crate::spec::{TestSpec, needs};
 /// A reader's pause after each read.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// How often a reader asks the generator for one read: some operations of a burst are conditional writes.
+/// The most operations that a reader draws to get one read, since some operations of a burst are conditional writes.
 const DRAWS: usize = 4;
 
-/// A shorter fault may fall between two reads.
+/// A shorter fault gets no note about an unread node, because it may fall between two reads.
 const SHORTEST_NS: u64 = 500_000_000;
 
 /// The readers that a run needs.
@@ -64,7 +64,7 @@ pub(crate) fn is_read(f: &str, argument: &Value) -> bool {
     }
 }
 
-/// As [`is_read`], including the reads that no reader sends.
+/// Whether an operation only reads. Unlike [`is_read`], it also recognizes the kinds of read that readers never send.
 pub(crate) fn only_reads(op: &Invocation) -> bool {
     let f = op.f.as_str();
     is_read(f, &op.value) || f.ends_with("read") || matches!(f, "GetItem" | "Scan")
@@ -99,7 +99,7 @@ pub(super) fn is_main(load: &Load, source: &Source) -> bool {
     !source.is_ending && *load.mode.borrow() == Mode::Go
 }
 
-/// The source of operations, if a reader may send one to this node now.
+/// Locks and returns the source of operations, if the load is running and this node is not known to be unreachable.
 pub(super) fn source_for(load: &Load, node: usize) -> Option<MutexGuard<'_, Source>> {
     Some(load.source.lock()).filter(|source| is_main(load, source) && !source.outages.is_unreachable(node))
 }
@@ -136,7 +136,8 @@ fn sent_reads<'h>(operations: &[Operation<'h>]) -> Option<BTreeMap<&'h str, Vec<
     Some(sent)
 }
 
-/// Whether a read began in the window or waited through all of it. One that only ended there could not be stale.
+/// Whether one of `reads`, sorted by start, began between `from` and `to` or spanned that whole time. A read that only
+/// ended then could not be stale.
 fn is_reached(reads: &[(u64, u64)], from: u64, to: u64) -> bool {
     let (earlier, later) = reads.split_at(reads.partition_point(|&(start, _)| start < from));
     later.first().is_some_and(|&(start, _)| start <= to) || earlier.iter().rev().any(|&(_, end)| end >= to)
@@ -150,6 +151,7 @@ pub(crate) fn unread_nodes(plan: &Plan, written: &PlanFile, operations: Operatio
     let mut reached = BTreeSet::new();
     operations.each_chunk(&mut |chunk| {
         end_ns = chunk.last().map_or(0, Operation::start_ns).max(end_ns);
+        // Collect the pairs of fault and target node that a read reached.
         let Some(reads) = sent_reads(chunk) else { return };
         has_reads = true;
         for (number, fault) in written.faults.iter().enumerate() {
@@ -164,6 +166,7 @@ pub(crate) fn unread_nodes(plan: &Plan, written: &PlanFile, operations: Operatio
         return Vec::new();
     }
 
+    // List the other pairs, except for faults that are too short, or during which clients could not reach the node anyway.
     let mut unread: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     for (number, (planned, fault)) in plan.faults.iter().zip(&written.faults).enumerate() {
         let is_absent = Outage::of(planned) == Some(Outage::Unreachable)

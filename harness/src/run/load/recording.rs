@@ -28,14 +28,15 @@ pub(crate) fn session_step(clients: u64) -> u64 {
 }
 
 impl Load {
-    /// Follows the writes, so that stale final reads are repeated once settled. `before` was recorded before the load.
+    /// Tracks the writes, so that a stale final read is repeated once the system has had time to settle. `before` holds
+    /// the events of the set-up.
     pub(crate) fn repeat_stale_finals(&self, before: &[Event]) {
         let mut stale_finals = StaleFinals::default();
         before.iter().for_each(|event| stale_finals.update(event));
         self.source.lock().stale_finals = Some(stale_finals);
     }
 
-    /// The operations that succeed from now on. Only the first caller gets any.
+    /// Returns a channel of the operations that succeed from now on. Only the first caller's channel receives any.
     pub(crate) fn report_successes(&self) -> UnboundedReceiver<Served> {
         let (sender, receiver) = unbounded_channel();
         self.successes.get_or_init(|| sender);
@@ -48,7 +49,7 @@ impl Load {
         };
         let node =
             op.node.filter(|_| !matches!(self.route, Route::Shared)).and_then(|node| self.nodes.get(node));
-        // The scenarios end before the load does.
+        // The receiver may be gone, since the scenarios end before the load does.
         let _ = successes.send(Served {
             node: node.map(ToString::to_string),
             partition: completion.partition.clone(),

@@ -9,7 +9,8 @@ pub(crate) struct Rerouting {
 }
 
 impl Rerouting {
-    /// Hides the nodes with these indexes, out of so many. An index beyond them hides none, but spreads clients over all.
+    /// Hides the nodes with the indexes `lost`, out of `nodes`. An index of `nodes` or more hides none, but still makes
+    /// `next` spread the clients over all nodes.
     pub(crate) fn around(lost: &[usize], nodes: usize) -> Self {
         let remaining: Vec<_> = (0..nodes).filter(|node| !lost.contains(node)).collect();
         Self { remaining: (!lost.is_empty() && !remaining.is_empty()).then_some(remaining) }

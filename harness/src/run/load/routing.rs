@@ -1,4 +1,4 @@
-//! Chooses the node of each ordinary operation, along the clients' [`Route`], and notes whether that serves.
+//! Chooses the node of each ordinary operation along the clients' [`Route`], and tracks whether that node is serving.
 
 use growler_checker::history::Name;
 use growler_workloads::workload::{Completion, Context, Executor, Invocation, Next, Service};
@@ -38,7 +38,7 @@ impl Load {
         completion
     }
 
-    /// Whether the workers send only writes, and only to the nodes that are not out.
+    /// Starts or ends a long lag, during which the workers prefer writes, and send only to nodes without an outage.
     pub(crate) fn set_long_lag(&self, is_long_lag: bool) {
         let mut source = self.source.lock();
         source.outages.is_long_lag = is_long_lag;
@@ -56,12 +56,12 @@ impl Load {
         self.source.lock().long_lags.clone()
     }
 
-    /// Whether it matters which node a generator chooses.
+    /// Whether the generator's choice of node is honoured, because every node serves reads.
     fn has_choice(&self) -> bool {
         self.route.is_owed_by_each_node(Service::StrongRead)
     }
 
-    /// What a generator sees: one node, if only the leader serves. The links to a shared endpoint count as nodes.
+    /// The generator's view of the load. It sees one node if only the leader serves. Each link to a shared endpoint is a node.
     pub(super) fn context(&self, client: u64) -> Context {
         let nodes = if self.has_choice() || self.route.leader().is_none() { self.nodes.len() } else { 1 };
         Context { time: self.clock.elapsed(), client, nodes }
@@ -81,7 +81,7 @@ impl Load {
         }
 
         if let Next::Op(op) = &mut next {
-            // A worker that left would borrow clients, and so cut its own session and theirs into pieces.
+            // A worker with sessions is not moved off a faulty node: borrowing clients would split its session and theirs.
             op.node = Some(match (self.session_step, self.route.leader()) {
                 (Some(_), Some(leader)) if !source.is_ending => leader.current(),
                 (Some(_), None) if self.has_choice() => op.node.unwrap_or(home),
@@ -101,7 +101,7 @@ impl Load {
     }
 }
 
-/// None for an attempt at a follower, which need not be served.
+/// What a request to `node` counts as when tracking stalls. `None` for a request to a follower, which need not serve it.
 fn demand(route: &Route, service: Service, node: usize) -> Option<Demand> {
     if route.is_owed_by_each_node(service) {
         return Some(Demand::of(service, Some(node)));
@@ -109,7 +109,7 @@ fn demand(route: &Route, service: Service, node: usize) -> Option<Demand> {
     (route.entry(node) == node).then(|| Demand::of(service, None))
 }
 
-/// A custom model declares its reads, whatever their names.
+/// Classifies an operation as a read or a write. A custom model declares its reads in `custom_reads`, whatever their names.
 pub(super) fn service_of(op: &Invocation, custom_reads: Option<&[&str]>) -> Service {
     let is_read =
         custom_reads.map_or_else(|| readers::only_reads(op), |reads| reads.contains(&op.f.as_str()));

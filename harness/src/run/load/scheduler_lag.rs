@@ -15,7 +15,7 @@ const PERIOD: Duration = Duration::from_millis(10);
 /// Tokio's timers fire up to this late on an idle machine.
 const RESOLUTION: Duration = Duration::from_millis(2);
 
-/// Runs `phase` beside a timer on the workers' runtime, and says how well `load` kept its pace meanwhile.
+/// Runs `phase`, and meanwhile measures how late a timer on the workers' runtime fires, and how far `load` falls behind its rate.
 pub(crate) async fn measure<T>(load: &Arc<Load>, phase: impl Future<Output = T>) -> (T, Pacing) {
     let (stop, mut stopped) = tokio::sync::oneshot::channel::<()>();
     let watched = Arc::clone(load);

@@ -15,10 +15,10 @@ use growler_nemesis::internal::Property;
 use super::{Crowd, Load};
 use crate::spec::TestSpec;
 
-/// What a surge adds, in multiples of the normal load. Clients are set aside for that much.
+/// The load that a surge adds, as a multiple of the normal load. Enough clients are reserved for that.
 pub(crate) const ADDED: usize = 9;
 
-/// The most clients that are set aside for the latency of an open loop.
+/// The most extra clients in an open loop, unless a closed loop would need more.
 const OPEN_LOOP_CLIENTS: usize = 512;
 
 /// The most external clients, each of which is a process.
@@ -45,9 +45,10 @@ pub(crate) fn windows(plan: &Plan) -> impl Iterator<Item = [Duration; 2]> {
         .map(|fault| fault.planned.map(Duration::from_nanos))
 }
 
-/// When the load ends, if it would at `planned`: late enough to see whether goodput returns after the last surge.
+/// Extends the `planned` end of the load, if necessary, so that the run can see whether goodput returns after the last surge.
 pub(crate) fn load_end(spec: &TestSpec, plan: &Plan, planned: Duration) -> Duration {
-    // The check's two windows, of a second or 100 requests each, and a margin for the baseline's error and a late heal.
+    // The check needs two windows of a second or 100 requests each. The rest is a margin for an imprecise baseline and
+    // a late heal.
     let windows = 2.0 * spec.load.rate.map_or(1.0, |rate| (130.0 / rate).clamp(1.0, 10.0));
     let watch = spec.recovery.saturating_add(Duration::from_secs_f64(windows + 1.0));
     let begun = self::windows(plan).filter(|[from, _]| *from < planned);

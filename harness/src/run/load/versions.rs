@@ -3,7 +3,7 @@
 use growler_checker::history::{Extra, Timestamp};
 use growler_workloads::dynamodb::Versioning;
 
-/// The context token is not recorded: only the client needs it.
+/// Copies the version, vector clock, timestamp and sibling count. The context token is left out, since only the client needs it.
 pub(super) fn record_versions(extra: &mut Extra, versioning: Versioning) {
     extra.version = Some(versioning.version.into());
     extra.context = versioning.clock.map(|clock| clock.into_iter().collect());

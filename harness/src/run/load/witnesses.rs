@@ -1,15 +1,14 @@
-//! Witness keys: written or deleted around the steps of a scenario, and from then on only read.
+//! Witness keys: keys that are written or deleted around the steps of a scenario, and from then on only read.
 //!
-//! The ordinary load overwrites a lost write within seconds, or hides it behind a timeout on the same key. A witness has one
-//! write, and perhaps one delete. Its clients are idle otherwise, so they also notice a failover while the workers still wait for
-//! the old leader. A job that finds no idle client is dropped.
+//! The ordinary load overwrites a lost write within seconds, or hides it behind a timeout on the same key. A witness
+//! has one write, and perhaps one delete, so a loss stays visible. Its operations are recorded and checked like all
+//! others. A *sweep* reads the latest witnesses back.
 //!
-//! The workloads of registers, sets, carts, counters and lists have witnesses, and so do `upsert` and an external client's
-//! `rw-register`.
+//! Witnesses have clients of their own, which are idle otherwise. So they also notice a failover while the workers
+//! still wait for the old leader. A job that finds no idle client is dropped.
 //!
-//! Growler adds operations where a bug is most likely to show: bursts at a node that has just returned, a reader on each
-//! node, and *witness* keys that are written around a failover and then only read. They are recorded and checked like all
-//! others. A run with a cap has no witnesses.
+//! The workloads of registers, sets, carts, counters and lists have witnesses, and so do `upsert` and an external
+//! client's `rw-register`. A run with a spending cap has none.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -28,7 +27,7 @@ use tokio::task::JoinSet;
 use super::process_ids::Processes;
 use super::{Load, Member};
 
-/// The witnesses that the start of a step writes, and that it deletes.
+/// How many witnesses a step writes at its start, and how many it deletes.
 const WRITES: usize = 4;
 const DELETES: usize = 2;
 
@@ -39,7 +38,7 @@ const SWEPT_DELETES: usize = 12;
 /// A sweep gives up on a key after this many reads.
 const ATTEMPTS: u8 = 3;
 
-/// The interval between writes is this part of the step's age, so that a long step leaves few keys.
+/// The interval between writes is the step's age divided by this, so that a long step creates few keys.
 const AGE_DIVISOR: u32 = 10;
 const INTERVAL_MIN: Duration = Duration::from_millis(80);
 
@@ -48,7 +47,7 @@ enum Job {
     Write,
     /// Reads the nth latest witness.
     Read(usize),
-    /// Reads the nth latest deleted one, which a stale node still has.
+    /// Reads the nth latest deleted witness, which a stale node would still have.
     ReadDeleted(usize),
     Sweep,
 }
@@ -60,9 +59,9 @@ struct Keys {
     count: usize,
     /// How many more this step deletes. Each delete follows a successful write, so that none is spent on a timeout.
     deletes_left: usize,
-    /// The reads of those that are deleted.
+    /// The read operations of the deleted witnesses.
     deleted: VecDeque<Invocation>,
-    /// The reads that the sweep still owes, each with its failed attempts.
+    /// The reads that the sweep has yet to make, each with its number of failed attempts.
     unread: VecDeque<(Invocation, u8)>,
     open_sweep_reads: usize,
 }
@@ -80,7 +79,7 @@ struct Handle {
     is_busy: Arc<AtomicBool>,
 }
 
-/// Its clients end when it is dropped.
+/// Assigns witness jobs to their clients, which end when this is dropped.
 pub(crate) struct Witnesses {
     load: Arc<Load>,
     keys: Arc<Mutex<Keys>>,
@@ -148,7 +147,7 @@ impl Witnesses {
                 self.assign_in_turn(&mut stream, Service::Write, Job::Write);
                 // A new leader may not have applied its predecessor's last commit.
                 self.assign_in_turn(&mut stream, Service::StrongRead, Job::Read(0));
-                // Its own clients are soon all waiting for writes.
+                // Read at isolated nodes too, since their ordinary clients are soon all waiting for writes.
                 self.assign_to_isolated(Job::Read(0), 1);
                 stream.turn += 1;
             }
@@ -161,7 +160,7 @@ impl Witnesses {
         !keys.unread.is_empty() || keys.open_sweep_reads > 0
     }
 
-    /// Leaves writes and reads open on nodes that are about to return.
+    /// Sends writes and reads to nodes that are about to return, so that these requests are waiting there at the heal.
     pub(super) fn precede_return(&self, nodes: &[usize]) {
         for node in nodes {
             for nth in 0..WRITES {
@@ -176,7 +175,7 @@ impl Witnesses {
         let isolated = self.load.source.lock().outages.with_only(Some(Outage::CutOff), self.clients.len());
         for node in isolated {
             let clients = self.clients[node].len();
-            // Some must be idle when the node returns.
+            // Keep a third of the clients idle for the node's return.
             (0..count.min(clients)).for_each(|_| self.assign(node, job, clients.div_ceil(3)));
         }
     }
@@ -193,12 +192,13 @@ impl Witnesses {
         }
     }
 
-    /// The first idle client gets it, so that few client processes start. `spare` clients stay idle.
+    /// Gives a job to the node's first idle client, so that few client processes start. The job is dropped unless
+    /// `spare` other clients remain idle.
     fn assign(&self, node: usize, job: Job, spare: usize) {
         let mut idle = self.clients[node].iter().filter(|client| !client.is_busy.load(Ordering::Relaxed));
         if let Some(client) = idle.next().filter(|_| idle.count() >= spare) {
             client.is_busy.store(true, Ordering::Relaxed);
-            // It has ended only if the run was aborted.
+            // The client's task has ended only if the run was aborted.
             let _ = client.jobs.send(job);
         }
     }
@@ -210,7 +210,7 @@ impl Keys {
         self.unread = reads.map(|read| (read.clone(), 0)).collect();
     }
 
-    /// Every other one is never deleted, since that would hide the loss of its write.
+    /// Adds an acknowledged witness. Every second one is never deleted, since a delete would hide the loss of its write.
     fn add(&mut self, mut witness: Witness) {
         self.count += 1;
         witness.delete.take_if(|_| self.count.is_multiple_of(2));
@@ -218,13 +218,13 @@ impl Keys {
         self.written.truncate(SWEPT_WRITES);
     }
 
-    /// A step deletes only what earlier ones wrote.
+    /// Sets the number of deletes for a step that begins, so that it deletes only witnesses of earlier steps.
     fn allow_deletes(&mut self) {
         self.deletes_left =
             self.written.iter().filter(|witness| witness.delete.is_some()).take(DELETES).count();
     }
 
-    /// The oldest, since all nodes are likely to have it.
+    /// Takes the oldest deletable witness, since all nodes are likely to have it. `None` once the step has used up its deletes.
     fn take_deletable(&mut self) -> Option<Witness> {
         self.deletes_left = self.deletes_left.checked_sub(1)?;
         let oldest = self.written.iter().rposition(|witness| witness.delete.is_some())?;

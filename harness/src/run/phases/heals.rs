@@ -1,4 +1,4 @@
-//! The end of a run's faults, and what it adds to the node log.
+//! Waits for a run's last heals, and records its faults, crashes and failed heals in the node log.
 
 use std::collections::BTreeSet;
 
@@ -57,7 +57,8 @@ impl Run {
 
     fn log_found_down(&self, system: &System, found: Vec<ClusterError>, plan: &Plan) {
         for ClusterError { action, node, reason } in found {
-            // This nemesis does not know that a fault of an earlier window still holds the node.
+            // In a watch, an unhealed fault of an earlier window may keep the node down, which this window's nemesis
+            // does not know.
             let is_held =
                 self.test.heal_failed && system.own_cluster().is_some_and(|all| all.holds_down(&node));
             let is_alive = system
@@ -102,7 +103,7 @@ impl Run {
         }
     }
 
-    /// `unhealed` are the faults that are still active.
+    /// Records that a heal failed, on `node` if that is known. `unhealed` are the faults that are still active.
     pub(in crate::run) fn log_failed_heal(&mut self, node: Option<String>, at: Time, unhealed: Vec<String>) {
         self.test.heal_failed = true;
         self.notes.unhealed.clone_from(&unhealed);
@@ -110,7 +111,7 @@ impl Run {
     }
 }
 
-/// The end of the heal of the node's last kill, if that left it without a process.
+/// When the heal of the node's last kill ended, if that heal failed to restart the node.
 fn failed_restart(node: &str, plan: &Plan) -> Option<Time> {
     let all = plan.faults.iter().filter_map(|fault| Some((fault.actual?, FaultFacts::of(fault))));
     let kills = all.filter(|(_, facts)| facts.killed.contains(node));

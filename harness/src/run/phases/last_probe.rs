@@ -1,4 +1,4 @@
-//! The probes between the load and the final reads, and whether those are made.
+//! Probes the system between the load and the final reads, and decides whether to make those reads.
 
 use growler_results::internal::nodes::{NodeEvent, Readability, Time, judge_nodes};
 use growler_workloads::workload::Mode;
@@ -7,7 +7,7 @@ use crate::run::Run;
 use crate::run::recovery::Probes;
 
 impl Run {
-    /// Returns whether the final reads should be made.
+    /// Probes all nodes, unless a round has just missed its deadline. Returns whether the final reads should be made.
     pub(super) async fn probe_after_load(&mut self, probes: &Probes, load_end: Time) -> bool {
         let has_just_missed = self.node_log.missed_rounds().iter().any(|round| round.deadline >= load_end);
         if !has_just_missed {

@@ -24,7 +24,8 @@ use crate::target::OwnCluster;
 pub(super) type NemesisTask = JoinHandle<(NemesisReport, ScenarioReport)>;
 
 impl Run {
-    /// With a host, it runs the scenarios too. The main phase is planned to begin at `main_start`.
+    /// Spawns the nemesis, which also runs the scenarios if there is a `host`. The main phase is planned to begin at
+    /// `main_start`.
     pub(super) fn spawn_nemesis(
         &self,
         nemesis: Nemesis,
@@ -41,7 +42,7 @@ impl Run {
         tokio::spawn(run_scenarios(nemesis, settings, Box::new(host), next_index, stop))
     }
 
-    /// What a run without `--time` waits for.
+    /// The successes and contended writes that a run without `--time` must reach before it ends.
     pub(super) fn minimums(&self, scene: &Scene<'_>) -> Minimums {
         let spec = &self.spec;
         let races = spec.load.concurrency > 1 && scene.driver.races() && spec.custom_model().is_none();
@@ -67,7 +68,7 @@ impl Run {
             return self.until(planned_end, scene, load, control).await;
         };
         let latest = planned_end + longest - self.spec.load.time;
-        // A plan file says itself how much there is to test, but restores are paced by the planned time.
+        // Scripted scenarios may end the phase before its planned end, unless the workload paces restores by that time.
         let earliest = if self.spec.faults.script().is_some() && !self.spec.workload.needs_archive() {
             Duration::ZERO
         } else {
@@ -78,7 +79,7 @@ impl Run {
             let going = self.until(self.clock.elapsed() + LOOK_EVERY, scene, load, control).await;
             let now = self.clock.elapsed();
             let is_cut = !going || self.test.timings.stopped_early.is_some() || load.is_exhausted();
-            // The built-in scenarios go on until the minimums are met, or cannot be.
+            // The built-in scenarios themselves continue until the minimums are met, or cannot be.
             let is_decided = matches!(self.spec.faults.scenarios, Some(Scenarios::BuiltIn));
             let is_enough =
                 now >= earliest && nemesis.is_finished() && (is_decided || !load.lacks_minimums());
@@ -88,7 +89,7 @@ impl Run {
         }
     }
 
-    /// Why more load would test nothing, if it would not.
+    /// Why the load should end now, if continuing would test nothing more.
     pub(super) fn dead_end(&self, scene: &Scene<'_>) -> Option<&'static str> {
         if scene.system.own_cluster().is_some_and(OwnCluster::has_given_up) {
             return Some("a fault could not be healed");
@@ -127,7 +128,7 @@ impl Run {
                     }
                 }
             }
-            // Some file systems have no sockets, and few runs are annotated.
+            // This is no warning: some file systems do not support sockets, and few runs are annotated.
             Err(e) => tracing::info!("`growler mark` cannot reach this run: {e}"),
         }
     }

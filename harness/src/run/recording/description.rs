@@ -1,4 +1,4 @@
-//! The first half of `test.json`: what is tested, and with which options.
+//! Builds the part of `test.json` that is known before the run: what is tested, and with which options.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -42,7 +42,8 @@ pub(crate) fn test_file(spec: &TestSpec, started: jiff::Timestamp) -> TestFile {
     }
 }
 
-/// A cluster's nodes inherit the environment, and hear from the client. The built-in store logs no secret.
+/// Whether the nodes' logs may contain a secret. A cluster file's nodes inherit the environment, and receive the
+/// client's credentials. The bundled store logs none.
 fn logs_may_hold_secrets(spec: &TestSpec) -> bool {
     let Some(file) = spec.target.cluster() else { return false };
 
@@ -51,12 +52,12 @@ fn logs_may_hold_secrets(spec: &TestSpec) -> bool {
     spec.secrets(endpoints.chain(commands)).has_long()
 }
 
-/// The options by their long names, after defaults and without secrets. `redacted` lists those that lost one, because a
-/// URL shows no trace of that.
+/// The options by their long names, with defaults and without secrets. The key `redacted` lists the options from which
+/// a secret was removed, because a URL shows no trace of that.
 fn options(spec: &TestSpec) -> Map<String, Value> {
     let mut options = spec.options.to_json();
     options.retain(|name, _| !NOT_SETTINGS.contains(&name.as_str()));
-    // A replay needs only the secret variables again.
+    // Each variable is listed separately, so that a replay needs only the secret ones again.
     let vars = spec.options.var.iter().map(|(name, value)| (format!("var.{name}"), json!(value)));
     let given = options.clone().into_iter().filter(|(name, _)| name != "var").chain(vars);
     let has_secret = given.filter(|(name, value)| stored(name, value) != *value);
@@ -111,12 +112,12 @@ fn resolved(spec: &TestSpec) -> Vec<(&'static str, Value)> {
     ]
 }
 
-/// As it would be written on the command line.
+/// Formats a duration as it would be written on the command line.
 fn time(time: Duration) -> String {
     format!("{time:?}")
 }
 
-/// This process's own arguments, as far as they may be kept and repeated.
+/// This process's arguments as they are stored for a rerun: without secrets, and without the options that only direct the output.
 pub(crate) fn arguments() -> Vec<String> {
     let arguments = std::env::args_os().skip(1).map(|argument| argument.to_string_lossy().into_owned());
     let given = arguments.skip_while(|argument| argument.starts_with(crate::status_file::OPTION));
@@ -146,7 +147,7 @@ fn derived_command(spec: &TestSpec) -> Vec<String> {
 /// The arguments that run this test again: those that were given, and the seed.
 fn command(spec: &TestSpec) -> Vec<String> {
     let mut given = spec.typed_command.clone().unwrap_or_else(|| derived_command(spec));
-    // A shrunk plan may still name the spares, without the fault that brings them by default.
+    // Pin the spare nodes: a shrunk plan may still name them after losing the fault that adds them by default.
     let spares = spec.target.store().map_or(0, |store| store.topology.spares);
     if spares > 0 && !given.iter().any(|argument| argument.starts_with("--spare-nodes")) {
         given.extend(["--spare-nodes".to_owned(), spares.to_string()]);

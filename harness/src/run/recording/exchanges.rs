@@ -1,4 +1,4 @@
-//! Passes the exchanges that clients captured to the run's exchange log, and to the history.
+//! Passes the *exchanges* (raw requests with their responses) that clients captured to the run's exchange log and to the history.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ pub(crate) struct ExchangeRecorder {
     clock: RunClock,
     /// Set once the workload is known.
     pub(crate) observer: Option<Observer>,
-    /// Requests with this text in them are logged, but the history keeps nothing of them.
+    /// Requests that contain this text are logged, but are not stored in the history.
     pub(crate) unobserved: Option<&'static str>,
 }
 

@@ -1,10 +1,11 @@
-//! Samples the leaders into the node log, and into `leaders.jsonl`: a line with all claims whenever they change.
+//! Samples which node claims to lead each partition. The claims go into the node log, and into `leaders.jsonl`, which
+//! gets a line with all of them whenever they change.
 //!
-//! Each node has its own task, so a slow node delays no other. Each reports only on itself, so two leaders of one partition
-//! show. A dead or paused node claims nothing.
+//! Each node has its own task, so a slow node delays no other. Each reports only on itself, so two leaders of one
+//! partition are visible. A dead or paused node claims nothing.
 //!
-//! A cluster file's `leads` is sampled every 250 ms if it is a URL and every second if it is a command, or every 1 s and 5 s
-//! on externally managed nodes (1 s under scenarios). Log probes are not sampled.
+//! A cluster file's `leads` is sampled every 250 ms if it is a URL and every second if it is a command, or every 1 s
+//! and 5 s on externally managed nodes (1 s under scenarios). Log probes are not sampled.
 
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! An optional run file that grows line by line, so that a killed run has it.
+//! An optional file of a run that is written line by line, so that it survives if the run is killed.
 
 use std::fs::File;
 use std::io;
@@ -42,7 +42,7 @@ impl LineFile {
             Some(file) => file,
             none => none.insert(File::create(&self.path)?),
         };
-        // Half of a line could read as another number.
+        // Remove a partial line after a failed write, since a truncated number would be read as another value.
         file.write_all_at(bytes, self.length).inspect_err(|_| drop(file.set_len(self.length)))?;
         self.length += bytes.len() as u64;
         Ok(())

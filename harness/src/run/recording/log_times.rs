@@ -13,8 +13,8 @@ use super::line_file::LineFile;
 use crate::clock::RunClock;
 
 const POLL_NS: u64 = 10_000_000;
-/// The least time between two lines doubles after this many, about a megabyte. A node that never stops logging gets
-/// 80 ms after an hour, and less than 10 MB in a day.
+/// The least time between two lines of `node.times` doubles after each this many lines, about a megabyte. For a node
+/// that never stops logging, it is 80 ms after an hour, and the file stays below 10 MB in a day.
 const LINES_PER_DOUBLING: u64 = 50_000;
 
 /// Watches the logs until it is stopped or dropped.
@@ -34,7 +34,7 @@ impl LogTimes {
                 let is_last =
                     stopped.recv_timeout(Duration::from_nanos(POLL_NS)) != Err(RecvTimeoutError::Timeout);
                 for log in &mut logs {
-                    // The length first: the time must not be earlier than the write.
+                    // Read the length before the clock, so that the time is never earlier than the write.
                     if let Ok(metadata) = log.path.metadata() {
                         log.observe(metadata.len(), clock.now_ns());
                     }
@@ -48,7 +48,7 @@ impl LogTimes {
         Self { stop, thread }
     }
 
-    /// Takes a last look. Returns what could not be written, as notes.
+    /// Polls the logs one last time, and stops. Returns notes on the files that could not be written.
     pub(crate) fn stop(self) -> Vec<String> {
         drop(self.stop);
         match self.thread {
@@ -63,7 +63,7 @@ struct Log {
     path: PathBuf,
     times: LineFile,
     length: u64,
-    /// When it reached that length, unless that is written already.
+    /// When the log reached `length`. `None` once that has been written to `node.times`.
     pending_ns: Option<u64>,
     lines: u64,
     /// No line is written before this time.

@@ -14,7 +14,7 @@ use super::line_file::LineFile;
 pub(crate) struct NodeLog(Arc<Mutex<Entries>>);
 
 struct Entries {
-    /// The verdict comes from these, so that a full disk hides no crash.
+    /// The verdict is computed from this copy in memory, so that a full disk cannot hide a crash.
     events: Vec<NodeEvent>,
     file: LineFile,
 }

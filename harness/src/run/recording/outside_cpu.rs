@@ -21,7 +21,7 @@ use crate::target::System;
 /// The kernel counts in hundredths of a second, so much shorter intervals are mostly rounding.
 const INTERVAL: Duration = Duration::from_millis(500);
 
-/// After each this many periods, longer gaps between them are bridged, which bounds the size of the file.
+/// After each this many busy periods, the gap across which two are merged doubles. That bounds the size of `test.json`.
 const PERIODS_PER_DOUBLING: usize = 500;
 
 /// Samples until it is stopped or dropped.
@@ -60,7 +60,7 @@ fn sample(ports: &Ports, clock: RunClock, stopped: &Receiver<()>) -> OutsideCpu 
         let Some((now, to_ns)) = read().filter(|(_, at)| at - from_ns >= nanoseconds(INTERVAL) / 2) else {
             continue;
         };
-        // The search costs CPU, and matters only if the servers that are known leave much of the load unexplained.
+        // Searching for the servers' processes costs CPU, so do it only if the known ones leave much of the load unexplained.
         if now.competition_since(&before, search.known()).is_none() {
             record(&mut measured, [from_ns, to_ns], None);
         } else if let Some(servers) = search.servers(ports, root, &now.processes, clock.elapsed()) {

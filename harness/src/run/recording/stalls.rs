@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 /// A shorter stall may be a request in flight, or a stray error.
 const STALL_MIN: Duration = Duration::from_millis(500);
 
-/// What is asked of a node, by its index, or without one of the cluster as a whole.
+/// A kind of request whose stalls are tracked, with the node's index. `None` stands for the cluster as a whole.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Demand {
     Reads(Option<usize>),
@@ -34,7 +34,7 @@ pub(crate) struct Stalls(Arc<Mutex<HashMap<Demand, Stall>>>);
 #[derive(Default)]
 struct Stall {
     since: Option<Duration>,
-    /// How long the last one took. A slow node or probe gets twice that.
+    /// How long the previous wait for a response took. A wait must last twice that to count, which allows for a slow node.
     previous: Duration,
     failed_by: Option<Duration>,
 }
@@ -52,7 +52,8 @@ impl Stalls {
         }
     }
 
-    /// Takes the time at which a fault's injection began.
+    /// Records that a fault's injection began at `at`. Requests that have long been stalled by then are marked as
+    /// failing before it.
     pub(crate) fn note_fault(&self, at: Duration) {
         for stall in self.0.lock().values_mut() {
             let patience = STALL_MIN.max(stall.previous * 2);
@@ -62,7 +63,7 @@ impl Stalls {
         }
     }
 
-    /// The start of the first fault that the current stall preceded.
+    /// If these requests are stalled, and already were when a fault began, the start of the first such fault.
     pub(crate) fn failed_by(&self, demand: Demand) -> Option<Duration> {
         self.0.lock().get(&demand)?.failed_by
     }

@@ -1,7 +1,7 @@
 //! Chooses and runs the probes of a node's own health.
 //!
-//! An open port does not show that a node works. So one without `ready` must also keep doing what all nodes did before the
-//! load, since that cannot depend on its role.
+//! An open port does not show that a node works. So a node without a `ready` probe must also keep doing what all nodes did before
+//! the load, since that cannot depend on its role. An *obstacle* is a reason why a failed probe says nothing against its node.
 //!
 //! | before the load | if a node no longer does so |
 //! |---|---|
@@ -24,10 +24,10 @@ use crate::target::{HealthProbes, Page, Unhealthy};
 
 /// How long the nodes get, before the load, to show that a probe works on them.
 const TRIAL_LIMIT: Duration = Duration::from_secs(5);
-/// A node may not have the canary's table at once.
+/// How often the trial request is tried, since a node may not have the canary's table at once.
 const TRIAL_REQUESTS: usize = 5;
 
-/// One part of a health probe. A node must pass all of its own.
+/// One part of a health probe. A node is healthy if it passes all of its steps.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Step {
     Process,
@@ -43,12 +43,13 @@ enum Step {
 }
 
 impl Step {
-    /// What excuses the node if this step never ends. Most steps are then waiting for the node, which excuses nothing.
+    /// The obstacle to report if this step never finishes. Most steps have none, because a hang then means that the node hangs.
     fn obstacle_if_hung(&self) -> Option<String> {
         matches!(self, Self::Process | Self::Responds { .. }).then(|| "its probe did not finish".to_owned())
     }
 
-    /// The step that follows from each node's response to one request.
+    /// Derives a step from the nodes' responses to one trial request. `is_owed` means that every node must serve it.
+    /// `None` unless some node served it, and all others rejected it with the same error.
     fn of_responses(service: Service, responses: &[Result<(), RequestError>], is_owed: bool) -> Option<Self> {
         let mut errors = responses.iter().filter_map(|response| response.as_ref().err());
         let Some(first) = errors.next() else {
@@ -84,7 +85,7 @@ struct Failure {
 }
 
 impl From<Unhealthy> for Failure {
-    /// As with a refused connection, a node may be unhealthy only because a busy machine slows its start.
+    /// Converts a failed probe. Like a refused connection, it may only mean that a busy machine slows the node's start.
     fn from(unhealthy: Unhealthy) -> Self {
         let name = if matches!(unhealthy, Unhealthy::Silent(_)) { "timeout" } else { "unhealthy" };
         let is_unknown = matches!(unhealthy, Unhealthy::Unknown(_));
@@ -96,7 +97,7 @@ impl From<Unhealthy> for Failure {
 /// What a health probe reports before it succeeds.
 pub(super) enum Progress {
     Error(RequestError),
-    /// Why it would say nothing against the node if it ended now.
+    /// The obstacle that applies if the probe ends now. `None` clears the previous one.
     Obstacle(Option<String>),
 }
 
@@ -105,7 +106,7 @@ pub(crate) struct HealthChecks {
     probes: HealthProbes,
     driver: Arc<dyn Driver>,
     nodes: Vec<String>,
-    /// What replaces `ready`.
+    /// The steps for nodes that have no `ready` probe.
     fallbacks: Vec<Step>,
 }
 
@@ -114,7 +115,8 @@ impl HealthChecks {
         Self { probes, driver, nodes, fallbacks: Vec::new() }
     }
 
-    /// Finds the probes that work on all members. Call it before the load. Service `is_owed` unless only the leader serves.
+    /// Chooses as fallbacks the probes that work on all members. Call it before the load. `is_owed` means that every
+    /// node must serve requests, not only the leader.
     pub(crate) async fn choose_fallbacks(&mut self, members: &[usize], services: &[Service], is_owed: bool) {
         if self.nodes.iter().all(|node| self.probes.has_ready(node)) {
             return;
@@ -159,7 +161,7 @@ impl HealthChecks {
         self.probes.covers(&self.nodes[node]) || !self.fallbacks.is_empty()
     }
 
-    /// What a pass shows about this node.
+    /// What a passed probe shows about this node: that it works (`Health`), or only that it is running (`Liveness`).
     pub(crate) fn request(&self, node: usize) -> ProbeRequest {
         let shows_work = self.steps(node).iter().any(|step| matches!(step, Step::Ready | Step::Serves(_)));
         if shows_work { ProbeRequest::Health } else { ProbeRequest::Liveness }
@@ -196,7 +198,7 @@ async fn until_passed<F: Future<Output = Result<(), Failure>>>(
     let mut last_failed = None;
     let mut next = 0;
     while let Some(step) = steps.get(next) {
-        // A failure stands until its step has passed.
+        // Keep the last failure's obstacle until the step that failed has passed.
         if last_failed.is_none_or(|failed| failed < next) {
             report(Progress::Obstacle(step.obstacle_if_hung()));
         }

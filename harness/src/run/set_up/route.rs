@@ -1,4 +1,4 @@
-//! What the clients' route adds around the set-up and the load of a cluster file.
+//! The parts of a cluster file's run that depend on the clients' route: to each node, to a shared endpoint, or to the leader.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -54,7 +54,7 @@ impl Run {
         advice.map_or(outcome, |advice| Err(SetUpFailure::Environment(advice)))
     }
 
-    /// How long a node may reject writes because it is still starting. One that does so for a whole run cannot pass.
+    /// How long a node may reject writes because it is still starting. It is at most the run's length: such a run could not pass.
     fn start_patience(&self) -> Duration {
         let whole_run = self.spec.load.time.saturating_add(self.spec.recovery);
         let deadline = self.spec.target.cluster().map_or(Duration::ZERO, |file| file.deadline);
@@ -93,7 +93,7 @@ impl Run {
         Some(health)
     }
 
-    /// Runs the load, and follows a leader until the tear-down can begin.
+    /// Runs the load, and tracks the leader, if there is one, until the tear-down can begin.
     pub(super) async fn load_along_route(&mut self, scene: &Scene<'_>) -> anyhow::Result<()> {
         self.note_unchecked();
 
@@ -107,10 +107,11 @@ impl Run {
         let followed = leader.clone();
         following.spawn(async move { leadership::follow(&*probes.driver, &followed, &probes.roster).await });
         let outcome = self.under_load(scene).await;
-        // A probe must not write behind the tear-down.
+        // Stop the probes first, so that none writes after the tear-down.
         following.shutdown().await;
 
-        // An interrupted run may end amid an election. Without a leader, the tear-down says what it leaves.
+        // The tear-down needs a leader, and an interrupted run may end during an election. If none is found, it reports
+        // what is left.
         if self.spec.target.outliving().is_some() || self.spec.client.is_some() {
             let members = members::present(&scene.probes.roster, &scene.probes.nodes);
             tokio::select! {
@@ -121,7 +122,7 @@ impl Run {
         outcome
     }
 
-    /// Notes what one endpoint for the whole cluster keeps growler from checking.
+    /// Notes what growler cannot check because the whole cluster has one shared endpoint.
     fn note_unchecked(&mut self) {
         let Some(file) = self.spec.target.cluster() else { return };
         if file.shared_endpoint.is_some() && file.has_agents() && !self.spec.faults.kinds.is_empty() {

@@ -16,7 +16,7 @@ use crate::run::control::Control;
 use crate::run::load::{self, Load};
 use crate::run::recovery::Probes;
 
-/// As long as final reads are otherwise retried without a success.
+/// The longest hold of the final reads. It equals the time for which they are otherwise retried without a success.
 const HOLD_MAX: Duration = Duration::from_secs(10);
 
 impl Run {
@@ -41,8 +41,8 @@ impl Run {
         });
     }
 
-    /// In a watch: holds the final reads, which have no rate, while none succeeds. The health probes find the end of that.
-    /// The future ends when they should be given up.
+    /// In a watch, pauses the final reads while none succeeds, because no rate limits their retries. They resume when a
+    /// health probe succeeds. The future ends when they should be given up, and never outside a watch.
     pub(in crate::run) fn spare_endpoints<'a>(
         &self,
         control: &'a Control,

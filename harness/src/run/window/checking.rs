@@ -29,7 +29,7 @@ use crate::terminal::warn;
 
 pub(crate) struct Unchecked {
     pub(crate) folder: RunFolder,
-    /// Requests, write units and read units, as far as caps made the client count them.
+    /// The requests, write units and read units that the window spent. They are counted only if there are caps.
     pub(crate) spent: [u64; 3],
     /// Whether its set-up succeeded.
     pub(crate) had_load: bool,
@@ -72,7 +72,7 @@ impl Unchecked {
         }
     }
 
-    /// Has a child check the window and write its report. Dropping the future kills the child.
+    /// Checks the window and writes its report, in a child process. Dropping the future kills the child.
     pub(crate) async fn check(self) -> anyhow::Result<Results> {
         let program = crate::platform::own_executable().context("growler cannot find its own executable")?;
         let mut command = Command::new(program);
@@ -86,7 +86,7 @@ impl Unchecked {
         let mut child =
             command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().context("cannot start the check")?;
         if let Some(mut input) = child.stdin.take() {
-            // A child that ends early says why.
+            // If the child exits before reading this, its exit status is reported below.
             let _ = input.write_all(&serde_json::to_vec(&self.record)?).await;
         }
         let Output { status, stdout, .. } = child.wait_with_output().await?;
@@ -148,7 +148,7 @@ pub(crate) fn check_window(mut spec: TestSpec, folder: &Path) -> Result<Verdict,
             exchanges: None,
         };
         let results = end::finish(context, folder, record).await.results;
-        // A watch that has ended needs none.
+        // A failed write means that the watch has ended, and no longer needs the results.
         let _ = serde_json::to_writer(std::io::stdout().lock(), &results);
         Ok(results.verdict)
     });

@@ -1,4 +1,5 @@
-//! Finds the leader before anything else is set up. Its probes need the canary's table, which only it may be able to create.
+//! Finds the leader before anything else is set up. The search writes to the canary's table, which perhaps only the
+//! leader can create, so it first tries to create that table through each node.
 
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -12,9 +13,9 @@ use crate::run::driver::PROBE_KEY;
 use crate::target::Leader;
 
 pub(super) struct LeaderSearch {
-    /// It keeps to one node at a time.
+    /// Creates the table. It is pinned to one node at a time.
     creator: Client,
-    /// It reaches every node.
+    /// Sends the probe writes, to any node.
     writer: Client,
 }
 

@@ -1,4 +1,4 @@
-//! The probes that tell an outage from a stray failure, and find its end, whatever the rate of the load is.
+//! The health probes of a watch. They distinguish an outage from a stray failure, and detect its end, at any rate of the load.
 //!
 //! They use the load's table, because throttling and permissions apply to single tables.
 
@@ -15,10 +15,10 @@ use parking_lot::Mutex;
 use crate::run::health::{Access, Health};
 use crate::spec::TestSpec;
 
-/// Between two probes of one kind at one endpoint.
+/// The pause between two probes of one kind at one endpoint.
 pub(super) const RETRY: Duration = Duration::from_millis(500);
 
-/// The same at most, during an outage under a low rate.
+/// The longest pause between probes, which applies during an outage if `--rate` is very low.
 const RETRY_MAX: Duration = Duration::from_secs(30);
 
 const KEY: &str = "probe";
@@ -32,9 +32,9 @@ pub(crate) struct Prober {
     read: Service,
     /// False until the first set-up has made the table.
     has_begun: AtomicBool,
-    /// After a failed probe in an outage.
+    /// The pause after a failed probe during an outage.
     pause: Mutex<Duration>,
-    /// By [`Access`].
+    /// The number of probes that were served, indexed by [`Access`].
     served: [AtomicU64; 2],
 }
 
@@ -55,7 +55,7 @@ impl Prober {
         self.has_begun.store(true, Ordering::Relaxed);
     }
 
-    /// During an outage, probes come no faster than a load of this rate.
+    /// Sets the pause so that, during an outage, probes are sent no faster than a load of this rate.
     pub(crate) fn follow_rate(&self, rate: Option<f64>) {
         let seconds = rate.map_or(0.0, f64::recip).clamp(RETRY.as_secs_f64(), RETRY_MAX.as_secs_f64());
         *self.pause.lock() = Duration::from_secs_f64(seconds);
@@ -88,7 +88,7 @@ impl Prober {
         failure
     }
 
-    /// Probes whatever is in doubt, until the future is dropped.
+    /// Probes each endpoint and kind of request whose health is in doubt, until the future is dropped.
     pub(crate) async fn keep_probing(&self) {
         let all = (0..self.health.endpoints()).flat_map(|node| Access::ALL.map(|access| (node, access)));
         join_all(all.map(|(node, access)| self.follow(node, access))).await;

@@ -14,12 +14,12 @@ use crate::spec::Endpoints;
 pub(super) const TEAR_DOWN: Duration = Duration::from_secs(45);
 
 impl DynamoDb {
-    /// Removes the tables, and returns notes. A table that stays says nothing against the system.
+    /// Removes the tables, and returns notes on what is left. A table that remains is not a finding against the system.
     pub(super) async fn remove_tables(&self) -> Vec<Note> {
         let Self { tracker, workload, canary, client, prefix, .. } = self;
         let mut notes = Vec::new();
         let table_wait = self.spec.deadlines.tables;
-        // The bundled store's tables go with its processes.
+        // The bundled store's tables disappear with its processes.
         if let Some(endpoints) = &self.spec.target.outliving() {
             let removal = tracker.track(async {
                 let (tables, canaries) = tokio::join!(workload.tear_down(client), canary.tear_down(client));
@@ -66,7 +66,8 @@ pub(super) fn to_clean(endpoints: &Endpoints, leader: Option<usize>) -> Vec<Stri
     of_leader.map_or_else(|| endpoints.value_per_region(), |url| vec![url.clone()])
 }
 
-/// Names the tables that remain, each with whether it is known to exist, and why they do. None if there are none.
+/// Describes the tables that were left behind, and the errors that caused it. Each of `remaining` is a table's name and
+/// whether it is known to exist. `None` if there are none.
 fn tables_left(remaining: &[(String, bool)], errors: &[String]) -> Option<String> {
     let names = |certain: bool| {
         let these = remaining.iter().filter(|(_, exists)| *exists == certain);

@@ -1,4 +1,5 @@
-//! What a watch keeps in the system from window to window: two tables, the carried registers, and old keys.
+//! What a watch keeps in the system under test across windows: a table that all windows share, the canary's table, the
+//! carried registers, and the keys of earlier windows that are not deleted yet.
 
 use std::collections::VecDeque;
 use std::path::Path;
@@ -27,7 +28,7 @@ use crate::run::health::{Access, Health};
 use crate::spec::TestSpec;
 use crate::target::{Connector, Leader, System};
 
-/// Windows whose keys may wait for their removal.
+/// The most windows whose keys can wait for deletion. Beyond that, the oldest window's keys stay in the table.
 const BACKLOG_MAX: usize = 32;
 
 /// The state that the windows of a watch share.
@@ -38,7 +39,7 @@ pub(crate) struct Tenancy {
     pub(super) canary: Arc<Canary>,
     pub(super) carried: Arc<Mutex<Carried>>,
     tables: Tables,
-    /// Outside every window and its caps.
+    /// A client that belongs to no window, and is exempt from the spending caps.
     client: Arc<Client>,
     leader: Option<Arc<Leader>>,
     search: LeaderSearch,
@@ -46,7 +47,7 @@ pub(crate) struct Tenancy {
     probe_keys: Mutex<Vec<(String, String)>>,
     /// False after a failure, since the tables may be gone.
     pub(super) has_tables: AtomicBool,
-    /// The workloads of earlier windows, which know their keys.
+    /// The workloads of earlier windows whose keys are still to be deleted.
     backlog: Mutex<VecDeque<Arc<dyn Workload>>>,
     marks: Mutex<JoinSet<()>>,
 }
@@ -65,7 +66,7 @@ impl Tenancy {
         let clients = connector.factory(system.endpoints(), spec.load.timeout, Caps::default())?;
         let (health, canary) = (Arc::new(health), Arc::new(Canary::new(&tables)));
         let table = SharedTable::new(&tables);
-        // The probes' item goes with the shared table, or with the canary's items if that table stays.
+        // The health probes' item is removed with the shared table. If that table is the user's, it is one of the canary's items.
         let probed = if tables.existing.is_some() {
             Arc::clone(&canary)
         } else {
@@ -106,8 +107,10 @@ impl Tenancy {
         Tables { prefix, existing: Some(self.table.name().to_owned()) }
     }
 
-    /// Waits until each endpoint serves or is avoided, for at most `patience`, and returns the canary's keys, with a note
-    /// if the table was missing. `client` then keeps to the endpoints that serve. The first window does not wait.
+    /// Prepares a window: waits up to `patience` until each endpoint serves writes or is avoided, and creates missing
+    /// tables. `client` is then steered to the endpoints that serve. The first window does not wait.
+    ///
+    /// Returns the canary's keys, and a note if the shared table was missing.
     pub(super) async fn reach(
         &self,
         client: &Client,
@@ -130,7 +133,7 @@ impl Tenancy {
         self.has_tables.fetch_and(!is_missing, Ordering::Relaxed);
         self.steer(client);
         if !self.has_tables.load(Ordering::Relaxed) {
-            // If they were lost, the reads of the carried registers will show it.
+            // If the tables were lost, the reads of the carried registers will show that.
             self.create(client).await?;
         }
         Ok((
@@ -139,7 +142,7 @@ impl Tenancy {
         ))
     }
 
-    /// Probes whatever is in doubt, and follows a leader also between windows, until the future is dropped.
+    /// Runs the health probes, and tracks the leader even between windows, until the future is dropped.
     pub(crate) async fn keep_probing(&self) {
         let Some(leader) = &self.leader else { return self.prober.keep_probing().await };
         let following = async {
@@ -154,7 +157,7 @@ impl Tenancy {
         }
     }
 
-    /// True if the table is missing.
+    /// Waits up to `patience` until every endpoint in use serves a write. Returns true if a probe finds the table missing.
     async fn await_writes(&self, patience: Duration) -> bool {
         let (began, mut waiting) = (Instant::now(), Vec::from_iter(0..self.health.endpoints()));
         loop {
@@ -180,7 +183,7 @@ impl Tenancy {
 
     /// Keeps this client, and the heartbeats, away from the avoided endpoints.
     pub(super) fn steer(&self, client: &Client) {
-        // The leader steers them itself.
+        // With a leader, the clients already follow it.
         if self.leader.is_some() {
             return;
         }
@@ -190,7 +193,7 @@ impl Tenancy {
         self.client.avoid(&avoided);
     }
 
-    /// Does work that retries by itself, and probes the system while that takes long: it must not hide an outage.
+    /// Awaits `work`, and meanwhile probes the endpoints in turn. `work` retries by itself, which would otherwise hide an outage.
     pub(super) async fn probed<T>(self: &Arc<Self>, client: &Client, work: impl Future<Output = T>) -> T {
         let (mut work, mut probes, mut node) = (std::pin::pin!(work), JoinSet::new(), 0);
         loop {
@@ -213,7 +216,7 @@ impl Tenancy {
         let used = (0..self.health.endpoints()).filter(|node| !avoided.contains(node));
         let probes = used.flat_map(|node| {
             Access::ALL.map(|access| async move {
-                // One failure is not enough for a suspicion.
+                // A failed probe is repeated, because it takes two failures to suspect an outage.
                 self.prober.probe(node, access).await?;
                 self.prober.probe(node, access).await
             })
@@ -229,7 +232,7 @@ impl Tenancy {
         Ok(())
     }
 
-    /// Queues a window's keys for removal. Returns a note if that pushed out those of another.
+    /// Queues a window's keys for deletion. Returns a note if the queue was full, and the oldest window's keys were given up.
     pub(super) fn retire(&self, workload: Arc<dyn Workload>) -> Option<String> {
         let mut backlog = self.backlog.lock();
         backlog.push_back(workload);
@@ -239,7 +242,7 @@ impl Tenancy {
         })
     }
 
-    /// Deletes all keys that are no longer in use. What stays is tried again by the next call.
+    /// Deletes all keys that are no longer in use. After an error, the next call tries the rest again.
     pub(super) async fn sweep(&self, client: &Client) -> Result<(), SetUpError> {
         loop {
             let Some(workload) = self.backlog.lock().front().cloned() else { break };

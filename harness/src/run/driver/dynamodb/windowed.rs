@@ -29,7 +29,7 @@ use crate::run::health::Access;
 use crate::run::load::readers;
 use crate::target::{Connector, Route, System};
 
-/// A workload in one window.
+/// The DynamoDB driver of one window, with the state that the windows share.
 pub(crate) struct Windowed {
     inner: DynamoDb,
     tenancy: Arc<Tenancy>,
@@ -92,7 +92,7 @@ impl Driver for Windowed {
         let error = match self.prepare().await {
             Ok(prepared) => {
                 if self.number == 1 {
-                    // So that every endpoint has its metrics from the start.
+                    // Probe once, so that every endpoint has metrics from the start.
                     self.tenancy.survey().await;
                 }
                 self.tenancy.health.expect_failures(!self.inner.spec.faults.kinds.is_empty());
@@ -120,7 +120,7 @@ impl Driver for Windowed {
     }
 
     fn reader(&self, node: usize) -> anyhow::Result<Box<dyn Executor>> {
-        // A deliberate attempt at a follower is no outage, and belongs in no metric.
+        // A follower's rejections are expected, so they count neither as an outage nor in the metrics.
         if self.inner.route.leader().is_some() { self.inner.executor(node) } else { self.executor(node) }
     }
 
@@ -135,13 +135,13 @@ impl Driver for Windowed {
     async fn probe(&self, node: usize, key: &str, service: Service) -> Result<(), RequestError> {
         let access = if service == Service::Write { Access::Write } else { Access::Read };
         let spec = &self.inner.spec;
-        // After a fault, the time to recover is measured. Otherwise nothing is gained by hammering a failing endpoint.
+        // After a fault, probes must be prompt, because they measure the recovery. Otherwise, spare a failing endpoint.
         if spec.faults.kinds.is_empty() && self.tenancy.health.is_troubled(node, access) {
             tokio::time::sleep(self.tenancy.prober.pause(node, access).min(spec.recovery / 8)).await;
         }
         let sent = Instant::now();
         let result = self.inner.probe(node, key, service).await;
-        // The canary has another table than the load, so it only gives the health probes a reason to start.
+        // The canary is not in the load's table, so its failure begins no outage. It only triggers the health probes.
         if let Err(error) = &result {
             self.tenancy.health.doubt(node, access, sent);
             self.tenancy
@@ -212,8 +212,8 @@ fn access(op: &Invocation) -> Access {
     if readers::only_reads(op) { Access::Read } else { Access::Write }
 }
 
-/// The error of a failed operation, unless it says nothing about the endpoint: a cap of growler's, or the load's own
-/// contention.
+/// The error of a failed operation, if it counts against the endpoint. Growler's own spending caps, and conflicts
+/// between the load's transactions, do not.
 fn unavailability(completion: &Completion) -> Option<String> {
     let error = completion.error.as_ref();
     let parts =
@@ -230,7 +230,7 @@ fn unavailability(completion: &Completion) -> Option<String> {
     (!is_ours).then(|| parts.join(": "))
 }
 
-/// Sends the operations of the workload and those on carried registers, and reports each.
+/// An executor that also serves the carried registers, and reports each outcome to the watch's metrics and outage detection.
 struct Metered {
     sender: Sender,
     route: Route,
@@ -251,7 +251,7 @@ impl Executor for Metered {
         };
         health.listener.completed(op.f.as_str(), completion.kind, sent.elapsed());
         let node = op.node.unwrap_or(self.home());
-        // Only the leader's outage is the cluster's. The end of each window probes the followers.
+        // With a leader, only its failures are an outage. The followers are probed at the end of each window.
         if self.route.entry(node) != node {
             return completion;
         }

@@ -1,8 +1,8 @@
-//! What the clients carry out: a built-in workload, or that of the program's own model.
+//! Binds a workload to the calls of an external client. The workload is a built-in one, or that of a custom model.
 //!
-//! Some built-in workloads have an end phase. In `mutex`, each of the four locks is acquired and released again, and the run
-//! is vacuous if one stays busy for 10 s. In `log`, each log is polled from 0 through up to three nodes, until `--recovery`
-//! has passed without a new record if any are missing. In `unique-ids`, up to three nodes are asked for 50 IDs each.
+//! Some built-in workloads have an end phase. In `mutex`, each of the four locks is acquired and released again, and the run is
+//! vacuous if one stays busy for 10 s. In `log`, each log is polled from 0 through up to three nodes, until `--recovery` has
+//! passed without a new record if any are missing. In `unique-ids`, up to three nodes are asked for 50 IDs each.
 
 use growler_checker::history::{Event, EventType, Key};
 use growler_checker::internal::CustomCall;
@@ -18,7 +18,8 @@ use rand::{RngExt, SeedableRng};
 use crate::linked::model::CustomModel;
 use crate::run::driver::Criteria;
 
-/// A workload in terms of calls. The methods are those of [`ExternalWorkload`].
+/// Translates a workload's operations into client calls, and the replies into completions. The methods mirror those of
+/// [`ExternalWorkload`].
 pub(super) trait Binding: Criteria {
     /// `functions` are those that the client lists.
     fn generator(&self, functions: &[String]) -> Box<dyn Generator>;
@@ -132,7 +133,8 @@ fn distinct(functions: &[&'static str]) -> Vec<&'static str> {
     functions.iter().copied().collect::<std::collections::BTreeSet<_>>().into_iter().collect()
 }
 
-/// Draws a model's functions on keys that retire, and reads every key at the end.
+/// Calls a custom model's functions at random, on keys that are replaced after `--ops-per-key` operations. Reads every
+/// key at the end.
 struct ModelGenerator {
     model: CustomModel,
     rng: ChaCha8Rng,

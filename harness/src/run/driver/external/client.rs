@@ -1,4 +1,4 @@
-//! One client of one node, over its restarts: the handshake, calls, and what follows when it breaks the protocol.
+//! One external client of one node, across its restarts: the handshake, calls, and the handling of protocol violations.
 //!
 //! A `fail` whose error begins with `conflict` counts as served in the availability and latency figures.
 
@@ -20,21 +20,21 @@ use super::process::{Breach, Process};
 use super::session::{Session, Sessions};
 use crate::spec::{Secrets, UserClient};
 
-/// The first pause before a restart, which doubles while the client keeps failing, and the longest.
+/// The first and the longest pause before a restart. The pause doubles while the client keeps failing.
 const BACK_OFF: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
-/// Characters that a message quotes of a bad line.
+/// The most characters of an invalid line that a message quotes.
 const QUOTED: usize = 120;
 
 /// Why a call has no reply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Trouble {
-    /// The call was sent, and its outcome is unknown.
+    /// The client violated the protocol after the call was sent, so the outcome is unknown.
     Breach(Breach),
-    /// The same for a linked client, which panicked or misused a response.
+    /// A client written in Rust panicked or misused a response. The outcome is unknown too.
     Bug,
     /// No process could be started, and nothing was sent.
     NotRunning,
-    /// As `NotRunning`, because the client cannot serve this run.
+    /// The client speaks another protocol version or lacks a needed function, and nothing was sent.
     Incompatible,
 }
 
@@ -58,9 +58,9 @@ impl Trouble {
 #[derive(Debug, Clone)]
 pub(super) struct ClientError {
     pub(super) trouble: Trouble,
-    /// What the client did, as a predicate: `exited (…)`.
+    /// What the client did, phrased to follow "the client": `exited (…)`.
     pub(super) what: String,
-    /// The same as a sentence, with the end of its standard error.
+    /// The same as a whole sentence, with the last lines of the client's standard error.
     pub(super) report: String,
 }
 
@@ -104,21 +104,21 @@ impl Launcher {
     }
 }
 
-/// A client of one node. Unless it is linked, it has a process from [`Client::start`] until it breaks the protocol or a
-/// call is cancelled.
+/// A client of one node: a process, or Rust code that is *linked* into this program. A process lives from
+/// [`Client::start`] until it violates the protocol or a call is cancelled.
 pub(super) struct Client {
     launcher: Arc<Launcher>,
     node: usize,
     log: Arc<Log>,
     process: Option<Process>,
     linked: Option<LinkedConnection>,
-    /// What it said that it offers.
+    /// The functions that its `ready` message listed.
     functions: Vec<String>,
     last_id: u64,
     /// The session of its last call.
     pub(super) session: Session,
     back_off: Duration,
-    /// No process is started before then.
+    /// The end of the back-off, before which no process is started.
     pub(super) rests_until: Instant,
 }
 
@@ -241,10 +241,10 @@ impl Client {
         })
     }
 
-    /// Starts a process first if there is none.
+    /// Sends a call to the client's process, and starts one first if there is none.
     async fn call_process(&mut self, call: &Call, within: Duration) -> Result<Reply, ClientError> {
         self.start().await?;
-        // While the process is out of its place, a cancelled call kills it.
+        // The process is moved out of `self` during the call, so that cancelling the call drops and kills it.
         let mut process = self.process.take().expect("it was started");
         self.last_id += 1;
         let response = process.exchange(&call.line(self.last_id), within).await;
@@ -291,7 +291,8 @@ impl Client {
         }
     }
 
-    /// An error without secrets. One that has a meaning to the checks stays as it is, whatever the passwords are.
+    /// Removes secrets from an error. `condition-failed` is never changed, even if it contains a password: the checks
+    /// depend on it.
     fn redact(&self, error: &str) -> String {
         match error {
             growler_checker::history::CONDITION_FAILED => error.to_owned(),
@@ -316,7 +317,7 @@ impl Client {
     }
 }
 
-/// How a rejected line broke the protocol.
+/// Classifies an invalid response: a well-formed `ok` whose result is unusable, or else garbage.
 fn breach(call: &Call, id: u64, line: &[u8]) -> Breach {
     let is_success = matches!(Call::bare(call.function()).reply(id, line), Ok(Reply::Ok(_)));
     if is_success && call.reply(id, line).is_err() { Breach::UnusableResult } else { Breach::Garbage }

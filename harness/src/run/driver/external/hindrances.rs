@@ -1,9 +1,9 @@
-//! When probes failed by their client's fault, and so say nothing about the system.
+//! Tracks when probes failed because of their external client. Such failures say nothing about the system under test.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-/// Seconds of the run.
+/// A set of times, in whole seconds since the run began.
 type Seconds = BTreeSet<u64>;
 
 #[derive(Default)]
@@ -15,7 +15,7 @@ struct ClientRecord {
 #[derive(Default)]
 pub(super) struct Hindrances {
     by_node: BTreeMap<usize, ClientRecord>,
-    /// The failures at the node through which clients then reached the cluster.
+    /// The failures at a node that was the clients' entry to the cluster, such as the leader, at the time.
     at_entry: Seconds,
 }
 
@@ -33,7 +33,8 @@ impl Hindrances {
         self.by_node.get(&node).is_some_and(|client| overlaps(&client.failures, period))
     }
 
-    /// A follower counts only if its client never replied, since it may then be the new leader.
+    /// Whether client failures in `period` may explain a missed probe of the whole cluster. Those at the entry node always may.
+    /// Those at a follower may only if its client never replied, since that follower could be the new leader.
     pub(super) fn affect_cluster(&self, period: &RangeInclusive<u64>) -> bool {
         overlaps(&self.at_entry, period)
             || self

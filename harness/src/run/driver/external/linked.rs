@@ -1,4 +1,4 @@
-//! One connection of a client that is linked into the program, over its reconnects.
+//! The connection of a client that is written in Rust and linked into the program. It is reopened after a failure.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,10 +26,10 @@ impl LinkedConnection {
         Self { client, node, open: None }
     }
 
-    /// Sends one call, once. An operation may take `timeout`, and `set-up` or `tear-down` may take `patience`.
+    /// Sends one call, without a retry. An operation may take `timeout`, and `set-up` or `tear-down` may take `patience`.
     ///
     /// # Errors
-    /// The client's own bug, as a predicate: a panic, or a false condition reported as a success.
+    /// A bug in the client, phrased to follow "the client": a panic, or a false condition reported as a success.
     pub(super) async fn call(
         &mut self,
         call: &Call,
@@ -42,7 +42,7 @@ impl LinkedConnection {
     }
 
     async fn exchange(&mut self, call: &Call, deadline: Instant) -> Result<Reply, String> {
-        // The connection returns to its place only after a response, so that no call reads an earlier one's.
+        // The connection is put back only after a response, so that no call can read the response to an earlier one.
         let mut connection = match self.open.take() {
             Some(connection) => connection,
             None => match until(deadline, Arc::clone(&self.client).connect(&self.node)).await {
@@ -61,7 +61,7 @@ impl LinkedConnection {
             }
         });
         let reply = match response.await {
-            // No built-in function returns it, and a write would be taken for applied.
+            // A built-in function without a result must not return `Ok(false)`: its write would be recorded as applied.
             Ok(Response::Ok(Value::Bool(false))) if matches!(call.result(Some(Value::Null)), Ok(None)) => {
                 return Err(format!(
                     "returned Ok(false) for `{function}`; a false condition is Fail(\"condition-failed\")"

@@ -12,13 +12,13 @@ use tokio::process::ChildStderr;
 
 use crate::spec::Secrets;
 
-/// The directory of the logs, in the run's.
+/// The directory of the client logs, within the run's directory.
 pub(super) const DIRECTORY: &str = "clients";
-/// Bytes of one log.
+/// The size limit of one log, in bytes.
 const LARGEST: usize = 256 * 1024;
 /// Bytes that are read of one line. Half of them are kept, so that the cut does not split a secret before it is redacted.
 const LONGEST_LINE: usize = 8 * 1024;
-/// Lines that a message quotes, and characters of each.
+/// How many of the last lines a message quotes, and how many characters of each.
 const TAIL: (usize, usize) = (5, 200);
 
 /// The log of one client, over all its restarts.

@@ -81,7 +81,8 @@ impl Worker {
         Self { pool: Arc::clone(pool), home, clients, route: Route::EachNode, session: Default::default() }
     }
 
-    /// A worker with a client for each node, which starts once that node leads. Workers cannot all borrow the leader's few.
+    /// Creates a worker that follows the leader. It has a client for each node, which starts once that node leads,
+    /// because the leader has too few clients for all workers to borrow.
     pub(super) fn following(
         pool: &Arc<Pool>,
         home: usize,
@@ -114,11 +115,11 @@ impl Executor for Worker {
 
     async fn prepare(&self) {
         for node in nodes_in_use(&self.route, self.home) {
-            // Whoever has borrowed it finds it running, or starts it.
+            // If the client is borrowed, its borrower starts it if necessary.
             let Some(mut client) = self.own_client(node) else { continue };
             tokio::select! {
                 biased;
-                // A failure has been counted, and the next operation fails.
+                // `start` records its own failure, and the next operation then fails.
                 _ = client.start() => (),
                 () = self.pool.interrupt.wait() => (),
             }

@@ -17,7 +17,7 @@ use super::log::Log;
 use crate::platform::supervisor::{GRACE, Supervisor};
 use crate::spec::ClientCommand;
 
-/// Bytes of one response.
+/// The size limit of one response, in bytes.
 const LONGEST_LINE: u64 = 1 << 20;
 
 /// How a client broke the protocol.
@@ -57,7 +57,7 @@ impl Process {
         })
     }
 
-    /// Sends a line and reads one. After an error, which comes with a description, the process is of no further use.
+    /// Sends a line and reads the response. After an error, the process must not be used again.
     pub(super) async fn exchange(
         &mut self,
         request: &str,

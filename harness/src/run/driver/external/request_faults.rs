@@ -32,7 +32,7 @@ pub(super) struct RequestFaults {
 }
 
 impl RequestFaults {
-    /// Starts the proxies if the run has request faults, and leads `endpoints` through them.
+    /// Starts the proxies if the run has request faults, and redirects `endpoints` through them.
     pub(super) fn start(spec: &TestSpec, endpoints: &mut [Endpoint]) -> anyhow::Result<Self> {
         let mut faults = Self::default();
         if !spec.faults.kinds.iter().any(|kind| needs(kind).contains(&Capability::Requests)) {

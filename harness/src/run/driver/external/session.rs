@@ -14,7 +14,7 @@ use serde_json::Value;
 /// Numbers the sessions of a run. An ID counts only within its process: every process may call its first session 1.
 #[derive(Default)]
 pub(super) struct Sessions {
-    /// Decided by the first successful operation, which is one of the set-up.
+    /// Whether the clients report sessions. The first successful operation decides, which is a probe of the set-up.
     are_reported: OnceLock<bool>,
     count: AtomicU64,
 }
@@ -38,7 +38,7 @@ impl Sessions {
         self.are_reported.get() == Some(&true)
     }
 
-    /// A session that is not any other.
+    /// A new session, with a number that no other has.
     pub(super) fn fresh(&self) -> Session {
         Session { id: Value::Null, number: self.count.fetch_add(1, Ordering::Relaxed) }
     }
@@ -46,7 +46,8 @@ impl Sessions {
     /// Updates `current` from the response to an operation.
     ///
     /// # Errors
-    /// What is wrong with the response. A session that went unnoticed would cause a false alarm.
+    /// The response is malformed, or only some `ok` responses have a `session`. An unnoticed change of session would
+    /// cause a false alarm.
     pub(super) fn follow(&self, current: &mut Session, line: &[u8], is_ok: bool) -> Result<(), String> {
         let id = serde_json::from_slice::<Response>(line).map_err(|e| e.to_string())?.session;
         let is_named = !id.is_null();

@@ -13,7 +13,7 @@ const TICKS_PER_SECOND: f64 = 100.0;
 /// The machine is busy while other processes take this fraction of the CPU, and little is idle.
 const OUTSIDE_MIN: f64 = 0.25;
 
-/// Little is idle if it is less than both this fraction and this many cores.
+/// The machine has little idle time if that is below both this fraction of the cores and `IDLE_CORES_MAX` cores.
 const IDLE_MAX: f64 = 0.5;
 const IDLE_CORES_MAX: f64 = 2.0;
 
@@ -28,7 +28,7 @@ pub(super) struct CpuTimes {
 #[derive(Default)]
 struct Cores {
     count: u32,
-    /// In processes, or taken by a hypervisor. Interrupts are left out: the run's own traffic causes many.
+    /// Time spent in processes, or stolen by a hypervisor. Interrupts are left out, since the run's own traffic causes many.
     used: u64,
     idle: u64,
     total: u64,
@@ -44,13 +44,13 @@ impl CpuTimes {
         (cores.total > 0).then(|| Self { processes, cores, quota: Quota::read(root) })
     }
 
-    /// If the machine was busy, the fraction of the cores or of the quota that other processes took. Growler, `servers`
-    /// and their descendants are the run.
+    /// The fraction of the cores, or of the cgroup's quota, that other processes took since `before`. `None` if the
+    /// machine was not busy. Growler, `servers` and their descendants do not count as other processes.
     pub(super) fn competition_since(&self, before: &Self, servers: &BTreeSet<u32>) -> Option<f64> {
         let (now, then) = (&self.cores, &before.cores);
         let total =
             now.total.checked_sub(then.total).filter(|total| *total > 0 && now.count == then.count)?;
-        // Ticks become cores by this divisor.
+        // Dividing ticks by the elapsed ticks of one core gives a number of cores.
         let elapsed = total as f64 / f64::from(now.count);
         let ours = self.processes.ticks_since(&before.processes, servers) as f64 / elapsed;
         let competition = |cores: f64, used: f64, idle: f64| {

@@ -8,7 +8,7 @@ use growler_checker::internal::CollectTree;
 use growler_nemesis::internal::ProcStat;
 
 pub(super) struct Processes {
-    /// Our id in the PID namespace of that mount.
+    /// This process's ID in the PID namespace of that procfs mount.
     pub(super) own_id: u32,
     all: BTreeMap<u32, ProcStat>,
 }
@@ -55,7 +55,7 @@ impl Processes {
         let tree = self.tree(roots.clone());
         let earlier_tree = before.tree(roots);
 
-        // The whole tree's time includes short commands, but falls when a process ends that none of ours waits for.
+        // Both sums are lower bounds. The tree's total includes reaped commands, but drops when an outsider reaps one of ours.
         let of_tree = self.total_ticks(&tree).saturating_sub(before.total_ticks(&earlier_tree));
         let of_living = tree.iter().map(|&id| self.own_ticks(id).saturating_sub(before.own_ticks(id))).sum();
         of_tree.max(of_living)

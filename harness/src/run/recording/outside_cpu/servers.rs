@@ -1,11 +1,11 @@
-//! Finds the processes of nodes that are not growler's descendants, so that a node's own load cannot excuse it.
+//! Finds the processes of nodes that are not growler's descendants. Their CPU use must not count as outside load, or a
+//! node's own load would excuse its slowness.
 //!
-//! They are the processes that listen on the nodes' ports, their descendants, and in turn those that these connect to, such
-//! as peers and the server behind a proxy.
+//! They are the processes that listen on the nodes' ports, their descendants, and in turn those that these connect to,
+//! such as peers and the server behind a proxy.
 //!
-//! A part of the server that is reached otherwise, as through a Unix socket, counts as outside. Nothing is excused while a
-//! node that growler did not start is down, or if the server connects to another machine or is the program that started
-//! growler.
+//! A part of the server that is reached otherwise, as through a Unix socket, counts as outside. Nothing is excused while a node
+//! that growler did not start is down, or if the server connects to another machine or is the program that started growler.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -18,18 +18,18 @@ use growler_checker::internal::CollectTree;
 use super::processes::Processes;
 use crate::target::System;
 
-/// The beginnings of the names of programs that pass connections into containers, where they cannot be followed.
+/// Name prefixes of programs that forward connections into containers, where the search cannot follow them.
 const FORWARDERS: [&str; 9] =
     ["docker", "com.docker", "rootless", "slirp4netns", "pasta", "passt", "conmon", "gvproxy", "qemu"];
 
-/// How long a search of an externally managed server holds, unless one of its processes ends.
+/// How long the result of a search for an externally managed server stays valid, unless one of its processes ends.
 const SEARCH_LASTS: Duration = Duration::from_secs(20);
 
-/// The last search for the servers. One reads the descriptors of every process, which on a busy machine is costly.
+/// Caches the last search for the servers. A search reads the descriptors of every process, which is costly on a busy machine.
 #[derive(Default)]
 pub(super) struct Search {
     at: Option<Duration>,
-    /// What the last successful one found.
+    /// The process IDs that the last successful search found.
     found: BTreeSet<u32>,
     has_failed: bool,
 }
@@ -39,7 +39,7 @@ impl Search {
         &self.found
     }
 
-    /// As [`Ports::servers`].
+    /// Returns the result of [`Ports::servers`], and searches again only if the cached one is out of date.
     pub(super) fn servers(
         &mut self,
         ports: &Ports,
@@ -56,7 +56,7 @@ impl Search {
         (!self.has_failed).then_some(&self.found)
     }
 
-    /// Nodes that growler starts come and go with the faults, so they are searched each time.
+    /// Whether the cached result is still valid. It never is for nodes that growler starts, since faults restart those.
     fn is_current(&self, ports: &Ports, processes: &Processes, now: Duration) -> bool {
         let is_recent = self.at.is_some_and(|at| now < at + SEARCH_LASTS);
         ports.is_foreign && is_recent && self.found.iter().all(|id| processes.has(*id))
@@ -66,7 +66,7 @@ impl Search {
 /// The loopback ports at which the nodes listen.
 pub(super) struct Ports {
     numbers: BTreeSet<u16>,
-    /// Whether growler did not start all nodes. One that does not listen may then be starting, as an unknown process.
+    /// Whether any node is externally managed. If such a node is not listening, it may be starting as an unknown process.
     is_foreign: bool,
 }
 
@@ -85,7 +85,7 @@ impl Ports {
         Some(Self { numbers, is_foreign })
     }
 
-    /// `None` if some of the nodes' work may be done by processes that cannot be identified.
+    /// The IDs of the servers' processes. `None` if some of the nodes' work may be done by processes that cannot be identified.
     pub(super) fn servers(&self, root: &Path, processes: &Processes) -> Option<BTreeSet<u32>> {
         let mut servers = BTreeSet::new();
         if self.numbers.is_empty() {
@@ -99,16 +99,17 @@ impl Ports {
             return None;
         }
         let held: BTreeMap<u32, _> = processes.ids().map(|id| (id, socket_inodes(&proc, id))).collect_tree();
+        // Repeat until no port is new: add the owners of the known ports, then the ports that those connect to.
         let (ours, mut ports) = (processes.tree([processes.own_id]), self.numbers.clone());
         loop {
             for listener in listeners.iter().filter(|listener| ports.contains(&listener.local.1)) {
                 let mut owners = held.iter().filter(|(_, held)| held.contains(&listener.inode)).peekable();
-                // Another user's descriptors cannot be read.
+                // Give up if a listener has no visible owner: another user's descriptors cannot be read.
                 owners.peek()?;
                 servers.extend(owners.map(|(id, _)| *id).filter(|id| !ours.contains(id)));
             }
             servers = processes.tree(servers);
-            // The descendants of growler's own ancestor may be anything.
+            // Give up behind a forwarder, or if a server is growler's ancestor, whose descendants may be anything.
             if servers.contains(&processes.own_id) || servers.iter().any(|id| is_forwarder(&proc, *id)) {
                 return None;
             }
@@ -149,7 +150,7 @@ fn sockets(proc: &Path) -> Vec<Socket> {
     tables.iter().flat_map(|table| table.lines()).filter_map(socket).collect()
 }
 
-/// `0100007F:1F40`: the address in words of the machine's byte order, and the port.
+/// Parses an address of `/proc/net/tcp`, such as `0100007F:1F40`: 32-bit words in the machine's byte order, then the port.
 fn address(text: &str) -> Option<(IpAddr, u16)> {
     let (words, port) = text.split_once(':')?;
     let word = |at: usize| u32::from_str_radix(words.get(at..at + 8)?, 16).ok().map(u32::to_ne_bytes);
