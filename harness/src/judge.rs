@@ -1,15 +1,15 @@
-//! From a history to what the checks say of it: the same for `growler test`, `growler check` and a suite.
+//! Checks a history and decides its verdict, in the same way for `growler test`, `growler check` and a suite.
 //!
-//! [`mod@terms`] are what a run is held to beyond its promise; [`checks`] run, and what they find is verified; [`sensitivity`]
-//! says how much a run that passed would have shown; [`time_budget`] bounds the time for all of it. [`model_command`] is
-//! the check against a model in another program.
+//! [`mod@terms`] derives what a run is checked against besides its consistency model. [`checks`] runs the checks and
+//! verifies their findings. [`sensitivity`] measures how many anomalies a passing run would have detected.
+//! [`time_budget`] limits the time for all of it. [`model_command`] checks against a model in another program.
 //!
-//! [`verdict`] joins the result with the run's record. Nothing here may touch the system under test, or know whether there
-//! still is one.
+//! [`verdict`] combines the result with the run's record. Nothing here may contact the system under test, or depend on
+//! whether it still exists.
 //!
 //! To follow a verdict, read `judge/terms.rs` (settings), `checker/src/evaluation.rs` (checks and verification),
-//! `evaluation/obstacles.rs` (pass or not), `run/record.rs` and `judge/verdict.rs` (the run's part), `verdict/reasons.rs`
-//! (exit code).
+//! `evaluation/obstacles.rs` (pass or not), `run/record.rs` and `judge/verdict.rs` (the run's part),
+//! `verdict/reasons.rs` (exit code).
 //!
 //! To follow a baseline, read `spec/baseline.rs` (options), `baseline/gate.rs` and `baseline/case_rules.rs` (what is
 //! new), `judge/baseline.rs` (updates), `files/baseline_file.rs`.

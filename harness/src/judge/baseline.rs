@@ -1,4 +1,5 @@
-//! What follows from a verdict for its baseline and its cases: the update, and the command that reruns one case.
+//! Updates a baseline (a file of known defects) from a run's results, reports unfinished test cases, and builds the
+//! command that reruns one case.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -16,15 +17,15 @@ use growler_workloads::internal::is_hazard;
 use crate::spec::{Arguments, is_pattern, sweep_of};
 use crate::terminal::counted;
 
-/// The options that concern a whole run, and would be in the way of a single case.
+/// The options that concern a whole run, and are removed from the command that reruns a single case.
 #[rustfmt::skip]
 const OF_WHOLE_RUNS: [&str; 18] = [
     "case", "baseline", "allow", "expect", "slo", "fail-fast", "faults", "plan", "fault-window", "time", "check-time", "rate",
     "min-ok", "min-exposure", "min-failovers", "min-sensitivity", "wait", "promise",
 ];
 
-/// Records a run in the baseline at `path`, if it can be trusted. An update accepts what is new, so any verdict but a pass
-/// means that something else went wrong.
+/// Records a run's results in the baseline at `path`. An update accepts all new defects, so any verdict but a pass
+/// means that something else went wrong. Then only crashes of the server are recorded.
 pub(crate) fn update(path: &Path, gate: &mut Gate, results: &Results) -> Result<(), RunError> {
     if results.verdict != Verdict::Pass {
         return record_crashes(path, gate, results);
@@ -41,7 +42,8 @@ pub(crate) fn update(path: &Path, gate: &mut Gate, results: &Results) -> Result<
     Ok(())
 }
 
-/// Each further hazard could cost a restart and another update, so a server that crashed on one is spared the rest.
+/// If the server crashed on a *hazard* (a case that may crash a server), marks all hazards without a result as skipped.
+/// Each could otherwise cost a restart and another update.
 fn skip_remaining_hazards(record: &mut Record, observed: &Record, sweep: &BTreeSet<&str>) {
     if observed.skip.iter().any(|id| is_hazard(id)) {
         let remaining = sweep.iter().filter(|id| is_hazard(id) && !record.recorded.contains(**id));
@@ -49,7 +51,7 @@ fn skip_remaining_hazards(record: &mut Record, observed: &Record, sweep: &BTreeS
     }
 }
 
-/// A run whose server crashed does not pass, and no later one would unless it avoids the cause.
+/// Records the cases that crashed the server, or may have, so that later runs can avoid them. Otherwise no run could pass.
 fn record_crashes(path: &Path, gate: &Gate, results: &Results) -> Result<(), RunError> {
     let observed = &results.observed;
     let has_lost_server = !observed.skip.is_empty() || !observed.suspects.is_empty();
@@ -81,7 +83,7 @@ pub(crate) fn rerun_command(test: &TestFile, results: &Results) -> Option<String
     Some(command_line(&arguments.words()))
 }
 
-/// Its id, and whether it is a warning. If possible, it is the case that the first finding shows.
+/// The ID of the case to rerun, and whether its failure is only a warning. It prefers the case of the first finding.
 fn case_to_rerun(results: &Results) -> Option<(&str, bool)> {
     let shown = results.findings.first().and_then(case_of);
     let Some(changes) = &results.baseline else { return Some((shown?, false)) };
@@ -95,7 +97,7 @@ fn case_to_rerun(results: &Results) -> Option<(&str, bool)> {
         return Some((change.case.as_deref()?, change.warning));
     }
 
-    // An unrecorded case would distract from what the server has lost.
+    // If the server has lost a feature, a case that the baseline never recorded would only distract from that.
     let has_losses = !changes.unsupported.is_empty() || !changes.lost_features.is_empty();
     let violations = changes.unrecorded.iter().filter(|change| !change.warning && !has_losses);
     let cases: Vec<_> = changes.new.iter().chain(violations).filter(|change| change.case.is_some()).collect();
@@ -130,7 +132,7 @@ pub(crate) fn unfinished_cases(test: &TestFile, evaluation: &Evaluation) -> Opti
         return Some(format!("no case of `{pattern}` finished: each is skipped, not offered or undecided"));
     }
 
-    // A gate knows itself which cases had to be decided, and an update with a limit adds what it can.
+    // A run that is compared with a baseline checks this itself. An update with a limit records the cases that it could decide.
     let must_decide_all = match &test.baseline {
         Some(gate) => gate.update && cases.is_whole,
         None => pattern.is_some(),

@@ -1,4 +1,4 @@
-//! Evaluates a history for a caller who will not wait for ever.
+//! Runs the checks of a history so that the caller can stop waiting for them.
 //!
 //! A search can take minutes, so the checks run in a thread of their own. Those that have not finished when the caller stops
 //! waiting are *unknown*. The thread ends with its current check or with the process, so the history must be `'static`.
@@ -21,21 +21,21 @@ use tracing::info;
 use super::loaded::SAID_EVERY;
 use crate::memory::MemoryLimit;
 
-/// The check of linearizability, which a monitor may anticipate.
+/// The name of the linearizability check.
 pub(crate) const LINEARIZABLE: &str = "linearizable";
 
-/// What threads and the allocator take beside the state of a search.
+/// The memory reserved for threads and the allocator, besides the state of a search.
 const OVERHEAD: u64 = 32 << 20;
 
-/// What is to be checked.
+/// The checks to run, and the history to run them on.
 pub(crate) struct Checks {
     pub(crate) plan: Plan,
     pub(crate) history: &'static History<'static>,
-    /// If that is only a sample, the whole history.
+    /// The whole history, if it is too long for the memory. `history` is then only a sample of it.
     pub(crate) long: Option<&'static LongHistory>,
-    /// Where the history is kept.
+    /// The history's file, which the report of a bug in growler names.
     pub(crate) file: PathBuf,
-    /// A limit that searches give up before, so that they still return what they found on other keys.
+    /// The memory limit. Searches give up before they reach it, so that they still return what they found on other keys.
     pub(crate) memory: Option<&'static MemoryLimit>,
 }
 
@@ -60,12 +60,12 @@ struct Reporter {
     began: Instant,
 }
 
-/// A table that grows is there twice while it moves.
+/// The memory that a search may use. It is half of what is left, because a growing hash table briefly exists twice.
 fn search_bytes(memory: Option<&MemoryLimit>) -> u64 {
     memory.map_or(u64::MAX, |memory| memory.left().saturating_sub(OVERHEAD) / 2)
 }
 
-/// The same end for a long history.
+/// The counterpart of `Reporter` for a long history, which is checked in batches.
 struct Publisher {
     standing: watch::Sender<Standing>,
     memory: Option<&'static MemoryLimit>,
@@ -75,7 +75,8 @@ impl Observer for Publisher {
     fn allow(&mut self, usual: Budget) -> Option<Budget> {
         self.memory.into_iter().for_each(MemoryLimit::reclaim);
 
-        // Batches are sized to leave room, which the allocator may still hold from the last one.
+        // Allow at least `OVERHEAD`: batches are sized to leave that room, though the allocator may still hold it from
+        // the last one.
         let bytes = search_bytes(self.memory).max(OVERHEAD);
         (!self.standing.is_closed()).then_some(Budget { bytes: usual.bytes.min(bytes), ..usual })
     }
@@ -100,7 +101,7 @@ impl Progress for Reporter {
 
     fn found(&mut self, check: &'static str, report: &dyn Fn() -> Report) {
         info!("{check}: violations found in {:.1?}", self.began.elapsed());
-        // Nobody listens once the time is over.
+        // The receiver is gone once the time is over.
         let _ = self.steps.send(Step::Found(Box::new(Violations { report: report(), is_complete: true })));
     }
 
@@ -118,8 +119,8 @@ impl Progress for Reporter {
 }
 
 impl Checks {
-    /// Runs the checks. Those that are unfinished when `over` ends are unknown, for the reason that it gives. `say` hears
-    /// of their progress.
+    /// Runs the checks. Those that are unfinished when `over` resolves are unknown, for the reason that it returns.
+    /// `say` receives progress messages.
     pub(crate) async fn run(self, over: impl Future<Output = String>, say: impl Fn(&str)) -> Evaluation {
         let file = self.file.clone();
         let mut evaluation = match self.long {
@@ -160,7 +161,7 @@ impl Checks {
             }
         };
         match outcome {
-            // Whatever is unfinished now was too large.
+            // The thread ended normally, so any check that is still unfinished ran out of memory.
             Ok(Ok(())) => {
                 conclude(&format!("out of memory: {}", memory.map(MemoryLimit::advice).unwrap_or_default()))
             }
@@ -211,8 +212,8 @@ impl Checks {
     }
 }
 
-/// The outcome of a check that was cut short. Violations whose verification did not end stand, as they do when the verifier
-/// cannot decide.
+/// The outcome of a check that was cut short. Violations that it had found are reported as unconfirmed, as they are
+/// when the verifier cannot decide.
 fn unfinished(name: &str, found: Option<Violations>, why: &str) -> Finished {
     let Some(Violations { mut report, is_complete }) = found else { return Report::undecided(why).into() };
     if !is_complete {

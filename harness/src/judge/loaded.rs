@@ -1,4 +1,4 @@
-//! A history that was read. It stays until the process ends, because work that exceeds a limit is left running.
+//! A history that was read from its file. It is leaked, because work that exceeds a limit is left running and still uses it.
 
 use std::cell::Cell;
 use std::time::{Duration, Instant};
@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use growler_checker::history::{History, PairError};
 use growler_results::internal::{LongHistory, Operations, Recording};
 
-/// The time between two signs of life.
+/// The time between two progress messages.
 pub(super) const SAID_EVERY: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy)]
@@ -22,7 +22,7 @@ impl Loaded {
         Ok(Self { recording, history: Box::leak(Box::new(History::new(&recording.events)?)) })
     }
 
-    /// Stands for a history that could not be read.
+    /// An empty history, in place of one that could not be read.
     pub(crate) fn empty() -> Self {
         Self { recording: Box::leak(Box::default()), history: Box::leak(Box::default()) }
     }

@@ -1,22 +1,21 @@
-//! `--model-command`: a data model that a program of the user's defines (`docs/guides/other-systems.md#custom-models`).
+//! `--model-command`: a data model that is defined by a program of the user's (`docs/guides/other-systems.md#custom-models`).
 //!
-//! The checker's general search runs as for any model, and each of its steps is a question to the program ([`session`]).
-//! A step cannot fail. So after the program has misbehaved, every operation is accepted, which ends the search soon, and the
-//! search's result is discarded.
+//! The checker's general search runs as for any model, and each of its steps is a *question* to the program
+//! ([`session`]): which states can follow this state and operation? A step cannot fail. So after the program has
+//! misbehaved, every operation is accepted, which ends the search soon, and the search's result is discarded.
 //!
 //! The program has misbehaved if it:
 //!
 //! - exits, takes more than 60 s to start or 5 s to answer, or sends an invalid line or one over 1 MiB;
 //! - changes the state in one of its `reads`;
-//! - accepts an operation with its result, and rejects it without. Growler checks the first 1,000 such requests, and all
-//!   once the model has rejected one without its result;
-//! - responds differently to a repeated request. After the search, growler sends up to 10,000 of them again, to a new
-//!   process.
+//! - accepts an operation with its result, and rejects it without. Growler checks the first 1,000 such requests, and
+//!   all once the model has rejected one without its result;
+//! - responds differently to a repeated request. After the search, growler sends up to 10,000 of them again, to a new process.
 //!
-//! A counterexample is minimal if the search's budget allows. Growler must try every state that the earlier operations could
-//! leave, which is too many after some hundred distinct values. It then keeps those operations in `ops` and shrinks only the
-//! end: the explanation reads "After 1140 earlier operations, …", followed by the few that conflict. This is done for a
-//! key's first violation.
+//! A counterexample is minimal if the search's budget allows. Growler must try every state that the earlier operations
+//! could leave, which is too many after some hundred distinct values. It then keeps those operations in `ops` and
+//! shrinks only the end: the explanation reads "After 1140 earlier operations, …", followed by the few that conflict.
+//! This is done for a key's first violation.
 //!
 //! The results of operations that are marked as eventually consistent are ignored unless you pass `--all-reads`.
 //!
@@ -55,7 +54,7 @@ pub(crate) struct ModelCommand {
 }
 
 impl ModelCommand {
-    /// Starts nothing yet.
+    /// Creates the check without starting the program.
     pub(crate) fn new(command: &str) -> Self {
         let command = ClientCommand { command: command.to_owned(), folder: ".".into() };
         Self { command, failure: Arc::default() }
@@ -122,7 +121,7 @@ impl Check for ModelCommand {
     }
 }
 
-/// A running model in the checker's terms.
+/// Adapts a running model program to the checker's `Model` and `Vocabulary` traits.
 struct Specification<'s> {
     initial: State,
     reads: BTreeSet<String>,

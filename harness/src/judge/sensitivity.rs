@@ -1,11 +1,10 @@
-//! After a run that passed: how much would it have shown?
+//! Measures the sensitivity of a run that passed: the fraction of anomalies that its checks detect when these are
+//! inserted into copies of its history. A run whose sensitivity is too low is vacuous.
 //!
-//! Measuring costs about as much again as checking, so it comes last, and only where the answer matters: a
-//! run that fails has shown what it can show. Where it passed because what was found is allowed, what is left beside that
-//! is measured. It is part of the verdict: a run that would have shown too little is vacuous.
+//! Measuring costs about as much as checking, so it comes last, and a run that fails is not measured. If a run passed
+//! because its findings are allowed, the measurement disregards those findings.
 //!
-//! The checks share the time that is left for the end of the run ([`super::Pace`]), each having what those before it did
-//! not use.
+//! The checks share the time that is left for the end of the run ([`super::Pace`]). Time that one does not use goes to the next.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -27,7 +26,7 @@ use super::loaded::Loaded;
 use super::time_budget::stopped_after;
 use super::verdict::Checked;
 
-/// Whether the answer matters: the run passes so far without the help of a baseline, and no anomaly had to show.
+/// Whether to measure: the run passes so far without the help of a baseline, and `--expect` names no anomaly.
 pub(crate) fn matters(checked: &Checked, run: &RecordedRun) -> bool {
     let results = checked.decide(Some(run));
     let passed = results.verdict == Verdict::Pass && !results.findings.iter().any(Finding::passes_baseline);
@@ -42,7 +41,7 @@ fn is_skipped_for_tests(checked: &Checked, run: &RecordedRun) -> bool {
     !can_decide && std::env::var_os("GROWLER_TEST_SKIP_SENSITIVITY").is_some()
 }
 
-/// [`measure`] for a history of any length. If all checks treat keys independently, one batch stands for a long one.
+/// Calls [`measure`] on a history of any length. If all checks treat keys independently, only one batch of a long one is used.
 ///
 /// `long_lags` are the times during which the workers sent only writes.
 pub(crate) fn measure_loaded(
@@ -69,7 +68,8 @@ pub(crate) fn measure_loaded(
     Ok(measure(&plan.checks, &history, &found, seed, until))
 }
 
-/// The largest batch that reaches the end of the load, where a run may have gone blind. Without batches, all events.
+/// Loads the largest batch that reaches the end of the load, since a run may lose its sensitivity there. Falls back to
+/// the largest batch, or without batches to all events.
 fn load_measured(
     storage: &dyn Storage,
     batches: &[Batch],
@@ -89,8 +89,8 @@ fn load_measured(
     storage.load(by_size.first().copied(), u64::MAX)
 }
 
-/// The sensitivity by check, of those that know of faults to try. `found` is what each check found in the history as it is.
-/// Ends at `until`.
+/// The sensitivity of each check that has mutations to try. `found` holds what each check found in the unchanged
+/// history. The measurement stops at `until`.
 fn measure(
     checks: &[Box<dyn Check>],
     history: &History<'_>,
@@ -122,7 +122,7 @@ pub(crate) fn drop_allowed(measured: &mut BTreeMap<String, Sensitivity>, model: 
 
 fn forbids(level: &Level, kind: &str) -> bool {
     match without_end(kind.strip_suffix(AMID_WRITES).unwrap_or(kind)) {
-        // Without real time, the reader may just come before the write that it missed.
+        // Without real-time order, the reader may simply be serialized before the write that it missed.
         LOST_WRITE | STALE_READ | "check-ignored" => {
             level.forbids >= Phenomenon::Single && matches!(level.within, Within::Items | Within::RealTime)
         }

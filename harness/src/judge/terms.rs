@@ -1,8 +1,8 @@
-//! What a run is held to beyond its promise, and what the checks are told of the system: [`Terms`].
+//! Derives [`Terms`]: what the checks may assume about the system, and the bounds on staleness and availability that
+//! apply besides the consistency model.
 //!
-//! `growler test` and `growler check` share the rules by which terms follow from the target and the bounds, so that a
-//! recorded run is judged again as it was judged at first: `check` finds both in `test.json`, and an option of its own
-//! goes before.
+//! `growler test` and `growler check` derive the terms from the target and the bounds by the same rules, so that a
+//! recorded run gets the same verdict again. `check` reads both from `test.json`, and its own options take precedence.
 
 use growler_checker::convergence::availability::Floor;
 use growler_checker::history::Rules;
@@ -28,8 +28,8 @@ fn terms_of(target: &Target, promise: &str, bounds: Bounds) -> Terms {
     Terms { rules, max_staleness: bounds.max_staleness, floor: Some(floor) }
 }
 
-/// The terms for checking a history against `promise`, which `is_named` on the command line or else is the run's own.
-/// Nothing is known of a history that comes without a run.
+/// The terms for checking a recorded history against the consistency model `promise`. `is_named` means that the command line
+/// named that model, so the run's assumption of ordered writes is not inherited. `test` is `None` for a history without a run.
 pub(crate) fn recorded_terms(
     test: Option<&TestFile>,
     promise: &str,
@@ -42,7 +42,7 @@ pub(crate) fn recorded_terms(
         return terms_of(&Target::recorded(test), promise, bounds);
     }
 
-    // Of a cluster of which nothing is known, every side is held to the floor.
+    // The cluster's quorum size is unknown, so `--min-availability` applies to every side of a partition, even a single node.
     let terms = terms_of(&Target::Endpoints(Endpoints::default()), promise, bounds);
     let floor = terms.floor.filter(|_| bounds.min_availability.is_some());
     Terms { floor: floor.map(|floor| Floor { nodes: 1, ..floor }), ..terms }

@@ -1,12 +1,11 @@
-//! How long the end of a run may take: the checks, the measure of sensitivity, the report.
+//! The time limit for the end of a run: the checks, the measurement of sensitivity, and the report.
 //!
-//! Nobody waits a minute for the verdict on ten seconds. So the end of a run takes no longer than ten seconds or
-//! a third of the run, whichever is more. A check that has not come to its end by then is *unknown*: it is never
-//! sampled, and `growler check` lets it go on as long as it takes. The sensitivity, which is a sample anyway, is
-//! taken from fewer faults.
+//! So that a short run gets its verdict quickly, the limit is ten seconds or a third of the run, whichever is more. A
+//! check that has not finished by then is *unknown*. It never falls back to a sample, and `growler check` can run it
+//! without the limit. The sensitivity, which is a sample anyway, is measured with fewer mutations.
 //!
-//! On a busy machine the clock on the wall says little of what a check was given. So a check is out of time when
-//! this process has also computed, or waited for a model's program, for that long.
+//! On a busy machine, wall time says little about how much CPU a check got. So the limit is reached only when this
+//! process has also used that much CPU time, including its waits for a model's program.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{RecvTimeoutError, channel};
@@ -14,16 +13,16 @@ use std::time::{Duration, Instant};
 
 use nix::time::{ClockId, clock_gettime};
 
-/// The end of a run may always take so long.
+/// The lowest default limit, however short the run was.
 const LEAST: Duration = Duration::from_secs(10);
 
-/// How often it is looked whether the time is over.
+/// How often `Pace::over` checks whether the time is over.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 /// The nanoseconds spent waiting for a model's program.
 static DELEGATED: AtomicU64 = AtomicU64::new(0);
 
-/// The time for the end of one run.
+/// The time budget for the end of one run.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Pace {
     began: Instant,
@@ -32,47 +31,47 @@ pub(crate) struct Pace {
 }
 
 impl Pace {
-    /// Begins now, after a run of this length.
+    /// Starts the budget now, for a run that took `ran`.
     pub(crate) fn after(ran: Duration) -> Self {
         Self { began: Instant::now(), computed: computed(), allowed: LEAST.max(ran / 3) }
     }
 
-    /// The same with the limit that `--check-time` sets, if any.
+    /// Replaces the default limit with that of `--check-time`, if there is one.
     pub(crate) fn limited_to(self, limit: Option<Duration>) -> Self {
         Self { allowed: limit.unwrap_or(self.allowed), ..self }
     }
 
-    /// How much that is.
+    /// The time limit.
     pub(crate) fn allowed(&self) -> Duration {
         self.allowed
     }
 
-    /// Whether the time for checking is over, by the wall and by what was computed.
+    /// Whether both the wall time and the CPU time have reached the limit.
     pub(crate) fn is_over(&self) -> bool {
         self.began.elapsed() >= self.allowed && computed().saturating_sub(self.computed) >= self.allowed
     }
 
-    /// Waits for that.
+    /// Waits until the time is over.
     pub(crate) async fn over(&self) {
         while !self.is_over() {
             tokio::time::sleep(LOOK_EVERY).await;
         }
     }
 
-    /// When measuring must be over: a tenth is left for the report.
+    /// The deadline for measuring sensitivity. It leaves a tenth of the time for the report.
     pub(crate) fn measured_by(&self) -> Instant {
         self.began + self.allowed / 10 * 9
     }
 }
 
-/// How long this process has computed, all its threads together.
+/// The CPU time of all threads of this process, plus the time spent waiting for a model's program.
 fn computed() -> Duration {
     // The kernel knows this clock since Linux 2.6.12.
     let own = clock_gettime(ClockId::CLOCK_PROCESS_CPUTIME_ID).map_or(Duration::MAX, Duration::from);
     own.saturating_add(Duration::from_nanos(DELEGATED.load(Ordering::Relaxed)))
 }
 
-/// Waits for another process, and counts that time as computed by this one.
+/// Runs `wait`, which waits for another process, and counts its duration as CPU time of this one.
 pub(super) fn delegate<T>(wait: impl FnOnce() -> T) -> T {
     let began = Instant::now();
     let result = wait();
@@ -80,7 +79,7 @@ pub(super) fn delegate<T>(wait: impl FnOnce() -> T) -> T {
     result
 }
 
-/// Does some work, which is told to stop after a while.
+/// Runs `work` with a stop flag, which is set once `time` has passed.
 pub(crate) fn stopped_after<T>(time: Duration, work: impl FnOnce(&AtomicBool) -> T) -> T {
     let stop = AtomicBool::new(false);
     let (done, ended) = channel::<()>();
@@ -91,7 +90,7 @@ pub(crate) fn stopped_after<T>(time: Duration, work: impl FnOnce(&AtomicBool) ->
                 stop.store(true, Ordering::Relaxed);
             }
         });
-        // Dropped when the work is over, also where it panics: the timer ends with it.
+        // Dropping the sender ends the timer thread, even if the work panics.
         let _done = done;
         work(stop)
     })

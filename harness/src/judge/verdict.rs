@@ -28,7 +28,8 @@ pub(crate) struct Checked {
 }
 
 impl Checked {
-    /// The verdict of `test`, of `check` and of a window of a watch. Without `run`, the history is a bare one.
+    /// Decides the verdict for `growler test`, `growler check` and a window of a watch. `run` is `None` for a history
+    /// without a run.
     pub(crate) fn decide(&self, run: Option<&RecordedRun>) -> Results {
         let outcomes = &self.loaded.recording.outcomes;
         let mut input = VerdictInput {
@@ -74,7 +75,7 @@ fn add_record(input: &mut VerdictInput, run: &RecordedRun) {
     }
 }
 
-/// A history that could not be read has no models.
+/// Whether the history was checked against another data model or consistency model than the run's. False if it was unreadable.
 fn has_other_models(evaluation: &Evaluation, test: &TestFile) -> bool {
     let is_same = evaluation.model == test.model
         && canonical(&evaluation.promise).ok() == canonical(&test.promise).ok();

@@ -5,9 +5,10 @@ use growler_checker::promise::{Terms, checks_on_terms};
 use growler_workloads::internal::descriptor;
 use growler_workloads::workload::Description;
 
-/// A custom model has no built-in checks, and its objects are independent.
+/// Whether a verdict needs the whole history at once, so that it cannot be checked in batches. A custom model never
+/// does: it has no built-in checks, and its objects are independent.
 pub(crate) fn needs_whole_history(workload: &Description, promise: &str, terms: &Terms) -> bool {
-    // Its check takes one log at a time, but the few logs never retire.
+    // The check takes one log at a time, but the few logs are used for the whole run, so each grows with it.
     if workload.model == "log" {
         return true;
     }

@@ -29,7 +29,7 @@ pub(super) type State = Arc<str>;
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct Call {
     request: Arc<str>,
-    /// None if any result will do.
+    /// The operation's result. `None` if it is unknown, so that the model must allow every possible one.
     result: Option<Arc<str>>,
     pub(super) is_read: bool,
 }
@@ -86,11 +86,11 @@ pub(super) type Question = (State, Call);
 enum Pipelining {
     /// It has answered batches of up to this many bytes.
     UpTo(usize),
-    /// A program that takes each read of its stdin for one line fails, for example.
+    /// It failed on a batch, for this reason. For example, a program may assume that each read of its stdin returns one line.
     Fails(String),
 }
 
-/// One process of a model. After an error, which is a sentence, it is of no further use.
+/// One process of a model. After an error, it must not be used again.
 pub(super) struct Connection {
     command: ClientCommand,
     process: Process,
@@ -124,7 +124,7 @@ impl Connection {
         })
     }
 
-    /// Continues with a new process.
+    /// Replaces the process with a new one, which must report the same initial state and reads.
     pub(super) fn restart(&mut self) -> Result<(), String> {
         self.process.kill();
         let again = Self::open(&self.command)?;
@@ -150,7 +150,8 @@ impl Connection {
         questions.iter().zip(answers).map(|(question, states)| self.successors(question, states)).collect()
     }
 
-    /// Asks all questions at once, unless the program fails on a batch that is its largest so far.
+    /// Sends all questions at once. If the program fails on a batch that is its largest so far, it is restarted, and
+    /// gets one question at a time from then on.
     fn pipeline(&mut self, questions: &[Question]) -> Result<Vec<Vec<State>>, String> {
         let bytes: usize = questions.iter().map(|(state, call)| state.len() + call.bytes()).sum();
         if questions.len() > 1 && matches!(self.pipelining, Pipelining::UpTo(most) if bytes > most) {
@@ -159,7 +160,7 @@ impl Connection {
                     self.pipelining = Pipelining::UpTo(bytes);
                     return Ok(answers);
                 }
-                // If a question is the cause, it fails again below.
+                // If one of the questions caused the failure, it fails again below when it is sent alone.
                 Err(why) => self.pipelining = Pipelining::Fails(why),
             }
             self.restart()?;
@@ -204,7 +205,7 @@ impl Connection {
         if !call.is_read {
             return Ok(states);
         }
-        // The search places a read as early as it can, and would find false violations.
+        // The search linearizes a read as early as it can, so a read that changes the state would cause false violations.
         if states.iter().any(|next| !is_same(next, state)) {
             return Err(self.fail(question, "changed the state in one of its `reads`"));
         }

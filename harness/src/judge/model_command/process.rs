@@ -1,4 +1,4 @@
-//! A user's program that is asked from synchronous code: lines in, lines out, with a deadline and a size limit.
+//! Runs a user's program from synchronous code, and exchanges lines with it under a deadline and a size limit.
 
 use std::collections::VecDeque;
 use std::io::{self, BufRead, BufReader, Write};
@@ -18,7 +18,7 @@ use crate::spec::{ClientCommand, Secrets};
 
 /// How long a program may take to be ready. It may have to compile.
 pub(crate) const START: Duration = Duration::from_secs(60);
-/// Bytes of one response.
+/// The size limit of one response, in bytes.
 const LONGEST_LINE: usize = 1 << 20;
 /// Lines of stderr that a message quotes.
 const TAIL: usize = 5;
@@ -27,11 +27,11 @@ const QUOTED: usize = 200;
 
 /// A running program. Dropping it kills all its processes.
 pub(crate) struct Process {
-    /// The subject of sentences about it.
+    /// What messages call the program, such as "the model".
     name: &'static str,
     child: Child,
     stdin: ChildStdin,
-    /// What its stdin has not taken yet.
+    /// The bytes that are queued for its stdin.
     unsent: VecDeque<u8>,
     stdout: BufReader<ChildStdout>,
     /// The last lines of its stderr, once that is closed.
@@ -41,7 +41,7 @@ pub(crate) struct Process {
 }
 
 impl Process {
-    /// Starts a program that may know these secrets.
+    /// Starts a program. `secrets` are redacted from any of its output that a message quotes.
     pub(crate) fn spawn(
         name: &'static str,
         command: &ClientCommand,
@@ -74,7 +74,7 @@ impl Process {
         })
     }
 
-    /// Sends a line and reads one. The error is a predicate for [`Self::fail`].
+    /// Sends a line and reads one. The error says what the program did, in the form that [`Self::fail`] takes.
     pub(crate) fn exchange(&mut self, request: &str, within: Duration) -> Result<Vec<u8>, String> {
         self.send(request);
         self.receive(within)
@@ -85,7 +85,7 @@ impl Process {
         self.unsent.extend(lines.as_bytes());
     }
 
-    /// Reads a line. The error is a predicate for [`Self::fail`].
+    /// Reads a line. The error says what the program did, in the form that [`Self::fail`] takes.
     pub(super) fn receive(&mut self, within: Duration) -> Result<Vec<u8>, String> {
         let deadline = Instant::now() + within;
         let mut line = Vec::new();
@@ -104,9 +104,9 @@ impl Process {
         Ok(line)
     }
 
-    /// Writes until there is output, or stdout is closed. False at the deadline.
+    /// Writes the queued input until stdout is readable or closed. Returns false at the deadline.
     ///
-    /// It waits for both pipes at once: a program whose stdout is full stops reading its stdin.
+    /// It waits for both pipes at once, because a program whose stdout is full stops reading its stdin.
     fn await_output(&mut self, deadline: Instant) -> bool {
         loop {
             self.write_unsent();
@@ -131,13 +131,13 @@ impl Process {
             match self.stdin.write(self.unsent.make_contiguous()) {
                 Ok(written) => drop(self.unsent.drain(..written)),
                 Err(e) if e.kind() == io::ErrorKind::WouldBlock => return,
-                // What it wrote before it went says more.
+                // The program closed its stdin. Its remaining output and exit status explain more than this error does.
                 Err(_) => self.unsent.clear(),
             }
         }
     }
 
-    /// What became of a program whose output has ended.
+    /// Describes why the program's output ended: it exited, or only closed its stdout.
     fn ending(&mut self) -> String {
         let began = Instant::now();
         while began.elapsed() < GRACE {
@@ -179,7 +179,7 @@ fn excerpt(line: &[u8], secrets: &Secrets) -> String {
     secrets.redact(String::from_utf8_lossy(line).trim()).chars().take(QUOTED).collect()
 }
 
-/// Reads to the end, so that the program never blocks on its stderr.
+/// Returns the last lines of stderr. It reads to the end, so that the program never blocks on that pipe.
 fn last_lines(mut stderr: ChildStderr, secrets: &Secrets) -> String {
     let tail = OutputTail::default();
     let _ = io::copy(&mut stderr, &mut &tail);

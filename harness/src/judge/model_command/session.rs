@@ -1,28 +1,29 @@
-//! The memo of a model's answers, and the checks that they are consistent with each other.
+//! Memoizes a model's answers, and checks that they are consistent with each other.
 
 use std::collections::{BTreeSet, HashMap};
 
 use super::connection::{Call, Connection, Question, State, is_same};
 use crate::spec::ClientCommand;
 
-/// The bytes of the memo at which it is emptied, and those of an entry besides its text.
+/// The memo is emptied when it exceeds this many bytes. `ENTRY` is the size of an entry without its text.
 const LARGEST_MEMO: usize = 128 << 20;
 const ENTRY: usize = 256;
 /// The most questions that are repeated at the end.
 const REPEATED: usize = 10_000;
 /// The most questions that await an answer.
 const BATCH: usize = 64;
-/// How many accepted writes are asked without their result, if the verdict does not depend on that.
+/// How many accepted writes `confirm` asks about again without their result, unless `must_audit` requires all.
 const AUDITED: usize = 1_000;
 
-/// The questions of one check. After an error, which is a sentence, it is of no further use.
+/// The questions of one check, and their answers. After an error, it must not be used again.
 pub(super) struct Session {
     pub(super) connection: Connection,
     memo: HashMap<Question, Vec<State>>,
     memo_bytes: usize,
     /// The writes that were accepted with their result, and not yet asked without.
     unaudited: Vec<Question>,
-    /// Whether the search has seen a call without a result rejected. Only that can turn a need for results into a violation.
+    /// Whether the model has rejected a call without a result. From then on every write is audited, because only such a
+    /// rejection can make a model that needs results cause a false violation.
     must_audit: bool,
 }
 
@@ -83,8 +84,8 @@ impl Session {
         self.memo.insert(question, next);
     }
 
-    /// Checks that accepted writes are also accepted without their result. Otherwise an indeterminate one could never take
-    /// effect, and what it did would look like a violation.
+    /// Checks that accepted writes are also accepted without their result. Otherwise an indeterminate write could never
+    /// take effect in the model, and its real effect would look like a violation.
     fn audit(&mut self) -> Result<(), String> {
         let unseen = |(state, call): &Question| (state.clone(), call.without_result());
         for accepted in std::mem::take(&mut self.unaudited).chunks(BATCH) {
@@ -102,7 +103,7 @@ impl Session {
         Ok(())
     }
 
-    /// Repeats questions in another order, to another process. The memo would hide that a model is not a function.
+    /// Checks that the model is deterministic, which the memo would hide: repeats questions in another order, to a new process.
     ///
     /// Returns why the questions were not pipelined, if they were not.
     pub(super) fn confirm(mut self) -> Result<Option<String>, String> {
