@@ -1,8 +1,8 @@
 //! The running system under test: the bundled store, a cluster of the user's, or given endpoints.
 //!
-//! A run sees each as a [`System`]: node names, client addresses (through proxies where faults need them), the nemesis'
-//! view, and a way to stop it. Whatever starts here is stopped on every path, even if this process is killed: see
-//! [`growler_nemesis::process`].
+//! A run sees each as a [`System`], which provides node names, client addresses (through proxies where faults need
+//! them), the interface for the nemesis, and a way to stop it. Whatever is started here is stopped on every exit path,
+//! even if this process is killed: see [`growler_nemesis::process`].
 
 mod bundled;
 mod cluster;
@@ -123,7 +123,7 @@ impl System {
         }
     }
 
-    /// The cluster of a cluster file.
+    /// The cluster that a cluster file describes. `None` for the bundled store and for plain endpoints.
     pub(crate) fn own_cluster(&self) -> Option<&OwnCluster> {
         match self {
             Self::Cluster(cluster) => Some(cluster),
@@ -131,7 +131,7 @@ impl System {
         }
     }
 
-    /// When the latest process of a node exited by itself, if that is a child of growler.
+    /// When the node's latest process exited by itself. `None` if it has not, or is not a child of growler.
     pub(crate) fn own_exit_time(&self, node: &str) -> Option<Instant> {
         match self {
             Self::Bundled(bundled) => bundled.cluster.processes.own_exit_time(node),
@@ -140,7 +140,7 @@ impl System {
         }
     }
 
-    /// A probe for each node that can report what it leads.
+    /// A probe for each node that can report which partitions it leads.
     pub(crate) fn leader_probes(&self) -> Vec<LeaderProbe> {
         match self {
             Self::Bundled(bundled) => bundled.leader_probes(),
@@ -149,7 +149,7 @@ impl System {
         }
     }
 
-    /// Who controls each node.
+    /// Who controls each node, and whether growler sees its exits. This begins the node log.
     pub(crate) fn setting(&self) -> Setting {
         let controller = match self {
             Self::Bundled(_) => Controller::Local,
@@ -160,7 +160,7 @@ impl System {
         Setting { nodes, are_watched: controller == Controller::Local, ..Setting::default() }
     }
 
-    /// Ends the node log of a run or a window of a watch: with the exits, interventions and alarms.
+    /// Takes the events that end the node log of a run or a window of a watch: exits, interventions and log alarms.
     pub(crate) async fn take_events(&self, clock: RunClock, interrupt: &Interrupt) -> Vec<NodeEvent> {
         let end = Instant::now();
         let (exits, others) = match self {
@@ -190,7 +190,7 @@ impl System {
         }
     }
 
-    /// The resource that the machine lacks now, as a sentence. From then on, failures are not the system's fault.
+    /// A sentence if the machine is out of file descriptors or disk space. Later failures are then not the system's fault.
     pub(crate) fn shortage(&self) -> Option<String> {
         shortage::of_descriptors().or_else(|| match self {
             Self::Bundled(b) => shortage::of_room(&b.data),
@@ -199,7 +199,8 @@ impl System {
         })
     }
 
-    /// The shortages that failed starts and the nodes' logs show, and one that has begun since growler `last_looked`.
+    /// Events for the resource shortages that failed starts and the nodes' logs show. A shortage that exists now is
+    /// included, and is dated by `last_looked`, when growler last checked for one.
     pub(crate) fn shortages(&self, clock: RunClock, last_looked: Time) -> Vec<NodeEvent> {
         let mut events =
             Vec::from_iter(self.shortage().map(|reason| shortage_event(None, last_looked, reason)));
@@ -216,7 +217,7 @@ impl System {
         events
     }
 
-    /// The reason of the first of them, for a system that did not start.
+    /// The reason of the first resource shortage, which may explain why the system did not start.
     fn first_shortage(&self) -> Option<String> {
         match self.shortages(RunClock::start(), Time::default()).into_iter().next()? {
             NodeEvent::Shortage { reason, .. } => Some(reason),
@@ -233,7 +234,7 @@ impl System {
         }
     }
 
-    /// Where each endpoint can be reached past growler's proxies. Empty if growler runs all nodes, and so sees their exits.
+    /// Each node's URL that bypasses growler's proxies. Empty if growler runs all nodes, since it then sees their exits.
     pub(crate) fn direct_urls(&self) -> BTreeMap<String, String> {
         let names = self.endpoints().into_iter().map(|endpoint| endpoint.name);
         match self {
@@ -249,7 +250,7 @@ impl System {
         }
     }
 
-    /// Those of them that refuse a connection.
+    /// The nodes whose direct URL refuses connections.
     pub(crate) async fn gone(&self) -> Vec<String> {
         refusing(&self.direct_urls()).await
     }

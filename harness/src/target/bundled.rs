@@ -1,8 +1,8 @@
 //! Runs the bundled store as a cluster of processes on loopback.
 //!
-//! Each node is `growler store node …` with its own data directory and log. Under test, every link goes through a proxy,
-//! nodes read their clock from a page that the nemesis writes, and unsynced writes die with the process. `growler store`
-//! runs the same nodes without any of that.
+//! Each node is `growler store node …` with its own data directory and log. Under test, every link goes through a
+//! proxy, nodes read their clock from a shared memory page that the nemesis writes, and unsynced writes die with the
+//! process. `growler store` runs the same nodes without any of that.
 
 mod admin;
 mod cluster;
@@ -38,7 +38,7 @@ use super::scratch::Scratch;
 use super::status::Observer;
 use crate::spec::{NodeState, StoreNode};
 
-/// How long the nodes may take until they have found each other.
+/// How long the nodes may take to form a cluster.
 const READY: Duration = Duration::from_secs(30);
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 /// Pause between two leader probes of a node: shorter than an election takes.
@@ -108,7 +108,7 @@ impl Bundled {
         }
     }
 
-    /// All nodes but removed ones.
+    /// All nodes except removed ones.
     fn hosts(&self) -> impl Iterator<Item = Host> {
         self.cluster.hosts().into_iter().filter(|host| host.node.state != NodeState::Removed)
     }

@@ -1,10 +1,12 @@
 //! Runs the cluster of a cluster file.
 //!
-//! A node that growler starts gets its own ports, directory and log. It reaches each other node through a proxy that can cut
-//! that one link, or has a network namespace ([`sandbox`]). For an externally managed node, only client traffic is proxied.
-//! [`command_runner`] runs the user's commands and verifies their effect, and [`journal`] records how to heal their faults
-//! in case growler is killed. Nodes with `agent` get their faults from [`agents`]. Faults of both kinds end through
-//! the loop in [`heal`].
+//! A node that growler starts gets its own ports, directory and log. It reaches each other node through a proxy that
+//! can cut that one link, or has a network namespace ([`sandbox`]). For an externally managed node, only client traffic
+//! is proxied. [`command_runner`] runs the user's commands and verifies their effect, and [`journal`] records how to
+//! heal their faults in case growler is killed. Nodes with `agent` get their faults from [`agents`]. Faults of both
+//! kinds end through the loop in [`heal`].
+//!
+//! Throughout this module, a node's *place* is the set of variables with which its command templates are rendered.
 
 mod agent_set_up;
 mod agents;
@@ -74,10 +76,10 @@ pub(crate) use trial::Trial;
 /// How long a node may take to say whether it leads.
 const LEADS_WITHIN: Duration = Duration::from_millis(800);
 
-/// The same for the record of leaders, which no fault waits for: a command may be ssh or kubectl.
+/// The timeout of a `leads` probe that is only sampled for the record. No fault waits for it, so it can allow for ssh or kubectl.
 const SAMPLED_WITHIN: Duration = Duration::from_secs(3);
 
-/// The action of the error for an external node that runs, but does not become ready.
+/// The `action` of the error for an external node that runs, but does not become ready.
 const AWAIT_READY: &str = "wait for";
 const HALTS_WITHIN: Duration = Duration::from_secs(1);
 
@@ -86,10 +88,10 @@ const EXITS_WITHIN: Duration = Duration::from_millis(50);
 pub(crate) struct OwnCluster {
     nodes: Arc<Nodes>,
     pub(crate) endpoints: Vec<Endpoint>,
-    /// With `leader-only`.
+    /// Tracks the leader, if the file has `leader-only`.
     pub(super) leader: Option<Arc<Leader>>,
     pub(super) data: PathBuf,
-    /// How many exits of growler's children are in the log of an earlier window.
+    /// How many exits of growler's children have already been reported, in earlier windows of a watch.
     exits_taken: parking_lot::Mutex<usize>,
     /// Removed once the processes are gone.
     _scratch: Scratch,
@@ -102,7 +104,7 @@ struct Nodes {
     file: Arc<ClusterFile>,
     /// Each node's template variables, with the founders as its peers.
     places: BTreeMap<NodeName, Variables>,
-    /// The same with the spares too.
+    /// Like `places`, with the spares among the peers too.
     layouts: BTreeMap<NodeName, Variables>,
     changes: parking_lot::Mutex<membership::Changes>,
     /// The nodes that growler starts.
@@ -113,13 +115,13 @@ struct Nodes {
     agents: OnceLock<Agents>,
     network: Option<Arc<ProxyNetwork>>,
     disk_faults: Arc<DiskFaults>,
-    /// Last, so that the processes end before their disks and links do.
+    /// Declared last, so that the processes are dropped before their disks and links.
     sandbox: Sandbox,
 }
 
 impl OwnCluster {
-    /// Starts all nodes, and waits until each is ready. It can then take these kinds of fault, for which this process must
-    /// have [entered the namespaces](enter_namespaces). The seed decides which packets a fault hits.
+    /// Starts all nodes, and waits until each is ready. `faults` are the kinds to prepare for, and this process must
+    /// have [entered the namespaces](enter_namespaces) that they need. The seed decides which packets a fault hits.
     pub(crate) async fn start(
         file: &Arc<ClusterFile>,
         logs: &Path,
@@ -133,6 +135,7 @@ impl OwnCluster {
         let log_of = |node: &NodeName| (node.clone(), logs.join(node).join("node.log"));
         let logs: BTreeMap<_, _> = file.nodes.keys().map(log_of).collect_tree();
         let mut paths = PlainPaths::default();
+        // Render the templates once without proxies, to learn the addresses that the proxies must forward to.
         let direct = places(file, &addresses, None, &logs, &data, &mut paths)?;
         let endpoints = client_endpoints(file, &direct)?;
         let names: Vec<_> = file.nodes.keys().cloned().collect();
@@ -142,11 +145,13 @@ impl OwnCluster {
             true => Some(Arc::new(proxies(file, &addresses, &endpoints).await?)),
             false => None,
         };
+        // Render them again, so that each node reaches its peers through its proxies.
         let layouts = places(file, &addresses, network.as_deref(), &logs, &data, &mut paths)?;
         let mut places = layouts.clone();
         places.values_mut().for_each(|place| place.retain(|node| !file.nodes[node].is_spare));
         let commands = commands(file, &places, &logs).await?;
         let processes = sandbox.processes(commands, listeners(file, &direct).await?, network.clone())?;
+        // Faults that can outlive this process need a journal. Heal what an earlier run left in it before anything starts.
         let outlives = !file.is_ours() || !file.faults.is_empty();
         let journal = outlives.then(|| Journal::open(&file.path)).transpose()?;
         let shell = Arc::new(Shell::new(file, &data, sandbox.switch.clone()));
@@ -248,7 +253,7 @@ impl OwnCluster {
                 ask: Box::new(move || {
                     let (nodes, place, leads) = (Arc::clone(&nodes), place.clone(), leads.clone());
                     Box::pin(async move {
-                        // Before the file's own deadline, whose timeout would read as "does not lead".
+                        // Time out before the file's own deadline, whose expiry would be taken for "does not lead".
                         let within = SAMPLED_WITHIN.min(nodes.file.deadline / 2);
                         let asked = tokio::time::timeout(within, nodes.runner.holds("leads", &place, &leads));
                         Some(if asked.await.ok()?.is_ok() { vec![String::new()] } else { Vec::new() })
@@ -291,7 +296,7 @@ impl OwnCluster {
 }
 
 impl Nodes {
-    /// Everything whose faults can outlive this process.
+    /// The sources of faults that can outlive this process: the user's commands, and any agents.
     fn healers(&self) -> Vec<&dyn Heal> {
         match self.agents.get() {
             Some(agents) => vec![&self.runner, agents],
@@ -299,7 +304,8 @@ impl Nodes {
         }
     }
 
-    /// Agents watch their nodes before those are ready, and `set-up` may restart them.
+    /// Records every node as joining, so that an early exit is no crash: agents watch their nodes before those are
+    /// ready, and `set-up` may restart them.
     fn expect_first_starts(&self) {
         if self.file.has_agents() {
             for node in self.places.keys() {
@@ -332,7 +338,8 @@ impl Nodes {
         }
     }
 
-    /// Quotes a node whose first start failed because it exited. After a restart, the finding does that.
+    /// Adds the last log lines to the error of a node that exited during its first start. After a restart, the finding
+    /// quotes them.
     fn with_last_lines(&self, mut error: ClusterError) -> ClusterError {
         let exit = latest_own_exit(&self.processes, &error.node).zip(self.processes.log(&error.node));
         let lines = exit.map(|(exit, log)| last_log_lines(&log, exit.log_length)).unwrap_or_default();
@@ -461,7 +468,7 @@ impl Cluster for Nodes {
 
 #[async_trait]
 impl Roles for Nodes {
-    /// A node whose `leads` succeeds is the leader of a partition with the node's name.
+    /// Reports each node whose `leads` succeeds as the leader of a partition that is named after the node.
     async fn leaders(&self) -> BTreeMap<String, Option<NodeName>> {
         let asked = self.file.nodes.iter().filter_map(|(node, is)| Some((node, is.leads.as_ref()?)));
         let asked = asked.map(|(node, leads)| async move {

@@ -1,4 +1,4 @@
-//! Records when the nodes' disks had faults, and times the alarms in their logs against that.
+//! Records when the nodes' disks had faults, and orders the alarms in their logs relative to those faults.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -16,7 +16,7 @@ use crate::clock::RunClock;
 
 const ALARM_CHARS_MAX: usize = 300;
 
-/// The length of a log when a disk fault began or ended. The capture times of lines are too coarse to tell which came first.
+/// The length of a log when a disk fault began or ended. The lines' timestamps are too coarse to tell which came first.
 #[derive(Debug)]
 struct Boundary {
     length: u64,
@@ -72,8 +72,8 @@ impl DiskFaults {
         events
     }
 
-    /// The lines of a node's log with one of these texts: the first between any two boundaries. The next call must find the
-    /// log emptied.
+    /// Returns an alarm for the first line of a node's log that contains one of `texts`, in each section between two
+    /// boundaries. The log must be emptied before the next call.
     pub(super) fn take_alarms(&self, node: &str, texts: &[String], clock: RunClock) -> Vec<NodeEvent> {
         let boundaries = self.boundaries.lock().remove(node).unwrap_or_default();
         let Some(path) = self.logs.get(node).filter(|_| !texts.is_empty()) else { return Vec::new() };
@@ -96,7 +96,7 @@ impl DiskFaults {
     }
 }
 
-/// The nearest time strictly between two boundaries.
+/// Clamps `time` so that it lies strictly between two boundaries.
 fn between(time: Time, before: Option<&Boundary>, after: Option<&Boundary>, clock: RunClock) -> Time {
     let earliest = before.map_or(i64::MIN, |boundary| clock.time_of(boundary.time).0 + 1);
     let latest = after.map_or(i64::MAX, |boundary| clock.time_of(boundary.time).0 - 1);

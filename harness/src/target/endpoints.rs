@@ -53,7 +53,7 @@ impl Endpoints {
     }
 }
 
-/// The nodes whose URL refuses a connection. One that only times out is overloaded, not gone.
+/// The nodes whose URL rejects a connection. One that only times out may be overloaded, and is not listed.
 pub(crate) async fn refusing(urls: &BTreeMap<NodeName, String>) -> Vec<NodeName> {
     let outcomes = join_all(urls.values().map(|url| find(url))).await;
     let refused = urls.keys().zip(outcomes).filter(|(_, outcome)| outcome.as_ref().is_err_and(is_refusal));
@@ -70,7 +70,7 @@ impl Cluster for Endpoints {
     }
 }
 
-/// Adds the option that waits for a server to the reason why an endpoint refused a connection, unless it was given.
+/// Appends the advice to use `--wait` to `why`, unless that option was given.
 pub(crate) fn with_advice_to_wait(why: String, given: &spec::Endpoints) -> String {
     if given.wait.is_zero() { format!("{why}; if the server is still starting, add --wait 30s") } else { why }
 }
@@ -92,7 +92,7 @@ async fn wait_for(urls: &[String], longest: Duration) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// What an address does with a connection. A server's state is the first of these among its addresses.
+/// What an address does with a connection, from best to worst. A server's state is the best among its addresses.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Reception {
     Accepts,
@@ -102,7 +102,7 @@ enum Reception {
     Unreachable,
 }
 
-/// The address of a URL that shows the state of its server now. Do not keep it: a server that is down may come up at another.
+/// Resolves a URL to the address that responds best now. Do not cache it: a server that is down may come up at another.
 pub(super) async fn resolve(url: &str) -> anyhow::Result<SocketAddr> {
     Ok(choose(&addresses(url).await?).await)
 }
@@ -160,7 +160,7 @@ pub(super) async fn await_connection(url: &str, deadline: Instant) -> anyhow::Re
     Ok(())
 }
 
-/// Whether the connection was refused, as opposed to a timeout or a lack of file descriptors.
+/// Whether connecting failed with an I/O error, such as a refusal, other than a timeout or a lack of file descriptors.
 fn is_refusal(error: &anyhow::Error) -> bool {
     use nix::errno::Errno;
     let unable = [Errno::ETIMEDOUT, Errno::EMFILE, Errno::ENFILE].map(|errno| Some(errno as i32));

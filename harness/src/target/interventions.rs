@@ -1,4 +1,5 @@
-//! The periods in which growler acts on nodes in ways that may end their processes, until they go into a node log.
+//! Records *interventions* for the node log: the periods in which growler acts on nodes in ways that may end their
+//! processes. An exit during one may not be a crash.
 
 use std::time::Instant;
 
@@ -63,19 +64,20 @@ impl Interventions {
         }
     }
 
-    /// Records a command until the result is dropped, so that it also ends if it is cancelled.
+    /// Records a command as an intervention that lasts until the returned guard is dropped, so that cancelling it also ends it.
     pub(super) fn command<'a>(&'a self, node: Option<&'a str>) -> RunningCommand<'a> {
         RunningCommand { interventions: self, node, began: Instant::now() }
     }
 
-    /// Those that acted on the node at some time from `from` to `until`.
+    /// The interventions that acted on the node at some time between `from` and `until`.
     pub(super) fn during(&self, node: &str, from: Instant, until: Instant) -> Vec<Intervention> {
         let all = self.0.lock();
         let own = all.iter().filter(|known| known.acts_on(node));
         own.filter(|known| known.began <= until && known.lasts_until(from)).cloned().collect()
     }
 
-    /// All of them as events. Those that ended before `end` are then forgotten, since a watch has any number of them.
+    /// Returns all interventions as events. Those that ended before `end` are then forgotten unless they are in `kept`,
+    /// so that they do not accumulate during a watch.
     pub(super) fn take_events(&self, clock: RunClock, end: Instant, kept: &[Intervention]) -> Vec<NodeEvent> {
         let mut all = self.0.lock();
         let events = all.iter().map(|known| known.event(clock)).collect();

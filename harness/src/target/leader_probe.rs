@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use growler_nemesis::cluster::{Cluster, NodeName, ProcessState};
 
-/// The partitions that the node claims to lead, with "" for a system that names none. None without a response.
+/// The partitions that a node claims to lead, with "" for a system without named partitions. `None` if it did not respond.
 pub(crate) type Claims = Option<Vec<String>>;
 
 pub(crate) struct LeaderProbe {
@@ -19,7 +19,7 @@ pub(crate) struct LeaderProbe {
 }
 
 impl LeaderProbe {
-    /// Scenarios wait for a new leader, so they must learn of it well within a fault's window.
+    /// Probes at least once a second if the run has scenarios, which must learn of a new leader well within a fault's window.
     pub(crate) fn paced_for(self, spec: &crate::spec::TestSpec) -> Self {
         let longest = if spec.faults.scenarios.is_some() { Duration::from_secs(1) } else { self.interval };
         Self { interval: self.interval.min(longest), ..self }

@@ -16,7 +16,7 @@ const BLOCK: u16 = 100;
 /// Hands out unused ports, each once, and reserves them while it lives.
 #[derive(Debug, Default)]
 pub(crate) struct Ports {
-    /// Each holds a block.
+    /// A listener on the first port of each block that this value owns.
     claims: Vec<TcpListener>,
     next: u16,
     end: u16,

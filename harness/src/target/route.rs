@@ -27,7 +27,7 @@ impl Route {
         }
     }
 
-    /// Whether clients can expect this of each node. If not, only the cluster as a whole owes it.
+    /// Whether each node must serve this kind of request. If not, only the cluster as a whole must.
     pub(crate) fn is_owed_by_each_node(&self, service: Service) -> bool {
         match self {
             Self::EachNode => true,
@@ -36,7 +36,8 @@ impl Route {
         }
     }
 
-    /// The index through which a client of `home` reaches the cluster as a whole.
+    /// The node index to which a client of `home` sends requests for the cluster as a whole: the leader if there is
+    /// one, or else `home`.
     pub(crate) fn entry(&self, home: usize) -> usize {
         self.leader().map_or(home, |leader| leader.current())
     }
@@ -47,10 +48,10 @@ impl Route {
     }
 }
 
-/// As [`Route::destinations`], after the system has stopped.
+/// Like [`Route::destinations`], for use after the system has stopped. The links to a shared endpoint are `link 1`, `link 2`, ….
 ///
-/// The checks compare the last final read of each destination. One name for all links would hide a disagreement, and
-/// without names a client's outdated read would stand although a later round agreed.
+/// Each link needs its own name, because the checks compare the last final read of each destination. One name for all
+/// would hide a disagreement. Without names, a client's outdated read would count although a later round agreed.
 pub(crate) fn destinations(is_shared: bool, nodes: Vec<String>) -> Vec<String> {
     if is_shared { (1..=nodes.len()).map(|number| format!("link {number}")).collect() } else { nodes }
 }

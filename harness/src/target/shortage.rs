@@ -18,7 +18,7 @@ use nix::sys::statvfs::statvfs;
 
 use crate::clock::RunClock;
 
-/// A disk with less room than this is full: a store writes more than that at once.
+/// A disk with fewer free bytes counts as full, since a store writes more than that at once.
 const ROOM: u128 = 64 * 1024;
 /// The errors of system calls that mean a shortage.
 const SHORT: [Errno; 4] = [Errno::EMFILE, Errno::ENFILE, Errno::ENOSPC, Errno::EDQUOT];
@@ -44,7 +44,8 @@ pub(crate) fn of_descriptors() -> Option<String> {
     })
 }
 
-/// Whether the disk of this folder is full. Not for a node's own directory, which `disk-full` may make look so.
+/// A sentence with advice if this directory's disk is full. Do not pass a node's own directory, which `disk-full` can
+/// make look full.
 pub(crate) fn of_room(folder: &Path) -> Option<String> {
     let disk = statvfs(folder).ok()?;
     // The widths of these numbers depend on the system.
@@ -58,10 +59,10 @@ pub(crate) fn of_room(folder: &Path) -> Option<String> {
     })
 }
 
-/// The first of these errors in a node's log.
+/// A shortage event for the first line of a node's log that shows one of the errors in `SHORT`.
 pub(crate) fn told_in(log: &Path, node: &str) -> Option<NodeEvent> {
     let texts = SHORT.map(|errno| (errno, format!("(os error {})", errno as i32)));
-    // The whole log: routine events may follow the shortage for a long time.
+    // Search the whole log, since routine events may follow the shortage for a long time.
     let mut lines = BufReader::new(File::open(log).ok()?).split(b'\n').map_while(Result::ok);
     let mut length = 0;
     let errno = lines.find_map(|line| {

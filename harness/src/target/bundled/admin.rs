@@ -10,7 +10,7 @@ use growler_store::admin::{AdminRequest, ClusterView, call};
 use growler_store::peer::Secret;
 use growler_store::world::{HostClock, Rng, SimDisk, TokioNet, TokioSpawn, World};
 
-/// How long a node may take to return its map. It asks nobody for that, so a slower one is probably paused.
+/// How long a node may take to return its cluster map. That needs no other node, so a slower one is probably paused.
 const MAP_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(crate) struct AdminClient {
@@ -20,7 +20,7 @@ pub(crate) struct AdminClient {
 }
 
 impl AdminClient {
-    /// For the nodes of these names and peer addresses. Needs a runtime.
+    /// Creates a client for these nodes, given as `(name, peer address)`. It must be called within a tokio runtime.
     pub(crate) fn new(secret: Secret, peers: &[(String, SocketAddr)]) -> Self {
         let addresses = peers.iter().map(|(name, address)| (name.clone(), address.to_string()));
         let world = World {
@@ -54,7 +54,7 @@ impl AdminClient {
                 Err(error) => errors.push(error),
             }
         }
-        // Among equal versions, believe a member, and one that still sees work to do.
+        // Among maps of the same version, prefer one from an active member, and then one that shows a change in progress.
         let rank = |(name, view): &(&str, ClusterView)| {
             let is_member = view.nodes.iter().any(|node| node.name == *name && node.state == "active");
             (view.version, is_member, !view.is_settled)

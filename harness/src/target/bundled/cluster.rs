@@ -24,7 +24,7 @@ use super::processes::NodeProcesses;
 use crate::spec::{NodeState, Store, StoreNode};
 use crate::target::status::{NodeStatus, Observer};
 
-/// The name of a cell or region, each of which has its own map; none in a store that is one cluster.
+/// The name of a cell or region, each of which has its own cluster map. `None` in a store that is a single cluster.
 type Cell = Option<String>;
 
 pub(crate) struct LocalCluster {
@@ -96,7 +96,7 @@ impl LocalCluster {
         self.layout.lock().hosts.clone()
     }
 
-    /// All nodes, with removed ones.
+    /// All nodes, including removed ones.
     pub(crate) fn roster(&self) -> impl Iterator<Item = StoreNode> + use<> {
         self.hosts().into_iter().map(|host| host.node)
     }
@@ -170,7 +170,7 @@ impl LocalCluster {
         Ok(view)
     }
 
-    /// Splits each partition, unless there are many, and waits until that is done. Returns whether it is.
+    /// Splits every partition once, and waits until that is done. False if there are too many, or it fails or times out.
     pub(crate) async fn split_all(self: Arc<Self>) -> bool {
         const PARTITIONS_MAX: usize = 16;
         let open = |view: ClusterView| -> Vec<String> {
@@ -207,7 +207,7 @@ impl LocalCluster {
         }
     }
 
-    /// Lets a node's next start join its cell as a new node.
+    /// Kills a node and erases its data, so that its next start joins its cell as a new node.
     pub(super) async fn renew(&self, node: &str) -> anyhow::Result<()> {
         self.erase(node).await?;
         let command = self.layout.lock().command(node, true, self.network.as_deref())?;
@@ -241,7 +241,8 @@ impl Membership for LocalCluster {
         self.renew(node).await.map_err(|why| error("replace", node, format!("{why:#}")))
     }
 
-    /// A cell that does not respond has the members that it had before.
+    /// Lists the members of all cells. For a cell that does not respond, its last known members are used, unless no
+    /// cell responds.
     async fn members(&self) -> Result<Option<Vec<NodeName>>, ClusterError> {
         let cells = self.cell_names();
         let responses = join_all(cells.iter().map(|cell| self.map(cell))).await;
@@ -259,7 +260,7 @@ impl Membership for LocalCluster {
         self.store.replicas()
     }
 
-    /// Nobody reads its data again.
+    /// Removes the data of a node that has left, which is never read again.
     fn departed(&self, node: &str) {
         let directory = self.layout.lock().directory(node);
         if let Err(error) = std::fs::remove_dir_all(&directory) {
@@ -308,7 +309,7 @@ impl Placements for LocalCluster {
 
 #[async_trait]
 impl Roles for LocalCluster {
-    /// Of the replicas that claim to lead, the one with the highest term.
+    /// Each partition's leader: of the replicas that claim to lead it, the one with the highest term.
     async fn leaders(&self) -> BTreeMap<String, Option<NodeName>> {
         let mut best: BTreeMap<String, Option<(u64, NodeName)>> = BTreeMap::new();
         for (node, status) in self.statuses().await {
@@ -328,7 +329,7 @@ pub(super) fn partition_name(node: &StoreNode, partition: &str) -> String {
     node.cluster().map_or_else(|| partition.to_owned(), |cell| format!("{cell}/{partition}"))
 }
 
-/// Each name once: a map lists a replaced node beside its replacement for a while.
+/// The names of a map's nodes, without duplicates: a map lists a replaced node beside its replacement for a while.
 fn names_in(view: &ClusterView) -> BTreeSet<NodeName> {
     view.nodes.iter().map(|node| node.name.clone()).collect()
 }

@@ -20,21 +20,21 @@ const START: Duration = Duration::from_secs(30);
 /// The file in the data directory with the cluster's secret.
 pub(crate) const SECRET: &str = "secret";
 
-/// The default archive, in the data directory. It is no node's, so it survives the loss of their data.
+/// The default archive, in the data directory. It belongs to no node, so it survives the loss of a node's data.
 const ARCHIVE: &str = "archive";
 
 #[derive(Debug, Clone)]
 pub(crate) struct BundledOptions {
     pub(crate) store: Store,
-    /// Its nodes, with spares and removed ones.
+    /// The store's nodes, including spares and removed ones.
     pub(crate) roster: Vec<StoreNode>,
-    /// The first node's client port, which the others' follow; none for any free ports.
+    /// The first node's client port. The other nodes take the following ones. `None` means any free ports.
     pub(crate) first_port: Option<u16>,
     pub(crate) data: PathBuf,
     /// Each node's log goes to `<logs>/<node>/node.log`.
     pub(crate) logs: PathBuf,
     pub(crate) seed: u64,
-    /// Proxies, clock pages and volatile disks.
+    /// Whether to prepare the nodes for faults: with proxies, clock pages and disks that lose unsynced writes.
     pub(crate) under_test: bool,
     /// Whether the store has been ready before, so that a node without data has lost it.
     pub(crate) has_started: bool,
@@ -48,7 +48,8 @@ pub(super) struct Host {
 }
 
 impl Host {
-    /// The port at which `other` reaches this node: cells forward requests to each other as clients.
+    /// The address at which `other` reaches this node. Across cells it is the client port, since cells forward requests
+    /// as clients.
     fn port_for(&self, other: &Self) -> SocketAddr {
         if self.node.cell == other.node.cell { self.peer } else { self.client }
     }
@@ -59,9 +60,9 @@ impl Host {
 pub(super) struct Layout {
     pub(super) hosts: Vec<Host>,
     options: BundledOptions,
-    /// The cells or regions, or the whole store, that have data from an earlier start. No node may found them again.
+    /// The cells or regions (`None` for the whole store) that have data from an earlier start. No node may bootstrap them again.
     founded: BTreeSet<Option<String>>,
-    /// Nobody else may take them while a node is down.
+    /// Keeps the nodes' ports reserved, so that no other run takes one while its node is down.
     ports: Ports,
 }
 
@@ -76,7 +77,8 @@ impl Layout {
         Ok(layout)
     }
 
-    /// Finds ports for another node. One that is no founder takes any client port if its own is in use.
+    /// Adds a node and chooses its ports. If its client port is in use, that is an error for a founder, and others take
+    /// any free one.
     pub(super) fn add(&mut self, node: StoreNode) -> anyhow::Result<Host> {
         let offset = u16::try_from(self.hosts.len()).ok();
         let port = self.options.first_port.zip(offset).and_then(|(first, offset)| first.checked_add(offset));
@@ -135,7 +137,7 @@ impl Layout {
         links
     }
 
-    /// `growler store node …`
+    /// Builds a node's command line, `growler store node …`. With `joins`, it joins a running cluster instead of founding one.
     pub(super) fn command(
         &self,
         node: &str,
@@ -175,7 +177,8 @@ impl Layout {
         if joins {
             args.extend(["--join".into(), "--advertise".into(), own.peer.to_string().into()]);
         } else if self.founded.contains(&own.node.cluster()) && args.iter().any(|arg| arg == "--peer") {
-            // An interrupted attempt to rejoin leaves files, but no identity. A node that has one ignores this.
+            // An interrupted rejoin leaves files but no identity, so it must join again. A node with an identity
+            // ignores `--join`.
             args.push("--join".into());
         }
         let log = self.log(node);

@@ -12,12 +12,12 @@ use crate::error::CommandError;
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct FatalError {
     pub(super) message: String,
-    /// No node of its cluster admitted it in time. Another attempt may succeed.
+    /// Whether it timed out waiting for its cluster to admit it. Another attempt may then succeed.
     pub(super) not_admitted: bool,
 }
 
 impl FatalError {
-    /// The file of the node with this log.
+    /// The error file of the node whose log is `log`.
     pub(super) fn file_beside(log: &Path) -> PathBuf {
         log.with_file_name("error.json")
     }

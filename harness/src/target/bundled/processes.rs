@@ -1,7 +1,7 @@
-//! The bundled nodes' processes. Nodes can be added, and a node's command changes when it joins anew.
+//! The bundled nodes' processes. Nodes can be added, and a node's command changes when it rejoins.
 //!
 //! A joining node listens only once its cluster has admitted it, and exits if that takes too long. Since a fault may be
-//! in the way, it is started again in the background, and counts as running meanwhile.
+//! the cause, it is started again in the background, and counts as running meanwhile.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -27,7 +27,7 @@ const RETRY: Duration = Duration::from_millis(20);
 
 pub(crate) struct NodeProcesses {
     nodes: Mutex<BTreeMap<NodeName, Arc<Node>>>,
-    /// Crashes under commands that have been replaced.
+    /// The crashes of processes whose node has since been declared again with another command.
     earlier_exits: Mutex<Vec<Exit>>,
     network: Option<Arc<ProxyNetwork>>,
     pub(in crate::target) shortage: Arc<StartShortage>,
@@ -37,9 +37,9 @@ struct Node {
     name: NodeName,
     error_file: PathBuf,
     process: LocalProcesses,
-    /// The state that it should be in; none once it has joined.
+    /// While the node is joining, the state that the nemesis wants it in. `None` once it has joined.
     joining: Mutex<Option<ProcessState>>,
-    /// Held by the task that makes it join.
+    /// Locked by the background task that retries the join.
     attempts: Arc<AsyncMutex<()>>,
 }
 
@@ -51,7 +51,7 @@ impl NodeProcesses {
     /// Sets the command of a node that is new or dead. It `must_join` if it has no data yet.
     pub(super) fn declare(&self, command: NodeCommand, must_join: bool) -> anyhow::Result<()> {
         let error_file = FatalError::file_beside(&command.log);
-        // An earlier start on the same data may have left one.
+        // Remove any error file that an earlier start on the same data left.
         FatalError::take(&error_file);
         let node = Node {
             name: command.node.clone(),
@@ -120,7 +120,7 @@ impl Node {
         self.joining.lock().as_mut().map(|wanted| *wanted = state).is_some()
     }
 
-    /// Starts the process until it has joined, is killed, or fails for a reason of its own.
+    /// Restarts the process until it has joined, is killed, or fails for another reason than not being admitted.
     async fn join(&self, shortage: &StartShortage) -> Result<(), ClusterError> {
         loop {
             let wanted = *self.joining.lock();

@@ -1,11 +1,12 @@
-//! Connects a cluster's agents around its `set-up`, and checks their hosts.
+//! Connects to a cluster's agents before or after its `set-up`, and checks that their hosts support the faults.
 
 use super::agents::logs::LogHealth;
 use super::agents::{Agents, Attempt};
 use super::{Nodes, OwnCluster};
 
 impl Nodes {
-    /// Takes the nodes' locks before anything is changed, and notes what `tear-down` must not destroy.
+    /// Connects to the agents, which locks the nodes before anything is changed. Notes a running node, which `tear-down` must not
+    /// destroy. If agents are missing and `set-up` may provide them, connecting is left until after it.
     pub(super) async fn connect_before_set_up(&self) -> anyhow::Result<()> {
         let Some(attempt) = self.attempt().await? else { return Ok(()) };
         if let Some(node) = attempt.running_node().filter(|_| self.file.set_up.is_some()) {
@@ -29,7 +30,7 @@ impl Nodes {
         Ok(())
     }
 
-    /// None if there is nothing to connect.
+    /// Tries to connect to all agents. `None` if the file has none, or they are already connected.
     async fn attempt(&self) -> anyhow::Result<Option<Attempt>> {
         if !self.file.has_agents() || self.agents.get().is_some() {
             return Ok(None);
@@ -44,12 +45,12 @@ impl OwnCluster {
         self.nodes.agents.get()?.lacks(kind).await
     }
 
-    /// Whether the agents have delivered the nodes' logs since the last call.
+    /// The problems with the delivery of the nodes' logs since the last call.
     pub(crate) fn take_log_health(&self) -> LogHealth {
         self.nodes.agents.get().map(Agents::take_log_health).unwrap_or_default()
     }
 
-    /// Shuts the cluster down, unless its hosts support all these kinds of fault.
+    /// Fails, and shuts the cluster down, unless its hosts support all these kinds of fault.
     pub(crate) async fn require_faults(&self, kinds: &[String]) -> anyhow::Result<()> {
         for kind in kinds {
             if let Some(lacking) = self.hosts_lack(kind).await {

@@ -31,18 +31,18 @@ use super::error;
 use super::heal::{self, Heal, HealReport, HealTracker, OpenFault};
 use crate::spec::{ClusterFile, Variables};
 
-/// Enough for a connected agent to show that it has outlived its node.
+/// Long enough for a connected agent to confirm that it has outlived its node.
 pub(super) const CONFIRMATION_TIME: Duration = Duration::from_secs(10);
 
 pub(super) struct Agents {
     file: Arc<ClusterFile>,
     nodes: BTreeMap<NodeName, AgentNode>,
-    /// They carry the clients' traffic, in a run with faults.
+    /// The proxies that carry the clients' traffic, in a run with faults.
     proxies: Option<Arc<ProxyNetwork>>,
     links: tokio::sync::Mutex<network::Links>,
     traffic: Mutex<OwnTraffic>,
     heals: Arc<HealTracker>,
-    /// Why `pid` is wrong, for each founder for which it is.
+    /// For each founder whose `pid` does not name its server, the reason. It is computed once.
     wrong_pids: OnceCell<BTreeMap<NodeName, String>>,
 }
 
@@ -51,7 +51,7 @@ struct AgentNode {
     config: AgentConfig,
     endpoint: String,
     record: Mutex<processes::Record>,
-    /// What the earlier windows of a watch have reported.
+    /// The log's status as of the last report, so that each window of a watch reports only new problems.
     reported_log: Mutex<LogStatus>,
 }
 
@@ -109,7 +109,7 @@ impl Attempt {
         self.agents.nodes.keys().find(|node| self.agents.pid(node).is_some())
     }
 
-    /// Whether `set-up` may be what is missing: it may create the hosts, or install growler on them.
+    /// Whether the missing agents may be reachable after `set-up`, which may create the hosts or install growler on them.
     pub(super) fn needs_set_up(&self) -> bool {
         let is_locked = self.failures.values().any(|failure| matches!(failure, ConnectError::Locked(_)));
         self.agents.file.set_up.is_some() && !self.failures.is_empty() && !is_locked
@@ -122,7 +122,7 @@ impl Attempt {
             .collect()
     }
 
-    /// Requires all agents, and heals what earlier runs have left.
+    /// Fails unless every agent was reached, and heals the faults that earlier runs have left.
     pub(super) async fn complete(self) -> anyhow::Result<Agents> {
         if !self.failures.is_empty() {
             self.agents.close().await;
@@ -178,7 +178,8 @@ impl Agents {
         join_all(self.nodes.values().map(|node| node.remote.close())).await;
     }
 
-    /// The ends of processes other than the nodes' managers before `end`. One is repeated while its process is missing.
+    /// Takes the exits before `end` of the nodes' processes, other than their managers. An exit is returned again by
+    /// later calls while its process is still missing.
     pub(super) fn take_process_ends(&self, end: Instant) -> Vec<(NodeName, ProcessEnd)> {
         let mut all = Vec::new();
         for (name, node) in &self.nodes {
@@ -187,7 +188,7 @@ impl Agents {
         all
     }
 
-    /// Each node with each program that its cgroup has lost since the last call.
+    /// The programs that have disappeared from the nodes' cgroups since the last call, as `(node, program)`.
     pub(super) fn take_cgroup_losses(&self) -> Vec<(&NodeName, String)> {
         let mut all = Vec::new();
         for (name, node) in &self.nodes {
@@ -240,7 +241,8 @@ impl Agents {
         (!sentences.is_empty()).then(|| self.redact(&sentences.join("; ")))
     }
 
-    /// Finds the wrong ones. Only the user can tell whether unrelated processes are one node, so this lists them.
+    /// Finds the nodes whose `pid` is wrong. It also warns if `pid` names several unrelated processes, since only the
+    /// user can tell whether those are one node.
     async fn check_pids(&self) -> BTreeMap<NodeName, String> {
         let wrong = self.find_wrong_pids().await;
 
@@ -260,7 +262,7 @@ impl Agents {
         self.nodes.get(name).ok_or_else(|| error("find", name, "there is no such node"))
     }
 
-    /// Messages quote commands, and are stored with the run.
+    /// Removes secrets from a message, which may quote commands and is stored with the run.
     fn redact(&self, text: &str) -> String {
         self.file.vars.secrets().redact_output(text)
     }
@@ -269,7 +271,7 @@ impl Agents {
         error(action, node, &self.redact(why))
     }
 
-    /// A heal may first have to notice a silent connection.
+    /// How long a heal is retried. It includes the lease, because the heal may first have to notice a dead connection.
     fn patience(&self) -> Duration {
         self.file.deadline.saturating_add(self.file.lease)
     }
@@ -307,7 +309,7 @@ impl Heal for Agents {
     fn open_faults(&self) -> Vec<OpenFault> {
         let mut words =
             vec!["clean".to_owned(), "--cluster".to_owned(), self.file.path.display().to_string()];
-        // They may select the hosts, or their journals.
+        // Repeat the `--var` values, which may select the hosts or their journals.
         for (name, value) in self.file.vars.texts() {
             words.extend(["--var".to_owned(), format!("{name}={}", self.redact(&value))]);
         }

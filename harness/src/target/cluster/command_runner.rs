@@ -32,12 +32,12 @@ use crate::target::shortage::StartShortage;
 
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 
-/// How often a probe runs before growler acts on anything but a sign of life.
+/// The most times that a probe is tried before growler believes its failure.
 const FIRST_OBSERVATIONS: u32 = 3;
 
 const SET_READY: &str = " (if the node is no longer paused, set `ready` so that growler can see that)";
 
-/// A way to take a node away.
+/// A way to make a node unavailable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Outage {
     Kill,
@@ -66,22 +66,22 @@ impl Outage {
 #[derive(Debug, Default)]
 #[allow(clippy::struct_excessive_bools, reason = "independent observations")]
 struct NodeRecord {
-    /// The state in which a fault was seen to put it.
+    /// The state that a fault was verified to have put it in.
     faulted: Option<ProcessState>,
     /// It has run during this run, and has not left the cluster.
     is_member: bool,
     is_leaving: bool,
-    /// It counts against `max-unavailable`.
+    /// Whether a fault has taken it out, so that it counts against `max-unavailable`.
     is_away: bool,
     /// It was started again, and `ready` has not succeeded since.
     is_starting: bool,
-    /// What its agent said last.
+    /// Whether its agent last reported it as down. `None` without such a report.
     is_down: Option<bool>,
     /// A heal started it, and saw it run.
     was_restarted: bool,
     /// `start` succeeded during the current heal, but the node stayed down.
     has_failed_to_start: bool,
-    /// When the same first happened although `start` had worked before, so the node is to blame.
+    /// When `start` first succeeded without bringing it up, although that command had worked before. That counts as a crash.
     crashed_at_start: Option<Instant>,
     origin: Origin,
     /// The length of its log when it was last started.
@@ -105,20 +105,20 @@ enum Origin {
     Doubtful,
 }
 
-/// Whether what `tear-down` removes was there before `set-up`.
+/// Whether the cluster, which `tear-down` would remove, existed before `set-up`.
 #[derive(Debug, Default, Clone)]
 enum Existence {
     #[default]
     Absent,
-    /// With the reason to assume so.
+    /// It existed or may have, for this reason.
     Present(String),
 }
 
-/// Until when commands with an indeterminate outcome may still arrive.
+/// The times until which an injection or a start with an indeterminate outcome may still take effect.
 #[derive(Debug, Default)]
 struct InFlight {
     injection: Option<Instant>,
-    /// The effect may be older than the injection, and so does not show that it has arrived.
+    /// Whether the effect may predate the injection. Seeing it then does not prove that the command has arrived.
     is_masked: bool,
     start: Option<Instant>,
 }
@@ -143,7 +143,7 @@ pub(super) struct CommandRunner {
     records: Mutex<BTreeMap<NodeName, NodeRecord>>,
     /// A lock for each node and custom fault, so that a heal never overlaps an injection.
     turns: Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<InFlight>>>>,
-    /// The `duration` of each custom fault, and when that is over.
+    /// For each custom fault: the value of the variable `duration`, in seconds, and the fault's planned end.
     durations: Mutex<BTreeMap<String, (u64, Instant)>>,
     /// By journal entry: the length of the node's log when a custom fault last began.
     proof_offsets: Mutex<BTreeMap<String, u64>>,
@@ -180,7 +180,7 @@ impl CommandRunner {
         }
     }
 
-    /// Messages quote commands and their output, and are stored with the run.
+    /// Removes secrets from a message, which may quote commands and their output, and is stored with the run.
     fn redact(&self, text: &str) -> String {
         self.file.vars.secrets().redact(text)
     }
@@ -194,7 +194,7 @@ impl CommandRunner {
         turn.lock_owned().await
     }
 
-    /// Whether nothing can show that some node responds.
+    /// Whether some node has neither an endpoint nor a `ready` probe that could show that it responds.
     fn has_unprobed_node(&self) -> bool {
         let file = &self.file;
         file.repeated_endpoint().is_none()
@@ -204,12 +204,12 @@ impl CommandRunner {
                 .any(|(name, node)| file.own_endpoint(name).is_none() && node.live_ready().is_none())
     }
 
-    /// Runs the rendered command of the key `what`.
+    /// Runs a rendered command. `what` is its key in the cluster file, which errors name.
     async fn execute(&self, what: &str, command: &str) -> Result<Output, Failure> {
         self.transport.execute(command, None).await.map_err(|failure| self.note_failure(what, failure))
     }
 
-    /// Adds the command's key to its failure, and notes a shortage.
+    /// Adds the command's key to its failure, and records a resource shortage that made `start` fail.
     fn note_failure(&self, what: &str, mut failure: Failure) -> Failure {
         let advice = if what == "resume" && self.has_unprobed_node() { SET_READY } else { "" };
         failure.reason = format!("{what}: {}{advice}", failure.reason);
@@ -222,7 +222,7 @@ impl CommandRunner {
         self.track(what, self.transport.execute(command, None), late).await
     }
 
-    /// Awaits a command, noting in `late` until when it may still arrive.
+    /// Awaits a command. If its outcome is indeterminate, sets `late` to the time until which it may still take effect.
     async fn track(
         &self,
         what: &str,
@@ -253,7 +253,7 @@ impl CommandRunner {
     ) -> Result<String, Failure> {
         let outcome = match is {
             Condition::Command(command) => {
-                // A node's own probes must reach it also while it is cut off.
+                // Run a node's own probes in its network namespace, so that they reach it while it is cut off.
                 let inside = matches!(what, "ready" | "leads").then_some(place.own.node.as_str());
                 let command = render(what, place, command).map_err(not_run)?;
                 self.transport.execute(&command, inside).await.map(|output| output.both())
@@ -283,7 +283,7 @@ impl CommandRunner {
         }
     }
 
-    /// Call it before a node starts: log probes ignore the lines of its earlier processes.
+    /// Makes log probes ignore the lines that the node has logged so far. Call it before the node starts.
     pub(super) fn starts(&self, place: &Variables) {
         self.record(&place.own.node).log_offset = log_length(place);
     }
@@ -327,7 +327,8 @@ impl CommandRunner {
         render("start", place, upgrade.filter(|_| place.upgraded().exists()).unwrap_or(start))
     }
 
-    /// Tries the node's own endpoint. Behind the cluster's, only `ready` can show more than a proxy in front of a dead node.
+    /// Tries the node's own endpoint. Without one, only `ready` shows that the node responds, since the shared endpoint
+    /// may be a proxy in front of a dead node.
     pub(super) async fn contact(&self, node: &str) -> Contact {
         match self.file.own_endpoint(node) {
             Some(endpoint) => self.contact_at(node, endpoint).await,
@@ -336,7 +337,8 @@ impl CommandRunner {
         }
     }
 
-    /// A file that repeats one endpoint calls it the node's own, so it counts where nothing shows more.
+    /// Tries the endpoint that the file repeats for every node, if it does. Where nothing shows more, it counts as the
+    /// node's own.
     async fn contact_repeated(&self, node: &str) -> Option<Contact> {
         Some(self.contact_at(node, self.file.repeated_endpoint()?).await)
     }
@@ -366,7 +368,8 @@ impl CommandRunner {
         }
     }
 
-    /// What confirms or refutes a failed `status`. A repeated endpoint may respond for another node.
+    /// Tries to reach the node, to confirm or contradict a failed `status`. `None` if that shows nothing. A response
+    /// from a repeated endpoint does not count, since it may come from another node.
     async fn corroborate(&self, node: &str) -> Option<Contact> {
         match self.file.own_endpoint(node) {
             Some(endpoint) => Some(self.contact_at(node, endpoint).await),
@@ -377,7 +380,7 @@ impl CommandRunner {
         }
     }
 
-    /// One failed command that nothing confirms is no evidence, so it is repeated.
+    /// Observes the node's state. A failed `status` that nothing confirms is tried again, since one failure is no evidence.
     pub(super) async fn observe(&self, node: &str) -> Observation {
         for _ in 1..FIRST_OBSERVATIONS {
             match self.observe_once(node).await {
@@ -405,7 +408,7 @@ impl CommandRunner {
         }
     }
 
-    /// Waits for the effect of a command that succeeded.
+    /// Waits up to `deadline` for the node to reach the state `wanted`, after `command` has succeeded.
     async fn verify(&self, node: &str, command: &str, wanted: ProcessState) -> Result<(), String> {
         let began = Instant::now();
         let deadline = self.file.deadline;
@@ -429,7 +432,7 @@ impl CommandRunner {
         }
     }
 
-    /// None if the custom fault has no single target.
+    /// The node that a custom fault targets. `None` if its commands name no node.
     pub(super) fn custom_target<'n>(&self, name: &str, node: &'n str) -> Option<&'n str> {
         self.file.has_per_node_fault(name).then_some(node)
     }

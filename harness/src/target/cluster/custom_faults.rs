@@ -49,7 +49,7 @@ impl CustomFaults for Nodes {
         let place = self.place(node)?;
         let proof_held_before = self.runner.proof_holds_before(name, place).await;
 
-        // The fault explains a lost host only if the node was seen after this time.
+        // Refresh the agents' status after this time: the fault excuses a lost host only if its node was seen since `began`.
         let began = Instant::now();
         self.refresh_targets(name, node).await;
         self.runner

@@ -1,4 +1,4 @@
-//! What was seen of a cluster file's nodes, as events for the node log.
+//! Turns the exits, interventions and log alarms of a cluster file's nodes into events for the node log.
 
 use std::time::Instant;
 
@@ -56,7 +56,7 @@ impl OwnCluster {
         exits.split_off(taken)
     }
 
-    /// The other events of a run or a window of a watch that ends at `end`.
+    /// Takes all events except the exits of growler's children, for a run or a window of a watch that ends at `end`.
     pub(in crate::target) async fn take_events(
         &self,
         clock: RunClock,
@@ -68,7 +68,7 @@ impl OwnCluster {
             None => Vec::new(),
         };
 
-        // The next window gets an exit again if its node is still down, and then needs its circumstances too.
+        // An exit is reported again in the next window if its node is still down, so keep the interventions that may explain it.
         let interventions = &self.nodes.runner.interventions;
         let mut kept = Vec::new();
         for (node, exit) in &exits {

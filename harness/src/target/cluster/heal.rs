@@ -1,11 +1,11 @@
-//! The heal loop of runs, watches and `clean`. It retries each fault by itself, until the heal is verified or time is over.
+//! The heal loop of runs, watches and `clean`. It retries each fault separately, until the heal is verified or
+//! `deadline` is over.
 //!
-//! If a heal fails, the load ends and the loop tries again. That excuses the later outages of its nodes, and availability
-//! and convergence, so final reads are made only under strong consistency. It does not excuse a node that ran after its
-//! restart and then crashed, nor one that stays down after `start` succeeds, if that command has started it earlier in the
-//! run.
+//! If a heal fails, the load ends and the loop tries again. A failed heal excuses later outages of its nodes, and
+//! violations of availability and convergence, so final reads are then made only under strong consistency.
 //!
-//! Each heal is retried for `deadline`. Wrong data is still a violation after a failed one.
+//! It does not excuse wrong data, nor a node that ran after its restart and then crashed. Nor does it excuse a node
+//! that stays down after `start` succeeds, if that command started it earlier in the run.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use futures_util::future::join_all;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
-/// Attempts that are made even if each takes all the time, as one that hangs does.
+/// The least number of attempts, even if the first one hangs and uses up all the time.
 const ATTEMPTS_MIN: u32 = 2;
 const FIRST_BACKOFF: Duration = Duration::from_millis(200);
 const BACKOFF_MAX: Duration = Duration::from_secs(2);
@@ -89,7 +89,7 @@ async fn one(source: &dyn Heal, name: &str, patience: Duration) -> Result<(), St
     }
 }
 
-/// What [`all`] did, as a sentence for each fault.
+/// The outcome of [`all`], as a sentence for each fault.
 #[derive(Debug, Default)]
 pub(crate) struct HealReport {
     pub(crate) healed: Vec<String>,

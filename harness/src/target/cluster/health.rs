@@ -30,7 +30,7 @@ use super::{Nodes, OwnCluster};
 use crate::spec::{ClusterFile, Commands, Condition, HttpProbe, Lifecycle};
 use crate::target::endpoints::await_connection;
 
-/// What shows a node's health, besides `ready`. All that a node has must succeed.
+/// A way to check a node's health, besides `ready`. A node must pass all that apply to it.
 #[derive(Clone, Copy)]
 enum HealthCheck {
     Agent,
@@ -48,7 +48,7 @@ fn checks(file: &ClusterFile, node: &str) -> Vec<HealthCheck> {
     checks
 }
 
-/// A URL that the file gives a node for another purpose than its health.
+/// A URL that the file gives a node for another purpose, and that can serve as a health probe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Page {
     Endpoint,
@@ -59,7 +59,7 @@ pub(crate) enum Page {
 #[derive(Debug, serde::Serialize)]
 pub(crate) struct NodeHealth {
     pub(crate) node: String,
-    /// None if it was not checked.
+    /// `None` if no probe could show whether it works.
     pub(crate) works: Option<bool>,
     pub(crate) reason: String,
 }
@@ -68,7 +68,7 @@ pub(crate) struct NodeHealth {
 pub(crate) struct HealthProbes(pub(super) Arc<Nodes>);
 
 impl HealthProbes {
-    /// Between two probes of a node, each of which may run commands.
+    /// The pause between two probes of a node, each of which may run commands.
     pub(crate) const INTERVAL: Duration = Duration::from_millis(200);
 
     /// False if nothing shows this node's health.
@@ -90,7 +90,7 @@ impl HealthProbes {
         self.probe_ready(node).await
     }
 
-    /// The first part of a probe: everything but `ready`.
+    /// Runs the first part of a health probe: everything except `ready`.
     pub(crate) async fn probe_process(&self, node: &str) -> Result<(), Unhealthy> {
         // The kernel accepts connections for a stopped process.
         if self.0.is_ours(node) && self.0.state(node) != ProcessState::Running {
@@ -103,13 +103,14 @@ impl HealthProbes {
         Ok(())
     }
 
-    /// The second part, once the first has succeeded.
+    /// Runs the node's `ready` probe, if it has one. Call it once `probe_process` has succeeded.
     pub(crate) async fn probe_ready(&self, node: &str) -> Result<(), Unhealthy> {
         let Some(ready) = self.0.file.nodes[node].live_ready() else { return Ok(()) };
         self.probe_condition(node, "ready", ready).await
     }
 
-    /// Requests a page, whatever it says. None if the node has no such URL.
+    /// Requests one of the node's URLs, and succeeds on any successful response, whatever its body. `None` if there is
+    /// no such URL.
     pub(crate) async fn probe_page(&self, node: &str, page: Page) -> Option<Result<(), Unhealthy>> {
         let file = &self.0.file;
         let (key, url) = match (page, &file.nodes[node].leads) {
@@ -132,7 +133,8 @@ impl HealthProbes {
         };
         let Err(failure) = outcome else { return Ok(()) };
 
-        // Otherwise the command may have lost its way to the host.
+        // A hung command counts against the node only if its host is known to be reachable. Otherwise it may have lost
+        // its connection.
         let is_host_reached = self.0.is_ours(node) || !checks(file, node).is_empty();
         let is_silent = is_http || is_host_reached || began.elapsed() >= file.deadline;
         let reason = without_secrets(&failure.reason);
@@ -195,14 +197,15 @@ impl HealthProbes {
 }
 
 impl OwnCluster {
-    /// None if every node serves every request, which shows its health better.
+    /// The probes of the nodes' own health. `None` if every node serves every request, which shows its health better.
     pub(crate) fn health_probes(&self) -> Option<HealthProbes> {
         let file = self.file();
         let is_needed = file.shared_endpoint.is_some() || file.leader_only.is_some();
         is_needed.then(|| HealthProbes(Arc::clone(&self.nodes)))
     }
 
-    /// The nodes' own endpoints behind the cluster's, if all have one. None if a signed request would lose TLS.
+    /// The nodes' own endpoints behind the cluster's shared one. `None` if a node has none, or if a signed request
+    /// would lose TLS.
     pub(crate) fn direct_endpoints(&self) -> Option<Vec<Endpoint>> {
         self.file().shared_endpoint.as_ref()?;
 
@@ -220,7 +223,7 @@ impl OwnCluster {
         Some(endpoints)
     }
 
-    /// Gives each node `deadline` to be healthy. Empty without [`OwnCluster::health_probes`].
+    /// Waits up to `deadline` for each node to be healthy. Empty if [`OwnCluster::health_probes`] is `None`.
     pub(crate) async fn await_health(&self) -> Vec<NodeHealth> {
         let Some(probes) = self.health_probes() else { return Vec::new() };
         join_all(self.file().nodes.keys().map(|node| probes.await_health(node))).await
@@ -234,12 +237,13 @@ impl OwnCluster {
         }
     }
 
-    /// No node's start waits for the cluster's endpoint.
+    /// Waits until the cluster's shared endpoint accepts connections, which no node's start has waited for.
     pub(super) async fn await_shared_endpoint(&self) -> anyhow::Result<()> {
         let file = self.file();
         let Some(shared) = &file.shared_endpoint else { return Ok(()) };
 
-        // Elsewhere a user's client may never connect to it, and it never had to listen.
+        // If a file only repeats one endpoint for external nodes, the user's client may never connect to it, so it need
+        // not listen.
         let must_listen = shared.is_declared || file.has_agents() || file.is_ours();
         if !must_listen {
             return Ok(());

@@ -27,11 +27,11 @@ type Open = BTreeMap<String, Entry>;
 #[serde(untagged)]
 enum Entry {
     Command(String),
-    /// Written only where a command does not say enough, since earlier releases cannot read it.
+    /// Used only where the command alone is not enough, since earlier releases cannot read this form.
     Detailed {
         command: String,
         proof_held_before: bool,
-        /// The secrets in the command. The run that heals it may have been given others.
+        /// The secrets in the command, to be redacted. The run that heals it may have been given other ones.
         secrets: Vec<String>,
     },
 }
@@ -50,15 +50,15 @@ impl Entry {
     }
 }
 
-/// Begins the entry of a node that growler found down and started. Its command stops the node.
+/// The prefix of the entry for a node that growler found down and started. That entry's command stops the node.
 pub(super) const START: &str = "start ";
 
-/// The default is kept only in memory, for a cluster whose faults end with this process.
+/// The journal's entries and its locked file. The default has no file, for a cluster whose faults end with this process.
 #[derive(Debug, Default)]
 pub(super) struct Journal {
     pub(super) path: PathBuf,
     file: Mutex<(Option<Flock<File>>, Open)>,
-    /// Those that this run's commands may hold.
+    /// The secrets that this run's commands may contain.
     pub(super) secrets: SecretSet,
 }
 
@@ -97,7 +97,8 @@ impl Journal {
         entries.filter_map(|(entry, stop)| Some((entry.strip_prefix(START)?.to_owned(), stop))).collect()
     }
 
-    /// Unlike a fault, a start is recorded afterwards: only then is the node known to be growler's.
+    /// Records that growler started a node, and how to stop it. Unlike a fault, this is written afterwards, because
+    /// only then is the node known to be growler's.
     pub(super) fn record_start(&self, node: &str, stop: &str) {
         if let Err(e) = self.breaks(&format!("{START}{node}"), stop) {
             tracing::warn!("cannot record the start of {node} in {}: {e}", self.path.display());
@@ -129,7 +130,7 @@ impl Journal {
         self.record(what, mend.to_owned(), false)
     }
 
-    /// The same, with what a custom fault's `proof` showed before it.
+    /// Like `breaks`, and also records whether a custom fault's `proof` succeeded before its `begin`.
     pub(super) fn record(&self, what: &str, command: String, proof_held_before: bool) -> std::io::Result<()> {
         let secrets = self.secrets.values().filter(|secret| command.contains(secret));
         let secrets = Vec::from_iter(secrets.map(str::to_owned));
@@ -153,7 +154,7 @@ impl Journal {
         change(open);
         let Some(file) = file else { return Ok(()) };
 
-        // Padded instead of truncated, so that a kill at any moment leaves the other entries.
+        // The file is padded instead of truncated, so that the other entries survive a kill at any moment.
         let mut text = serde_json::to_vec_pretty(open)?;
         text.resize(text.len().max(file.metadata()?.len() as usize), b' ');
         file.rewind()?;
@@ -170,7 +171,7 @@ fn locate(cluster: &Path) -> anyhow::Result<(PathBuf, File)> {
         Err(error) => error,
     };
 
-    // A journal that is there may be another user's, with active faults.
+    // Never bypass an existing journal: it may be another user's, with active faults.
     if matches!(error.kind(), ErrorKind::ReadOnlyFilesystem | ErrorKind::PermissionDenied) && !beside.exists()
     {
         let name = format!("{:016x}.broken.json", path_hash(cluster)?);
@@ -184,12 +185,13 @@ fn locate(cluster: &Path) -> anyhow::Result<(PathBuf, File)> {
     Err(error).with_context(|| format!("cannot keep a journal of faults in {}", beside.display()))
 }
 
-/// Its commands may hold secrets.
+/// Opens or creates a journal that only this user can read, since its commands may contain secrets.
 fn open_file(path: &Path) -> std::io::Result<File> {
     OpenOptions::new().read(true).write(true).create(true).truncate(false).mode(0o600).open(path)
 }
 
-/// FNV-1a, which is the same in every release. Only the directory is resolved: Kubernetes mounts a file as a changing link.
+/// Hashes a cluster file's path with FNV-1a, which is stable across releases. Only the directory is canonicalized,
+/// because Kubernetes mounts a file as a link whose target changes.
 fn path_hash(cluster: &Path) -> std::io::Result<u64> {
     let directory = cluster.with_file_name(".").canonicalize()?;
     let path = directory.join(cluster.file_name().unwrap_or_default());
@@ -207,7 +209,7 @@ fn state_directories() -> impl Iterator<Item = PathBuf> {
     state.into_iter().chain(home).filter(|directory| directory.is_absolute()).chain([temporary])
 }
 
-/// Whether the directory now exists, and only this user can write to it. Growler runs the commands that it finds there.
+/// Creates the directory, and returns whether only this user can write to it. Growler runs the commands that it finds there.
 fn create_private(directory: &Path) -> bool {
     let created = DirBuilder::new().recursive(true).mode(0o700).create(directory);
     let Ok(found) = created.and_then(|()| directory.symlink_metadata()) else { return false };

@@ -79,7 +79,7 @@ pub(super) fn places(
     Ok(places)
 }
 
-/// Where each node's share of the clients connects, past every proxy.
+/// The URL to which each node's clients connect, without any proxy.
 pub(super) fn client_endpoints(
     file: &ClusterFile,
     places: &BTreeMap<NodeName, Variables>,
@@ -107,7 +107,7 @@ pub(super) async fn proxies(
     Ok(bind_proxies(links, &upstreams)?)
 }
 
-/// Where each node that growler starts may listen. Nowhere, if it has no endpoint of its own.
+/// The addresses at which each node that growler starts may listen. Empty for a node without an endpoint of its own.
 pub(super) async fn listeners(
     file: &ClusterFile,
     places: &BTreeMap<NodeName, Variables>,
@@ -166,7 +166,7 @@ fn script(node: &Node, run: &str, place: &Variables) -> anyhow::Result<String> {
     Ok(format!("if [ -e '{}' ]; then\n{}\nelse\n{run}\nfi", place.upgraded().display(), place.fill(other)?))
 }
 
-/// The script that runs a node once it has joined. Only then are its peers known.
+/// The path of the script that runs a node after it has joined. It is written at the join, when the node's peers are known.
 fn joined_script(place: &Variables) -> PathBuf {
     Path::new(&place.shared).join(format!("{}.joined", place.own.node))
 }

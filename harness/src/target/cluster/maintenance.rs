@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::{Nodes, OwnCluster};
 
-/// A cluster's maintenance commands, for a task of their own.
+/// A handle through which a separate task runs the cluster's maintenance commands.
 #[derive(Clone)]
 pub(crate) struct Maintainer(Arc<Nodes>);
 
@@ -15,7 +15,7 @@ impl OwnCluster {
 }
 
 impl Maintainer {
-    /// Dropping the future kills the command.
+    /// Runs a maintenance command with the variables of `node`. Dropping the future kills the command.
     pub(crate) async fn run(&self, name: &str, command: &str, node: &str) -> Result<(), String> {
         let place = self.0.place(node).map_err(|error| error.to_string())?;
         self.0.runner.run(name, place, command).await.map(drop)

@@ -20,16 +20,16 @@ use crate::spec::Variables;
 
 #[derive(Debug, Default)]
 pub(super) struct Changes {
-    /// The members that the latest change left alone; before the first, the founders.
+    /// The members that took no part in the latest change. `None` before the first change, which means the founders.
     bystanders: Option<Vec<NodeName>>,
-    /// Counts commands, so that a repetition goes through another member.
+    /// Counts commands, so that a retry goes through another member.
     turn: usize,
     /// The template variables with which a node joined. Its later starts keep them.
     pub(super) joined: BTreeMap<NodeName, Variables>,
 }
 
 impl Nodes {
-    /// A running member that takes no part in the latest change; another one each time.
+    /// Picks a running member that takes no part in the latest change. Successive calls rotate through them.
     fn bystander(&self, action: &'static str) -> Result<&Variables, ClusterError> {
         let mut changes = self.changes.lock();
         changes.turn += 1;
@@ -43,7 +43,7 @@ impl Nodes {
         self.place(node.ok_or_else(|| error(action, "cluster", "no member is running"))?)
     }
 
-    /// Runs the command of a change of `node`, and returns the variables that it had.
+    /// Runs the command that adds, removes or replaces `node`, and returns the variables that it was rendered with.
     async fn change(
         &self,
         action: &'static str,
@@ -53,18 +53,18 @@ impl Nodes {
     ) -> Result<Variables, ClusterError> {
         let command = command.ok_or_else(|| error(action, node, "the cluster file has no command for it"))?;
         self.changes.lock().bystanders = Some(others.to_vec());
-        // It may restart the other members.
+        // The command may restart the other members, so record it as an intervention on all nodes.
         let _command = self.runner.interventions.command(None);
 
         let (via, mut place) = (self.bystander(action)?, self.layouts[node].clone());
         place.retain(|other| others.iter().any(|member| member == other));
-        // With its own addresses: the command does not run on a node.
+        // `via` gets the member's real addresses, not those of proxies, because the command does not run on a node.
         place.via = Some(via.own.clone());
         self.runner.run(action, &place, command).await.map_err(|why| error(action, node, &why))?;
         Ok(place)
     }
 
-    /// Makes the node's next starts use the members of this moment.
+    /// Makes the node's later starts use `place`, whose peers are the current members.
     fn prepare_start(&self, place: Variables) -> Result<(), ClusterError> {
         let place = Variables { joining: true, ..place };
         if let Some(agents) = self.agents.get() {
@@ -79,7 +79,7 @@ impl Nodes {
 
     async fn erase(&self, node: &str) -> Result<(), ClusterError> {
         let data = self.place(node)?.data.clone();
-        // The directory may be a file system that this process serves.
+        // The directory may be a FUSE mount that this process serves, so the runtime must not block on it.
         let emptied = tokio::task::spawn_blocking(move || empty(Path::new(&data))).await;
         let emptied = emptied.unwrap_or_else(|e| Err(e.into()));
         emptied.map_err(|e| error("erase", node, &e.to_string()))
@@ -112,8 +112,8 @@ impl Membership for Nodes {
         self.change("leave", self.file.membership.leave.as_ref(), node, members).await.map(drop)
     }
 
-    /// Without a list of members, nothing shows that a node has its data. Without `replace`, a founder's `run` need not expect
-    /// `joining`, and might found a second cluster.
+    /// Whether a node that has left can join again. That needs a list of members, or nothing would show that it has its
+    /// data. A founder also needs `replace`: otherwise its `run` may ignore `joining`, and found a second cluster.
     fn can_rejoin(&self, node: &str) -> bool {
         let commands = &self.file.membership;
         let lists_members = commands.members.is_some() || commands.placement.is_some();
@@ -193,7 +193,7 @@ fn parse_members(output: &Output, nodes: &[&str]) -> Vec<NodeName> {
         return on_stdout;
     }
 
-    // A message such as "Connection to n1 closed" would confirm that all other nodes have left.
+    // Accept only lines that consist of node names. "Connection to n1 closed" would imply that all other nodes have left.
     let lists: Vec<_> =
         output.stderr.lines().filter(|line| words(line).all(|word| nodes.contains(&word))).collect();
     let listed = named_in(&lists.join("\n"));

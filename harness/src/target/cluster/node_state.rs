@@ -1,16 +1,16 @@
-//! What an external node's own probes show about it.
+//! Infers an external node's state from its own probes.
 //!
 //! If `status` fails, the endpoint is tried too:
 //!
-//! | endpoint | `status` failed | `status` could not ask |
+//! | endpoint | `status` failed | `status` was inconclusive |
 //! |---|---|---|
 //! | refuses connections | down | down |
 //! | responds | unknown | unknown |
 //! | anything else | down | unknown |
 //!
-//! A probe could not ask if it timed out, or exited with 124, 126, 127 or above 128, as ssh does with 255. An unknown state
-//! is evidence of neither a fault nor a heal. Without an endpoint of its own, a node is down if `status` fails three times
-//! in a row, unless `ready` succeeds.
+//! A probe is inconclusive if it timed out, or exited with 124, 126, 127 or above 128, as ssh does with 255. An unknown
+//! state is evidence of neither a fault nor a heal. Without an endpoint of its own, a node is down if `status` fails
+//! three times in a row, unless `ready` succeeds.
 
 use std::fmt;
 
@@ -21,7 +21,7 @@ use super::transport::{Contact, Failure, FailureKind, Output};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum NodeState {
     Known(ProcessState),
-    /// With the reason. It is no evidence of a fault, nor of a heal.
+    /// The state is unknown, for this reason. That is evidence of neither a fault nor a heal.
     Unknown(String),
 }
 
@@ -42,7 +42,7 @@ pub(crate) enum Unhealthy {
     Failed(String),
     /// The node did not respond in time.
     Silent(String),
-    /// The probe could not ask, which says nothing against the node.
+    /// The probe was inconclusive, which says nothing against the node.
     Unknown(String),
 }
 
@@ -50,13 +50,13 @@ pub(crate) enum Unhealthy {
 pub(super) enum Observation {
     /// `status` succeeded.
     Status(Output),
-    /// `status` fails for a dead node, but also if it cannot ask. So the endpoint was tried too.
+    /// `status` failed, as it does for a dead node but also for an unreachable host. So the endpoint was tried too.
     StatusFailed(Failure, Contact),
     /// `status` failed, and no endpoint can confirm or refute that.
     StatusFailedAlone(Failure),
     /// The node has no `status`.
     Endpoint(Contact),
-    /// It has no endpoint of its own either, so this is from its agent.
+    /// The node has neither `status` nor an endpoint of its own, so this is its agent's report.
     Agent { is_down: bool },
     /// It has only `ready`, whose failure does not show that it is down.
     Ready(Result<(), String>),
@@ -94,7 +94,8 @@ impl Observation {
         self.shows(ProcessState::Running) || matches!(self, Self::StatusFailed(_, Contact::Responds))
     }
 
-    /// Whether nothing shows that it exists. `status` may know a stopped node, and a silent one may be paused.
+    /// Whether the node appears not to exist at all. A stopped node that `status` knows does exist, and a silent one
+    /// may be paused.
     pub(super) fn is_absent(&self) -> bool {
         match self {
             Self::Status(_) | Self::StatusFailedAlone(_) | Self::Ready(_) | Self::Nothing => false,
@@ -106,7 +107,8 @@ impl Observation {
         }
     }
 
-    /// Whether a node that runs later is growler's to stop. A `status` that has never succeeded may just be wrong.
+    /// Whether the node is so surely down that growler may stop it after starting it. A failed `status` alone is not
+    /// enough, since a command that has never succeeded may just be wrong.
     pub(super) fn permits_ownership(&self) -> bool {
         self.is_surely_down() && !matches!(self, Self::StatusFailedAlone(_))
     }
@@ -134,8 +136,8 @@ fn confirms_death(status: &Failure, contact: Contact) -> bool {
     }
 }
 
-/// The state follows any login banner on stdout, or is among the warnings on stderr. Other output means running, since the
-/// command succeeded.
+/// Reads the state from the output of a successful `status`: from the last line of stdout, after any login banner, or
+/// else from any line of stderr. Other output means running.
 fn parse_state(output: &Output) -> ProcessState {
     let on_stdout = output.stdout.lines().next_back().and_then(named_state);
     on_stdout.or_else(|| output.stderr.lines().rev().find_map(named_state)).unwrap_or(ProcessState::Running)

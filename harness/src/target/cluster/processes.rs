@@ -24,13 +24,13 @@ impl Nodes {
         agents.start(&self.runner, &self.current_place(node)?).await?;
 
         match self.ready(node).await {
-            // The heal worked, and the exit is judged at the end of the run.
+            // The node crashed after its restart. The heal itself worked, and the exit is evaluated at the end of the run.
             Err(_) if is_restart && agents.state(node) == ProcessState::Dead => return Ok(()),
             ready => ready?,
         }
 
         if !is_restart {
-            // No exit until now counts as a crash, so the start must fail instead.
+            // An exit before this point does not count as a crash, so it must fail the start instead.
             agents.refresh(Some(node)).await;
             if agents.pid(node).is_none() {
                 return Err(error("start", node, "it exited as soon as it was ready"));
@@ -41,7 +41,7 @@ impl Nodes {
         Ok(())
     }
 
-    /// If the node was joining, its next exit is a crash.
+    /// Ends the node's join or replacement, if there is one, so that its next exit counts as a crash.
     fn note_ready(&self, node: &str) {
         for action in [Action::Join, Action::Replace] {
             self.runner.interventions.end(Some(node), &action);
@@ -160,7 +160,7 @@ impl Processes for Nodes {
 
         let set = match upgraded {
             true => std::fs::write(&flag, ""),
-            // A heal may come twice, or before anything was upgraded.
+            // The flag may be missing: a heal may run twice, or before anything was upgraded.
             false if !flag.exists() => Ok(()),
             false => std::fs::remove_file(&flag),
         };

@@ -12,13 +12,13 @@ use super::{AWAIT_READY, Nodes, OwnCluster};
 /// The faults that were not healed in time.
 #[derive(Debug)]
 pub(crate) struct FailedHeals {
-    /// When the first was given up, if that is known.
+    /// When growler first gave up on a heal, if that is known.
     pub(crate) since: Option<Instant>,
-    /// Their nodes, if they only stopped processes. Any other fault may affect all nodes.
+    /// The affected nodes, if only starts and resumes failed. `None` otherwise, since any other fault may affect all nodes.
     pub(crate) nodes: Option<Vec<NodeName>>,
-    /// Those that another attempt did not heal either, each with the command that heals it.
+    /// The faults that another attempt did not heal either, each with the command that heals it.
     pub(crate) unhealed: Vec<String>,
-    /// The nodes whose death they do not excuse, each with its time if that is known.
+    /// The nodes whose crash the failed heals do not excuse, each with its time if that is known.
     pub(crate) crashed: Vec<(NodeName, Option<Instant>)>,
 }
 
@@ -38,7 +38,7 @@ impl OwnCluster {
         self.nodes.heal_all(Duration::ZERO).await
     }
 
-    /// Heals what a nemesis with these errors has left. None if it healed everything in time.
+    /// Heals the faults that the nemesis left, given its heal `errors`. `None` if it had healed everything in time.
     pub(crate) async fn finish_heals(&self, errors: &[ClusterError]) -> Option<FailedHeals> {
         self.nodes.finish_heals(errors).await
     }
@@ -58,7 +58,7 @@ impl OwnCluster {
         self.nodes.leave_as_found().await
     }
 
-    /// Shuts down after an error. That comes first in the result, since it may explain what is left behind.
+    /// Shuts the cluster down after `error`, and returns that error with any failures of the shutdown appended.
     pub(super) async fn abandon(&self, error: anyhow::Error) -> anyhow::Error {
         let left = self.shut_down().await;
         if left.is_empty() {
@@ -68,7 +68,7 @@ impl OwnCluster {
     }
 }
 
-/// The upgrade of an external node, if the nemesis has not rolled it back.
+/// Rolls back the upgrade of an external node, if the nemesis has not done so.
 struct Rollback<'a> {
     nodes: &'a Nodes,
     node: &'a str,
@@ -78,7 +78,7 @@ impl Rollback<'_> {
     async fn run(&self) -> Result<(), ClusterError> {
         if !self.open_faults().is_empty() {
             if let Err(error) = self.nodes.kill(self.node).await {
-                // The kill may have worked all the same.
+                // The kill may have taken effect despite its error, so start the node again.
                 return self.nodes.start(self.node).await.and(Err(error));
             }
             self.nodes.upgrade(self.node, false)?;
@@ -99,15 +99,15 @@ impl Heal for Rollback<'_> {
 }
 
 impl Nodes {
-    /// Returns a sentence for each fault that remains.
+    /// Heals all faults, and rolls back upgrades. Returns a sentence for each fault that remains.
     async fn heal_all(&self, patience: Duration) -> Vec<String> {
         let healers = self.healers();
-        // Without a fault to heal, no command runs that could explain an exit.
+        // Record an intervention only if there is something to heal, since it would excuse any exit meanwhile.
         let has_faults = healers.iter().any(|healer| !healer.open_faults().is_empty());
         let _command = has_faults.then(|| self.runner.interventions.command(None));
         let mut unhealed = heal::all(&healers, patience).await.unhealed;
 
-        // In turn, since each takes its node down.
+        // One node at a time, since each rollback takes its node down.
         for node in self.places.keys() {
             unhealed.extend(heal::all(&[&Rollback { nodes: self, node }], patience).await.unhealed);
         }
@@ -118,7 +118,7 @@ impl Nodes {
         let since = self.runner.heals.take_gave_up();
         let unhealed = self.heal_all(self.file.deadline).await;
 
-        // A node that runs but does not become ready has been healed, and has not recovered.
+        // A node that runs but does not become ready is a failed recovery, not a failed heal.
         let has_error = !self.file.is_ours() && errors.iter().any(|error| error.action != AWAIT_READY);
         if since.is_none() && !has_error && unhealed.is_empty() {
             return None;

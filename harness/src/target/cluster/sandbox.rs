@@ -64,7 +64,7 @@ impl Sandbox {
         Ok(sandbox)
     }
 
-    /// The nodes' processes inside it; none is started yet.
+    /// Prepares the nodes' processes inside the sandbox, without starting them.
     pub(super) fn processes(
         &self,
         commands: Vec<NodeCommand>,

@@ -19,7 +19,7 @@ impl Starts<'_> {
     pub(super) async fn undo(&self) -> HealReport {
         let started = self.runner.journal.started();
 
-        // The cluster ran before, and now depends on the spares that joined it.
+        // If growler started only spares, the cluster ran before and may now depend on them, so leave them running.
         let spares = self.file.spares();
         if started.keys().all(|node| spares.contains(node)) {
             for node in started.keys() {

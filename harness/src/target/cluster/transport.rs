@@ -78,7 +78,7 @@ impl Failure {
     }
 }
 
-/// What a request to a node's endpoint met.
+/// The outcome of a request to a node's endpoint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Contact {
     Responds,
@@ -100,7 +100,7 @@ pub(super) trait Transport: Send + Sync {
         self.execute(command, None).await
     }
 
-    /// A live process of that command.
+    /// The ID of a live process with this mark, if there is one.
     fn survivor(&self, _: Mark) -> Option<u32> {
         None
     }
@@ -111,7 +111,7 @@ pub(super) trait Transport: Send + Sync {
     async fn page(&self, url: &str) -> Result<String, Failure>;
 }
 
-/// What becomes of a command that is still running.
+/// What happens to a command that is still running at its deadline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum AtDeadline {
     Kill,
@@ -139,7 +139,8 @@ impl Shell {
         }
     }
 
-    /// A file for a command's output. A background process could hold a pipe open for ever.
+    /// Creates an unlinked file for a command's output. A pipe would not do, since a background process could hold it
+    /// open for ever.
     fn output_file(&self) -> std::io::Result<File> {
         let path = self.scratch.join(format!("said-{}", self.outputs.fetch_add(1, Ordering::Relaxed)));
         let file = OpenOptions::new().read(true).append(true).create_new(true).open(&path)?;
@@ -172,7 +173,7 @@ impl Shell {
             // A process that it leaves in the background may be the node itself.
             AtDeadline::Kill => DaemonStarter::spawn(shell).map_err(not_run)?.wait(deadline).await,
             AtDeadline::Leave => {
-                // Out of the reach of Ctrl-C.
+                // Its own process group keeps Ctrl-C from reaching it.
                 shell.process_group(0);
                 let mut child = tokio::process::Command::from(shell).spawn().map_err(not_run)?;
                 timeout(deadline, child.wait()).await.ok().transpose()
@@ -197,12 +198,12 @@ impl Shell {
         })
     }
 
-    /// For an endpoint that gave no HTTP response.
+    /// Tries a plain TCP connection, for an endpoint that gave no HTTP response.
     async fn connect(&self, url: &str) -> Contact {
         let Ok(address) = resolve(url).await else { return Contact::Unreachable };
 
         match timeout(RESPONDS_WITHIN, TcpStream::connect(address)).await {
-            // A server with another protocol can show no more.
+            // The user's client may speak another protocol, so an accepted connection is all that can be expected.
             Ok(Ok(_)) if self.file.has_user_client() => Contact::Responds,
             Ok(Ok(_)) => Contact::Accepts,
             Ok(Err(e)) if e.kind() == ErrorKind::ConnectionRefused => Contact::Refuses,

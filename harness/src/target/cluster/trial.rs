@@ -25,9 +25,9 @@ use crate::target::endpoints::resolve;
 /// The interval between the requests that show a fault's effect.
 const ASK_EVERY: Duration = Duration::from_millis(50);
 
-/// The requests at a time for a fault that hits only a sample of the messages.
+/// How many requests are sent at once for a fault that hits only a sample of the messages.
 const SAMPLED_REQUESTS: usize = 8;
-/// A write that a full or failing disk must reject. An idle node may make none.
+/// A write that a full or failing disk must reject. The trial makes it itself, since an idle node may not write.
 const WRITE: &str = "cd {{ data }} && echo probe > .growler-probe; rm -f {{ data }}/.growler-probe";
 
 #[derive(Debug, serde::Serialize)]
@@ -70,7 +70,7 @@ impl OwnCluster {
         let site = TrialSite { node: nodes[0].clone(), links, custom: file.faults.keys().cloned().collect() };
         let details =
             faults().iter().flat_map(|kind| site.details(kind).into_iter().map(|detail| (kind.name, detail)));
-        // Before the trials' own writes are counted.
+        // Check this first, before the trials' own writes are counted.
         let unused_disk = self.unused_disk(&nodes[0]);
         for (kind, detail) in details {
             let name =
@@ -111,7 +111,7 @@ impl OwnCluster {
         (written == 0).then(|| format!("{node} has written nothing to its directory `{{{{ data }}}}`"))
     }
 
-    /// Gives a fault something to hit, until this is dropped.
+    /// Generates traffic and disk writes for a fault to hit, until the future is dropped.
     async fn provoke(&self, kind: &str, node: &str) -> Infallible {
         let client = crate::target::probe_client::direct();
         loop {
@@ -125,7 +125,7 @@ impl OwnCluster {
                     let url = format!("http://{proxy}/");
                     join_all((0..requests).map(|_| client.get(&url).timeout(ASK_EVERY).send())).await;
                 } else if let Ok(address) = resolve(&endpoint.url).await {
-                    // A handshake is packets enough, in any protocol.
+                    // A TCP handshake sends enough packets, whatever the protocol is.
                     let _ = tokio::time::timeout(ASK_EVERY, TcpStream::connect(address)).await;
                 }
             }
@@ -181,7 +181,7 @@ impl OwnCluster {
         Trial { fault: name, works, reason, was_tried: true, is_host_unfit }
     }
 
-    /// The leaders, once there are any or the time is over. None if no node has `leads`.
+    /// Waits up to `within` for any node to lead, and returns the leaders. `None` if no node has `leads`.
     pub(crate) async fn leaders(&self, within: Duration) -> Option<Vec<NodeName>> {
         let (roles, deadline) = (self.nodes.roles()?, Instant::now() + within);
         loop {

@@ -20,10 +20,10 @@ use tokio::time::{sleep, timeout};
 
 use crate::spec::LeaderOnly;
 
-/// Between two probes of a node. It bounds how late clients learn of a new leader.
+/// The pause between two probes of a node. It bounds how late clients learn of a new leader.
 const PROBE_INTERVAL: Duration = Duration::from_millis(200);
 
-/// The same for an undisputed leader, whose probes leave data behind.
+/// The longer pause for an undisputed leader, whose probes succeed and so leave data behind.
 const LEADER_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
@@ -37,7 +37,7 @@ pub(crate) struct Leader {
 
 #[derive(Debug, Default)]
 struct State {
-    /// While no node acknowledges writes, the last that did.
+    /// The current leader. While no node acknowledges writes, it is the last one that did.
     current: usize,
     /// The nodes whose last probe succeeded, in the order in which they began to.
     writable: Vec<usize>,
@@ -69,7 +69,7 @@ impl Leader {
         (0..self.nodes.len()).filter(|other| *other != node).collect()
     }
 
-    /// Takes the outcome of a probe write.
+    /// Records the outcome of a probe write, and steers the clients to the resulting leader.
     pub(crate) fn note(&self, node: usize, is_acknowledged: bool) {
         let mut state = self.state.lock();
         if !is_acknowledged {

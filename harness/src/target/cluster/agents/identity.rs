@@ -1,11 +1,12 @@
-//! Checks that `pid` names the server behind a node's endpoint. Otherwise faults would hit a stranger, and the node would pass.
+//! Checks that `pid` names the server behind a node's endpoint. Otherwise faults would hit another process, and the
+//! node would pass.
 //!
 //! Growler opens idle connections to the endpoint, and the agent must see them arrive. That works for any protocol over TCP.
 //!
-//! Behind a forwarded port, it counts them instead. It then opens over three times as many as other clients do, up to 64,
-//! and refuses a server that is too busy for that. With `listen-port` it only checks that the processes listen there, and
-//! the verdict notes the assumption. The run also gives `environment` if an HTTP endpoint responds right after its node's
-//! kill or pause, or if after a restart `pid` names a process that ran beside the node.
+//! A forwarded port hides their source addresses, so growler counts them instead. It then opens over three times as many as other
+//! clients do, up to 64, and rejects a server that is too busy for that. With `listen-port` it only checks that the processes
+//! listen there, and the verdict notes the assumption. The run also gives `environment` if an HTTP endpoint responds right after
+//! its node's kill or pause, or if after a restart `pid` names a process that ran beside the node.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -19,7 +20,7 @@ use super::{AgentNode, Agents};
 use crate::target::endpoints::resolve;
 
 const CONNECTIONS: usize = 4;
-/// Behind a forwarder, growler adds this many for each that other clients open and close in the same time.
+/// Behind a forwarder, growler opens this many more connections for each that other clients open and close in the same time.
 const CONNECTIONS_PER_STRANGER: usize = 3;
 const CONNECTIONS_MAX: usize = 64;
 const CONNECT_INTERVAL: Duration = Duration::from_millis(1);
@@ -29,7 +30,7 @@ const FIRST_DELAY: Duration = Duration::from_millis(100);
 const DELAY_MAX: Duration = Duration::from_secs(1);
 /// How long the check of a node that was already running may take.
 const PATIENCE: Duration = Duration::from_secs(5);
-/// How often in a row forwarded connections must arrive, since other clients come and go too.
+/// Forwarded connections must arrive in this many rounds in a row, since other clients' could match once by chance.
 const FORWARDED_ROUNDS: usize = 3;
 
 const NOT_REACHED: &str = "connections to the endpoint do not reach the process that `pid` names; correct `pid`, or \
@@ -39,9 +40,9 @@ const TOO_BUSY: &str = "the process that `pid` names has too many new clients to
 
 /// How test connections reached the processes that `pid` names.
 enum Arrival {
-    /// With their own source addresses.
+    /// They arrived with their own source addresses.
     Direct,
-    /// This many others came, stayed and went with them.
+    /// Their addresses were not seen, but this many connections opened, stayed and closed at the same times as they did.
     Coincident(usize),
 }
 
@@ -49,7 +50,7 @@ impl Agents {
     pub(super) async fn find_wrong_pids(&self) -> BTreeMap<NodeName, String> {
         let mut wrong = BTreeMap::new();
 
-        // In turn, or two nodes with swapped processes would see each other's connections.
+        // One node at a time, or two nodes with swapped `pid` commands would see each other's connections.
         for name in self.nodes.keys().filter(|name| !self.file.nodes[*name].is_spare) {
             if let Err(why) = self.check_identity(name).await {
                 wrong.insert(name.clone(), why);
@@ -72,7 +73,7 @@ impl Agents {
         loop {
             let checked = match listen_port {
                 Some(port) => node.check_listener(port).await,
-                // Its start has shown that it listens, and the cluster's endpoint may lead to any node.
+                // The shared endpoint may lead to any node, so it proves nothing. The node's start has shown that it listens.
                 None if self.file.own_endpoint(name).is_none() => Ok(()),
                 None => node.check_arrival(delay, &mut strangers).await,
             };
@@ -96,7 +97,8 @@ impl AgentNode {
         ))
     }
 
-    /// `strangers` is the most connections of other clients that came and went in one round, in any attempt.
+    /// Checks that connections to the endpoint reach the node's processes. `strangers` carries across attempts the most
+    /// connections that other clients opened and closed in one round.
     async fn check_arrival(&self, delay: Duration, strangers: &mut usize) -> Result<(), String> {
         if matches!(self.trace_connections(CONNECTIONS, delay).await?, Arrival::Direct) {
             return Ok(());
@@ -116,7 +118,7 @@ impl AgentNode {
         Ok(())
     }
 
-    /// How many connections come and go while growler opens and closes `count`.
+    /// How many connections open and close at the node while growler opens and closes `count`.
     async fn count_arrivals(&self, count: usize, delay: Duration) -> Result<usize, String> {
         Ok(match self.trace_connections(count, delay).await? {
             Arrival::Direct => count,

@@ -15,7 +15,7 @@ use growler_nemesis::internal::{Effect, Filter, Loss, PeerRule, split_links};
 
 use super::Agents;
 
-/// Spared even if no agent came through it, since it may lead to a jump host.
+/// The firewall never blocks this port, even if no agent came through it, since it may lead to a jump host.
 const SSH_PORT: u16 = 22;
 
 /// What one node drops, by peer.
@@ -44,7 +44,7 @@ impl Links {
 }
 
 impl Agents {
-    /// The addresses from which peers see a node. One that a peer has too, such as that of `docker0`, identifies neither.
+    /// The addresses from which peers see a node. An address that a peer has too, such as that of `docker0`, is left out.
     pub(super) fn addresses(&self, name: &str) -> Result<BTreeSet<IpAddr>, String> {
         let node = self.nodes.get(name).ok_or("there is no such node")?;
         let mut addresses = match self.file.nodes[name].agent() {
@@ -70,7 +70,7 @@ impl Agents {
         for (peer, loss) in losses {
             match self.addresses(&peer) {
                 Ok(addresses) => rules.push(PeerRule { peer, addresses, loss }),
-                // Such as a spare. It gets its rule when it starts.
+                // A peer that is not running, such as a spare, may have no address yet. It gets its rule when it starts.
                 Err(_) if self.nodes.contains_key(&peer) && self.pid(&peer).is_none() => (),
                 Err(why) => return Err(format!("{peer}: {why}")),
             }
@@ -88,7 +88,7 @@ impl Agents {
         if before.is_whole() {
             self.traffic.lock().reset_sightings();
         }
-        // All nodes: one that drops nothing still sends.
+        // Trace on all nodes, since one that drops nothing still sends.
         self.nodes.values().for_each(|node| node.remote.trace(!links.is_whole()));
 
         let changes =
@@ -109,7 +109,7 @@ impl Agents {
             return remote.filter(self.filter(wanted)?).await;
         }
 
-        // The end of a lease has ended the remaining faults too, and this heal must not bring them back.
+        // If the lease has expired, it has ended the remaining faults too, and this heal must not bring them back.
         if !wanted.is_empty() && self.is_filtering(node) {
             let changed = remote.filter(self.filter(wanted)?).await;
             if self.is_filtering(node) {
@@ -137,7 +137,7 @@ impl Agents {
         }
     }
 
-    /// The proxies, if these are all links of clients.
+    /// The client proxies, for a fault that only they can inject. Fails if `links` includes a link between nodes.
     fn proxies_for(&self, action: &'static str, links: &Grudge) -> Result<&ProxyNetwork, ClusterError> {
         if !split_links(links).1.is_empty() {
             return Err(self.error(action, "links", "between nodes, agents can only drop packets"));

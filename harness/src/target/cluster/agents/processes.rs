@@ -1,4 +1,4 @@
-//! The processes of nodes with agents. The command runner keeps the count for `max-unavailable`.
+//! Starts, stops and pauses the processes of nodes with agents. The command runner enforces `max-unavailable`.
 
 mod listeners;
 
@@ -20,16 +20,16 @@ use crate::target::cluster::command_runner::CommandRunner;
 const WRONG_PID: &str = "its endpoint kept responding, so `pid` does not name its process";
 const RESERVATION_POLL: Duration = Duration::from_millis(250);
 
-/// A node's part in this run.
+/// What this run has done to a node, and seen of it.
 #[derive(Debug, Default)]
 pub(super) struct Record {
-    /// It has run, so a start is from now on only the heal of a fault.
+    /// Whether it has been ready. From then on, a start is only the heal of a fault.
     has_run: bool,
     /// Its next start is the one that upgrades it.
     is_upgrade_due: bool,
-    /// When its outage began, and whether the endpoint responded during it.
+    /// When its outage began, and the task that tests whether the endpoint still responds.
     probe: Option<(Instant, JoinHandle<bool>)>,
-    /// Where it listened before the first fault, if the cluster has one endpoint.
+    /// The ports on which it listened before the first fault. Only recorded if the cluster has a shared endpoint.
     ports: BTreeSet<u16>,
 }
 
@@ -42,16 +42,16 @@ impl AgentNode {
         }
     }
 
-    /// How a user stops the node.
+    /// The shell command with which a user can stop the node.
     fn manual_stop(&self) -> String {
         let spec = &self.config.spec;
-        // To `kill`, the 0 of a stopped service would mean its own process group.
+        // `pid` may print 0 for a stopped service, which `kill` would take for its own process group.
         let kill =
             spec.kill.clone().unwrap_or_else(|| format!("kill $( ({}) | grep -vx 0)", spec.pid.trim()));
         format!("{kill} # on the host of {}", self.endpoint)
     }
 
-    /// The same if `pid` did not find what `start` began, so that a command that uses it would stop nothing.
+    /// Like `manual_stop`, for a node whose `pid` did not find what `start` began. A command that used `pid` would stop nothing.
     fn manual_stop_without_pid(&self) -> String {
         if self.config.spec.kill.is_some() {
             return self.manual_stop();
@@ -59,14 +59,15 @@ impl AgentNode {
         format!("kill PID # of the server at {}, on its host", self.endpoint)
     }
 
-    /// Runs the heal of an outage, and then fails if the outage has missed the node.
+    /// Runs the heal of an outage. It then fails if the endpoint responded during the outage, since the fault must have
+    /// missed the node.
     async fn end_outage(&self, heal: impl Future<Output = Result<(), String>>) -> Result<(), String> {
         let probe = self.record.lock().probe.take();
         let missed = probe.and_then(|(began, probe)| probe.now_or_never()?.ok()?.then_some(began));
         heal.await?;
 
         match missed {
-            // The end of a lease would explain the response.
+            // The response proves nothing if the lease expired during the outage, which heals it.
             Some(began) if self.remote.expiry().is_none_or(|expiry| expiry.expired < began) => {
                 Err(WRONG_PID.to_owned())
             }
@@ -112,7 +113,8 @@ impl Agents {
         Ok(Shutdown { signal, exit_code: None, killed })
     }
 
-    /// Also succeeds if the node crashes after its restart. Its state and its exits then show that.
+    /// Starts a node, for the first time or as a heal. It also succeeds if the node crashes after its restart, which
+    /// its state and its exits then show.
     pub(in crate::target::cluster) async fn start(
         &self,
         runner: &CommandRunner,
@@ -174,7 +176,7 @@ impl Agents {
             return Err(node.with_log_hint(why));
         }
 
-        // The founders were checked before the first fault.
+        // Check a spare's `pid` at its first start. Those of the founders were checked before the first fault.
         if is_first && self.file.nodes[&place.own.node].is_spare {
             self.check_identity(&place.own.node).await?;
         }
@@ -208,7 +210,7 @@ impl Agents {
                 .map_err(|why| node.with_log_hint(&format!("{why}, and stop any process that it left")));
         }
 
-        // Not if the command failed, or a supervisor was faster.
+        // Growler did not start the node if the command failed, or if a supervisor was faster.
         if node.remote.was_started() {
             runner.journal.record_start(name, &node.manual_stop());
             if !is_spare {
@@ -218,7 +220,8 @@ impl Agents {
         started
     }
 
-    /// During an upgrade it waits for its turn: the previous node may still be starting, and a rollback cannot be skipped.
+    /// Reserves an outage within `max-unavailable`. During an upgrade it retries until `deadline`, because the previous
+    /// node may still be starting, and a rollback cannot be skipped.
     async fn reserve_outage(&self, runner: &CommandRunner, target: &str) -> Result<(), String> {
         let is_upgrading = self.effects().iter().any(|(_, effect)| *effect == Effect::Upgraded);
         let began = Instant::now();
@@ -231,7 +234,8 @@ impl Agents {
         }
     }
 
-    /// The runner sees only endpoints, and one may accept connections for a dead node.
+    /// Passes the agents' view of the nodes to the runner before it reserves the outage. The runner sees only
+    /// endpoints, which may accept connections for a dead node.
     async fn try_reserve_outage(&self, runner: &CommandRunner, target: &str) -> Result<(), String> {
         let unhealthy = self.unhealthy_without_endpoint(target).await;
         self.report_states(runner);
@@ -247,7 +251,7 @@ impl Agents {
         }
     }
 
-    /// Tests that a kill or pause has silenced the endpoint. Waiting for that would make the fault's recorded start late.
+    /// Tests in the background that a kill or pause has silenced the endpoint. Waiting would delay the fault's recorded start.
     fn probe_outage(&self, node: &AgentNode) {
         node.record.lock().probe = Some((Instant::now(), tokio::spawn(self.responds(node))));
     }
@@ -263,7 +267,8 @@ impl Agents {
         join_all(nodes.map(|(_, node)| node.remote.refresh())).await;
     }
 
-    /// Waits for each agent's confirmation, for a lost agent as long as a heal would, and for missing processes.
+    /// Waits until each agent has confirmed its node's exits up to `end`, and for missing processes to be replaced. A
+    /// lost agent gets as long as a heal would.
     pub(in crate::target::cluster) async fn confirm_exits(&self, end: Instant) {
         let confirmations = self.nodes.values().map(|node| node.remote.confirm_exits(end));
         let _ = timeout(self.patience().saturating_add(CONFIRMATION_TIME), join_all(confirmations)).await;
@@ -310,12 +315,13 @@ impl Agents {
         self.nodes.get(node).is_some_and(|node| node.record.lock().has_run)
     }
 
-    /// The node has become ready.
+    /// Records that the node has become ready.
     pub(in crate::target::cluster) fn note_run(&self, node: &str) {
         self.nodes[node].record.lock().has_run = true;
     }
 
-    /// A node is about to join, or to join again. That start may fail, and is then repeated.
+    /// Makes the node's next start count as its first, because it is about to join or rejoin. That start may fail and
+    /// be repeated.
     pub(in crate::target::cluster) fn expect_join(&self, node: &str) {
         self.nodes[node].record.lock().has_run = false;
     }
@@ -324,14 +330,15 @@ impl Agents {
         self.nodes[node].record.lock().is_upgrade_due = is_due;
     }
 
-    /// A node has left for good.
+    /// Forgets a node that has left the cluster for good.
     pub(in crate::target::cluster) fn forget(&self, node: &str) {
         let node = &self.nodes[node];
         *node.record.lock() = Record::default();
         node.remote.retire();
     }
 
-    /// Tries once to stop a node for good. `command` is the journal's, and shows whether this is the same node.
+    /// Tries once to stop a node that growler started. `command` is the journal's stop command, which must match this
+    /// run's, or the journal may mean another node.
     pub(in crate::target::cluster) async fn stop_started(
         &self,
         name: &str,

@@ -1,4 +1,4 @@
-//! Begins, proves and heals the faults under `[faults.NAME]`.
+//! Injects, verifies and heals the custom faults under `[faults.NAME]`.
 
 use std::time::{Duration, Instant};
 
@@ -11,7 +11,7 @@ use super::{CommandRunner, LOOK_EVERY, log_length, not_journaled, probe_log, ren
 use crate::spec::{Condition, HealCheck, Variables};
 use crate::target::cluster::transport::FailureKind;
 
-/// The time that `proof` gets before even the shortest fault.
+/// The least time that `proof` gets when it is tried before `begin`, however short the fault is.
 const PRIOR_PROBE_MIN: Duration = Duration::from_secs(1);
 
 const PROOF_REMAINS: &str = "`end` succeeded, but `proof` still does (check `end`; if `proof` stays true after a \
@@ -21,7 +21,8 @@ const END_CHANGED: &str = "this run has another `end`, but growler runs the jour
 const FAULT_REMAINS: &str = "`end` succeeded, but `still-active` does too";
 
 impl CommandRunner {
-    /// Sets `duration` for a custom fault that is about to begin. It also covers an overlapping one of the same name.
+    /// Sets the variable `duration` for a custom fault that is about to begin, long enough for an overlapping one of
+    /// the same name.
     pub(in crate::target::cluster) fn set_duration(&self, name: &str, length: Duration) {
         let now = Instant::now();
         let mut durations = self.durations.lock();
@@ -38,21 +39,22 @@ impl CommandRunner {
         place.with_duration(seconds)
     }
 
-    /// Whether `proof` holds without the fault. Asking delays `begin`, which a file avoids with `still-active`.
+    /// Whether `proof` already succeeds before the fault begins, in which case it can verify neither the fault nor its
+    /// heal. Testing that delays `begin`, so it is skipped if the fault has `still-active`.
     pub(in crate::target::cluster) async fn proof_holds_before(&self, name: &str, place: &Variables) -> bool {
         let Some(fault) = self.file.faults.get(name) else { return false };
         if fault.still_active.is_some() || matches!(fault.proof, Condition::Log(_)) {
             return false;
         }
 
-        // An overlapping fault of the same name makes it hold.
+        // If a fault of the same name is active, `proof` holds because of it, so reuse the result from before that one.
         let entry = self.custom_entry(name, &place.own.node);
         let _turn = self.turn(&entry).await;
         if let Some(held) = self.journal.proof_held_before(&entry) {
             return held;
         }
 
-        // An answer that only gives a note is not worth a long wait.
+        // Wait only briefly if the result would just add a note, and not decide how the heal is verified.
         let end = self.custom_place(name, place).fill(&fault.end);
         let decides_heal = end.is_ok_and(|end| fault.heal_check(&end, false) == HealCheck::Proof);
         let limit = if decides_heal { self.prior_probe_limit(name) } else { PRIOR_PROBE_MIN };
@@ -75,7 +77,7 @@ impl CommandRunner {
         }))
     }
 
-    /// A `proof` that waits for the fault's effect must not use up the fault's time.
+    /// The timeout of `proof` before `begin`: half the fault's time, which a probe that waits for the effect must not use up.
     fn prior_probe_limit(&self, name: &str) -> Duration {
         let remaining =
             self.durations.lock().get(name).map(|(_, end)| end.saturating_duration_since(Instant::now()));
@@ -148,7 +150,7 @@ impl CommandRunner {
         Ok(())
     }
 
-    /// Succeeds if the probe ran, and its result is "no".
+    /// Succeeds if the probe runs and its result is "no". If it is "yes", the error is `otherwise`.
     async fn refute(
         &self,
         key: &str,
@@ -163,7 +165,7 @@ impl CommandRunner {
         }
     }
 
-    /// Gives an event such as a reboot its `deadline` to pass, so that it does not count against the recovery.
+    /// Waits up to `deadline` for a fault without a heal, such as a reboot, to pass, so that its time does not count as recovery.
     async fn await_event(&self, name: &str, place: &Variables) {
         let began = Instant::now();
         while began.elapsed() < self.file.deadline
@@ -174,7 +176,7 @@ impl CommandRunner {
         }
     }
 
-    /// Whether an event expires by itself, or an external node that it may have hit is unavailable.
+    /// Whether such a fault may still be active: it expires by itself, or an external node that it may have hit is unavailable.
     async fn may_be_under_way(&self, name: &str, node: &str) -> bool {
         if self.file.faults[name].expires() {
             return true;

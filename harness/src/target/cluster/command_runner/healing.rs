@@ -20,7 +20,7 @@ enum Subject<'a> {
     Node(&'a str),
     Upgrade(&'a str),
     Custom(&'a str, &'a Variables),
-    /// The file has changed, and no longer has it.
+    /// A node or fault that the cluster file no longer has.
     Removed,
 }
 
@@ -75,7 +75,7 @@ impl CommandRunner {
         }
 
         let mut report = heal::all(&[self], self.file.deadline).await;
-        // Their first start in this run is still to come.
+        // The heals marked these nodes as members, but their first start in this run is still to come.
         self.records.lock().values_mut().for_each(|record| record.is_member = false);
 
         if let Some(last) = report.unhealed.last_mut() {
@@ -97,20 +97,21 @@ impl CommandRunner {
             return self.close(&upgrade_entry(node));
         }
 
-        // One that has outlived its journal would pass for this upgrade's rollback.
+        // A stale record of a pending start, left without its journal, would be mistaken for this upgrade's rollback.
         self.forget_pending_start(&upgrade_entry(node));
 
         self.write_ahead(&upgrade_entry(node), &self.rollback_command(node)?)
     }
 
-    /// The upgrade of an external node, until it is rolled back.
+    /// This run's upgrade of an external node, if it has not been rolled back.
     pub(in crate::target::cluster) fn open_upgrade(&self, node: &str) -> Option<OpenFault> {
         let name = upgrade_entry(node);
         let command = self.redact(&self.journal.command(&name)?);
         self.is_own_upgrade(&name).then_some(OpenFault { name, command })
     }
 
-    /// A run rolls its own upgrades back as it made them, within `max-unavailable`.
+    /// Whether this run made the upgrade. It then rolls it back as it made it, within `max-unavailable`, not by the
+    /// journal's command.
     fn is_own_upgrade(&self, entry: &str) -> bool {
         matches!(self.subject(entry), Subject::Upgrade(node) if self.places[node].upgraded().exists())
     }
@@ -138,7 +139,7 @@ impl CommandRunner {
             return self.start_first(place).await;
         }
 
-        // An upgrade or a replacement changes the command.
+        // An upgrade or a replacement changes the start command, so update the journal's.
         let command = self.start_command(place)?;
         for entry in [Outage::Kill.entry(node), Outage::Shutdown.entry(node)] {
             if self.journal.command(&entry).is_some_and(|recorded| recorded != command) {
@@ -226,7 +227,7 @@ impl CommandRunner {
         let resumed = self.execute("resume", command).await;
         let seen = self.observe(node).await;
         let has_arrived = !resumed.as_ref().is_err_and(|failure| failure.kind != FailureKind::Negative);
-        // If it has crashed, that is for the recovery probes to report.
+        // If the node has crashed, there is nothing to resume. The recovery probes report the crash.
         if (has_arrived && seen.is_surely_down()) || (was_killed && seen.shows(ProcessState::Dead)) {
             return Ok(());
         }
@@ -235,14 +236,15 @@ impl CommandRunner {
         match resumed {
             Ok(_) if is_running => Ok(()),
             Ok(_) => self.verify(node, command, ProcessState::Running).await,
-            // Docker refuses to resume what is not paused, but systemd calls a paused node active.
+            // A failed `resume` is harmless if the node responds: Docker rejects it for a running node. `status` alone
+            // is not enough, since systemd calls a paused node active.
             Err(_) if is_running && self.contact(node).await == Contact::Responds => Ok(()),
             Err(failure) => Err(failure.reason),
         }
     }
 
     async fn restart(&self, node: &str, command: &str, in_flight: &mut InFlight) -> Result<(), String> {
-        // An earlier run with other variables may have meant another host than the probes do.
+        // An entry of an earlier run with other variables may mean another host than this run's probes reach.
         let is_of_this_run = self.record(node).is_member;
         let is_same_node = is_of_this_run || self.start_command(&self.places[node])? == command;
         if is_same_node && self.is_surely_running(node).await {
@@ -272,7 +274,7 @@ impl CommandRunner {
         verified
     }
 
-    /// A probe that did not notice the kill may see only a proxy, so the endpoint must respond then.
+    /// Whether the node runs. A probe that never saw it dead may be seeing only a proxy, so the endpoint must then respond too.
     async fn is_surely_running(&self, node: &str) -> bool {
         let was_seen_dead = self.state(node) == ProcessState::Dead;
         self.observe(node).await.shows(ProcessState::Running)
@@ -283,7 +285,7 @@ impl CommandRunner {
         self.file.faults.keys().any(|name| self.journal.command(&self.custom_entry(name, node)).is_some())
     }
 
-    /// The nodes that went down after their restart, although no open fault can explain that, and when if that is known.
+    /// The nodes that went down after their restart, although no active fault explains it. Each comes with the time, if known.
     pub(in crate::target::cluster) async fn crashed_after_restart(&self) -> Vec<(NodeName, Option<Instant>)> {
         let mut crashed = Vec::new();
         for node in self.places.keys() {

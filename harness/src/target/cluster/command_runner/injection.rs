@@ -35,7 +35,7 @@ impl CommandRunner {
         let undo = render(outage.action(), place, undo)?;
 
         let mut in_flight = self.turn(node).await;
-        // Its death would pass for evidence, and the heal would hide its crash.
+        // A node that is already dead would look like evidence of the fault, and the heal would hide its crash.
         if !self.is_leaving(node) && self.observe(node).await.is_surely_down() {
             return Err("it is already down".to_owned());
         }
@@ -81,7 +81,7 @@ impl CommandRunner {
         Ok(())
     }
 
-    /// Whether a member that no fault holds is not known to be available.
+    /// Whether a member is unavailable although no fault has taken it out. A node without any probe counts as available.
     pub(super) async fn is_missing(&self, node: &str) -> bool {
         let settings = &self.file.nodes[node];
         let is_expected = {
@@ -105,17 +105,17 @@ impl CommandRunner {
         }
     }
 
-    /// An agent starts the node. It counts as unavailable until it is `ready`.
+    /// Records that an agent is starting the node. It counts as unavailable until it is `ready`.
     pub(in crate::target::cluster) fn note_starting(&self, node: &str) {
         self.record(node).is_starting = true;
     }
 
-    /// What the node's agent knows.
+    /// Records whether the node's agent reports it as down.
     pub(in crate::target::cluster) fn note_down(&self, node: &str, is_down: bool) {
         self.record(node).is_down = Some(is_down);
     }
 
-    /// The node runs, and no fault holds it.
+    /// Records that the node runs and is no longer under a fault.
     pub(in crate::target::cluster) fn end_outage(&self, node: &str) {
         let mut record = self.record(node);
         record.faulted = None;

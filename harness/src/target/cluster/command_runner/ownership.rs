@@ -15,7 +15,7 @@ use crate::target::cluster::node_state::Observation;
 use crate::target::cluster::transport::Contact;
 
 impl CommandRunner {
-    /// Observes a node that growler has not touched. One failed command must not decide whose it is.
+    /// Observes a node before growler has touched it. It retries, so that one failed command does not decide who owns the node.
     async fn observe_untouched(&self, node: &str) -> Observation {
         for _ in 1..FIRST_OBSERVATIONS {
             let seen = self.observe_once(node).await;
@@ -49,7 +49,7 @@ impl CommandRunner {
 
         let outcome = self.run("set-up", place, command).await;
 
-        // In a live cluster, a supervisor may have started a node meanwhile.
+        // Adopt the nodes only if all were down. In a live cluster, a supervisor may have started one meanwhile.
         let was_down = observations.iter().all(|(node, _)| self.record(node).origin == Origin::Unknown);
         if was_down && self.file.tear_down.is_some() {
             join_all(observations.iter().map(|(node, _)| self.adopt(node))).await;
@@ -57,7 +57,8 @@ impl CommandRunner {
         outcome.map(drop)
     }
 
-    /// Undertakes to stop a node if `set-up` has started it, in case `tear-down` is skipped or growler is killed.
+    /// If `set-up` has started the node, records in the journal how to stop it, in case `tear-down` is skipped or
+    /// growler is killed.
     async fn adopt(&self, node: &str) {
         if let Ok(kill) = self.kill_command(node)
             && self.observe(node).await.is_available()
@@ -131,7 +132,8 @@ impl CommandRunner {
         };
     }
 
-    /// What growler leaves alone because it may not be its own, each with the command that it does not run.
+    /// Notes on the nodes and the tear-down that growler leaves alone because they may not be its own, each with the
+    /// skipped command.
     pub(in crate::target::cluster) fn spared(&self) -> Vec<String> {
         let mut notes = Vec::new();
         for node in self.places.keys().filter(|node| self.record(node).origin == Origin::Doubtful) {
@@ -144,14 +146,14 @@ impl CommandRunner {
         notes.iter().map(|note| self.redact(note)).collect()
     }
 
-    /// A node was asked to leave the cluster, and may exit by itself.
+    /// Records that a node was told to leave the cluster, and may exit by itself.
     pub(in crate::target::cluster) fn expect_exit(&self, node: &str) {
         let mut record = self.record(node);
         record.is_leaving = true;
         record.was_restarted = false;
     }
 
-    /// A node that has left joins again.
+    /// Records that a node which had left is joining again.
     pub(in crate::target::cluster) fn expect_return(&self, node: &str) {
         self.record(node).is_leaving = false;
     }
@@ -160,7 +162,7 @@ impl CommandRunner {
         self.record(node).is_leaving
     }
 
-    /// A node has left for good: it is not away, and nothing is to be healed.
+    /// Forgets a node that has left for good. It no longer counts as unavailable, and has nothing to heal.
     pub(in crate::target::cluster) fn forget(&self, node: &str) {
         let faulted = self.record(node).faulted;
         *self.record(node) = NodeRecord { faulted, is_leaving: true, ..NodeRecord::default() };
@@ -188,7 +190,7 @@ impl CommandRunner {
         node: &str,
         command: &str,
     ) -> Result<(), String> {
-        // The file may have changed since.
+        // Fail if the file has changed, and no longer manages this node by commands.
         self.commands(node)?;
 
         let in_flight = self.turn(node).await;

@@ -1,8 +1,8 @@
-//! Runs `tear-down` only if `set-up` has created the cluster. `exists` shows that; without it, no node may have existed.
+//! Runs `tear-down` only if `set-up` has created the cluster, so that it never destroys older data.
 //!
-//! No node may have run before `set-up`. Besides, `exists` must have failed three times, where a probe that could not ask
-//! does not count. Without `exists`, every endpoint must have refused connections or been unreachable, and no `status`
-//! succeeded. A Compose `down` with `-v` or `--volumes` never runs without it.
+//! No node may have run before `set-up`. In addition, `exists` must have run and failed three times. Without `exists`,
+//! every endpoint must have refused connections or been unreachable, and no `status` may have succeeded. A Compose
+//! `down` with `-v` or `--volumes` never runs without `exists`.
 
 use growler_nemesis::cluster::NodeName;
 
@@ -14,12 +14,13 @@ use crate::target::cluster::transport::{Contact, FailureKind};
 const SET_EXISTS: &str = "set `exists` to a command that succeeds if the nodes' data is already there";
 
 impl CommandRunner {
-    /// The node ran before `set-up`. No other evidence overrides that.
+    /// Records that the node ran before `set-up`, which rules out `tear-down` whatever else is observed.
     pub(in crate::target::cluster) fn note_running(&self, node: &str) {
         *self.existence.lock() = Existence::Present(format!("{node} existed before set-up"));
     }
 
-    /// Call it before `set-up`, with what the external nodes show.
+    /// Decides whether the cluster already exists, from `exists` and the `observations` of its external nodes. Call it
+    /// before `set-up`.
     pub(super) async fn note_existence(&self, observations: &[(&NodeName, Observation)]) {
         for (node, seen) in observations {
             let is_in_doubt = matches!(seen, Observation::StatusFailedAlone(_));
@@ -42,7 +43,8 @@ impl CommandRunner {
         *self.existence.lock() = existence;
     }
 
-    /// Decides without `exists`. Data can outlive its nodes, so the user is told what will run.
+    /// Decides from the observations alone, in a file without `exists`. Data can outlive its nodes, so it warns that
+    /// `tear-down` will run.
     fn infer_existence(&self, observations: &[(&NodeName, Observation)]) -> Existence {
         if let Some((node, _)) = observations.iter().find(|(_, seen)| !seen.is_absent()) {
             return Existence::Present(format!("{node} may have existed before set-up ({SET_EXISTS})"));
@@ -97,7 +99,8 @@ impl CommandRunner {
     }
 }
 
-/// A released example had `docker compose down -v`, so a user may have copied it without meaning to lose data.
+/// Whether a script runs `docker compose down -v`. Users may have copied that from a released example, without meaning
+/// to lose data.
 fn removes_compose_volumes(script: &str) -> bool {
     let script = script.replace("\\\n", " ");
     script.to_lowercase().contains("compose") && script.split(['\n', ';', '&', '|']).any(is_down_with_volumes)

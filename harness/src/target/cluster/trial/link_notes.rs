@@ -9,7 +9,8 @@ use growler_nemesis::internal::{LinkDoubts, NodePair};
 use crate::target::cluster::OwnCluster;
 
 impl OwnCluster {
-    /// The notes for an executed plan. Only the nodes of a cluster file can take a route that growler does not know.
+    /// Notes on the cuts of an executed plan that may have leaked. Only a cluster file's nodes can have routes unknown
+    /// to growler.
     pub(crate) fn link_notes(plan: &Plan) -> Vec<Note> {
         sentences(plan).into_iter().map(Note::remark).collect()
     }

@@ -1,4 +1,4 @@
-//! Names the processes that nodes have lost beside their managers, for runs and for `doctor`.
+//! Reports the processes that have died on a node while its manager process lived on, for runs and for `doctor`.
 
 use std::time::Instant;
 
@@ -14,7 +14,8 @@ pub(crate) struct ProcessHealth {
 }
 
 impl OwnCluster {
-    /// The losses since the last call that growler cannot check.
+    /// Notes on the processes that have died since the last call, and that only a node's `cgroup` names. Growler cannot
+    /// tell whether those should have kept running.
     pub(crate) fn take_cgroup_notes(&self) -> Vec<Note> {
         let Some(agents) = self.nodes.agents.get() else { return Vec::new() };
 
@@ -28,7 +29,7 @@ impl OwnCluster {
         notes
     }
 
-    /// Gives the managers `deadline` to replace what the trials have cost them.
+    /// Waits up to `deadline` for the nodes' managers to replace the processes that died in the trials, and reports the rest.
     pub(crate) async fn await_processes(&self) -> ProcessHealth {
         let mut health = ProcessHealth::default();
         let Some(agents) = self.nodes.agents.get() else { return health };

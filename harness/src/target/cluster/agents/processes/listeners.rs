@@ -1,4 +1,4 @@
-//! Whether a node with an agent listens: at its own endpoint, or else as its agent sees it.
+//! Checks whether a node with an agent listens: at its own endpoint, or else by the sockets that its agent sees.
 
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
@@ -25,7 +25,8 @@ impl Agents {
         self.file.own_endpoint(&node.config.spec.name).map(|_| node.endpoint.as_str())
     }
 
-    /// A forwarded port or a gateway may be there for a dead node, so only the node's own response counts.
+    /// Whether the node's own endpoint responds to HTTP. A forwarded port or a gateway may outlive the node, so an
+    /// accepted connection does not count, and neither do the statuses 502 to 504.
     pub(in crate::target::cluster::agents) fn responds(
         &self,
         node: &AgentNode,
@@ -38,7 +39,8 @@ impl Agents {
         }
     }
 
-    /// If `pid` has found nothing after `start`, only the node's endpoint shows whether something runs.
+    /// Succeeds if the node's endpoint refuses connections. If `pid` found nothing after `start`, only that shows that
+    /// nothing runs.
     pub(super) async fn confirm_absence(&self, node: &AgentNode) -> Result<(), String> {
         const UNKNOWN: &str = "it may be running, but `pid` did not name it when it was started";
 
@@ -94,7 +96,7 @@ impl Agents {
             .map_or(Ok(()), |port| Err(Unhealthy::Failed(format!("its process does not listen on {port}"))))
     }
 
-    /// The other nodes that only their agents can show to be unavailable.
+    /// The unhealthy nodes, other than `target`, that have no endpoint of their own, so that only their agents can show it.
     pub(super) async fn unhealthy_without_endpoint(&self, target: &str) -> Vec<&NodeName> {
         let others =
             self.nodes.keys().filter(|name| *name != target && self.file.own_endpoint(name).is_none());
@@ -104,9 +106,11 @@ impl Agents {
     }
 }
 
-/// What a node lacks of the ports that it had `before`, given those that `all` nodes had.
+/// Names a required port on which a node no longer listens. `before` holds its ports before the first fault, and `all`
+/// those of every node.
 ///
-/// A port may be random, or open only on a leader. So a node needs those that all nodes had, and as many as each had.
+/// A port may be random, or open only on a leader. So a node needs the ports that all nodes had, at least one of its own, and as
+/// many as the node with the fewest. For example, if the nodes had {80, 81} and {80}, the first may close 81, but not 80.
 fn missing_port(now: &Ports, before: &Ports, all: &[Ports]) -> Option<String> {
     let listening = || all.iter().filter(|ports| !ports.is_empty());
     let fewest = listening().map(Ports::len).min().unwrap_or(0);

@@ -1,9 +1,11 @@
-//! A heal's start of a node, until it is verified. It is never killed, and not repeated while one of its processes lives.
+//! Tracks a *pending start*: a heal's `start` command, until the node is verified to run. The command is never killed,
+//! and is not repeated while one of its processes lives.
 //!
-//! Its mark is kept beside the journal, so that this also holds for `clean` and the next run.
+//! Its processes are recognized by a *mark*, a variable in their environment. The mark is stored beside the journal, so
+//! that `clean` and the next run respect it too.
 //!
-//! The mark is a variable in the environment, so processes behind `sudo`, `env -i` or a new process title are missed. A node
-//! that stays down while one of them lives gives `environment`, which names the process.
+//! Processes behind `sudo`, `env -i` or a new process title lose the mark, and are missed. A node that stays down while
+//! a marked process lives gives `environment`, which names the process.
 
 use std::fs::{self, File};
 use std::path::PathBuf;
@@ -15,7 +17,7 @@ use crate::target::cluster::command_runner::{CommandRunner, InFlight, render};
 use crate::target::cluster::transport::FailureKind;
 
 impl CommandRunner {
-    /// `entry` tells a node's rollback from its restart.
+    /// The file of a pending start's mark. `entry` distinguishes a node's rollback from its restart.
     fn mark_path(&self, entry: &str) -> Option<PathBuf> {
         let journal = &self.journal.path;
         journal
@@ -72,7 +74,7 @@ impl CommandRunner {
             return Ok(());
         }
 
-        // Apart if the file still has these commands, so that a pending start implies a finished kill.
+        // If the file still has these commands, run them separately, so that a pending start implies a finished kill.
         if self.rollback_command(node).is_ok_and(|current| current == command) {
             let commands = self.commands(node)?;
             let kill = render("kill", &self.places[node], &commands.kill)?;
@@ -85,7 +87,7 @@ impl CommandRunner {
         }
 
         let sent = self.send_start(entry, command, in_flight).await;
-        // The node may still be the other version, so only another rollback can verify this one.
+        // Unless it is dead, the node may still run the upgraded version, so the next attempt must repeat the whole rollback.
         if sent.is_err() && !self.observe(node).await.shows(ProcessState::Dead) {
             self.forget_pending_start(entry);
         }
@@ -102,7 +104,8 @@ impl CommandRunner {
         }
     }
 
-    /// Gives the pending start another `deadline`. Returns whether the node runs: if not, it may be started again.
+    /// Waits another `deadline` for the pending start. Returns true if the node runs, and false if it may be started
+    /// again. Fails while a process of that start lives.
     pub(super) async fn await_pending_start(
         &self,
         entry: &str,
