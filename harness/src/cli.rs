@@ -1,4 +1,4 @@
-//! The command line: one file a command. The options of a test are in [`crate::spec`].
+//! The command line, with one module for each command. The options of a test are in [`crate::spec`].
 
 mod access;
 mod agent;

@@ -30,7 +30,7 @@ pub(crate) struct Access {
 }
 
 impl Access {
-    /// These endpoints, with these options.
+    /// Adds the CA certificate and the AWS settings of these options to the endpoints.
     fn endpoints(&self, given: Endpoints) -> Endpoints {
         Endpoints { cacert: self.cacert.clone(), aws: self.aws.clone(), ..given }
     }
@@ -40,12 +40,12 @@ impl Access {
         self.endpoints(Endpoints { urls, ..Endpoints::default() }).check(self.allow_remote).usage()
     }
 
-    /// The same for an external client, which may speak any protocol.
+    /// Like `check`, for an external client, which may speak any protocol.
     pub(crate) fn check_for_client(&self, urls: Vec<String>) -> Result<(), CommandError> {
         Endpoints { urls, ..Endpoints::default() }.check_for_client(self.allow_remote).usage()
     }
 
-    /// A client of these values of `--endpoint`, without any cap.
+    /// Creates a DynamoDB client for these values of `--endpoint`, without spending caps.
     pub(crate) async fn client(&self, values: &[String]) -> Result<Client, CommandError> {
         let access = self.endpoints(Endpoints::parse(values).usage()?).with_proxy();
         access.check(self.allow_remote).usage()?;

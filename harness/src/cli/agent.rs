@@ -24,7 +24,7 @@ pub(crate) struct AgentCommand {
 
 impl AgentCommand {
     pub(crate) fn run(self) -> Result<Verdict, CommandError> {
-        // One thread: children that must die with the agent die with the thread that spawned them.
+        // Use a single thread: a child that must die with the agent in fact dies with the thread that spawned it.
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().environment()?;
         let outcome = if self.watchdog {
             runtime.block_on(watch_agent(&self.state_dir))
@@ -32,7 +32,7 @@ impl AgentCommand {
             runtime.block_on(serve_agent(&self.state_dir, self.watchdog_command().environment()?))
         };
 
-        // A read from a silent connection never returns.
+        // Do not wait for the runtime's tasks, since a read from a silent connection never returns.
         runtime.shutdown_background();
         outcome.environment().map(|()| Verdict::Pass)
     }

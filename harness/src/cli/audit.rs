@@ -102,7 +102,7 @@ impl AuditCommand {
         }
         let overlap = match &cluster {
             Some(cluster) if !cluster.is_ours() => Overlap::Serial,
-            // The bundled store deletes an expired item at once.
+            // The bundled store deletes an expired item at once, so there is no wait for expiry to overlap with.
             None if self.endpoint.is_empty() => Overlap::Parallel,
             _ => Overlap::BesideExpiry,
         };
@@ -154,7 +154,8 @@ impl AuditCommand {
         self.publish(reports)
     }
 
-    /// The run of `api` decides itself whether an update without a time covers the whole sweep.
+    /// The cases that the `api` run must finish, if any. For a baseline update without `--time`, that run itself
+    /// decides whether to cover the whole sweep.
     fn api_cases(&self) -> Option<ApiCases> {
         let is_whole_update = self.known.baseline_update && self.time.is_none();
         self.case.clone().map(ApiCases::Pattern).or(is_whole_update.then_some(ApiCases::OfUpdate))
@@ -173,7 +174,7 @@ impl AuditCommand {
         Ok(verdict)
     }
 
-    /// Passes on the options that the audit defines itself. Up to `parallel` runs share the rate.
+    /// Adds the options that the audit defines itself to those of its runs. `--rate` is divided among `parallel` runs.
     fn add_own_options(&mut self, parallel: u32) {
         let options = [
             ("endpoint", (!self.endpoint.is_empty()).then(|| json!(self.endpoint))),

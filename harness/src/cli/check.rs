@@ -1,7 +1,8 @@
-//! `growler check`: checks a recorded history, and runs nothing but the `--model-command` that it is given.
+//! `growler check`: checks a recorded history, and executes nothing except the `--model-command` that it is given.
 //!
-//! A bare history must pass its checks and contain an `ok` operation. A run gets its whole verdict again: the checks are
-//! repeated, and everything else comes from its files ([`RecordedRun`]). `--model` and `--promise` change only the checks.
+//! A *bare* history, which has no run directory, must pass its checks and contain an `ok` operation. A run gets its
+//! whole verdict again: the checks are repeated, and everything else comes from its files ([`RecordedRun`]). `--model`
+//! and `--promise` change only the checks.
 
 mod completions;
 mod initial;
@@ -122,7 +123,7 @@ pub(crate) struct CheckCommand {
 struct Prepared {
     loaded: Loaded,
     checks: Checks,
-    /// The history without impossible values. What is malformed in it is a mistake in the file.
+    /// The history without the impossible values that the system returned. Anything malformed in it is a mistake in the file.
     well_typed: &'static History<'static>,
     /// The requested consistency model, if the history has no invocations.
     untimed_promise: Option<String>,
@@ -138,9 +139,9 @@ impl CheckCommand {
         }
 
         suit_pages_to(&self.history);
-        // First, so that a run of a newer release is reported as such.
+        // Read the run's record first, so that a run of a newer release is reported as such.
         let run = RecordedRun::of(&self.history).usage()?;
-        // Work that exceeds a limit goes on until the process ends.
+        // Leak both, because work that exceeds a limit is left running and still uses them.
         let command: &'static Self = Box::leak(Box::new(self));
         let run: Option<&'static RecordedRun> = run.map(|run| &*Box::leak(Box::new(run)));
         let memory = MemoryLimit::watch(command.memory_limit);
@@ -203,11 +204,11 @@ impl CheckCommand {
         Ok((results, history))
     }
 
-    /// What is known of a history that could not be read to its end.
+    /// An undecided result for a history that could not be read to its end.
     fn unread(&self, run: Option<&RecordedRun>, why: &str) -> Checked {
         let mut evaluation = Evaluation::default();
         evaluation.reports.insert("reading".to_owned(), CheckResult::undecided(why).into());
-        // The verdict of a run without operations shows no checks.
+        // Record the reason separately too, because the verdict of a run without operations does not show its checks.
         let unfinished =
             run.map(|_| (Verdict::Unknown, format!("the history was not read to its end: {why}")));
 
@@ -249,11 +250,12 @@ impl CheckCommand {
     fn prepare(&self, run: Option<&RecordedRun>, memory: &MemoryLimit) -> Result<Prepared, CommandError> {
         let test = run.map(|run| &run.test);
         let Imported { format, recording, is_untimed, implied_promise: implied } = self.read(test, memory)?;
-        // Without a successful read, a set cannot be told from a counter.
+        // The reader has already recognized a set. Inference could not tell it from a counter without a successful read.
         let model =
             if implied.is_some() { "set".to_owned() } else { self.model(&recording.events, format, test)? };
         let loaded = Loaded::new(recording).with_context(|| self.no_history(&model)).usage()?;
         let history = loaded.history;
+        // The consistency model is the given one, else the run's, else the one that the history implies, else the default.
         let recorded = test.map(|test| &test.promise).filter(|name| !name.is_empty());
         let promise = self.promise.as_ref().or(recorded).map(String::as_str).or(implied);
         let promise = promise.unwrap_or_else(|| growler_checker::default_promise(&model));
@@ -275,6 +277,7 @@ impl CheckCommand {
         options.terms = recorded_terms(test, promise, self.promise.is_some(), self.bounds);
         options.strict_indexes =
             test.map_or(self.bounds, |test| self.bounds.or_recorded(test)).strict_indexes;
+        // Choose the checks: those of the user's own model, or the built-in ones.
         let custom = self.custom_checks(&model, test).usage()?;
         let is_built_in = custom.is_none();
         let plan = match custom {
@@ -291,7 +294,7 @@ impl CheckCommand {
         {
             remarks.push(Note::remark(dynamodb::NOT_APPLICABLE));
         }
-        // What the system returned is a finding, not a mistake in the file.
+        // An impossible value from the system is a finding, not a mistake in the file, so leave those out of the validation.
         let well_typed = match without_impossible_values(&model, history) {
             Some(events) => {
                 Loaded::new(Recording { events, ..Recording::default() })
@@ -315,7 +318,7 @@ impl CheckCommand {
         Ok(Prepared { loaded, checks, well_typed, untimed_promise, remarks, assessment })
     }
 
-    /// Whether the options leave it open that the history is of a set.
+    /// Whether the history may be read as that of a set, because the options name no other model.
     fn may_be_set(&self) -> bool {
         self.model_command.is_none() && self.model.as_deref().is_none_or(|model| model == "set")
     }
@@ -331,7 +334,7 @@ impl CheckCommand {
         }
         let linked = linked::model_of(model, test)?;
         if linked.is_none() && model == model_command::NAME {
-            // The run may come from anybody.
+            // Never execute the recorded command: the run's files may come from anybody.
             let recorded = test.and_then(|test| test.values_of("model-command").pop()).unwrap_or_default();
             anyhow::bail!(
                 "the run's model is the command `{recorded}`, and growler executes nothing from a run's files; \
@@ -376,7 +379,7 @@ impl CheckCommand {
         format!("{} is not a valid {model} history", self.history.display())
     }
 
-    /// Adds the file and the line to an error about an operation that the model lacks.
+    /// Turns an error about an operation into a usage error that names the file and, if it can be found, the line.
     fn at_line(
         &self,
         loaded: Loaded,
@@ -386,7 +389,7 @@ impl CheckCommand {
         let Err(error) = result else { return Ok(()) };
         let how = Interpretation { format: self.format, order: self.order, ..Interpretation::default() };
         let place = growler_checker::accounting::event_of(&error).and_then(|index| {
-            // This takes the whole history into memory.
+            // This fallback loads the whole file, so it is not used for a long history.
             let in_any_format =
                 || growler_results::locate::event(&self.history, self.format, self.order, index);
             how.locate(&self.history, index).or_else(|| loaded.long().is_none().then(in_any_format)?)
@@ -445,7 +448,7 @@ impl CheckCommand {
         Ok(runtime.block_on(Checks { memory: Some(memory), ..checks }.run(over, say)))
     }
 
-    /// Writes the page, if one is wanted. Without the memory for its operations, the verdict says so.
+    /// Writes the HTML report of `--page`. If memory is too short, it has no operations, and the verdict says so.
     fn write_page(
         &'static self,
         history: Option<Loaded>,

@@ -95,7 +95,7 @@ impl CleanCommand {
     async fn clean(&self) -> Result<Verdict, CommandError> {
         let clients = self.access.client(&self.endpoint).await?.by_region().environment()?;
         let mut regions = Vec::new();
-        // Replicas go before the table that seeded them.
+        // Go through the regions in reverse, so that replicas are deleted before the table that seeded them.
         for client in clients.iter().rev() {
             let scope = Scope { client, table: self.table.as_deref() };
             let found = match &self.run {
@@ -131,7 +131,7 @@ impl CleanCommand {
         Ok(if is_failure { Verdict::Environment } else { Verdict::Pass })
     }
 
-    /// Gives runs that seem to have ended the time to write a heartbeat.
+    /// Before anything is deleted, waits for `--watch`, so that a run which only seems to have ended can write a heartbeat.
     async fn watch(&self, mut found: impl Iterator<Item = &Leftover>) {
         // A named run without a heartbeat is not under load, so there is nothing to watch.
         let is_watched = |leftover: &Leftover| matches!(leftover.status, Status::Abandoned { mark, .. } if mark.is_some() || self.run.is_none());

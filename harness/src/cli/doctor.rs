@@ -23,7 +23,7 @@ use crate::target::{OwnCluster, Trial, enter_namespaces};
 const LOAD: &str = "A run sends requests as fast as the server responds; limit them with --rate, --max-requests, \
      --max-write-units and --max-read-units.";
 
-/// The mechanisms that a cluster file can opt into, with a fault that needs each and its name as a backend.
+/// The mechanisms that a cluster file can opt into, as `(a fault that needs it, its backend's name, the mechanism)`.
 const OPTIONAL: [(&str, &str, Mechanism); 3] = [
     ("packet", "namespaces", Mechanism::Namespaces),
     ("clock", "vdso", Mechanism::Clocks),
@@ -76,7 +76,7 @@ struct ClientTrial {
 
 impl ClientTrial {
     async fn run(file: &Arc<ClusterFile>, cluster: &OwnCluster, logs: &Path) -> Option<Self> {
-        // A program with its own client never runs the file's.
+        // A program with a linked client never runs the file's `client`.
         let command = file.client.as_ref().filter(|_| crate::linked::INSTALLED.get().is_none())?;
         Some(try_client(file, command, &cluster.endpoints, logs).await.into())
     }
@@ -123,7 +123,7 @@ impl DoctorCommand {
     }
 
     fn machine(&self, mut findings: Vec<Finding>) -> Result<Verdict, CommandError> {
-        // What a cluster file must opt into does not decide the exit code.
+        // Decide the exit code first: the optional mechanisms do not affect it.
         let verdict = if findings.iter().all(|f| f.works) { Verdict::Pass } else { Verdict::Environment };
         findings.extend(OPTIONAL.map(|(fault, backend, mechanism)| match mechanism.probe() {
             Ok(reason) => Finding { fault, backend, works: true, reason, unlock: None },
@@ -240,7 +240,7 @@ impl DoctorCommand {
         })
     }
 
-    /// Prints the policy of the workloads that the endpoint supports, including those that were denied.
+    /// Prints the IAM policy for the workloads that the endpoint supports, including those that lacked a permission.
     fn needs(&self, url: &str, found: &[Offer]) {
         let supported =
             found.iter().filter(|offer| !matches!(offer.answer, Err(SetUpError::Unsupported { .. })));

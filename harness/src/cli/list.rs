@@ -56,7 +56,7 @@ impl ListCommand {
         Ok(Verdict::Pass)
     }
 
-    /// There are thousands, so a pattern lists only their ids, as it does without one.
+    /// Lists the cases of `api`. There are thousands, so by default only IDs are printed, unless a single case is named.
     fn list_cases(&self) -> Result<Verdict, CommandError> {
         let ids = matching_cases(self.name.as_deref().unwrap_or("*")).usage()?;
         if self.json {
@@ -116,7 +116,7 @@ fn workloads() -> serde_json::Result<Value> {
     crate::spec::workloads().map(row).collect()
 }
 
-/// They include those that only an external client can be checked against.
+/// The consistency models under which a workload cannot be checked in batches, including those of its external-client form.
 fn promises_that_need_whole_history(workload: &Description) -> Vec<&'static str> {
     let external = growler_workloads::external::workloads().iter().find(|other| other.name == workload.name);
     let mut promises = workload.promises.to_vec();
@@ -144,7 +144,7 @@ fn summaries(rows: &[Value]) -> Vec<String> {
         let about = plain_text(&row["about"]);
         let end = [": ", "; "].iter().filter_map(|mark| about.find(mark)).min().unwrap_or(about.len());
         let store = match row["stores"].as_array().map(Vec::as_slice) {
-            // A workload also runs on endpoints, so a store's name would mislead there.
+            // Name the store only for rows that are not workloads. A workload also runs on endpoints, so the name would mislead.
             Some([only]) if row["promised"].is_null() => format!(" [{}]", plain_text(only)),
             Some([]) if row["promised"].is_array() => " [needs --client]".to_owned(),
             _ => String::new(),

@@ -40,7 +40,7 @@ const ADVICE: [(&[&str], &[&str], &str); 9] = [
     (&["test", "audit", "watch"], &["no-faults", "no-nemesis"], "did you mean `--faults none`?"),
 ];
 
-/// So many commands are named as having an option.
+/// The most commands that a tip names as having an option.
 const OWNERS_MAX: usize = 3;
 
 /// A wrong command line, and the command in which clap rejected it.
@@ -51,7 +51,7 @@ struct Mistake<'a> {
     words: &'a [String],
 }
 
-/// Gives the error of `root` about these words, which lack the program's name, growler's tip instead of clap's.
+/// Replaces clap's tip in `error` with growler's. `words` are the arguments without the program's name.
 pub(crate) fn with_tip(mut error: clap::Error, mut root: Command, words: &[OsString]) -> clap::Error {
     let words: Vec<String> = words.iter().map(|word| word.to_string_lossy().into_owned()).collect();
     let kind = error.kind();
@@ -97,7 +97,7 @@ fn texts(error: &clap::Error, kind: ContextKind) -> Vec<String> {
     }
 }
 
-/// The last command that the words name before the wrong one.
+/// The subcommand in which parsing failed: the last one that the words name before the `wrong` word.
 fn rejecting_command<'c>(root: &'c Command, words: &[String], wrong: &str) -> &'c Command {
     let before = words.iter().take_while(|word| !is_option(word, wrong));
     let mut command = root;
@@ -188,7 +188,7 @@ impl Mistake<'_> {
         best.or_else(|| self.option_of_others(name)).or_else(|| self.operand_with_hyphen())
     }
 
-    /// Where an option of `growler test` goes, in a command that starts tests.
+    /// A tip on where an option of `growler test` goes in a command that starts tests, such as `suite` or `replay`.
     fn passed_on_option(&self, word: &str) -> Option<String> {
         let names: Vec<_> = TestOptions::definitions().map(|(name, _)| name).collect();
         let [name] = hint::suggestions(Topic::OptionOf("test"), word, &names)[..] else { return None };
@@ -208,7 +208,7 @@ impl Mistake<'_> {
         }
     }
 
-    /// The commands that do have this option.
+    /// A tip that names other commands which have this option.
     fn option_of_others(&self, name: &str) -> Option<String> {
         let owners = subcommands_of(self.root).filter(|command| offers(command, name)).take(OWNERS_MAX);
         let owners: Vec<_> = owners.map(|command| format!("`growler {}`", command.get_name())).collect();
@@ -220,7 +220,7 @@ impl Mistake<'_> {
         })
     }
 
-    /// Where a word with a leading hyphen goes, in the commands whose operands may have one.
+    /// A tip on passing an operand that begins with a hyphen, for the commands whose operands may.
     fn operand_with_hyphen(&self) -> Option<String> {
         match self.command.get_name() {
             "app" => self.stray_word(""),
@@ -229,7 +229,7 @@ impl Mistake<'_> {
         }
     }
 
-    /// For an operand that the command does not take.
+    /// A tip for an operand that the command does not take.
     fn stray_word(&self, word: &str) -> Option<String> {
         if self.command.get_name() == "app" {
             return Some("the command to test follows `--`, as in `growler app -- npm test`".to_owned());
@@ -251,7 +251,7 @@ impl Mistake<'_> {
         Some(format!("did you mean `--{option} {word}`?"))
     }
 
-    /// The option with a comma-separated list whose value this word follows.
+    /// The list option that `word` probably belongs to, if it was separated by a space: `faults` in `--faults kill pause`.
     fn list_before(&self, word: &str) -> Option<&str> {
         let three = self.words.windows(3).find(|three| three[2] == word && !three[1].starts_with('-'))?;
         let name = three[0].strip_prefix("--").filter(|_| may_share_a_list(&three[1], word))?;
@@ -278,7 +278,7 @@ impl Mistake<'_> {
     }
 }
 
-/// False if the word names something of another kind than the list's last value.
+/// Whether `word` could be another element of `list`. False if it names another kind of thing than the list's last value.
 fn may_share_a_list(list: &str, word: &str) -> bool {
     let last = list.rsplit(',').next().unwrap_or_default();
     let catalogues: Vec<What> = What::containing(word).collect();

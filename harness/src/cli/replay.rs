@@ -74,7 +74,7 @@ impl ReplayCommand {
             return Ok(verdict(&runs?));
         }
         let runs = runs.inspect_err(|e| warn(&format!("growler: {}", e.describe())));
-        // No verdict has the code 125. Every child has been reaped.
+        // Exit directly, since no verdict has the code 125. That is safe, because every child has been reaped.
         std::process::exit(runs.map_or(SKIP, |runs| bisect_code(&runs)).into())
     }
 
@@ -97,14 +97,14 @@ impl ReplayCommand {
         if self.dry_run && !session.original.candidate.has_faults() {
             session.discard();
         } else if self.dry_run {
-            // The run's own plan cannot stand in: its times do not count from the main phase.
+            // The run's own `plan.json` cannot be used instead, because its times do not count from the main phase.
             say(&format!("wrote {}, which the command needs", session.plan().display()));
         }
         if self.dry_run && !self.source.json {
             print(&command_line(&command));
             return Ok(Vec::new());
         }
-        // Not silenced by --quiet: the options may be somebody else's.
+        // Print this even with `--quiet`, since the recorded options may be somebody else's.
         warn(&format!("replaying: {}", command_line(&command)));
         let runs = self.repeat(|number| self.replay_once(&session, number));
         let meaning = meaning_of_passes(&session.original, &runs).filter(|_| self.source.keeps_test());
@@ -117,7 +117,7 @@ impl ReplayCommand {
             Some(anomaly) => tested.results.as_ref().is_some_and(|results| shows(results, anomaly)),
             None => tested.verdict == Verdict::Violation,
         };
-        // A signal may come as the child ends by itself.
+        // Check for an interruption separately, since the signal may arrive just as the child ends by itself.
         let stopped = session.is_interrupted();
         let verdict = if stopped { tested.verdict.combine(Verdict::Interrupted) } else { tested.verdict };
         let run = tested.results.as_ref().and_then(|results| results.run.clone());
@@ -140,7 +140,7 @@ impl ReplayCommand {
             print(&commands);
             return Ok(Vec::new());
         }
-        // The directory may come from anybody.
+        // The directory may come from anybody, so its recorded commands run only with `--allow-commands`.
         if !self.dry_run && !source.allow_commands && (set_up.is_some() || source.overrides.is_empty()) {
             return Err(anyhow!(
                 "this would run a recorded command: {commands}; add --allow-commands if you trust it"
@@ -167,7 +167,7 @@ impl ReplayCommand {
         self.report(runs, &command, Some(&replay.kind), None)
     }
 
-    /// Calls `once` with the number of each run. It also returns whether the user has interrupted.
+    /// Calls `once` with the number of each run, until the options say to stop. `once` also returns whether the user interrupted.
     fn repeat(&self, mut once: impl FnMut(u32) -> (Replayed, bool)) -> Vec<Replayed> {
         let endless = self.until_fail && self.repeat.is_none();
         let count = if self.dry_run { 0 } else { self.repeat.unwrap_or(if endless { u32::MAX } else { 1 }) };
@@ -189,7 +189,7 @@ impl ReplayCommand {
         runs
     }
 
-    /// Prints the result, with the summary of the most telling run.
+    /// Prints the overall result, with the summary of one run: preferably one that reproduced the anomaly.
     fn report(
         &self,
         runs: Vec<Replayed>,
@@ -221,7 +221,7 @@ impl ReplayCommand {
     }
 }
 
-/// What it shows that every replay of a failing run passed.
+/// If every replay of a failing run passed, a sentence on how strongly that suggests a fix.
 fn meaning_of_passes(original: &Original, runs: &[Replayed]) -> Option<String> {
     if original.anomaly.is_none() || runs.is_empty() || verdict(runs) != Verdict::Pass {
         return None;
@@ -241,7 +241,7 @@ fn verdict(runs: &[Replayed]) -> Verdict {
 fn bisect_code(runs: &[Replayed]) -> u8 {
     match verdict(runs) {
         _ if runs.iter().any(|run| run.reproduced) => 1,
-        // Git aborts on 130, as Ctrl-C should.
+        // Ctrl-C should end the bisection, and git aborts on the exit code 130.
         _ if runs.iter().any(|run| run.verdict == Verdict::Interrupted) => Verdict::Interrupted.exit_code(),
         Verdict::Pass => 0,
         _ => SKIP,

@@ -1,4 +1,4 @@
-//! A verdict on the terminal.
+//! Prints a verdict and its summary on the terminal.
 
 use std::path::Path;
 
@@ -12,7 +12,7 @@ pub(crate) fn print_summary(summary: &Summary) {
     print_lines(summary.lines(layout()));
 }
 
-/// The same for a command that wrote a directory. Scripts read its path from the last line.
+/// Like `print_summary`, for a command that wrote a directory. Scripts read its path from the last line.
 pub(crate) fn print_with_directory(summary: &Summary, directory: &Path) {
     print_summary(summary);
     let page = directory.join("index.html");

@@ -45,7 +45,7 @@ impl ShrinkCommand {
         let (began, findings) = (Instant::now(), original.finding_times(&anomaly));
         let session = Session::begin(original, &self.source.out, "shrink")?;
         let first = &session.original.candidate;
-        // Not silenced by --quiet: the options may be somebody else's.
+        // Print this even with `--quiet`, since the recorded options may be somebody else's.
         warn(&format!("shrinking: {}", command_line(&session.command(first)?)));
         say(&format!("looking for {anomaly}, from {}, for up to {:?}", first.describe(), self.limits.budget));
 

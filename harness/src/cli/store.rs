@@ -123,7 +123,8 @@ impl StoreCommand {
         Ok(Verdict::Pass)
     }
 
-    /// The store that the options ask for, in the shape that its data directory records.
+    /// The store to run, and its nodes. If the data directory records a topology, that is used, and the options must
+    /// agree with it.
     fn shape(&self, stored: Option<Manifest>) -> Result<(Store, Vec<StoreNode>), CommandError> {
         let given = Topology { zones: self.zones, cells: self.cells, regions: self.regions, spares: 0 };
         let (nodes, topology) = match &stored {
@@ -150,7 +151,8 @@ impl StoreCommand {
         Ok((store, roster))
     }
 
-    /// Whether one node is the default. The data of an earlier release does not say how many it had.
+    /// Whether `--nodes` defaults to 1, as it does with `--deviations`. Not with `--zones`, nor for the data of an
+    /// earlier release, which does not record its number of nodes.
     fn is_alone(&self) -> bool {
         !self.deviations.is_empty()
             && self.zones.is_none()
@@ -165,9 +167,9 @@ impl StoreCommand {
         roster: &[StoreNode],
         has_started: bool,
     ) -> anyhow::Result<()> {
-        // Before the secret is replaced, which the running store still needs.
+        // Check this before the secret is replaced, which a running store still needs.
         ensure!(!control::is_served(data), "another store is running in {}", data.display());
-        // Cells and regions would hide the tables that exist, and zones would be ignored.
+        // On an earlier release's data, cells and regions would hide the existing tables, and zones would be ignored.
         ensure!(
             !Manifest::is_missing(data) || self.zones.or(self.cells).or(self.regions).is_none(),
             "the store in {} was created without --zones, --cells and --regions",
@@ -176,7 +178,7 @@ impl StoreCommand {
         if has_started {
             report_lost_data(data, roster);
         } else {
-            // A first start that is interrupted must not look like the data of an earlier release.
+            // Write the manifest now, so that an interrupted first start does not look like the data of an earlier release.
             Manifest::new(chosen, roster.to_vec(), false).write(data)?;
         }
         migrate_nodes(data, roster)
@@ -187,7 +189,7 @@ impl StoreCommand {
         let policy = (!self.deviations.is_empty())
             .then(|| deviations::policy(&self.deviations, seed, self.style, self.data.is_some()));
         let policy = policy.transpose().usage()?;
-        // The user's own settings come later, and win.
+        // Put the deviations' settings first, so that the user's own override them.
         self.set.splice(..0, policy.iter().flat_map(store_settings));
         let stored = self.data.as_deref().map(Manifest::read).transpose().environment()?.flatten();
         let is_of_earlier_release = self.data.as_deref().is_some_and(Manifest::is_missing);
@@ -239,7 +241,7 @@ impl StoreCommand {
         if let Some(backend) = backend {
             backend.stop().await;
         }
-        // One may have ended just before Ctrl-C.
+        // Look for crashes once more, since a node may have exited just before Ctrl-C.
         let died = store.cluster.processes.unexpected_exits();
         store.shut_down().await;
         match died.first() {
@@ -265,7 +267,8 @@ fn report_lost_data(data: &Path, roster: &[StoreNode]) {
     }
 }
 
-/// Nodes would migrate their own data, but a large directory can take longer than they are given to start.
+/// Migrates each node's data to the current format. Nodes would do that themselves, but a large directory can take
+/// longer than they are given to start.
 fn migrate_nodes(data: &Path, roster: &[StoreNode]) -> anyhow::Result<()> {
     for node in roster.iter().filter(|node| node.state.runs()).map(|node| &node.name) {
         let directory = data.join(node);
@@ -283,7 +286,7 @@ fn migrate_nodes(data: &Path, roster: &[StoreNode]) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// What to paste into a client.
+/// The lines that list the store's endpoints, with example commands to copy.
 fn how_to_use(endpoints: &[Endpoint], regions: &BTreeMap<String, String>) -> Vec<String> {
     let line = |endpoint: &Endpoint| {
         let region = regions.get(&endpoint.name).map(|region| format!(" {region}")).unwrap_or_default();

@@ -107,7 +107,7 @@ pub(crate) fn publish(mut reports: Reports, json: bool) -> Result<Verdict, Comma
     Ok(verdict)
 }
 
-/// Prints the runs' notes on standard error, for when standard output is JSON that nobody may read.
+/// Prints the runs' notes on standard error. With `--json` they would otherwise appear only in output that nobody may read.
 pub(crate) fn warn_of_notes(suite: &SuiteFile) {
     suite.note_lines().for_each(|note| terminal::warn(&format!("note: {note}")));
 }

@@ -38,7 +38,7 @@ pub(crate) struct WatchCommand {
     test: TestOptions,
 }
 
-/// An option of `growler test` that means something else here.
+/// Replaces the help of a `growler test` option that means something else in a watch.
 fn told(arg: Arg, help: &'static str) -> Arg {
     arg.help(help).long_help(None::<&'static str>)
 }

@@ -1,6 +1,7 @@
-//! Checks of histories without invocations, which give each process's order and no real time.
+//! Checks histories that have only completions. They give each process's order, but no real-time order.
 //!
-//! A model that needs real time is checked without it. That can refute the model, and never prove it.
+//! A consistency model that needs real time is replaced by a weaker one that does not. A violation of the weaker one
+//! also violates the original, but a pass proves nothing about it.
 
 use growler_checker::internal::Report;
 use growler_checker::transactions::{LEVELS, Level, Within, find};
@@ -10,7 +11,7 @@ use serde_json::Value;
 pub(super) const NOTE: &str =
     "the history has no invocations: each process's order was used, and no real-time order";
 
-/// The strongest model that this one implies and that needs no real time.
+/// The strongest consistency model that `promise` implies and that needs no real time.
 pub(super) fn without_real_time(promise: &str) -> &str {
     let Some(level) = find(promise) else { return promise };
     let within = match level.within {
@@ -22,7 +23,7 @@ pub(super) fn without_real_time(promise: &str) -> &str {
     LEVELS.iter().find(is_it).map_or("read-uncommitted", |level| level.name)
 }
 
-/// Turns the result for [`without_real_time`] into that for `promise`.
+/// Converts the result of checking [`without_real_time`] into the result for `promise`.
 pub(super) fn restate(result: &mut Report, promise: &str) {
     let checked = without_real_time(promise);
     if checked != promise {
@@ -32,7 +33,7 @@ pub(super) fn restate(result: &mut Report, promise: &str) {
              was checked; record invocations, or pass --promise {checked}"
         ));
     }
-    // The lists of models took the order of lines for real time.
+    // Rebuild the lists of allowed and refuted models, which the check computed as if the order of lines were real time.
     let Some(allowed) = result.stats.remove("allowed") else { return };
     let refuted = result.stats.remove("refuted").unwrap_or_default();
     let has =

@@ -19,7 +19,7 @@ pub(super) fn assess(
     loaded: Loaded,
     run: Option<&RecordedRun>,
 ) -> anyhow::Result<Assessment> {
-    // Its figures would be wrong, and it cannot pass anyway.
+    // The figures of a truncated history would be wrong, and it cannot pass anyway.
     if loaded.recording.is_cut() {
         if run.is_some() || !given.is_empty() {
             crate::terminal::warning(
@@ -31,7 +31,7 @@ pub(super) fn assess(
 
     let operations = loaded.operations();
     let recorded = run.map(|run| run.test.values_of("slo")).unwrap_or_default();
-    // What the run itself accepted is no mistake, even if no such operation came about.
+    // Validate only new objectives: one that the run accepted is no mistake, even if its operation never occurred.
     let new: Vec<_> =
         given.iter().filter(|objective| !recorded.contains(&objective.to_string())).cloned().collect();
     if !new.is_empty() {
@@ -57,7 +57,7 @@ pub(super) fn assess(
         }
         plan => plan?,
     };
-    // A window may leave its watch's objectives undecided, but not those that it is asked about.
+    // A window may leave its watch's objectives undecided, but not those given to this command, so then treat it as a plain run.
     let test = TestFile { window: run.test.window.filter(|_| given.is_empty()), ..run.test.clone() };
     Ok(operations.assess(&objectives, Some((&test, &run.end)), plan.as_ref()))
 }

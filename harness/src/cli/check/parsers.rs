@@ -1,4 +1,4 @@
-//! The values of the options of `growler check`.
+//! Parsers for the option values of `growler check`.
 
 use std::convert::Infallible;
 

@@ -25,7 +25,7 @@ use crate::terminal::{print_json, say};
 /// A run's verdict and reasons, where they replace the recorded ones.
 struct Revision {
     verdict: Verdict,
-    /// Other verdicts that were not recorded. They may count even in a row that is not judged.
+    /// Secondary verdicts that the run did not have before. They may count even in a row whose result does not.
     also: Vec<Verdict>,
     reasons: Vec<String>,
 }
@@ -62,7 +62,7 @@ pub(super) fn check(directory: &Path, given: &Path, json: bool) -> Result<Verdic
     if json {
         print_json(&Versioned::new(&suite)).internal()?;
     } else {
-        // What the runs stored describes their recorded results.
+        // Details from the runs' own files describe the recorded results, so show them only if nothing has changed.
         let is_as_recorded =
             !is_revised && suite.notes == recorded_notes && suite.baselines == recorded_baselines;
         let runs = if is_as_recorded { SuiteRuns::read(&folder, &suite) } else { SuiteRuns::default() };
@@ -93,7 +93,7 @@ fn check_row(suite: &mut SuiteFile, row: usize, folder: &SuiteFolder, given: &Pa
                 revision(&run, *results, recorded.as_deref())
             }
         };
-        // A result that stands also counts as it did: an audit's expect-file is not among its files.
+        // Leave an unchanged run as it was counted. That cannot be recomputed, since an audit does not store its expect-file.
         let Some(revision) = revision else { continue };
 
         let run = &mut suite.rows[row].runs[at];
@@ -104,7 +104,7 @@ fn check_row(suite: &mut SuiteFile, row: usize, folder: &SuiteFolder, given: &Pa
         is_revised = true;
     }
 
-    // The others are the suite's own, such as a run's warnings.
+    // Drop the recorded notes that the new checks no longer produce. Keep the others, which the suite added, such as warnings.
     for by_row in [&mut suite.notes, &mut suite.minor_notes, &mut suite.not_tested] {
         let Some(listed) = by_row.get_mut(&name) else { continue };
         listed.retain(|note| !recorded_notes.contains(note) || current_notes.contains(note));
@@ -135,12 +135,12 @@ fn recheck(run: &Run, folder: &SuiteFolder, given: &Path) -> anyhow::Result<Rech
     };
 
     let recorded: Option<Box<Results>> = read_json(&directory.join("results.json")).unwrap_or_default();
-    // Only the set-up finds a limitation.
+    // Copy the limitation, which only a run's set-up can detect.
     results.limitation = recorded.as_ref().and_then(|recorded| recorded.limitation);
     Ok(Recheck::Done { results: Box::new(results), recorded })
 }
 
-/// None if the recorded result stands.
+/// The revision that the new `results` require. `None` if the verdict and the anomaly names are as recorded.
 fn revision(run: &Run, results: Results, recorded: Option<&Results>) -> Option<Revision> {
     let has_same_findings = recorded.is_some_and(|recorded| {
         names(recorded) == names(&results) && other_model(recorded, &results).is_none()
@@ -152,7 +152,7 @@ fn revision(run: &Run, results: Results, recorded: Option<&Results>) -> Option<R
     (!stands).then_some(Revision { verdict: results.verdict, also, reasons: results.reasons })
 }
 
-/// A run that cannot be checked does not pass, and a violation that failed the suite stays one.
+/// The revision of a run that could not be checked. It does not pass, and a violation that failed the suite stays one.
 fn unchecked(run: &Run, verdict: Verdict, why: String) -> Revision {
     let has_failed = run.verdict == Some(Verdict::Violation) && run.counts_as == run.verdict;
     let verdict = if has_failed { Verdict::Violation } else { verdict };
@@ -171,12 +171,12 @@ fn names(results: &Results) -> BTreeSet<&str> {
     results.checks.values().flat_map(|check| &check.anomalies).map(|anomaly| anomaly.kind.as_str()).collect()
 }
 
-/// This process's arguments, for one run and with `--json`.
+/// This process's arguments for checking one run: with `run` in place of the suite's path `given`, and with `--json`.
 fn arguments(given: &Path, run: &Path) -> Vec<OsString> {
     let mut words: Vec<OsString> = std::env::args_os().skip(1).collect();
     words.retain(|word| word != "--json" && word != "--");
 
-    // An option's value may be the same word, as in `check set --model set`.
+    // An option's value may be the same word, as in `check set --model set`, so prefer an occurrence that follows no option.
     let places = (1..words.len()).filter(|&at| words[at] == given.as_os_str());
     if let Some(at) = places.min_by_key(|&at| words[at - 1].to_string_lossy().starts_with("--")) {
         words.remove(at);

@@ -10,7 +10,7 @@ use crate::judge::Loaded;
 use crate::memory::MemoryLimit;
 
 impl CheckCommand {
-    /// Without the history, or the memory to search it, findings are shown by their sentences.
+    /// Builds the summary. Without the history, or the memory to search it, findings are shown as sentences, without operations.
     pub(super) fn summary(
         &'static self,
         results: &Results,
@@ -44,7 +44,7 @@ impl CheckCommand {
     }
 }
 
-/// This command, so that it also writes a report.
+/// This command line with `--page` added, as a suggestion for getting an HTML report.
 fn with_page() -> String {
     let mut arguments = crate::run::arguments();
     let end_of_options = arguments.iter().position(|word| word == "--").unwrap_or(arguments.len());

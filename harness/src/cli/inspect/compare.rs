@@ -56,7 +56,7 @@ pub(crate) struct CompareCommand {
     json: bool,
 }
 
-/// The sign is required, because `0.1` could mean 10 % or 0.1 %.
+/// Parses `10%` as 0.1. The percent sign is required except for `0`, because `0.1` could mean 10 % or 0.1 %.
 fn percent(text: &str) -> Result<f64, String> {
     let number = if text == "0" { Some(text) } else { text.strip_suffix('%') };
     let number = number.map(crate::spec::number).transpose()?;

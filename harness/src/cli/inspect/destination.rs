@@ -6,7 +6,7 @@ use anyhow::bail;
 use growler_results::internal::{BaselineFile, ResultDirectory};
 use growler_results::run::RunError;
 
-/// Rejects the path of such a file.
+/// Rejects an output path that is a baseline, or one of a result directory's own files.
 pub(super) fn check(option: &str, path: &Path) -> anyhow::Result<()> {
     if ResultDirectory::owns(path) {
         bail!("{option} {}: that is one of a run's own files; choose another name", path.display());
@@ -21,12 +21,12 @@ fn is_baseline(path: &Path) -> bool {
     path.is_file() && matches!(BaselineFile::read(path), Ok(Some(_)) | Err(RunError::Newer { .. }))
 }
 
-/// The same, but a page may replace a page: `growler report` writes that again.
+/// Like `check`, but an HTML report may replace an `index.html`, since `growler report` can write that again.
 pub(super) fn check_page(option: &str, path: &Path) -> anyhow::Result<()> {
     if path.ends_with("index.html") { Ok(()) } else { check(option, path) }
 }
 
-/// The same for `check --page`, which must not replace its own input either.
+/// Like `check_page`, for `check --page`, which must not replace its input history either.
 pub(crate) fn check_page_of(history: &Path, page: &Path) -> anyhow::Result<()> {
     if page.is_file() && page.canonicalize().ok() == history.canonicalize().ok() {
         bail!("--page {}: that is the history to check; choose another name", page.display());

@@ -106,7 +106,8 @@ impl ExportCommand {
         Ok(Verdict::Pass)
     }
 
-    /// Rejects a run's own files, and the input if the export leaves out a part of it. A run may gain a whole copy of its history in the other compression.
+    /// Rejects an `--out` that is one of a run's own files, or that is the input while the export is lossy. A complete
+    /// copy of a run's history in the other compression may be added to its directory.
     fn check_destination(&self, out: &Path) -> anyhow::Result<()> {
         let real = |path: &Path| Path::new(".").join(path).canonicalize().ok();
         let is_lossy = self.format == Format::Perfetto || self.key.is_some() || self.tool.is_some();
@@ -127,7 +128,7 @@ impl ExportCommand {
         super::destination::check("--out", out)
     }
 
-    /// The run whose history is exported. Another history that lies in a run's directory is not the run's.
+    /// The run whose history is exported, if any. Another history file in a run's directory does not count as the run's.
     fn source_run(&self) -> Option<RunFolder> {
         RunFolder::open(&self.run).ok().filter(|run| {
             self.run.is_dir() || run.find_history().is_some_and(|own| own.file_name() == self.run.file_name())
@@ -147,7 +148,7 @@ impl ExportCommand {
 
 type Export<'e> = &'e dyn Fn(&mut dyn Write) -> Result<Exported, ExportError>;
 
-/// Writes to standard output; a reader that goes away (`growler export … | head`) has seen enough.
+/// Writes to standard output. A closed pipe, as in `growler export … | head`, is not an error.
 fn to_standard_output(export: Export<'_>) -> Result<Exported, CommandError> {
     let mut out = BufWriter::new(io::stdout().lock());
     match export(&mut out) {
@@ -189,7 +190,7 @@ fn to_file(path: &Path, export: Export<'_>) -> Result<Exported, CommandError> {
     sorted(written, &shown)
 }
 
-/// A full disk is an environment error. A wrong path or option is a usage error.
+/// Classifies an export's error: a wrong path or option is a usage error, and any other I/O error is one of the environment.
 fn sorted(written: Result<Exported, ExportError>, to: &str) -> Result<Exported, CommandError> {
     match written {
         Err(ExportError::Io(e)) => {

@@ -46,7 +46,7 @@ impl ReportCommand {
     }
 }
 
-/// An audit is a suite with its own page.
+/// Renders the HTML report of a suite, or that of an audit if the directory has `audit.json`.
 fn page_of(folder: &SuiteFolder, suite: &SuiteFile) -> Result<String, CommandError> {
     let runs = SuiteRuns::read(folder, suite);
     let audit = folder.file("audit.json").map(|path| read_json(&path)).transpose().usage()?;

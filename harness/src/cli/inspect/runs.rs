@@ -67,7 +67,7 @@ impl RunsCommand {
         if self.json {
             print_json(&Versioned::new(&listing)).internal()?;
         } else if !listing.runs.is_empty() {
-            // The table is wider than a terminal.
+            // The table is wider than a terminal, so it is printed only to pipes and files.
             print_lines(if io::stdout().is_terminal() { listing.summaries() } else { listing.table() });
         }
         self.print_notes(&listing, found);

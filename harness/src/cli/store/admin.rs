@@ -247,7 +247,7 @@ impl AddCommand {
 impl RemoveCommand {
     pub(super) async fn run(self) -> Result<(), CommandError> {
         let Self { node, mut location, wait: Wait { wait } } = self;
-        // The node stops receiving map updates.
+        // Do not query the node that is being removed, since it stops receiving map updates.
         if location.peer.extract_if(.., |(name, _)| *name == node).count() > 0 && location.peer.is_empty() {
             return Err(anyhow!("--peer must name a node other than {node}")).usage();
         }
@@ -272,7 +272,7 @@ impl RemoveCommand {
         if !wait.is_zero() {
             store.settle(&cell, wait, has_left).await.environment()?;
             if store.data.is_none() {
-                // If it was down, a quorum store would keep its tombstones for that node's return.
+                // Remove it once more. If it was down, a quorum store would otherwise keep its tombstones for that node's return.
                 let repeated = store.cells[&None].change(&AdminRequest::Remove { node: node.clone() }).await;
                 repeated.map_err(|why| anyhow!("cannot finish removing {node}: {why}")).environment()?;
             }

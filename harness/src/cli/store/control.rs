@@ -73,7 +73,8 @@ pub(super) struct Listener {
 }
 
 impl Listener {
-    /// The caller's nodes hold the directory's locks, so an existing socket is a killed store's.
+    /// Binds the socket, replacing any that exists. The caller's nodes hold the directory's locks, so that one is a
+    /// killed store's.
     pub(super) fn bind(data: &Path) -> io::Result<Self> {
         let socket = data.join(SOCKET);
         let _ = fs::remove_file(&socket);
@@ -85,7 +86,7 @@ impl Listener {
     /// The owner's next request, and the stream for its response.
     pub(super) async fn accept(&self) -> anyhow::Result<(Request, UnixStream)> {
         let (mut stream, _) = self.listener.accept().await?;
-        // The socket's mode is set only after it exists.
+        // Check the peer too, since the socket's mode is restricted only after it has been created.
         ensure!(is_own(&stream), "a connection from another user");
         Ok((receive(&mut stream, REQUEST_TIMEOUT).await?, stream))
     }

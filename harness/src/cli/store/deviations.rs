@@ -7,7 +7,7 @@ use growler_workloads::internal::{Effect, Kind, Policy, Rule};
 use crate::campaign::app::kinds;
 use crate::terminal::say;
 
-/// The policy for these kinds. `has_data` tells whether the store keeps its data.
+/// The proxy's policy for the kinds of deviation in `names`. `has_data` means that `--data` was given.
 pub(super) fn policy(names: &[String], seed: u64, style: Style, has_data: bool) -> anyhow::Result<Policy> {
     ensure!(style == Style::Leader, "--deviations needs the leader store");
     let effects = kinds(names)?.into_iter().flat_map(Kind::effects).collect();

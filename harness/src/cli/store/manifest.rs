@@ -21,7 +21,7 @@ pub(super) struct Manifest {
     regions: Option<usize>,
     /// The archive, unless it is the default one.
     pub(super) archive: Option<PathBuf>,
-    /// Removed nodes stay, so that no name or port is used twice.
+    /// All nodes, including removed ones, so that no name or port is used twice.
     pub(super) nodes: Vec<StoreNode>,
     /// False until the store is ready for the first time. Until then, a node without data has lost nothing.
     #[serde(default = "earlier_releases_have_started")]
@@ -58,7 +58,7 @@ impl Manifest {
             && entries.any(|entry| entry.file_name().to_str().is_some_and(is_node) && has_data(&entry.path()))
     }
 
-    /// None for a new directory, one of an earlier release, or one whose nodes were all deleted.
+    /// Reads the manifest. `None` for a new directory, one of an earlier release, or one whose nodes were all deleted.
     pub(super) fn read(data: &Path) -> anyhow::Result<Option<Self>> {
         let file = data.join(FILE);
         if !file.exists() {
@@ -67,7 +67,7 @@ impl Manifest {
         let parse = || -> anyhow::Result<Self> {
             let text = fs::read_to_string(&file)?;
             let manifest: Self = serde_json::from_str(text.trim_start_matches('\u{feff}'))?;
-            // Names become paths that are removed.
+            // Validate the names, since they become paths that may be deleted.
             for (index, node) in manifest.nodes.iter().enumerate() {
                 ensure!(
                     node.name == format!("n{}", index + 1),
@@ -86,7 +86,7 @@ impl Manifest {
         Ok(is_used.then_some(manifest))
     }
 
-    /// Rejects options that contradict it.
+    /// Rejects options that contradict the recorded topology.
     pub(super) fn check(&self, nodes: Option<usize>, given: Topology) -> anyhow::Result<()> {
         let options = [
             ("nodes", nodes, Some(self.founders)),

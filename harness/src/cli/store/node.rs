@@ -114,7 +114,7 @@ impl NodeCommand {
         let error_file = self.error_file.take();
         let result = self.runtime().environment().and_then(|runtime| runtime.block_on(self.serve()));
         if let (Err(error), Some(path)) = (&result, error_file) {
-            // The log has the error too.
+            // A failure to write the file is harmless, since the log has the error too.
             let _ = FatalError::of(error).write(&path);
         }
         result
@@ -143,7 +143,7 @@ impl NodeCommand {
             let disk = HostDisk::open(&directory)
                 .with_context(|| format!("cannot open the archive {}", directory.display()));
             let disk = disk.environment()?;
-            // As for the node's own data: what is written survives a kill, and a test has no other power loss.
+            // Skip fsync, as for the node's own data: a test only kills processes, and what is written survives that.
             deployment.archive = Some(Arc::new(if self.volatile_disk { disk.without_fsync() } else { disk }));
         }
         Ok(deployment)
@@ -175,7 +175,8 @@ impl NodeCommand {
         Ok(())
     }
 
-    /// The nodes share this machine, so each takes its share of the processors. More threads would only wake each other.
+    /// Builds a runtime with this node's share of the CPUs, assuming that all nodes run on this machine. More threads
+    /// would only wake each other.
     fn runtime(&self) -> io::Result<Runtime> {
         let processors = thread::available_parallelism().map_or(1, usize::from);
         let mut runtime = match processors.div_ceil(self.peer.len() + self.address.len() + 1) {

@@ -27,7 +27,8 @@ pub(super) fn default_file() -> anyhow::Result<PathBuf> {
     Ok(file)
 }
 
-/// Nodes usually start together. A hard link publishes a complete file and never replaces another node's.
+/// Creates the secret's file, unless another node does so first. Nodes usually start together, so it is published with
+/// a hard link, which shows a complete file and never replaces one.
 fn create(directory: &Path, file: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
     let draft = file.with_extension(format!("{:x}", rand::random::<u64>()));

@@ -67,7 +67,7 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// One request at a time.
+    /// Serves the requests of the control socket, one at a time.
     async fn serve(&self) {
         let Some(listener) = &self.listener else { return std::future::pending().await };
         loop {
@@ -81,7 +81,7 @@ impl<'a> Supervisor<'a> {
                 Request::Remove { node } => self.remove(&node).await,
             };
             let response: Response = outcome.map(|()| self.nodes()).map_err(|error| format!("{error:#}"));
-            // The change goes on without a client that has left.
+            // The change continues even if its client has disconnected.
             let _ = control::send(&mut stream, &response).await;
         }
     }
@@ -128,7 +128,7 @@ impl<'a> Supervisor<'a> {
             is_founder: false,
             state: NodeState::Member,
         };
-        // Recorded first: the cluster must never have a member that the next start leaves out.
+        // Save the manifest first: the cluster must never have a member that the next start leaves out.
         roster.push(node.clone());
         self.save(roster)?;
         let address = self.bundled.declare(node)?;
@@ -175,7 +175,7 @@ impl<'a> Supervisor<'a> {
     }
 
     async fn stop_removed(&self) {
-        // An earlier run may have ended before it reported this.
+        // An earlier `growler store` may have ended before it reported these erasures.
         for node in self.bundled.cluster.roster().filter(|node| node.state == NodeState::Removed) {
             self.report_erased(&node.name).await;
         }
@@ -192,7 +192,8 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// Recorded before the data is erased: a node without data would join again at the next start.
+    /// Stops a node that has left, and erases its data. The removal is saved first, because a node without data would
+    /// otherwise join again at the next start.
     async fn retire(&self, node: &str) -> anyhow::Result<()> {
         self.bundled.cluster.processes.kill(node).await?;
         let mut roster = self.roster();
@@ -210,7 +211,8 @@ impl<'a> Supervisor<'a> {
         erased
     }
 
-    /// A quorum store keeps its tombstones for a node that left while it was down, until that node is removed again.
+    /// Tells a quorum store that a removed node's data is gone, by removing the node again. Until then, the store keeps
+    /// its tombstones for a node that left while it was down.
     async fn report_erased(&self, node: &str) {
         let cluster = &self.bundled.cluster;
         if cluster.store.style == Style::Quorum
