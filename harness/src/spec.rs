@@ -1,8 +1,8 @@
-//! What a run is: plain data, in which every default has been filled in.
+//! The specification of a run: plain data, in which every default has been filled in.
 //!
-//! A person writes [`TestOptions`], on the command line or in a row of a suite. [`TestSpec::of`] checks them against one
-//! another, so that a mistake costs no time and leaves nothing behind, and resolves what they leave open. Whatever comes
-//! after reads the spec: nobody asks again what an option's default is, nor what is under test.
+//! A user writes [`TestOptions`], on the command line or in a row of a suite. [`TestSpec::of`] validates them against
+//! one another, so that a mistake is reported before anything starts, and resolves the defaults. All later code reads
+//! the spec, and never works out a default or the target again.
 //!
 //! Nothing here may start or send anything.
 
@@ -78,35 +78,35 @@ const COVER: f64 = 0.4;
 /// One test run.
 #[derive(Debug, Clone)]
 pub(crate) struct TestSpec {
-    /// What is tested.
+    /// The system under test.
     pub(crate) target: Target,
-    /// What is done to it.
+    /// The workload that the clients run.
     pub(crate) workload: &'static Description,
-    /// None: growler's DynamoDB client.
+    /// The user's own client. `None` means growler's DynamoDB client.
     pub(crate) client: Option<UserClient>,
     /// The model of the custom workload, once its programs have started.
     pub(crate) external_model: Option<CustomModel>,
-    /// What it is held to.
+    /// The consistency model that the history is checked against.
     pub(crate) promise: String,
-    /// What is known to be wrong.
+    /// The known defects from `--baseline`, which do not fail the run.
     pub(crate) baseline: Option<Gate>,
     /// Which cases `api` runs.
     pub(crate) cases: CasePlan,
-    /// What is broken.
+    /// The faults to inject.
     pub(crate) faults: Faults,
-    /// How much is done.
+    /// The duration, rate and size of the load.
     pub(crate) load: Load,
-    /// How long after the last heal it may take to serve again.
+    /// How long the system may take to serve again after a heal.
     pub(crate) recovery: Duration,
     /// How long tables, streams and indexes are waited for.
     pub(crate) deadlines: Deadlines,
-    /// What a restored table is held to.
+    /// The guarantees that a restored table is checked against.
     pub(crate) restores: Restores,
     /// Whether the first certain violation ends the run. A watch chooses this itself.
     pub(crate) fail_fast: bool,
-    /// Where every random choice comes from.
+    /// The source of every random choice.
     pub(crate) seeds: Seeds,
-    /// Where runs are kept.
+    /// The directory under which run directories are created.
     pub(crate) out: PathBuf,
     /// The options that it was resolved from. An option that needs no resolving is read here.
     pub(crate) options: TestOptions,
@@ -114,24 +114,24 @@ pub(crate) struct TestSpec {
     pub(crate) typed_command: Option<Vec<String>>,
 }
 
-/// The kinds of fault of a run.
+/// The faults of a run: their kinds, and how they are scheduled.
 #[derive(Debug, Clone)]
 pub(crate) struct Faults {
-    /// Their names.
+    /// The names of the kinds of fault.
     pub(crate) kinds: Vec<String>,
     /// A sentence for each kind that is skipped, and for each field of the plan that is ignored.
     pub(crate) warnings: Vec<String>,
-    /// The least time for which a fault is in force.
+    /// The least time for which a fault is active.
     pub(crate) window: Duration,
-    /// The faults themselves, where they are not drawn from the seed.
+    /// The timed faults of a plan file. `None` if they are drawn from the seed.
     pub(crate) plan: Option<Plan>,
     /// The moment in `plan` at which the main phase starts. None: its times count from the start of the run.
     pub(crate) main_start_ns: Option<u64>,
-    /// The sequence that they follow, where it has a name.
+    /// The built-in plan that `--plan` names, if it names one.
     pub(crate) recipe: Option<&'static Recipe>,
     /// The scenarios that run beside the timed faults.
     pub(crate) scenarios: Option<Scenarios>,
-    /// The commands that age the system meanwhile.
+    /// The cluster file's maintenance commands that run during the load, by name.
     pub(crate) maintenance: BTreeMap<String, Maintenance>,
 }
 
@@ -159,28 +159,28 @@ impl Faults {
     }
 }
 
-/// What the clients send.
+/// The duration, rate and size of the load.
 #[derive(Debug, Clone)]
 pub(crate) struct Load {
-    /// Its length, warm-up included.
+    /// The load's duration, including the warm-up.
     pub(crate) time: Duration,
-    /// Its greatest length, if it goes on after `time` until it has tested enough.
+    /// The longest duration, if the load continues after `time` until it has tested enough.
     pub(crate) longest: Option<Duration>,
-    /// Its first part, without faults.
+    /// The duration of the first part, which has no faults.
     pub(crate) warm_up: Duration,
     /// How many clients there are.
     pub(crate) concurrency: usize,
-    /// Operations a second in an open loop. None: a closed loop.
+    /// Operations per second in an open loop. `None` means a closed loop.
     pub(crate) rate: Option<f64>,
     /// Keys in use at a time.
     pub(crate) keys: usize,
-    /// How they are chosen.
+    /// How often each key is chosen.
     pub(crate) popularity: KeyPopularity,
     /// Operations on a key before a fresh one replaces it.
     pub(crate) ops_per_key: u64,
-    /// How long a client waits for an answer.
+    /// How long a client waits for a response.
     pub(crate) timeout: Duration,
-    /// Requests, write units and read units after which the load ends.
+    /// The spending caps, at which the load ends, as `[requests, write units, read units]`.
     pub(crate) caps: [Option<u64>; 3],
 }
 
@@ -194,7 +194,8 @@ impl TestSpec {
             || (is_default && write_order::is_implied(&self.target, &self.promise))
     }
 
-    /// What the planners need to know, if the main phase begins at this time and these nodes are not members yet.
+    /// The input of the fault planners, for a main phase that begins at `main_start`. `spares` are the nodes that are
+    /// not members yet.
     pub(crate) fn plan_request(&self, spares: &[String], main_start: Duration) -> PlanRequest {
         PlanRequest {
             seed: self.seeds.stream("nemesis"),
@@ -209,7 +210,7 @@ impl TestSpec {
         }
     }
 
-    /// The same for scenarios.
+    /// The input of the scenarios, for a main phase that begins at `main_start`.
     pub(crate) fn scenario_settings(&self, main_start: Duration) -> ScenarioSettings {
         let script = self.faults.script();
         let mut request = PlanRequest { nodes: self.target.founders(), ..self.plan_request(&[], main_start) };
@@ -217,7 +218,8 @@ impl TestSpec {
         request.window[1] += self.load.longest.map_or(0, |longest| nanoseconds(longest - self.load.time));
         request.kinds.retain(|kind| match script {
             Some(script) => script.iter().flat_map(Scenario::kinds).any(|used| used == kind),
-            // Somebody else's cluster gets only the few timed joins and leaves of a random plan.
+            // On a cluster that growler does not run, scenarios do not change membership. It gets only a few timed
+            // joins and leaves.
             None => self.target.is_ours() || !Property::UsesSpares.holds_for(kind),
         });
 
@@ -240,8 +242,8 @@ impl TestSpec {
         }
     }
 
-    /// Whether it is unknown which node gets a request. A file that merely repeats one endpoint keeps its nodes' names:
-    /// a user's client may route by them, and `--min-availability` counts by them.
+    /// Whether the cluster file declares a shared endpoint, so that it is unknown which node gets a request. A file that merely
+    /// repeats one endpoint keeps its nodes' names: a user's client may route by them, and `--min-availability` counts by them.
     pub(crate) fn hides_nodes(&self) -> bool {
         let shared = self.target.cluster().and_then(|file| file.shared_endpoint.as_ref());
         shared.is_some_and(|shared| shared.is_declared)
@@ -251,12 +253,13 @@ impl TestSpec {
         self.target.cluster().is_some_and(|file| file.leader_only.is_some())
     }
 
-    /// Whether it has to finish the cases of a baseline, which take fewer requests than the run that recorded them.
+    /// Whether the run must finish the cases that its baseline records. Those take fewer requests than the run that
+    /// recorded them, so `--min-ok` then defaults to 0.
     pub(crate) fn has_recorded_cases(&self) -> bool {
         self.baseline.as_ref().is_some_and(|gate| !gate.record.recorded.is_empty())
     }
 
-    /// Whether the load lasts until its last case of `api`, whatever `load.time` is.
+    /// Whether the load lasts until its last case of `api` has run, whatever `load.time` is.
     pub(crate) fn ends_with_cases(&self) -> bool {
         self.cases.extent != Extent::Timed
     }
@@ -300,7 +303,7 @@ impl TestSpec {
         secrets.with(&file.vars.secrets())
     }
 
-    /// The name of the test: the first level of the folder of runs.
+    /// The name of the test, such as `leader-register`. It is the first directory level below `--out`.
     pub(crate) fn name(&self) -> String {
         let (system, bugs) = match &self.target {
             Target::Bundled(store) => (store.style.name(), &store.bugs[..]),

@@ -61,8 +61,8 @@ impl TestOptions {
     }
 }
 
-/// The message about a word that is no option of a test. It suggests none of the `excluded` ones, and writes names
-/// after `prefix`.
+/// The error message for a `word` that is not an option of `growler test`. Suggested names follow `prefix`, such as
+/// `--`, and are never among `excluded`.
 pub(crate) fn unknown_option(prefix: &str, word: &str, excluded: &[&str]) -> String {
     let names = TestOptions::definitions().map(|(name, _)| name);
     let names: Vec<_> = names.filter(|name| !excluded.contains(name)).collect();
@@ -71,7 +71,7 @@ pub(crate) fn unknown_option(prefix: &str, word: &str, excluded: &[&str]) -> Str
     format!("`growler test` has no option `{word}`; {advice}")
 }
 
-/// An option's value, or a word that holds it, without its secrets.
+/// Removes the secrets from an option's value, or from a command-line word that contains the value.
 pub(crate) fn stored_text(option: &str, text: &str) -> String {
     if option == "var" {
         let pair = text.strip_prefix("--var=").unwrap_or(text);
@@ -79,14 +79,14 @@ pub(crate) fn stored_text(option: &str, text: &str) -> String {
         return format!("{}{}", &text[..text.len() - value.len()], stored_var(name, value));
     }
     let kinds = TestOptions::definition(option).and_then(Arg::get_value_names).unwrap_or_default();
-    // Elsewhere `NAME=VALUE` is no secret, whatever the name: `--set token-window=1m`.
+    // Only in a command or URL can `NAME=VALUE` assign a secret. Elsewhere it is a setting, such as `--set token-window=1m`.
     let may_assign_secrets = kinds.iter().any(|kind| matches!(kind.as_str(), "COMMAND" | "URL"));
     if may_assign_secrets { redacted(text) } else { without_secrets(&masked_field(text)) }
 }
 
 /// A variable's value without its secrets.
 fn stored_var(name: &str, value: &str) -> String {
-    // A switch, such as `fencing_tokens`, is no secret.
+    // A boolean or empty value is no secret, even under a name such as `fencing_tokens`.
     if is_secret(name) && !matches!(value, "" | "true" | "false") {
         REDACTED.to_owned()
     } else {
@@ -141,7 +141,7 @@ impl Arguments {
         Ok(Self(options))
     }
 
-    /// Those of these options that are set and differ from their defaults.
+    /// Converts options from JSON, keeping those that are set and differ from their defaults.
     fn from_json(options: &Map<String, Value>) -> anyhow::Result<Self> {
         let mut arguments = Self::default();
         for (name, _) in TestOptions::definitions() {
@@ -170,7 +170,7 @@ impl Arguments {
                 *value = value.as_deref().map(stored_time);
             }
         }
-        // The release that recorded the run may have had other defaults.
+        // Pass recorded values that differ from today's defaults, since the release that recorded the run may have had others.
         for (name, option) in TestOptions::definitions() {
             let has_default = !option.get_default_values().is_empty();
             if let Some(value) = changed(&test.options, name).filter(|_| has_default && !arguments.has(name))
@@ -178,11 +178,11 @@ impl Arguments {
                 arguments.add(name, value).context("test.json")?;
             }
         }
-        // The run may come from anybody, so it does not say where to write.
+        // The run may come from anybody, so it must not decide where files are written.
         arguments.remove("out");
         arguments.remove("baseline-update");
         arguments.set("seed", &test.seed);
-        // The default model depends on the kinds of fault.
+        // Pin the consistency model, since its default depends on the kinds of fault, which a replay may change.
         if !test.promise.is_empty() {
             arguments.set("promise", &test.promise);
         }
@@ -257,14 +257,14 @@ impl Arguments {
         self.0.push((name.to_owned(), None));
     }
 
-    /// The names of those whose value is a path.
+    /// The names of the options present whose value is a path.
     pub(crate) fn paths(&self) -> Vec<&'static str> {
         let paths =
             TestOptions::definitions().filter(|(_, option)| option.get_value_hint() == ValueHint::AnyPath);
         paths.map(|(name, _)| name).filter(|name| self.has(name)).collect()
     }
 
-    /// Removes what the overrides replace or displace. `--set` and `--var` replace only their own key.
+    /// Removes the options that `overrides` replace or conflict with. `--set` and `--var` replace only their own key.
     pub(crate) fn make_room_for(&mut self, overrides: &Self) {
         let key = |value: &Option<String>| value.as_deref()?.split('=').next().map(str::to_owned);
         if overrides.has_fixed_plan() {
@@ -304,11 +304,11 @@ impl Arguments {
         std::iter::once("test".to_owned()).chain(self.0.iter().map(word)).collect()
     }
 
-    /// Parses them as `growler test` does.
+    /// Parses these arguments as `growler test` does.
     pub(crate) fn options(&self) -> anyhow::Result<TestOptions> {
         let matches = COMMAND.clone().try_get_matches_from(self.words());
         matches.and_then(|matches| TestOptions::from_arg_matches(&matches)).map_err(|e| {
-            // The usage text follows the first paragraph.
+            // Keep only the first paragraph of clap's error, without the usage text.
             let text = with_number_advice(&e, e.to_string());
             let first = text.split("\n\n").next().unwrap_or_default();
             anyhow!("{}", first.trim_start_matches("error: ").replace('\n', " "))
@@ -318,7 +318,7 @@ impl Arguments {
 
 /// A recorded duration or objective, in a form that the command line accepts.
 fn stored_time(text: &str) -> String {
-    // An objective's spaces do not count.
+    // Spaces in an objective are not significant.
     let is_objective = text.contains(['<', '>']);
     with_decimal_points(&if is_objective { text.split_whitespace().collect() } else { text.to_owned() })
 }

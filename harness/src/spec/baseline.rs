@@ -1,4 +1,4 @@
-//! `--baseline` and `--baseline-update`: the gate of a run.
+//! `--baseline` and `--baseline-update`: reads the file of known defects, and builds the *gate* that compares a run with it.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -34,13 +34,13 @@ pub(crate) struct BaselineOptions {
 }
 
 impl BaselineOptions {
-    /// Those that were given, as a suite file has them.
+    /// The baseline options that were given, as the keys and values of a suite file.
     pub(crate) fn given(&self) -> impl Iterator<Item = (&'static str, Value)> {
         let file = self.baseline.as_ref().map(|path| ("baseline", json!(path.to_string_lossy())));
         file.into_iter().chain(self.baseline_update.then_some(("baseline-update", json!(true))))
     }
 
-    /// Keeps the path valid for later runs: `runs/latest` moves as soon as a suite starts.
+    /// Resolves a baseline path under `runs/latest`, since that link moves as soon as a suite starts.
     pub(crate) fn resolve_links(&mut self) {
         if let Some(path) = &mut self.baseline
             && path.parent().is_some_and(|directory| directory.ends_with("latest"))
@@ -50,7 +50,7 @@ impl BaselineOptions {
         }
     }
 
-    /// The baseline, which is empty before the first update.
+    /// Reads the baseline. `None` without `--baseline`, and an empty one if an update is about to create the file.
     pub(crate) fn read(&self) -> anyhow::Result<Option<BaselineFile>> {
         let Some(path) = &self.baseline else {
             ensure!(!self.baseline_update, "--baseline-update needs --baseline FILE");
@@ -93,7 +93,7 @@ impl BaselineOptions {
 
         let lacks_cases = file.workloads.get(API).is_some_and(|record| record.recorded.is_empty());
         if workload == API && lacks_cases {
-            // Without that list, the gate would protect no passing case.
+            // The unknown key is probably a mistyped `recorded`. Without that list, the gate would protect no passing case.
             let section = format!("workloads.{API}.");
             let unknown = file.unknown_keys(path).into_iter().find(|key| key.starts_with(&section));
             if let Some(key) = unknown {

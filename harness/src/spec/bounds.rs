@@ -1,4 +1,4 @@
-//! Options of `growler test` and `growler check` that hold a run to more than its promise.
+//! Options of `growler test` and `growler check` that add requirements beyond the consistency model.
 
 use std::time::Duration;
 
@@ -48,7 +48,8 @@ pub(super) fn recorded_ordered_writes(test: &TestFile) -> Option<bool> {
 }
 
 impl Bounds {
-    /// A recorded run's deliberate attempts at followers would count against a floor, and a shared endpoint is on no side.
+    /// Rejects `--min-availability` for a recorded run with `leader-only` or a shared endpoint. Its deliberate requests
+    /// to followers would count as failures, and a shared endpoint is on neither side of a partition.
     pub(crate) fn check_route(self, test: Option<&TestFile>) -> anyhow::Result<()> {
         let pacing = test.and_then(|test| test.pacing.as_ref());
         let has_route =
@@ -57,7 +58,7 @@ impl Bounds {
         Ok(())
     }
 
-    /// These bounds, and those of a recorded run where these say nothing.
+    /// Fills in the bounds that were not given from those of a recorded run.
     pub(crate) fn or_recorded(self, test: &TestFile) -> Self {
         let time = |name: &str| duration(test.options.get(name)?.as_str()?).ok();
         let share = |name: &str| test.options.get(name)?.as_f64();
@@ -70,7 +71,8 @@ impl Bounds {
         }
     }
 
-    /// Whether these bounds can be judged with this model and promise. `lags`: some reads may be late in any case.
+    /// Checks that `--max-staleness` applies to this data model and consistency model. `lags` means that some reads,
+    /// such as those of a global index, may be stale under any consistency model.
     pub(crate) fn check(self, model: &str, promise: &str, lags: bool) -> anyhow::Result<()> {
         if self.max_staleness.is_some() && !can_be_stale(model) {
             let instead = match model {

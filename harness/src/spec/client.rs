@@ -16,7 +16,7 @@ use crate::linked::model::CustomModel;
 pub(crate) struct ClientCommand {
     /// What `sh -c` runs. It may hold secrets.
     pub(crate) command: String,
-    /// Where it runs.
+    /// Its working directory.
     pub(crate) folder: PathBuf,
 }
 
@@ -28,7 +28,7 @@ pub(crate) enum UserClient {
 }
 
 impl UserClient {
-    /// The program's client, else that of the option, else that of the cluster file.
+    /// Chooses the client: the one linked into this program, else that of `--client`, else that of the cluster file.
     pub(super) fn of(
         options: &TestOptions,
         file: Option<&ClusterFile>,
@@ -73,7 +73,8 @@ impl UserClient {
     }
 }
 
-/// Rejects a malformed model, and what would start the program again although it is no `growler` command.
+/// Validates a linked model. Unless the program uses `Test::main`, it also rejects the bundled store and the
+/// mechanisms, which need to run this executable as a `growler` command.
 fn check_linked(linked: &Linked, options: &TestOptions, file: Option<&ClusterFile>) -> anyhow::Result<()> {
     linked.model.iter().try_for_each(CustomModel::validate)?;
     if linked.is_command() {

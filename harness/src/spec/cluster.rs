@@ -63,11 +63,11 @@ pub(crate) struct ClusterFile {
     pub(crate) vars: Vars,
     /// How long an election takes, or the detection of a dead node.
     pub(crate) failover: Duration,
-    /// Whether the file says so itself.
+    /// Whether the file sets `failover`, as opposed to using the default.
     pub(crate) sets_failover: bool,
-    /// How long a command may take, and a node until it is ready.
+    /// How long a command may take, and how long a node may take to become ready.
     pub(crate) deadline: Duration,
-    /// How long an agent keeps its faults without word from growler.
+    /// How long an agent keeps its faults active without hearing from growler.
     pub(crate) lease: Duration,
     /// How many nodes faults may take away at a time.
     pub(crate) max_unavailable: usize,
@@ -90,18 +90,18 @@ pub(crate) struct ClusterFile {
     pub(crate) faults: BTreeMap<String, OwnFault>,
     pub(crate) maintenance: BTreeMap<String, Maintenance>,
     pub(crate) membership: MembershipCommands,
-    /// How its clients reach it, as the command line says.
+    /// The settings with which clients reach the cluster, from the command line.
     pub(crate) access: Endpoints,
-    /// Whether this executable takes growler's commands, and so can stand for the placeholder `growler`.
+    /// Whether this executable accepts growler's commands, so that `{{ growler }}` can refer to it.
     pub(crate) is_run_by_growler: bool,
-    /// Whether the run's kills need the disks, to strike at their calls.
+    /// Whether the run kills nodes at chosen disk calls, which needs the disk mechanism.
     pub(crate) has_crash_points: bool,
 }
 
 #[derive(Debug, Clone)]
 pub(crate) struct Node {
     pub(crate) lifecycle: Lifecycle,
-    /// Its own, or else the cluster's: see [`ClusterFile::own_endpoint`].
+    /// The template of its own endpoint, or else of the cluster's: see [`ClusterFile::own_endpoint`].
     pub(crate) endpoint: String,
     /// Growler chooses each port that has no number.
     pub(crate) ports: Ports,
@@ -120,14 +120,14 @@ pub(crate) struct Node {
     pub(crate) is_spare: bool,
     /// The command that starts another version, instead of `run` or `start`.
     pub(crate) upgrade: Option<String>,
-    /// Asks a process to exit.
+    /// The signal that asks its process to exit.
     pub(crate) shutdown_signal: Signal,
     /// How long a process then has before SIGKILL; by default the file's `deadline`.
     pub(crate) shutdown_timeout: Option<Duration>,
 }
 
 impl Node {
-    /// `ready`, if it shows the present. A log never retracts a line.
+    /// `ready`, unless it is a log probe. A log never retracts a line, so it cannot show the node's current state.
     pub(crate) fn live_ready(&self) -> Option<&Condition> {
         self.ready.as_ref().filter(|ready| !matches!(ready, Condition::Log(_)))
     }
@@ -300,7 +300,7 @@ impl ClusterFile {
             let checked = membership.get_ref().check(&example(index, &founder.ports));
             checked.with_context(|| format!("{}: membership", text.at(membership)))?;
         }
-        // Somebody else may depend on nodes that are not growler's own.
+        // By default, take down only a minority of nodes that growler does not run, since somebody else may depend on them.
         let most = if are_ours(&nodes) { nodes.len() } else { (founders - 1) / 2 };
         let stem = path.file_stem().map(|stem| stem.to_string_lossy().into_owned());
         let client = written.client.map(|command| {

@@ -9,7 +9,7 @@ use super::options::TestOptions;
 /// The function with which a client proposes arguments.
 pub(crate) const PROPOSE: &str = "propose";
 
-/// Its functions are known only once the client has started.
+/// The workload's description. `needs` is empty here, since its functions are known only once the client has started.
 pub(crate) static CUSTOM: Description = Description {
     name: "custom",
     about: "Your own objects: an external client names the functions, and --model-command judges them.",

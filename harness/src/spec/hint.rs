@@ -1,8 +1,8 @@
-//! Decides what is suggested for an unknown command, option, key or value. Every message that suggests a name asks here.
+//! Chooses the suggestions for an unknown command, option, key or value. Every message that suggests a name uses this module.
 //!
-//! A word of another tool ([`vocabulary`]) comes first, and then a likely misspelling ([`spelling`]). No suggestion is
-//! better than a wrong one. People paste suggestions without reading the help, so one never lifts a safeguard: only the
-//! error of that safeguard names its option.
+//! A term of another tool ([`vocabulary`]) comes first, and then a likely misspelling ([`spelling`]). It is better to
+//! suggest nothing than something wrong. People paste suggestions without reading the help, so none ever lifts a
+//! safeguard: only the error of that safeguard names its option.
 
 mod files;
 mod spelling;
@@ -19,7 +19,7 @@ const SAFEGUARDS: [&str; 6] =
 /// The options with which `growler clean` deletes what a live run may still use. Elsewhere these names are harmless.
 const SAFEGUARDS_OF_CLEAN: [&str; 2] = ["run", "watch"];
 
-/// More names than these are no suggestion.
+/// If more names than this match, none is suggested.
 const SUGGESTIONS_MAX: usize = 5;
 
 /// A longer catalogue is not listed in an error.
@@ -41,7 +41,7 @@ pub(crate) fn suggestions<'n>(topic: Topic<'_>, word: &str, names: &[&'n str]) -
     if meant.is_empty() {
         meant = spelling::corrections(&word, names);
     }
-    // Safeguards compete first, so that a misspelt one does not draw the next best name.
+    // Filter only after matching, so that a misspelt safeguard yields no suggestion instead of the next best name.
     meant.retain(|name| !lifts_safeguard(topic, name));
     if meant.len() > SUGGESTIONS_MAX { Vec::new() } else { meant }
 }

@@ -47,7 +47,7 @@ impl What {
         }
     }
 
-    /// As on the command line.
+    /// The catalogue's name, as `growler list` takes it.
     fn plural(self) -> String {
         self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
     }
@@ -85,7 +85,7 @@ impl What {
         }
     }
 
-    /// The catalogues that have this name, except that of anomalies: nobody should allow one by mistake.
+    /// The catalogues that have this name. That of anomalies is left out, so that no hint suggests `--allow` by mistake.
     pub(crate) fn containing(name: &str) -> impl Iterator<Item = Self> {
         let catalogues = Self::value_variants().iter().copied().filter(|what| *what != Self::Anomalies);
         catalogues.filter(move |what| what.names().contains(&name))
@@ -110,7 +110,7 @@ impl What {
         ))
     }
 
-    /// For `all` or a list, where one name is expected.
+    /// Advice for a user who gave `all` or a list where one name is expected.
     fn advice_on_several(self, name: &str, names: &[&str]) -> Option<String> {
         let is_list = name.split(',').all(|part| names.contains(&part.trim()));
         let advice = match self {
@@ -128,7 +128,8 @@ impl What {
         Some(advice.to_owned())
     }
 
-    /// For a name that another option takes. The command that was typed may lack that option, so the advice names one.
+    /// Advice for a name that belongs to another option. It names a command too, since the one that was typed may lack
+    /// that option.
     fn advice_on_other_catalogue(name: &str) -> Option<String> {
         let other = Self::containing(name).next()?;
         Some(format!(
@@ -139,7 +140,7 @@ impl What {
         ))
     }
 
-    /// The main command among those that have its option.
+    /// The main command that has this catalogue's option.
     fn command(self) -> &'static str {
         match self {
             Self::Models | Self::Formats => "check",
@@ -149,7 +150,7 @@ impl What {
     }
 }
 
-/// Each name once, although both modes of the store may have it.
+/// The names of the store's settings, each once even if both replication modes have it.
 fn setting_names() -> Vec<&'static str> {
     let mut seen = BTreeSet::new();
     growler_store::node::settings().iter().map(|known| known.name).filter(|name| seen.insert(*name)).collect()

@@ -18,7 +18,7 @@ use super::options::{PLAN_RANDOM, PLAN_SCENARIOS};
 use super::target::Target;
 use crate::mechanism::Mechanism;
 
-/// A plan that ends at such a time was not written in nanoseconds. `[0, 1]` is a way to write "at once".
+/// A plan that ends within this range was not written in nanoseconds. It excludes 1, since `[0, 1]` is a way to write "at once".
 pub(crate) const WRONG_UNIT_NS: Range<u64> = 2..1_000_000;
 
 const PLAN_FIELDS: [&str; 8] =
@@ -26,7 +26,7 @@ const PLAN_FIELDS: [&str; 8] =
 const FAULT_FIELDS: [&str; 9] =
     ["fault", "targets", "detail", "planned", "when", "actual", "outcome", "reason", "evidence"];
 
-/// A generated plan may repeat a mistake in every fault.
+/// The most warnings about unknown fields, since a generated plan may repeat a mistake in every fault.
 const WARNINGS_MAX: usize = 10;
 
 pub(super) struct PlanFile {
@@ -81,7 +81,7 @@ impl PlanFile {
         timed.chain(self.scenarios.iter().flat_map(Scenario::kinds))
     }
 
-    /// Rejects what cannot run on this target, which takes these kinds.
+    /// Rejects the faults and scenarios that cannot run on this target. Only faults of these `kinds` are checked individually.
     pub(super) fn check(&self, kinds: &[String], target: &Target) -> anyhow::Result<()> {
         for (index, fault) in self.plan.faults.iter().enumerate() {
             check_fault(fault, kinds, target)

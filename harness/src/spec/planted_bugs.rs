@@ -1,8 +1,8 @@
 //! Warns of planted bugs that a run may not trigger.
 //!
-//! A bug shows only with a certain workload, fault or settings (`growler list bugs`). Without them, a pass would suggest
-//! that growler misses the bug, so the run says what is lacking. It is not an error: that a bug stays hidden where it must
-//! is a test too.
+//! A bug shows only with a certain workload, fault or settings (`growler list bugs`). Without them, a pass would
+//! suggest that growler misses the bug, so the run says what is lacking. That is not an error, because a test may also
+//! verify that a bug stays hidden under other options.
 
 use growler_checker::anomaly::admits;
 use growler_store::bugs::{Bug, BugInfo};
@@ -10,7 +10,7 @@ use growler_store::bugs::{Bug, BugInfo};
 use super::TestSpec;
 
 impl TestSpec {
-    /// A sentence for each planted bug that lacks something to be seen, unless one of its anomalies was `found`.
+    /// A sentence for each planted bug that this run's options may not trigger, unless one of its anomalies was `found`.
     pub(crate) fn unseen_bugs(&self, found: &[&str]) -> Vec<String> {
         let names = self.target.store().into_iter().flat_map(|store| &store.bugs);
         let planted = names.filter_map(|name| Some(name.parse::<Bug>().ok()?.info()));
@@ -40,7 +40,8 @@ fn about(bug: &BugInfo, spec: &TestSpec) -> Option<String> {
     Some(format!("the planted bug {name} may not be triggered; use {missing}"))
 }
 
-/// Whether the run has this option. One that only makes the bug likelier, such as more keys, always counts.
+/// Whether the run has the option `name` with this value. Options that only make the bug likelier, such as `--keys`,
+/// always count.
 fn holds(name: &str, value: &str, spec: &TestSpec) -> bool {
     match name {
         "--workload" => spec.workload.name == value,

@@ -45,12 +45,12 @@ impl Endpoints {
         self.urls.iter().enumerate().map(value).collect()
     }
 
-    /// Those of them that are in the first region; all, without regions.
+    /// The values of `--endpoint` for the first region, or all values if there are no regions.
     pub(crate) fn values_in_first_region(&self) -> Vec<String> {
         self.values_where(|index| self.regions.get(index) == self.regions.first())
     }
 
-    /// One of them for each region; the first, without regions.
+    /// The first value of `--endpoint` for each region, or just the first value if there are no regions.
     pub(crate) fn value_per_region(&self) -> Vec<String> {
         self.values_where(|index| {
             (0..index).all(|earlier| self.regions.get(earlier) != self.regions.get(index))

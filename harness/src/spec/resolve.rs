@@ -1,4 +1,4 @@
-//! From the options that were written to a spec: checked against one another, with the defaults that follow from them.
+//! Resolves the user's options into a spec: validates them against one another, and fills in the defaults that follow from them.
 
 pub(super) mod cases;
 mod maintenance;
@@ -26,13 +26,13 @@ use super::{
 use crate::error::CommandError;
 use crate::linked::{self, Linked};
 
-/// The least time for which a fault of an endpoint is in force.
+/// The shortest default duration of a fault on an endpoint or a cluster.
 const ENDPOINT_WINDOW: Duration = Duration::from_millis(1_500);
 
-/// A longer `--time` counts as these fifty years. The planner multiplies nanoseconds by ten, in 64 bits.
+/// A longer `--time` is cut to these fifty years, because the planner multiplies nanoseconds by ten in 64 bits.
 const TIME_MAX: Duration = Duration::from_secs(50 * 365 * 86_400);
 
-/// What a fault may need, and finds at an endpoint.
+/// The capabilities that a plain endpoint offers to faults.
 const OF_ENDPOINTS: &[Capability] = &[Capability::Network, Capability::Requests, Capability::Load];
 
 /// The default faults of the global-table workloads.
@@ -42,15 +42,16 @@ const REGION_FAULTS: &[&str] = &["region", "region-partition", "region-delay", "
 const RESTORE_FAULTS: &[&str] = &["partition", "kill", "pause"];
 
 impl TestSpec {
-    /// The run that these options ask for.
+    /// Resolves these options into the spec of a run.
     ///
     /// # Errors
-    /// Usage: the first option that cannot be, alone or beside the others. Environment: a fault that this machine cannot inject.
+    /// A usage error for the first option that is invalid, alone or with the others. An environment error for a fault
+    /// that this machine cannot inject.
     pub(crate) fn of(options: &TestOptions) -> Result<Self, CommandError> {
         Self::linked_to(options, linked::INSTALLED.get())
     }
 
-    /// The same for a program with this client and model.
+    /// Like `of`, for a program with this linked client and model.
     pub(crate) fn linked_to(options: &TestOptions, linked: Option<&Linked>) -> Result<Self, CommandError> {
         resolve(options, linked).map_err(|e| match e.is::<Unavailable>() {
             true => CommandError::Environment(e),
@@ -60,7 +61,7 @@ impl TestSpec {
 }
 
 fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<TestSpec> {
-    // The library does not pass through `main`.
+    // Register the secrets here too, since a caller of the library does not pass through `main`.
     super::Secrets::register_environment();
     check_values(options)?;
     check_baseline(options)?;
@@ -78,6 +79,7 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
         None if has_client => find_external_workload(options, &target)?,
         None => find_workload(options, &target)?,
     };
+    // Find the wanted kinds of fault: those of a plan file or a recipe, else those of `--faults` or the default ones.
     let recipe = options.plan.as_deref().and_then(find_recipe);
     let fixed = fixed_plan(options)?;
     let file = fixed.filter(|_| recipe.is_none()).map(PlanFile::read).transpose()?;
@@ -88,6 +90,7 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
         (None, Some(recipe)) => each_once(recipe.faults.iter().copied())?,
         (None, None) => find_faults(options, workload, &target)?,
     };
+    // Fit the target to the faults, and keep the kinds that it supports.
     let target = target.arranged(options, workload, &wanted)?;
     regions::check(workload, &target)?;
     let (kinds, skipped) = possible(wanted, options, &target, has_client)?;
@@ -103,6 +106,7 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
     check_min_failovers(options, &target)?;
     check_anomalies(&options.allow, &options.expect)?;
     objectives::check(&options.slo, workload)?;
+    // The remaining defaults depend on the target and the faults.
     let promise = find_promise(options, workload, &target, &kinds, has_client)?;
     options.bounds.check(workload.model, &promise, workload.lags)?;
     let timeout = options.timeout_or_default(!kinds.is_empty());
@@ -166,7 +170,7 @@ fn find_recipe(name: &Path) -> Option<&'static Recipe> {
     recipes().iter().find(|recipe| Path::new(recipe.name) == name && !name.exists())
 }
 
-/// These kinds of fault, each once.
+/// Validates the names of kinds of fault, and removes duplicates.
 fn each_once<'k>(named: impl Iterator<Item = &'k str>) -> anyhow::Result<Vec<String>> {
     let mut kinds: Vec<String> = Vec::new();
     for kind in named {
@@ -286,7 +290,7 @@ fn find_workload(options: &TestOptions, target: &Target) -> anyhow::Result<&'sta
 fn find_external_workload(options: &TestOptions, target: &Target) -> anyhow::Result<&'static Description> {
     What::Workloads.check(&options.workload)?;
     let found = client::find_workload(&options.workload)?;
-    // A workload that names no stores leaves it to the client what it needs of one.
+    // A workload that lists no stores runs only with an external client, so there is no need to check it against the store.
     if !found.stores.is_empty() {
         find_workload(options, target)?;
     }
@@ -306,7 +310,7 @@ fn find_faults(
         };
         let default = usual.iter().chain(&["power-loss"]).filter(|kind| match target {
             Target::Bundled(_) => usual.contains(kind),
-            // What is not growler's own is broken only when somebody says so.
+            // A system that growler does not run gets faults only on request.
             Target::Cluster(file) => file.is_ours() && file.lacks(kind).is_none(),
             Target::Endpoints(_) => false,
         });
@@ -321,7 +325,8 @@ fn find_faults(
     each_once(options.faults.iter().map(String::as_str))
 }
 
-/// The kinds that the target can take, and why it cannot take the others, where those are to be skipped.
+/// Splits `kinds` into those that the target supports, and a warning for each that is skipped. An unsupported kind is
+/// an error, except with `--skip-impossible`, or if it is a default that this machine cannot inject.
 fn possible(
     kinds: Vec<String>,
     options: &TestOptions,
@@ -380,7 +385,7 @@ fn is_plain_http(target: &Target) -> bool {
     urls.iter().all(|url| url.starts_with("http://"))
 }
 
-/// What the bundled store, as it is configured, needs to have this capability.
+/// What the bundled store, as configured, lacks for this capability. `None` if it has the capability.
 fn store_lacks(need: Capability, store: &Store) -> Option<&'static str> {
     use Capability::*;
     let topology = &store.topology;
@@ -410,7 +415,7 @@ fn check_combination(kinds: &[String]) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// `--allow` and `--expect` name anomalies that exist.
+/// Checks that `--allow` and `--expect` name anomalies that exist.
 pub(crate) fn check_anomalies(allow: &[String], expect: &[String]) -> anyhow::Result<()> {
     for (option, names) in [("--allow", allow), ("--expect", expect)] {
         names.iter().try_for_each(|name| What::Anomalies.check(name).context(option))?;
@@ -453,10 +458,11 @@ fn find_promise(
     Ok(promise)
 }
 
-/// The least time for which a fault is in force where nobody says: three election timeouts, or half as long again as
-/// the quorum store takes to notice that a node is gone, so that there is something to be seen of what it does then. A
-/// cut before an only endpoint holds every client until its deadline, so that there it lasts longer than that: a window
-/// without an invocation would show nothing.
+/// The default of `--fault-window`, the least time for which a fault is active.
+///
+/// The fault must outlast the system's reaction, so that the run sees what the system does then. That takes three election
+/// timeouts in the leader store, and 1.5 times the failure detection in the quorum store or a cluster. On an endpoint, a cut can
+/// block every client until its timeout, so the fault lasts longer than that: without an invocation it would show nothing.
 fn fault_window(target: &Target, timeout: Duration) -> Duration {
     let detection = target.limits().detection;
     if matches!(target, Target::Cluster(_)) {

@@ -1,8 +1,8 @@
-//! What the workload `restore` holds a restored table to.
+//! The guarantees that the workload `restore` checks a restored table against.
 //!
-//! The default `--restore-tolerance` of an endpoint is what AWS documents, so declare a stricter one if your server keeps
-//! it. `--time` must be at least twice the tolerance plus 4 s. Clock skew adds to the tolerance, so a run with `clock`
-//! needs several minutes.
+//! The default `--restore-tolerance` of an endpoint is what AWS documents, so declare a stricter one if your server
+//! keeps it. `--time` must be at least twice the tolerance plus 4 s. Clock skew adds to the tolerance, so a run with
+//! `clock` needs several minutes.
 
 use std::time::Duration;
 
@@ -21,9 +21,9 @@ const BUNDLED_TOLERANCE: Duration = Duration::from_millis(100);
 /// The guarantees of a restore.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Restores {
-    /// How far from its time a restored item may be, if no fault moves a clock.
+    /// How far a restored item's state may be from the requested time, if no fault moves a clock.
     pub(crate) tolerance: Duration,
-    /// Whether it holds whole transactions.
+    /// Whether a restore must contain each transaction entirely or not at all.
     pub(crate) transactions: bool,
 }
 

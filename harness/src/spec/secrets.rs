@@ -15,12 +15,12 @@ pub(crate) struct Secrets {
 }
 
 impl Secrets {
-    /// Registers those in the environment, which every child process inherits.
+    /// Registers the secrets in the environment, which every child process inherits.
     pub(crate) fn register_environment() {
         in_environment().register();
     }
 
-    /// Those in these commands and URLs, and in the environment.
+    /// Collects and registers the secrets in these commands and URLs, and in the environment.
     pub(crate) fn of<'t>(texts: impl Iterator<Item = &'t str>) -> Self {
         let mut set = in_environment();
         texts.for_each(|text| set.add_line(text));
@@ -33,22 +33,22 @@ impl Secrets {
         Self { set, fills_templates: true }
     }
 
-    /// Adds others.
+    /// Adds the secrets of `others`.
     pub(crate) fn with(mut self, others: &Self) -> Self {
         self.set.add_all(&others.set);
         self
     }
 
-    /// Adds those among a program's arguments.
+    /// Adds and registers the secrets among a program's arguments.
     pub(crate) fn with_arguments(mut self, arguments: &[String]) -> Self {
         self.set.add_arguments(arguments);
         self.set.register();
         self
     }
 
-    /// Adds those in a node's own environment.
+    /// Adds and registers the secrets in a node's `env`.
     pub(super) fn with_environment(mut self, variables: &BTreeMap<String, String>) -> Self {
-        // The secrets in a template are the cluster file's variables.
+        // Skip templates, whose secrets are the cluster file's variables and are registered as such.
         for (name, value) in variables.iter().filter(|(_, value)| !value.contains("{{")) {
             add_variable(&mut self.set, name, value);
         }
@@ -56,7 +56,7 @@ impl Secrets {
         self
     }
 
-    /// These, and more that are not registered.
+    /// A copy with `more` secrets, which are not registered for other reports.
     pub(crate) fn and(&self, more: impl Iterator<Item = String>) -> Self {
         let mut set = self.set.clone();
         more.for_each(|secret| set.add(&secret));
@@ -68,7 +68,7 @@ impl Secrets {
         self.set.has_long()
     }
 
-    /// What a command has printed. It may also repeat a secret that it inherited.
+    /// Redacts a command's output. Unlike `redact`, it also masks the registered secrets, which the command may have inherited.
     pub(crate) fn redact_output(&self, text: &str) -> String {
         masked_output(&self.redact(text))
     }

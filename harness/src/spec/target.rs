@@ -113,7 +113,7 @@ impl Target {
         }
     }
 
-    /// The endpoints, if they outlive the run, so that its tables must be removed.
+    /// The target's endpoints if the system outlives the run, in which case the run must remove its tables.
     pub(crate) fn outliving(&self) -> Option<Endpoints> {
         let dies_with_us = matches!(self, Self::Cluster(file) if file.is_ours());
         self.access().filter(|_| !dies_with_us).cloned()
@@ -139,7 +139,8 @@ impl Target {
         zones.into_values().collect()
     }
 
-    /// The bundled store, arranged as the options say for these kinds of fault. Other targets stay as they are.
+    /// Gives the bundled store the zones, cells, regions and spares that the options and faults call for. Other targets
+    /// are unchanged.
     pub(super) fn arranged(
         self,
         options: &TestOptions,
@@ -159,7 +160,7 @@ impl Target {
         })?))
     }
 
-    /// What decides the target's guarantees under these kinds of fault.
+    /// Describes the target and its faults in the form from which its guarantees are derived.
     pub(crate) fn promises<'a>(&'a self, faults: &'a [String]) -> System<'a> {
         static NONE: BTreeMap<String, String> = BTreeMap::new();
         let (store, settings) = match self {
@@ -169,7 +170,8 @@ impl Target {
         System { store, settings, faults }
     }
 
-    /// How many nodes it can lose, and how soon it notices. Other targets than the bundled store get cautious limits.
+    /// How many nodes the target needs to stay writable, and how soon it detects a failure. For any target but the
+    /// bundled store, a majority is assumed.
     pub(crate) fn limits(&self) -> Limits {
         let nodes = self.nodes().len();
         let known = self.store().and_then(Store::limits);
@@ -219,7 +221,7 @@ impl Target {
         Capabilities { roles, peer_links: style.is_some(), most_away: usize::MAX }
     }
 
-    /// What a recorded run tested, with the settings that it had then.
+    /// Reconstructs the target of a recorded run, with the settings that it had then. A cluster becomes plain endpoints.
     pub(crate) fn recorded(test: &TestFile) -> Self {
         let style = test.options.get("store").and_then(|style| style.as_str()?.parse::<Style>().ok());
         let Some(style) = style else {
@@ -233,7 +235,7 @@ impl Target {
         let topology =
             Topology { zones: count("zones"), cells: count("cells"), regions: count("regions"), spares };
         let nodes = count("nodes").unwrap_or(test.nodes.len());
-        // Older runs kept only what had been set.
+        // Older runs stored only the settings that were given, so fill in the defaults.
         let settings = complete_settings(style, nodes, &given).unwrap_or(given);
         Self::Bundled(Store { style, nodes, topology, archive: None, settings, bugs: Vec::new() })
     }
@@ -308,8 +310,8 @@ impl Store {
         self.settings.get(setting)?.parse().ok()
     }
 
-    /// All missing nodes may hold replicas of the same item. So across all cells and spares, only as many may be absent as
-    /// one item can lose.
+    /// The store's limits across all cells and spares. All absent nodes could hold replicas of the same item, so only
+    /// as many may be absent as one item can lose.
     fn limits(&self) -> Option<Limits> {
         let limits = limits(self.style, self.nodes, &self.settings).ok()?;
         let of_item = match self.style {

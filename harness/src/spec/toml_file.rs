@@ -11,7 +11,7 @@ use super::hint::{self, FileKind, Topic};
 pub(crate) trait Document: DeserializeOwned {
     const KIND: FileKind;
 
-    /// Where a key belongs, if it is valid in a section other than the one with these `keys`.
+    /// Advice on where a key belongs, if it is valid in another section than the one whose valid keys are `keys`.
     fn place_of(key: &str, keys: &[&str]) -> Option<String>;
 }
 
@@ -26,7 +26,8 @@ pub(crate) fn read<T: Document>(name: &str, text: &str) -> anyhow::Result<T> {
     })
 }
 
-/// Rewrites serde's message about an unknown key or value, which lists every known one. The error has no other form.
+/// Rewrites serde's message about an unknown key or value, which lists every known one, into a hint. It parses the
+/// text, because the error has no structured form.
 fn with_hint<T: Document>(message: &str) -> Option<String> {
     let (unknown, expected) = message.rsplit_once("`, expected ")?;
     let names: Vec<_> = expected.split('`').skip(1).step_by(2).collect();
@@ -51,7 +52,7 @@ pub(crate) fn place_at_top<T: Document>(key: &str) -> Option<String> {
 /// The keys of a struct that derives `Deserialize`.
 pub(crate) fn keys_of<T: DeserializeOwned>() -> &'static [&'static str] {
     let mut keys: &'static [&'static str] = &[];
-    // It always fails, once it has seen the keys.
+    // Deserializing always fails, after the recorder has captured the keys.
     let _ = T::deserialize(KeyRecorder(&mut keys));
     keys
 }

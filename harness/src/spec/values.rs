@@ -84,7 +84,7 @@ pub(crate) fn a_share(s: &str) -> Result<f64, String> {
     share.ok_or_else(|| "expected a number from 0 to 1 or a percentage, such as 0.5 or 50%".to_owned())
 }
 
-/// Reads a new objective. A stored one may have an ambiguous comma.
+/// Parses an objective from the command line. Unlike a stored one, it must not have an ambiguous comma.
 pub(crate) fn objective(s: &str) -> Result<Objective, String> {
     check_commas(&s.split_whitespace().collect::<String>())?;
     s.parse()
@@ -135,7 +135,7 @@ pub(super) fn as_table<S: Serializer>(pairs: &[(String, String)], serializer: S)
     serializer.collect_map(pairs.iter().cloned())
 }
 
-/// Serde rejects a path that is not UTF-8.
+/// Serializes a path lossily, since serde would reject one that is not UTF-8.
 pub(super) fn as_path<S: Serializer>(path: &Path, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.collect_str(&path.display())
 }

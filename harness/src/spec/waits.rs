@@ -68,7 +68,7 @@ pub(crate) struct Deadlines {
 }
 
 impl Waits {
-    /// `own_bound` is the default of `--max-lag`, which only a system that growler starts has.
+    /// Fills in the defaults. `own_bound` is the default of `--max-lag`, which only a system that growler starts has.
     pub(crate) fn resolve(self, own_bound: Option<Duration>, max_staleness: Option<Duration>) -> Deadlines {
         let catch_up = match self.max_lag.or(max_staleness).or(own_bound) {
             Some(bound) if self.catch_up.is_none_or(|wait| wait >= bound) => Deadline::bound(bound),

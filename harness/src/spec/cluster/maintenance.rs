@@ -1,4 +1,4 @@
-//! `[maintenance.NAME]` in a cluster file: a command that ages the system.
+//! `[maintenance.NAME]` in a cluster file: a command that runs repeatedly during the load, to age the system as long use would.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use super::{Variables, time};
 
 const EVERY: Duration = Duration::from_secs(2);
 
-/// A command that fails at once must not fill the node log.
+/// The least value of `every`, so that a command that fails at once does not flood the node log.
 const EVERY_MIN: Duration = Duration::from_millis(100);
 
 #[derive(Debug, Clone, Deserialize)]

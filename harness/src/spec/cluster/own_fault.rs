@@ -1,19 +1,19 @@
 //! `[faults.NAME]` in a cluster file: a custom fault.
 //!
-//! Without `still-active`, a heal is verified when `proof` fails, except in these cases:
+//! A fault is healed once `end` has succeeded and `still-active` fails. Without `still-active`, the heal is verified
+//! when `proof` fails, except in these cases:
 //!
-//! - It is a log probe, or reads `{{ log }}`.
-//! - It succeeded before `begin`. Growler tries it then, for up to half the fault's length or one second. Such a proof does
-//!   not show the injection either: the fault counts because `begin` succeeded, and the verdict has a note.
-//! - `end` is absent, or is just `:` or `true`. If `begin` uses `duration` or an external target is unavailable, as in a
-//!   reboot, growler still waits up to `deadline` for `proof` to fail.
+//! - `proof` is a log probe, or reads `{{ log }}`. Any other command that searches a log stays true too, and so needs
+//!   `still-active`.
+//! - `proof` succeeded before `begin`. Such a proof does not show the injection either: the fault counts because
+//!   `begin` succeeded, and the verdict has a note.
+//! - `end` is absent, or is just `:` or `true`. If `begin` uses `duration` or an external target is unavailable, as in
+//!   a reboot, growler still waits up to `deadline` for `proof` to fail.
 //!
-//! A fault is healed once `end` has succeeded and `still-active` fails. A command that searches a log stays true, so such a
-//! `proof` needs that key.
+//! To detect the second case, growler runs `proof` before `begin`, for up to half the fault's length or one second. So
+//! without `still-active`, a `proof` that waits delays the fault.
 //!
-//! Without `still-active`, a `proof` that waits delays the fault, because it also runs before `begin`.
-//!
-//! To follow a custom fault, read this module (what verifies its heal), `command_runner/custom.rs`.
+//! To follow a custom fault, read this module (what verifies its heal), then `command_runner/custom.rs`.
 
 use anyhow::ensure;
 use serde::Deserialize;
@@ -28,7 +28,7 @@ const NO_OPS: [&str; 5] = [":", "true", "/bin/true", "/usr/bin/true", "exit 0"];
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(crate) struct OwnFault {
     pub(crate) begin: String,
-    /// Heals it. It may run more than once.
+    /// The command that heals the fault. It may run more than once.
     #[serde(default = "default_end")]
     pub(crate) end: String,
     /// Succeeds once the fault has had an effect.
@@ -46,7 +46,7 @@ pub(crate) enum HealCheck<'a> {
     Proof,
     /// `end` must succeed. `proof` may stay true.
     EndOnly,
-    /// The fault is an event that is not undone.
+    /// Nothing does: the fault is an event, such as a reboot, that is not undone.
     Nothing,
 }
 
@@ -56,12 +56,13 @@ impl OwnFault {
         names_node(&self.begin) || names_node(&self.end)
     }
 
-    /// Whether `begin` is told when to stop.
+    /// Whether `begin` uses the variable `duration`, so that the fault presumably ends by itself.
     pub(crate) fn expires(&self) -> bool {
         uses_any(&self.begin, &["duration"])
     }
 
-    /// `end` is the rendered command.
+    /// Decides what verifies this fault's heal. `end` is the rendered command, and `proof_held_before` means that
+    /// `proof` already succeeded before `begin`.
     pub(crate) fn heal_check(&self, end: &str, proof_held_before: bool) -> HealCheck<'_> {
         match &self.still_active {
             Some(probe) => HealCheck::StillActive(probe),

@@ -1,12 +1,12 @@
 //! How clients reach a cluster: the top-level keys `endpoint` and `leader-only`.
 //!
-//! With one `endpoint`, clients have as many links to it as there are nodes. The history names an operation's link, since
-//! its node is unknown, and a proxy's fault on a node's client link hits a share of the connections. `cart` must read each
-//! replica, and is rejected.
+//! With one `endpoint`, clients have as many links to it as there are nodes. The history names an operation's link,
+//! since its node is unknown, and a proxy's fault on a node's client link hits a fraction of the connections. `cart`
+//! must read each replica, and is rejected.
 //!
 //! A file that gives all nodes the same `endpoint` gets the same final reads and health checks. But its operations keep
-//! their nodes' names, `--min-availability` and `convergence` count by those, and the endpoint shows the state of a node
-//! without `status` or an agent.
+//! their nodes' names, `--min-availability` and `convergence` count by those, and the endpoint shows the state of a
+//! node without `status` or an agent.
 //!
 //! A node that commands kill or pause also needs `status` or its own `endpoint`. With `leader-only`, `api` and
 //! `api-concurrent` need `--faults none`.
@@ -39,7 +39,7 @@ pub(crate) enum LeaderOnly {
 #[derive(Debug, Clone)]
 pub(crate) struct SharedEndpoint {
     pub(crate) template: String,
-    /// False if the file only gives all nodes the same endpoint.
+    /// True if the file has a top-level `endpoint`, and false if it merely gives all nodes the same one.
     pub(crate) is_declared: bool,
     /// Whether the file says that it sends every request to the leader.
     pub(crate) leads_to_leader: bool,
@@ -78,7 +78,7 @@ impl ClusterFile {
             return Ok(());
         };
         if leads_to_leader {
-            // The endpoint follows the leader, so the clients do not.
+            // The endpoint itself follows the leader, so the clients need not.
             self.leader_only = None;
         }
         ensure!(
@@ -93,7 +93,7 @@ impl ClusterFile {
             }
 
             let has_port = matches!(node.lifecycle, Lifecycle::Process(_)) && node.ports.contains_key(CLIENT);
-            // Its protocol is unknown, so probes only connect.
+            // The port's protocol is unknown, so `tcp://` makes probes only connect to it.
             node.endpoint =
                 if has_port { format!("tcp://{{{{ address.{CLIENT} }}}}") } else { template.clone() };
         }
@@ -114,7 +114,7 @@ impl ClusterFile {
         })
     }
 
-    /// Example variables that differ between nodes wherever the real ones will.
+    /// Example variables in which two nodes differ wherever their real variables will, so that endpoints can be compared.
     fn distinct_places(&self) -> Vec<Variables> {
         let mut members = Vec::new();
         for ((name, node), index) in self.nodes.iter().zip(1..) {
@@ -167,7 +167,7 @@ impl ClusterFile {
         self.leader_only.is_some() || self.shared_endpoint.as_ref().is_some_and(|shared| shared.is_declared)
     }
 
-    /// The template of the endpoint that leads to this node alone. Only that shows the node's state.
+    /// The template of the endpoint that leads to this node alone, if it has one. Only such an endpoint shows the node's state.
     pub(crate) fn own_endpoint(&self, node: &str) -> Option<&str> {
         let endpoint = &self.nodes.get(node)?.endpoint;
         self.shared_endpoint.as_ref().is_none_or(|shared| shared.template != *endpoint).then_some(endpoint)
@@ -181,7 +181,7 @@ impl ClusterFile {
             .map(|shared| shared.template.as_str())
     }
 
-    /// The template of the endpoint that this node's share of the clients uses.
+    /// The template of the endpoint that this node's clients use: the shared one, if there is one.
     pub(crate) fn client_endpoint(&self, node: &str) -> &str {
         self.shared_endpoint.as_ref().map_or(&self.nodes[node].endpoint, |shared| &shared.template)
     }
@@ -196,7 +196,7 @@ impl ClusterFile {
             .collect()
     }
 
-    /// The same, and those that only probes use.
+    /// Like `client_urls`, and also the nodes' own endpoints, which only probes use.
     pub(crate) fn urls(&self) -> Vec<String> {
         let mut urls = self.client_urls();
         if self.shared_endpoint.is_some() {

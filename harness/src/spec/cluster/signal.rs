@@ -4,7 +4,7 @@ use nix::sys::signal::Signal;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 
-/// These cannot be handled, or pause and resume a process.
+/// The signals that cannot stop a process gracefully: they cannot be handled, or they pause or resume it.
 const UNSUITABLE: [Signal; 6] =
     [Signal::SIGKILL, Signal::SIGSTOP, Signal::SIGTSTP, Signal::SIGTTIN, Signal::SIGTTOU, Signal::SIGCONT];
 

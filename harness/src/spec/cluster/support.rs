@@ -12,7 +12,8 @@ pub(crate) fn needs(kind: &str) -> &'static [Capability] {
 }
 
 impl ClusterFile {
-    /// The mechanisms that a run with these kinds of fault sets up. Nodes depend on their addresses, so namespaces are always among them.
+    /// The mechanisms that a run with these kinds of fault sets up. Namespaces are always included if the file has
+    /// them, because the nodes' addresses depend on them.
     pub(crate) fn mechanisms_for(&self, kinds: &[String]) -> Vec<Mechanism> {
         let is_needed = |mechanism: &Mechanism| {
             let mut needed = kinds.iter().flat_map(|kind| needs(kind));
@@ -23,7 +24,7 @@ impl ClusterFile {
         self.local_mechanisms().iter().copied().filter(is_needed).collect()
     }
 
-    /// Those that must work on this machine. Agents check their own hosts.
+    /// The file's mechanisms that must work on this machine. There are none with agents, which check their own hosts.
     fn local_mechanisms(&self) -> &[Mechanism] {
         if self.has_agents() { &[] } else { &self.mechanisms }
     }
@@ -42,13 +43,13 @@ impl ClusterFile {
         lacking.map(|why| format!("{}: {why}", self.path.display()))
     }
 
-    /// Whether a node's endpoint hides the process that an agent controls.
+    /// Whether some node's endpoint is a gateway (`listen-port`), which hides the process that its agent controls.
     pub(crate) fn has_gateways(&self) -> bool {
         self.shared_endpoint.is_none()
             && self.nodes.values().any(|node| node.agent().is_some_and(|keys| keys.listen_port.is_some()))
     }
 
-    /// What links between nodes would need, if this kind of fault affects only client links.
+    /// If this kind of fault can affect only client links, says what the file would need for it to affect links between nodes.
     pub(crate) fn lacks_peer_links(&self, kind: &str) -> Option<&'static str> {
         if !needs(kind).contains(&Capability::Network) || self.nodes.len() < 2 {
             return None;

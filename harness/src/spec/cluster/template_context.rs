@@ -16,7 +16,7 @@ use serde::Serialize;
 use super::Vars;
 use super::template_engine::{render, uses_any};
 
-/// The variables that describe one node, or leave one out.
+/// The variables whose values depend on the node for which a template is rendered.
 const OF_NODE: [&str; 8] = ["node", "index", "ip", "address", "port", "data", "log", "peers"];
 
 /// Where a node listens, by the names of its ports.
@@ -29,7 +29,7 @@ pub(crate) type Ports = BTreeMap<String, Option<u16>>;
 #[derive(Debug, Clone, Serialize)]
 pub(crate) struct Member {
     pub(crate) node: String,
-    /// From 1.
+    /// Its position among the nodes, from 1.
     pub(crate) index: usize,
     pub(crate) ip: Ipv4Addr,
     pub(crate) address: Addresses,
@@ -107,7 +107,7 @@ impl Variables {
         self.members.retain(|member| member.node == self.own.node || is_member(&member.node));
     }
 
-    /// A file that exists while the node's next start must run its other version.
+    /// The path of a flag file that exists while the node must start with its `upgrade` command.
     pub(crate) fn upgraded(&self) -> PathBuf {
         Path::new(&self.shared).join(format!("{}.upgraded", self.own.node))
     }

@@ -1,7 +1,8 @@
-//! The template engine, with a stack that fits each template.
+//! Runs the template engine on a stack that is large enough for each template.
 //!
-//! The engine limits nested brackets and blocks. It recurses without a limit over chains, such as `a + a + …`,
-//! `not not …` and `elif`. Plain text and strings may have any length.
+//! The engine limits nested brackets and blocks, but recurses without a limit over chains, such as `a + a + …`,
+//! `not not …` and `elif`. So the depth is estimated first, and a deep template gets a thread of its own. Plain text
+//! and strings may have any length.
 
 use std::panic::resume_unwind;
 use std::thread;
@@ -10,11 +11,11 @@ use anyhow::{Context, ensure};
 use minijinja::{Environment, UndefinedBehavior, Value};
 
 const DEPTH_MAX: usize = 20_000;
-/// Every thread's stack has room for this.
+/// Every thread's stack has room for this depth of recursion.
 const SHALLOW_DEPTH: usize = 100;
 const STACK_BYTES_PER_LEVEL: usize = 20 << 10;
 
-/// The outer error is for a template that is too large.
+/// Renders a template. The outer error means that it is too large, and the inner one is the engine's.
 pub(super) fn render(template: &str, context: Value) -> anyhow::Result<Result<String, minijinja::Error>> {
     with_stack_for(template, || environment().render_str(template, context))
 }

@@ -17,7 +17,7 @@ use super::template_engine::render;
 use crate::spec::Secrets;
 use crate::spec::hint::proposal;
 
-/// A number with fewer digits is taken for a count, such as `num_tokens`.
+/// A number with fewer digits is not treated as a secret even if its name suggests one, as `num_tokens` does.
 const SECRET_DIGITS_MIN: usize = 6;
 
 /// A parameter keeps the type of its default, so that `{% if vars.NAME %}` is false after `--var NAME=false`.

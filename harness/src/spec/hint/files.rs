@@ -18,7 +18,7 @@ pub(crate) enum FileKind {
 }
 
 impl FileKind {
-    /// The kind of a text, by the section that only this kind has and needs.
+    /// Recognizes a file's kind by its required section: `[[test]]` for a suite, and `[nodes]` for a cluster.
     pub(crate) fn of_text(text: &str) -> Option<Self> {
         let table = DeTable::parse(text).ok()?.into_inner();
         let has_tests = table.get("test").is_some_and(|tests| matches!(tests.get_ref(), DeValue::Array(_)));
@@ -59,7 +59,7 @@ pub(crate) fn with_advice_on_history(path: &Path, error: impl Into<anyhow::Error
     }
 }
 
-/// The directory of the run or suite that wrote this file beside its histories.
+/// If `path` is a file of a run or suite other than its history, returns that run's or suite's directory.
 fn result_directory(path: &Path) -> Option<PathBuf> {
     let is_history = path.file_name()?.to_string_lossy().starts_with("history.jsonl");
     // A history of another tool may itself be called test.json, so the name is not enough.

@@ -5,7 +5,7 @@
 /// A shorter word resembles too many names.
 const LETTERS_MIN: usize = 3;
 
-/// A word of this length may have two wrong letters, and a shorter word one.
+/// A word of at least this length may be two edits from a name, and a shorter word only one.
 const LETTERS_FOR_TWO_EDITS: usize = 8;
 
 /// The word in lower case, with hyphens for underscores.
@@ -23,7 +23,7 @@ pub(super) fn corrections<'n>(word: &str, names: &[&'n str]) -> Vec<&'n str> {
     }
 }
 
-/// So many names, those with the most like parts first.
+/// The `count` names whose hyphen-separated parts best match those of the word, best first.
 pub(super) fn nearest<'n>(word: &str, names: &[&'n str], count: usize) -> Vec<&'n str> {
     const LETTERS_MAX: usize = 100;
     let word: String = normalised(word).chars().take(LETTERS_MAX).collect();
@@ -33,7 +33,8 @@ pub(super) fn nearest<'n>(word: &str, names: &[&'n str], count: usize) -> Vec<&'
     ranked.into_iter().take(count).map(|(_, name)| name).collect()
 }
 
-/// Each part of the word counts by how well the nearest part of the name matches it. Weak matches count for little.
+/// Scores a name against a word. Each part of the word adds its similarity to the name's nearest part, cubed so that
+/// weak matches count for little.
 fn likeness(word: &str, name: &str) -> f64 {
     let best_match = |part: &str| {
         let similarities = name.split('-').map(|other| strsim::normalized_damerau_levenshtein(part, other));
@@ -52,7 +53,7 @@ fn edits(word: &str, name: &str) -> Option<usize> {
         _ if letters.max(name_letters) >= LETTERS_MIN => 1,
         _ => 0,
     };
-    // A word from a file may be very long.
+    // Compare the lengths first, since a word from a file may be very long.
     if letters.abs_diff(name_letters) > most {
         return None;
     }

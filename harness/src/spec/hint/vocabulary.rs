@@ -11,7 +11,7 @@ pub(crate) enum Topic<'c> {
     Value,
 }
 
-/// Foreign words, and growler's names for them. The first name that exists in the place of the mistake is meant.
+/// Terms of other tools, and growler's names for them. The first name that is valid where the mistake occurred is suggested.
 type Entry = (&'static [&'static str], &'static [&'static str]);
 
 const COMMANDS: &[Entry] = &[

@@ -47,7 +47,7 @@ fn advice_on_id(id: &str) -> String {
     }
 }
 
-/// What the workload is told about its cases. A pattern also narrows the gate to its cases.
+/// Builds the workload's plan of cases from `--case` and the baseline. A pattern also narrows the gate to its cases.
 pub(super) fn case_plan(options: &TestOptions, mut gate: Option<&mut Gate>) -> anyhow::Result<CasePlan> {
     let mut plan =
         CasePlan { extent: extent(options), concurrency: options.concurrency, ..CasePlan::default() };
@@ -59,7 +59,7 @@ pub(super) fn case_plan(options: &TestOptions, mut gate: Option<&mut Gate>) -> a
         gate.select(selected);
     }
 
-    // A run without a baseline may become one, as a part of an `audit.json`.
+    // Record the outcomes even without a baseline, since the run may become one as part of an `audit.json`.
     let Some(gate) = gate else { return Ok(CasePlan { is_recording: plan.only.is_none(), ..plan }) };
 
     let working = gate.record.features.iter().filter(|(_, is_supported)| **is_supported);
@@ -97,7 +97,8 @@ fn select(case: &str, options: &TestOptions, plan: &mut CasePlan) -> anyhow::Res
     Ok(())
 }
 
-/// Without `--time`, a pattern runs all its cases. So does an update, except on AWS, where nobody should pay for that unawares.
+/// Decides whether time or the last case ends the load. Without `--time`, a pattern runs all its cases. So does a
+/// baseline update, except on AWS, where that would cost money unexpectedly.
 fn extent(options: &TestOptions) -> Extent {
     let is_on_aws = options.endpoint.iter().any(|url| is_aws_host(url));
     let wants_all = match &options.case {

@@ -7,11 +7,11 @@ use anyhow::{Context, bail, ensure};
 use crate::spec::hint::proposal;
 use crate::spec::{ClusterFile, Maintenance, What};
 
-/// For `--maintenance`.
+/// The value of `--maintenance` that turns all commands off.
 const NONE: &str = "none";
 
-/// The commands of a run, given the names of `--maintenance`. Somebody else's nodes get only those that are named, and so does a
-/// run without faults.
+/// Selects a run's maintenance commands from the `names` of `--maintenance`. Without names, a run with faults on nodes
+/// that growler starts gets all that allow its workload, and any other run gets none.
 pub(super) fn select(
     file: Option<&ClusterFile>,
     names: &[String],

@@ -1,4 +1,4 @@
-//! Endpoints of the user's own, and whether a test may use them.
+//! The endpoints that the user gives, and the checks of whether a test may use them.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -9,13 +9,13 @@ use growler_workloads::dynamodb::{Endpoint, HttpsProxy, Settings};
 
 use crate::spec::aws::AwsOptions;
 
-/// Endpoints of the user's own: the nodes of one cluster.
+/// The user's endpoints, which are the nodes of one cluster, and the settings for reaching them.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Endpoints {
     pub(crate) urls: Vec<String>,
-    /// The region of each. Empty without regions.
+    /// The region of each URL. Empty without regions.
     pub(crate) regions: Vec<String>,
-    /// The table to write to. None: tables of the run's own.
+    /// The existing table to write to. `None` means that the run creates its own.
     pub(crate) table: Option<String>,
     /// A CA certificate to trust besides the system's.
     pub(crate) cacert: Option<PathBuf>,
