@@ -53,8 +53,9 @@ pub(crate) fn measure_loaded(
     until: Instant,
 ) -> Result<BTreeMap<String, Sensitivity>, String> {
     let Some(long) = loaded.long() else {
-        let history = loaded.history.with_write_only_periods(long_lags);
-        return Ok(measure(&plan.checks, &history, &found, seed, until));
+        // The loaded history has cached indexes, which a copy lacks.
+        let copy = (!long_lags.is_empty()).then(|| loaded.history.with_write_only_periods(long_lags));
+        return Ok(measure(&plan.checks, copy.as_ref().unwrap_or(loaded.history), &found, seed, until));
     };
     let is_divisible =
         Divisibility::of(&plan.checks, &plan.model, Some(loaded.history.events())) == Divisibility::Full;

@@ -82,7 +82,7 @@ impl Run {
         let (bursts, surges) =
             self.start_extra_clients(&load, scene, main, readers, &mut workers, &mut halting)?;
         let main_end = surge::load_end(&self.spec, &plan, main_end);
-        let host = Host::of(self, &load, &bursts, &scene.probes.catch_up_end, warm_up_end);
+        let host = Host::of(self, &load, &bursts, &scene.probes.catch_up_time, warm_up_end);
         let maintenance = host.as_ref().map(Host::maintenance).unwrap_or_default();
         let nemesis = self.new_nemesis(plan, scene).observed_by(bursts).controlling(surges);
         let in_force = nemesis.in_force();

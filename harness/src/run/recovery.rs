@@ -65,9 +65,9 @@ pub(crate) struct Probes {
     pub(crate) direct_urls: BTreeMap<String, String>,
     pub(crate) clock: RunClock,
     pub(crate) deadline: Duration,
-    /// An extended deadline after a long lag, since a node may need as long to catch up as it lagged. It is reset to
-    /// zero by the first round of probes that uses it and is not cut short.
-    pub(crate) catch_up_end: Arc<Mutex<Duration>>,
+    /// What is added to the deadline after a long lag, since a node may need as long to catch up as it lagged. A round that
+    /// misses even this deadline resets it to zero, and so does the next scenario.
+    pub(crate) catch_up_time: Arc<Mutex<Duration>>,
     pub(crate) log: NodeLog,
 }
 
@@ -182,8 +182,8 @@ impl Probes {
         began: Time,
         cut_short: impl Future<Output = ()>,
     ) -> Round {
-        let usual_deadline_ns = began.ns().saturating_add(nanoseconds(self.deadline));
-        let deadline_ns = usual_deadline_ns.max(nanoseconds(*self.catch_up_end.lock()));
+        let allowed = self.deadline.saturating_add(*self.catch_up_time.lock());
+        let deadline_ns = began.ns().saturating_add(nanoseconds(allowed));
         let nodes: Vec<_> = (0..self.nodes.len()).filter(|node| is_probed(&self.nodes[*node])).collect();
         let (attempts, mut pending) = self.start_probes(&nodes);
 
@@ -196,8 +196,8 @@ impl Probes {
             () = tokio::time::sleep(left) => None,
         };
         drop(pending);
-        if cut_short.is_none() && deadline_ns > usual_deadline_ns {
-            *self.catch_up_end.lock() = Duration::ZERO;
+        if self.clock.now_ns() >= deadline_ns {
+            *self.catch_up_time.lock() = Duration::ZERO;
         }
 
         let probes = attempts.iter().map(|attempts| attempts.lock().probe.clone()).collect();

@@ -125,7 +125,7 @@ impl Run {
                     direct_urls: system.direct_urls(),
                     clock: self.clock,
                     deadline: self.spec.recovery,
-                    catch_up_end: Arc::default(),
+                    catch_up_time: Arc::default(),
                     log: self.node_log.clone(),
                 };
                 let scene = Scene { system, driver: &driver, probes: &probes, before };

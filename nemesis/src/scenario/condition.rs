@@ -31,6 +31,7 @@ pub(super) struct Wait {
     pub(super) partition: Option<String>,
     /// The nodes that have yet to serve.
     pub(super) awaited: Vec<NodeName>,
+    pub(super) follows_long_lag: bool,
     /// How long a write took to come before the scenario's first fault.
     pub(super) usual: Duration,
     pub(super) writes: usize,
@@ -64,7 +65,12 @@ impl Wait {
         if served.invoked < self.since {
             return;
         }
-        self.awaited.retain(|node| served.node.as_ref().is_some_and(|serving| serving != node));
+        match &served.node {
+            Some(serving) => self.awaited.retain(|node| node != serving),
+            // Behind a shared endpoint, any node may have served. Only the probes can show that a laggard has caught up.
+            None if self.follows_long_lag => (),
+            None => self.awaited.clear(),
+        }
 
         if served.is_write && served.node.as_ref().is_none_or(|node| !self.out.contains(node)) {
             self.writes += 1;
@@ -76,8 +82,8 @@ impl Wait {
 
     pub(super) fn status(&self, now: Duration, successor: Successor, view: &View) -> Status {
         let waited = now.saturating_sub(self.since);
-        let is_catching_up = self.until == Until::Serving && now < view.catch_up_deadline;
-        let is_late = waited >= self.deadline && !is_catching_up;
+        let extension = if self.until == Until::Serving { view.catch_up_time } else { Duration::ZERO };
+        let is_late = waited >= self.deadline + extension;
         let has_written = self.first_write.is_some();
         let has_resumed = self.has_resumed();
 

@@ -1,5 +1,7 @@
 //! The scenarios that let a follower fall so far behind that it needs a snapshot.
 
+use std::time::Duration;
+
 use rand::RngExt;
 use rand::rngs::ChaCha8Rng;
 
@@ -31,6 +33,11 @@ pub(super) const CRASHES_AFTER_LONG_LAG: DrawnScenario = DrawnScenario {
 pub const LAG_SCENARIOS: &[DrawnScenario] = &[LONG_LAG, CRASHES_AFTER_LONG_LAG];
 
 impl ScenarioSettings {
+    /// A long lag takes at most a third of the run's limit.
+    pub(super) fn longest_lag(&self) -> Duration {
+        self.limit() / 3
+    }
+
     /// Why the run has no long lag, if it has none.
     #[must_use]
     pub fn obstacle_to_long_lag(&self) -> Option<Obstacle> {
@@ -81,7 +88,8 @@ pub(super) fn crashes_after_long_lag(crashes: &Crashes<'_>, rng: &mut ChaCha8Rng
 
 /// A cluster that needs the follower for its writes ends the scenario at its first step. Maintenance may discard the log.
 fn fall_behind(settings: &ScenarioSettings, outage: &str) -> Vec<Step> {
-    let lag = Step::wait(LongLag).maintaining(settings.has_maintenance);
+    // The step records its deadline, so that a replay of another length lags as long.
+    let lag = Step::wait(LongLag).within(settings.longest_lag()).maintaining(settings.has_maintenance);
     vec![Step::inject(outage, Follower).until(Writes), lag]
 }
 

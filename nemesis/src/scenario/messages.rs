@@ -27,8 +27,8 @@ pub enum Observation {
         has_recovered: bool,
         unserving: Vec<NodeName>,
     },
-    /// The probes do not give up before this time, since a node is catching up after a long lag.
-    CatchUpDeadline(Duration),
+    /// The probes wait this much longer than usual, since a node is catching up after a long lag.
+    CatchUpTime(Duration),
     Load(LoadState),
     Members(Vec<NodeName>),
     /// The changes of membership that the cluster could make now, each with its node.

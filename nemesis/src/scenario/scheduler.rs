@@ -181,7 +181,7 @@ impl Scheduler {
             // An external cluster always gets its time to recover.
             State::Recovering { injected, since } => {
                 self.known.activities.prolong_returns(now);
-                let deadline = (since + self.known.settings.recovery).max(self.known.view.catch_up_deadline);
+                let deadline = since + self.known.settings.recovery + self.known.view.catch_up_time;
                 let is_over = self.known.view.probed >= injected || now > deadline + AGREEMENT;
                 if is_over || (is_due && !self.known.settings.is_external) {
                     commands.push(Command::Witness(WitnessOrder::Read));
@@ -285,7 +285,9 @@ impl Scheduler {
         }
         let scenario = self.next_scenario(now)?;
         let has_time = self.has_time(now);
-        let (roles, guess) = self.known.leadership.cast(&self.known.view, has_time, &mut self.rng);
+        let is_scripted = self.known.settings.script.is_some();
+        let (roles, guess) =
+            self.known.leadership.cast(&self.known.view, has_time, is_scripted, &mut self.rng);
 
         let percent_met = self.goals.percent_met(&self.known.situation(None));
         commands.push(Command::Announce(ScenarioProgress { name: scenario.name.clone(), percent_met }));

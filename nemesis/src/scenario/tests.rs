@@ -287,6 +287,7 @@ fn a_failover_needs_a_new_write_of_its_partition_at_another_node() {
             out: vec!["n1".to_owned()],
             partition: Some("p0".to_owned()),
             awaited: Vec::new(),
+            follows_long_lag: false,
             usual: TICK,
             writes: 0,
             first_write: None,

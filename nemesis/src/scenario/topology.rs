@@ -91,7 +91,15 @@ impl Leadership {
     }
 
     /// The roles of a scenario that begins now. Without time, it gets no second guess.
-    pub(super) fn cast(&mut self, view: &View, has_time: bool, rng: &mut ChaCha8Rng) -> (Roles, Guess) {
+    ///
+    /// In a plan file's scenario (`is_scripted`), the leader is a node that claims to lead, if any does.
+    pub(super) fn cast(
+        &mut self,
+        view: &View,
+        has_time: bool,
+        is_scripted: bool,
+        rng: &mut ChaCha8Rng,
+    ) -> (Roles, Guess) {
         let has_claims = !view.led_partitions().is_empty();
         let is_disputed = has_claims && !view.has_undisputed_leaders();
         self.is_shared_from_start.get_or_insert(is_disputed);
@@ -101,7 +109,9 @@ impl Leadership {
         let nodes = view.members.len();
         let turn = self.next_turn(nodes, rng);
         if self.lacks_single_leader() {
-            return (Roles::in_turn(view, turn, rng), Guess::Unneeded);
+            let roles =
+                if is_scripted { Roles::draw(view, turn, rng) } else { Roles::in_turn(view, turn, rng) };
+            return (roles, Guess::Unneeded);
         }
 
         let may_retry = !has_claims && has_time && !self.is_exhausted(nodes);

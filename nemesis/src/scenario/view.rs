@@ -25,7 +25,7 @@ pub(super) struct View {
     pub(super) unserving: Vec<NodeName>,
     /// How many rounds in a row the cluster has missed.
     pub(super) missed_recoveries: u32,
-    pub(super) catch_up_deadline: Duration,
+    pub(super) catch_up_time: Duration,
 }
 
 impl View {
@@ -53,7 +53,7 @@ impl View {
                 self.unserving = unserving;
                 self.missed_recoveries = if has_recovered { 0 } else { self.missed_recoveries + 1 };
             }
-            Observation::CatchUpDeadline(deadline) => self.catch_up_deadline = deadline,
+            Observation::CatchUpTime(time) => self.catch_up_time = time,
             Observation::Load(load) => self.load = load,
             Observation::Members(members) => self.members = members,
             Observation::PossibleChanges(changes) => self.possible_changes = changes,

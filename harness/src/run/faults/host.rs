@@ -33,11 +33,12 @@ pub(crate) struct Host {
     fit: ClusterFit,
     maintenance: Arc<MaintenanceControl>,
     clock: RunClock,
-    recovery: Duration,
-    /// The deadline of the probes after a long lag.
-    catch_up_end: Arc<Mutex<Duration>>,
+    /// The extra time that the probes allow after a long lag.
+    catch_up_time: Arc<Mutex<Duration>>,
     /// When the load of a long lag began.
     lag_start: Duration,
+    /// When the latest acknowledged write was invoked.
+    last_write: Duration,
 }
 
 impl Host {
@@ -46,7 +47,7 @@ impl Host {
         run: &Run,
         load: &Arc<Load>,
         bursts: &Arc<Bursts>,
-        catch_up_end: &Arc<Mutex<Duration>>,
+        catch_up_time: &Arc<Mutex<Duration>>,
         main_start: Duration,
     ) -> Option<Self> {
         run.spec.faults.scenarios.as_ref()?;
@@ -62,9 +63,9 @@ impl Host {
             fit: ClusterFit::new(&run.spec),
             maintenance: Arc::default(),
             clock: run.clock,
-            recovery: run.spec.recovery,
-            catch_up_end: Arc::clone(catch_up_end),
+            catch_up_time: Arc::clone(catch_up_time),
             lag_start: Duration::ZERO,
+            last_write: Duration::ZERO,
         })
     }
 
@@ -81,8 +82,13 @@ impl ScenarioHost for Host {
             let first = std::mem::replace(&mut self.passed, events.len());
             events[first..].iter().filter_map(observation).collect()
         });
-        observations.extend(std::iter::from_fn(|| self.served.try_recv().ok()).map(Observation::Served));
-        observations.push(Observation::CatchUpDeadline(*self.catch_up_end.lock()));
+        while let Ok(served) = self.served.try_recv() {
+            if served.is_write {
+                self.last_write = served.invoked;
+            }
+            observations.push(Observation::Served(served));
+        }
+        observations.push(Observation::CatchUpTime(*self.catch_up_time.lock()));
         observations.extend(self.maintenance.is_running().then_some(Observation::Maintaining));
         observations.push(Observation::Load(LoadState {
             is_reading_witnesses: self.bursts.witnesses.is_reading(),
@@ -103,10 +109,10 @@ impl ScenarioHost for Host {
     fn mix(&mut self, mix: LoadMix) {
         self.load.set_long_lag(mix == LoadMix::OnlyWrites);
 
-        let now = self.clock.elapsed();
         match mix {
-            LoadMix::OnlyWrites => self.lag_start = now,
-            LoadMix::Usual => *self.catch_up_end.lock() = now + (now - self.lag_start) + self.recovery,
+            LoadMix::OnlyWrites => self.lag_start = self.clock.elapsed(),
+            // A cluster that stopped writing during the lag has left less to catch up with.
+            LoadMix::Usual => *self.catch_up_time.lock() = self.last_write.saturating_sub(self.lag_start),
         }
     }
 
@@ -115,6 +121,7 @@ impl ScenarioHost for Host {
     }
 
     fn announce(&mut self, progress: ScenarioProgress) {
+        *self.catch_up_time.lock() = Duration::ZERO;
         self.progress.show_scenario(Some(progress));
     }
 

@@ -8,9 +8,6 @@ use crate::scenario::messages::{Command, LoadMix, WitnessOrder};
 use crate::scenario::step::{ScenarioOutcome, Step, Until};
 use crate::scenario::topology::{Guess, Writes};
 
-/// A long lag takes at most one in so many parts of the run's limit.
-const LONG_LAG_PARTS: u32 = 3;
-
 /// The share of a long hold for which an external node's leader is out. The rest is left for the remaining steps.
 const EXTERNAL_SHARE: f64 = 0.7;
 
@@ -30,8 +27,9 @@ impl Execution {
         match (self.guess, self.tests_leader()) {
             // A wrong guess is healed before its node starts an election.
             (Guess::Retried, true) => Successor::Unknown(Duration::ZERO),
-            (Guess::Unneeded, true) => Successor::Unneeded(failover.min(limit)),
-            (Guess::Unneeded, false) => Successor::Unknown(failover.min(limit)),
+            // An external node returns as soon as writes resume.
+            (Guess::Unneeded, true) if !context.settings.is_external => Successor::Unneeded(failover),
+            (Guess::Unneeded, _) => Successor::Unknown(failover.min(limit)),
             _ => Successor::Unknown(long_hold.min(limit)),
         }
     }
@@ -83,6 +81,7 @@ impl Execution {
             out,
             partition,
             awaited,
+            follows_long_lag: self.faults.iter().any(|fault| fault.is_long_lag),
             usual: self.preparation,
             writes: 0,
             first_write: None,
@@ -127,7 +126,8 @@ impl Execution {
         match until {
             Until::LongLag => context.commands.push(Command::Mix(LoadMix::Usual)),
             Until::Serving => {
-                self.has_caught_up |= self.faults.iter().any(|fault| fault.is_long_lag && fault.has_ended());
+                self.has_caught_up |=
+                    self.faults.iter().any(|fault| fault.is_long_lag && fault.took_effect == Some(true));
             }
             _ => (),
         }
@@ -155,7 +155,7 @@ pub(super) fn deadline(step: &Step, context: &Context<'_>, tests_leader: bool) -
         None => Duration::ZERO,
         Some(Until::Failover | Until::FirstCommit) if tests_leader => failover.failover_deadline(),
         Some(Until::ManyWrites) => failover.deadline().min(failover.window).min(MANY_WRITES_TIME),
-        Some(Until::LongLag) => context.settings.limit() / LONG_LAG_PARTS,
+        Some(Until::LongLag) => context.settings.longest_lag(),
         Some(_) => failover.deadline(),
     })
 }
