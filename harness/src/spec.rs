@@ -61,7 +61,7 @@ pub(crate) use plan_file::WRONG_UNIT_NS;
 pub(crate) use regions::is_region;
 pub(crate) use resolve::cases::{is_pattern, matching_cases};
 pub(crate) use resolve::check_anomalies;
-pub(crate) use resolve::planner::missing_crash_points;
+pub(crate) use resolve::planner::{LONGEST, missing_crash_points};
 pub(crate) use restores::Restores;
 pub(crate) use secrets::Secrets;
 pub(crate) use seeds::{Seeds, any_seed};
@@ -131,6 +131,8 @@ pub(crate) struct Faults {
     pub(crate) recipe: Option<&'static Recipe>,
     /// The scenarios that run beside the timed faults.
     pub(crate) scenarios: Option<Scenarios>,
+    /// A sentence that says why the faults are timed, if the run would otherwise have scenarios and the user named no plan.
+    pub(crate) why_timed: Option<String>,
     /// The cluster file's maintenance commands that run during the load, by name.
     pub(crate) maintenance: BTreeMap<String, Maintenance>,
 }
@@ -247,6 +249,13 @@ impl TestSpec {
     pub(crate) fn hides_nodes(&self) -> bool {
         let shared = self.target.cluster().and_then(|file| file.shared_endpoint.as_ref());
         shared.is_some_and(|shared| shared.is_declared)
+    }
+
+    /// Whether the user tests their own DynamoDB server with the command `test`, and has chosen no workload.
+    pub(crate) fn has_default_workload_on_dynamodb(&self) -> bool {
+        let names_workload = |word: &String| word.split('=').next() == Some("--workload");
+        let is_default = self.typed_command.as_ref().is_some_and(|words| !words.iter().any(names_workload));
+        is_default && self.client.is_none() && self.target.store().is_none()
     }
 
     pub(crate) fn is_leader_only(&self) -> bool {

@@ -31,4 +31,4 @@ pub use changes::{Change, Changes};
 pub use digest::Digest;
 pub(crate) use digest::{TEMPLATE, left_undecided, rerun_note};
 pub use gate::Gate;
-pub use record::{Record, case_outcomes};
+pub use record::{Planner, Record, case_outcomes};

@@ -79,7 +79,9 @@ pub mod internal {
         DeviationRecord, ExchangeRecord, FindingStatus, FixedNames, ReportedTest, RuleScope, SetAsideTest,
         Tally, TestOutcome, reported_tests,
     };
-    pub use crate::baseline::{Change, Changes, Digest, Gate, Record, case_outcomes, expand_case_pattern};
+    pub use crate::baseline::{
+        Change, Changes, Digest, Gate, Planner, Record, case_outcomes, expand_case_pattern,
+    };
     pub use crate::files::baseline_file::{BaselineFile, KnownFinding};
     pub use crate::files::directory::ResultDirectory;
     pub use crate::files::node_log::{capture_time, last_log_lines};

@@ -8,13 +8,13 @@ use growler_checker::Evaluation;
 use growler_checker::finding::{Facts, Finding};
 use growler_checker::internal::api::{CaseStatus, cases_of};
 use growler_checker::internal::facts::api::ApiFacts;
-use growler_results::internal::{BaselineFile, Gate, Record, case_outcomes};
+use growler_results::internal::{BaselineFile, Gate, Planner, Record, case_outcomes};
 use growler_results::run::RunError;
 use growler_results::test_file::command_line;
 use growler_results::{Results, TestFile, Verdict};
 use growler_workloads::internal::is_hazard;
 
-use crate::spec::{Arguments, is_pattern, sweep_of};
+use crate::spec::{Arguments, PLAN_SCENARIOS, is_pattern, sweep_of};
 use crate::terminal::counted;
 
 /// The options that concern a whole run, and are removed from the command that reruns a single case.
@@ -26,20 +26,35 @@ const OF_WHOLE_RUNS: [&str; 18] = [
 
 /// Records a run's results in the baseline at `path`. An update accepts all new defects, so any verdict but a pass
 /// means that something else went wrong. Then only crashes of the server are recorded.
-pub(crate) fn update(path: &Path, gate: &mut Gate, results: &Results) -> Result<(), RunError> {
+pub(crate) fn update(
+    path: &Path,
+    gate: &mut Gate,
+    test: &TestFile,
+    results: &Results,
+) -> Result<(), RunError> {
     if results.verdict != Verdict::Pass {
-        return record_crashes(path, gate, results);
+        return record_crashes(path, gate, test, results);
     }
 
     let sweep = sweep_of(&gate.workload);
     BaselineFile::update(path, |file| {
         let record = file.workloads.entry(gate.workload.clone()).or_default();
+        record.planner = planner_to_record(test);
         record.retain_outcomes(|id| sweep.contains(id));
         record.absorb(&results.observed);
         skip_remaining_hazards(record, &results.observed, &sweep);
     })?;
     gate.written = true;
     Ok(())
+}
+
+/// None for an older baseline, which stays one.
+pub(crate) fn planner_to_record(test: &TestFile) -> Option<Planner> {
+    if test.baseline.as_ref().is_some_and(|gate| gate.is_older) {
+        return None;
+    }
+    let has_scenarios = test.options.get("planner").is_some_and(|planner| planner == PLAN_SCENARIOS);
+    Some(if has_scenarios { Planner::Scenarios } else { Planner::Random })
 }
 
 /// If the server crashed on a *hazard* (a case that may crash a server), marks all hazards without a result as skipped.
@@ -52,7 +67,7 @@ fn skip_remaining_hazards(record: &mut Record, observed: &Record, sweep: &BTreeS
 }
 
 /// Records the cases that crashed the server, or may have, so that later runs can avoid them. Otherwise no run could pass.
-fn record_crashes(path: &Path, gate: &Gate, results: &Results) -> Result<(), RunError> {
+fn record_crashes(path: &Path, gate: &Gate, test: &TestFile, results: &Results) -> Result<(), RunError> {
     let observed = &results.observed;
     let has_lost_server = !observed.skip.is_empty() || !observed.suspects.is_empty();
     // Ctrl-C may have stopped the server too.
@@ -62,6 +77,7 @@ fn record_crashes(path: &Path, gate: &Gate, results: &Results) -> Result<(), Run
 
     BaselineFile::update(path, |file| {
         let record = file.workloads.entry(gate.workload.clone()).or_default();
+        record.planner = planner_to_record(test);
         record.absorb_crashes(observed);
     })
 }

@@ -86,6 +86,7 @@ pub(crate) fn outlook(spec: &TestSpec) -> Result<String, CommandError> {
     {
         lines.extend(faults(spec)?);
     }
+    lines.extend(spec.faults.why_timed.clone());
     if !spec.faults.maintenance.is_empty() {
         let names =
             Vec::from_iter(spec.faults.maintenance.keys().map(|name| name.escape_debug().to_string()));

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use growler_checker::Evaluation;
-use growler_checker::finding::{Finding, Note};
+use growler_checker::finding::{Finding, Note, NoteKind};
 use growler_checker::history::{History, pair};
 use growler_checker::internal::{CollectTree, Plan, Report, keep_blind_ends};
 use growler_checker::verdict::{Check, Validity};
@@ -25,6 +25,10 @@ use super::record::{LoadRecord, Record, interrupted_during};
 use crate::interrupt::Interrupt;
 use crate::judge::{Checked, Checks, Loaded, Pace, baseline, sensitivity};
 use crate::spec::TestSpec;
+
+/// What the default workload leaves out of DynamoDB's API.
+const BEYOND_REGISTERS: &str =
+    "conditions, transactions, queries, indexes and streams; `growler audit` tests them";
 
 /// The outcome of a run.
 pub(crate) struct Finished {
@@ -127,6 +131,9 @@ impl Ending {
         let found: Vec<_> = evaluation.findings().flat_map(Finding::names).collect();
         let unseen = self.context.spec.unseen_bugs(&found);
         self.run.test.typed_notes.splice(0..0, unseen.into_iter().map(Note::remark));
+        if found.is_empty() && self.context.spec.has_default_workload_on_dynamodb() {
+            self.run.test.typed_notes.push(Note::new(NoteKind::NotTested, BEYOND_REGISTERS));
+        }
         if self.may_have_lost_memory(&found) {
             self.remark(super::faults::disruptions::IN_MEMORY.to_owned());
         }
@@ -193,7 +200,8 @@ impl Ending {
             return;
         };
 
-        if let Err(error) = baseline::update(path, &mut gate, &checked.decide(Some(&self.run))) {
+        let results = checked.decide(Some(&self.run));
+        if let Err(error) = baseline::update(path, &mut gate, &self.run.test, &results) {
             self.run.end.environment.push(error.to_string());
         }
         self.run.test.baseline = Some(gate);

@@ -190,6 +190,7 @@ pub(super) fn interrupted_during(phase: &str, why: Option<&str>) -> String {
 /// Notes on what the user may believe that the run tested, although it did not.
 fn untested(spec: &TestSpec) -> Vec<String> {
     let mut notes = Vec::from_iter(missing_crash_points(spec));
+    notes.extend(spec.faults.why_timed.clone());
     if let Some(remedy) = spec.faults.kinds.iter().find_map(|kind| reach::lacks_peer_links(spec, kind)) {
         notes.push(format!("network faults affected only client links: {remedy}"));
     }

@@ -105,9 +105,11 @@ impl BaselineOptions {
             }
         }
 
+        let is_older = file.is_older();
         let stored = file.workloads.remove(workload);
         let mut gate = Gate::new(path.display().to_string(), workload, stored, &sweep_of(workload));
         gate.update = self.baseline_update;
+        gate.is_older = is_older;
         Ok(Some(gate))
     }
 }

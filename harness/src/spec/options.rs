@@ -182,6 +182,10 @@ pub(crate) struct TestOptions {
     #[arg(help_heading = LOAD)]
     pub(crate) time: Option<Duration>,
 
+    /// The longest load without --time. An audit gives it to its runs.
+    #[arg(long, value_parser = duration, value_name = "TIME", hide = true)]
+    pub(crate) time_limit: Option<Duration>,
+
     /// Number of concurrent clients [default: 24, or 8 for api]
     ///
     /// Without it, `api` has only 2 requests open on a remote endpoint.

@@ -34,6 +34,9 @@ pub struct Gate {
     pub update: bool,
     /// Whether it was written.
     pub written: bool,
+    /// Whether a release before 0.1.3 recorded the baseline.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_older: bool,
     /// Whether the baseline had results of the workload.
     recorded: bool,
     /// The number of cases in the sweep.

@@ -28,6 +28,9 @@ pub(super) const CHECK_OF_CASES: &str = "api";
 #[serde(default)]
 #[non_exhaustive]
 pub struct Record {
+    /// What scheduled the faults of the run that recorded it. Later runs use the same by default. Earlier releases wrote none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub planner: Option<Planner>,
     /// The names of the anomalies that belong to no case.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub anomalies: BTreeSet<String>,
@@ -57,6 +60,18 @@ pub struct Record {
     #[serde(with = "case_set", skip_serializing_if = "BTreeSet::is_empty")]
     #[cfg_attr(feature = "schema", schemars(with = "Vec<String>"))]
     pub unsupported: BTreeSet<String>,
+}
+
+/// What schedules the faults of a run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Planner {
+    /// Scenarios, which follow what the cluster does.
+    Scenarios,
+    /// The clock.
+    Random,
 }
 
 impl Record {

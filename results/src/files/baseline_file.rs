@@ -76,6 +76,13 @@ impl BaselineFile {
         self.others.contains_key("promises")
     }
 
+    /// Whether a release before 0.1.3 recorded it. Its runs keep that release's faults and load, so that they find nothing new on an
+    /// unchanged server.
+    #[must_use]
+    pub fn is_older(&self) -> bool {
+        self.workloads.values().any(|record| record.planner.is_none())
+    }
+
     /// The keys in the file at `path` that this release does not know, such as `workloads.api.skipped`.
     #[must_use]
     pub fn unknown_keys(&self, path: &Path) -> Vec<String> {

@@ -1,7 +1,7 @@
 //! Decides whether a run has scenarios or a timed plan, and how long it lasts.
 //!
-//! Audits, watches and runs with objectives, a baseline or a cap default to a random plan. It is also the default in these
-//! cases:
+//! Watches, short runs of audits, and runs with objectives or a cap default to a random plan. A run with a baseline uses the
+//! planner that recorded it. A random plan is also the default in these cases:
 //!
 //! - No built-in scenario applies, as on an endpoint or with `--faults delay`.
 //! - `membership`, `replace` or `split` is enabled, and `--time` leaves less than 20 s for each kind of fault.
@@ -23,14 +23,15 @@ use std::time::Duration;
 
 use anyhow::bail;
 use growler_nemesis::internal::{DISK_SCENARIOS, Property, built_in_scenarios};
+use growler_results::internal::{Gate, Planner};
 use growler_workloads::internal::{TableKind, table_kind};
 
 use crate::mechanism::Mechanism;
 use crate::spec::options::{PLAN_RANDOM, PLAN_SCENARIOS};
-use crate::spec::{ClusterFile, Faults, Scenarios, Target, TestOptions, TestSpec};
+use crate::spec::{API, ClusterFile, Faults, Scenarios, Target, TestOptions, TestSpec};
 
 /// The longest run without `--time`.
-const LONGEST: Duration = Duration::from_secs(300);
+pub(crate) const LONGEST: Duration = Duration::from_secs(300);
 
 /// What each kind of fault needs if some move replicas.
 const TIME_PER_KIND: Duration = Duration::from_secs(20);
@@ -43,17 +44,19 @@ pub(super) fn named(options: &TestOptions) -> Option<&'static str> {
 
 /// Completes a spec whose faults are those of its file or recipe, if it has one.
 pub(super) fn choose(spec: &mut TestSpec) -> anyhow::Result<()> {
-    let is_default = spec.options.plan.is_none() && !keeps_random_planner(&spec.options);
+    let kept_for = keeps_random_planner(spec);
+    let is_default = spec.options.plan.is_none() && kept_for.is_none();
     let is_requested = named(&spec.options) == Some(PLAN_SCENARIOS) && !spec.faults.kinds.is_empty();
     let timed = needs_timed_plan(spec);
 
     if is_requested && spec.options.fault_window.is_some() {
         bail!("--fault-window is for --plan random: the faults of scenarios end on what the cluster does");
     }
-    if is_requested
-        || (is_default && timed.is_none() && has_applicable_scenario(spec) && !must_overlap_changes(spec))
-    {
+    if is_requested {
         spec.faults.scenarios = Some(Scenarios::BuiltIn);
+    } else if spec.options.plan.is_none() && has_applicable_scenario(spec) {
+        spec.faults.why_timed = why_timed(spec, timed, kept_for);
+        spec.faults.scenarios = spec.faults.why_timed.is_none().then_some(Scenarios::BuiltIn);
     }
     if let Some(why) = timed.filter(|_| spec.faults.scenarios.is_some()) {
         bail!("--plan: scenarios cannot be used here, because {why}; use --plan random, or timed faults");
@@ -94,14 +97,39 @@ fn may_have_crash_points(faults: &Faults) -> bool {
     }
 }
 
-/// Their thresholds and budgets were chosen under that planner.
-fn keeps_random_planner(options: &TestOptions) -> bool {
-    options.fault_window.is_some()
-        || [options.max_requests, options.max_write_units, options.max_read_units] != [None; 3]
-        || !options.slo.is_empty()
-        || options.bounds.min_availability.is_some()
-        || options.known.baseline.is_some()
-        || options.case.is_some()
+/// The sentence that explains why a run has no scenarios, although some apply to it. None if it has them.
+fn why_timed(spec: &TestSpec, timed: Option<&str>, kept_for: Option<&str>) -> Option<String> {
+    const INTRODUCTION: &str = "faults come by the clock, not from scenarios";
+    if let Some(why) = timed {
+        return Some(format!("{INTRODUCTION}, because {why}"));
+    }
+
+    let cause = kept_for.or(must_overlap_changes(spec).then_some("the short --time"))?;
+    let replacement = if spec.options.fault_window.is_some() { " in its place" } else { "" };
+    Some(format!(
+        "{INTRODUCTION}, because of {cause}; --plan scenarios{replacement} finds more bugs of failover"
+    ))
+}
+
+/// The option for which a run keeps the random planner, if it has one. Their thresholds and budgets were chosen under that planner.
+fn keeps_random_planner(spec: &TestSpec) -> Option<&'static str> {
+    let options = &spec.options;
+    let causes = [
+        (options.fault_window.is_some(), "--fault-window"),
+        (options.max_requests.is_some(), "--max-requests"),
+        (options.max_write_units.is_some(), "--max-write-units"),
+        (options.max_read_units.is_some(), "--max-read-units"),
+        (!options.slo.is_empty(), "--slo"),
+        (options.bounds.min_availability.is_some(), "--min-availability"),
+        (options.case.is_some(), "--case"),
+        (spec.baseline.as_ref().is_some_and(has_timed_faults), "the baseline"),
+    ];
+    causes.into_iter().find_map(|(applies, cause)| applies.then_some(cause))
+}
+
+/// Whether a baseline was recorded under the random planner. One of `api` always is, since its cases decide the run's length.
+fn has_timed_faults(gate: &Gate) -> bool {
+    gate.is_older || gate.workload == API || gate.record.planner == Some(Planner::Random)
 }
 
 /// Why the faults must be known in advance, if they must.
@@ -132,17 +160,18 @@ fn has_applicable_scenario(spec: &TestSpec) -> bool {
 }
 
 fn choose_duration(spec: &mut TestSpec) {
+    let longest = spec.options.time_limit.map_or(LONGEST, |limit| limit.max(spec.load.time));
     let for_each_kind = spec.faults.window.saturating_mul(spec.faults.kinds.len() as u32);
     let is_too_short = for_each_kind > spec.load.time - spec.load.warm_up;
 
     if spec.target.is_ours() {
-        spec.load.longest = Some(LONGEST);
+        spec.load.longest = Some(longest);
     }
     // With a slow failover, the usual time has no room for one fault of each kind.
     if is_too_short
         && (spec.faults.scenarios.is_none() || !spec.target.cluster().is_some_and(ClusterFile::is_ours))
     {
-        spec.load.time = for_each_kind.saturating_mul(2).min(LONGEST);
+        spec.load.time = for_each_kind.saturating_mul(2).min(longest);
     }
 }
 
@@ -174,6 +203,44 @@ mod tests {
             let found =
                 (spec.faults.scenarios.is_some(), spec.load.longest.is_some(), spec.load.time.as_secs());
             assert_eq!(found, (has_scenarios, is_open_ended, 30), "{options}");
+        }
+    }
+
+    #[test]
+    fn a_run_without_its_scenarios_says_why() {
+        let why = |options: &str| {
+            TestSpec::of(&Arguments::of(options).unwrap().options().unwrap()).unwrap().faults.why_timed
+        };
+        for (options, words) in [
+            ("--max-requests 9000", "because of --max-requests; --plan scenarios finds"),
+            ("--slo p99<1s", "because of --slo; --plan scenarios finds"),
+            ("--fault-window 2s", "--plan scenarios in its place"),
+            ("--faults kill,split --time 30s", "because of the short --time"),
+            ("--faults kill,surge", "because surges"),
+        ] {
+            assert!(why(options).unwrap().contains(words), "{options}");
+        }
+        for options in ["--seed 1", "--plan random", "--faults none --max-requests 9000"] {
+            assert_eq!(why(options), None, "{options}");
+        }
+    }
+
+    #[test]
+    fn a_baseline_keeps_the_planner_that_recorded_it() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("baseline.json");
+        for (workloads, has_scenarios) in [
+            ("{}", true),
+            (r#"{"register": {"planner": "scenarios"}}"#, true),
+            (r#"{"set": {"planner": "random"}}"#, true),
+            (r#"{"register": {"planner": "random"}}"#, false),
+            (r#"{"register": {}}"#, false),
+            (r#"{"set": {}}"#, false),
+        ] {
+            std::fs::write(&path, format!(r#"{{"schema": 1, "workloads": {workloads}}}"#)).unwrap();
+            let words = ["--baseline".to_owned(), path.display().to_string()];
+            let spec = TestSpec::of(&Arguments::parse(&words).unwrap().options().unwrap()).unwrap();
+            assert_eq!(spec.faults.scenarios.is_some(), has_scenarios, "{workloads}");
         }
     }
 }
