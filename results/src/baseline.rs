@@ -17,6 +17,7 @@
 
 mod case_rules;
 mod case_set;
+mod causes;
 mod changes;
 mod comparison;
 mod digest;

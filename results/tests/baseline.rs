@@ -103,27 +103,32 @@ fn totals(results: &Results) -> String {
 #[test]
 fn a_gate_fails_only_if_a_case_got_worse() {
     for (before, now, verdict, expected) in [
-        ("a=1 b c", "a=1 b c", Pass, "0 new, 1 known"),
-        ("a=1 b c", "a b c", Pass, "0 new, 1 fixed, 0 known"),
+        ("a=1 b c", "a=1 b c", Pass, "nothing new, 1 known"),
+        ("a=1 b c", "a b c", Pass, "nothing new, 1 fixed, 0 known"),
         ("a=1 b c", "a=2 b c", Violation, "1 new, 0 known"),
         ("a=1 b c", "a=1 b=1 c", Violation, "1 new, 1 known"),
         ("a=1 b c", "a b=1 c", Violation, "1 new, 1 fixed, 0 known"),
         ("a b c", "a=warning b c", Violation, "1 new, 0 known"),
-        ("a=warning b c", "a=warning b c", Pass, "0 new, 1 known"),
+        ("a=warning b c", "a=warning b c", Pass, "nothing new, 1 known"),
         ("a b c", "a=unsupported b c", Violation, "1 new, 0 known"),
-        ("a=1 b c", "a=undecided b", Unknown, "0 new, 2 undecided, 0 known"),
-        ("a=1 b c", "a=1? b c", Unknown, "0 new, 1 undecided, 0 known"),
+        ("a=1 b c", "a=undecided b", Unknown, "nothing new, 2 undecided, 0 known"),
+        ("a=1 b c", "a=1? b c", Unknown, "nothing new, 1 undecided, 0 known"),
         ("a b c", "a=1? b c", Violation, "1 new, 1 undecided, 0 known"),
-        ("a=1? b c", "a=2 b c", Pass, "0 new, 1 unrecorded, 0 known"),
-        ("a b", "a b c=undecided", Pass, "0 new, 0 known"),
-        ("a=crash b c", "b c random=1", Pass, "0 new, 1 unrecorded, 0 known"),
-        ("a b c retired=1", "a b c", Pass, "0 new, 0 known"),
-        ("retired", "a b c=1", Vacuous, "0 new, 1 unrecorded, 0 known"),
+        ("a=1? b c", "a=2 b c", Pass, "nothing new, 1 unrecorded, 0 known"),
+        ("a b", "a b c=undecided", Pass, "nothing new, 0 known"),
+        ("a=crash b c", "b c random=1", Pass, "nothing new, 1 unrecorded, 0 known"),
+        ("a b c retired=1", "a b c", Pass, "nothing new, 0 known"),
+        ("retired", "a b c=1", Vacuous, "nothing new, 1 unrecorded, 0 known"),
         // Unrecorded violations count only against the whole sweep without a violation.
-        ("a b", "a b c=1 random=1", Pass, "0 new, 2 unrecorded, 0 known"),
-        ("a=1 b c", "a=1 b c random=2", Pass, "0 new, 1 unrecorded, 1 known"),
-        ("a b c", "a b c random=warning", Pass, "0 new, 1 unrecorded, 0 known"),
-        ("a=warning b c=unsupported", "a=warning b random=1", Violation, "0 new, 1 unrecorded, 1 known"),
+        ("a b", "a b c=1 random=1", Pass, "nothing new, 2 unrecorded, 0 known"),
+        ("a=1 b c", "a=1 b c random=2", Pass, "nothing new, 1 unrecorded, 1 known"),
+        ("a b c", "a b c random=warning", Pass, "nothing new, 1 unrecorded, 0 known"),
+        (
+            "a=warning b c=unsupported",
+            "a=warning b random=1",
+            Violation,
+            "nothing new, 1 unrecorded, 1 known",
+        ),
     ] {
         let results = gate(&cases(before), cases(now), &SWEEP);
         assert_eq!((results.verdict, totals(&results).as_str()), (verdict, expected), "{before} → {now}");
@@ -219,7 +224,8 @@ fn a_case_that_newly_fails_names_all_its_wrong_steps() {
 
 #[test]
 fn only_an_update_that_was_written_adds_cases() {
-    for (is_written, expected) in [(true, "0 new, 1 added, 0 known"), (false, "0 new, 1 unrecorded, 0 known")]
+    for (is_written, expected) in
+        [(true, "nothing new, 1 added, 0 known"), (false, "nothing new, 1 unrecorded, 0 known")]
     {
         let mut gate = Gate::new("b.json".to_owned(), "w", None, &SWEEP.into());
         gate.update = true;
@@ -270,15 +276,15 @@ fn probed(names: &str) -> VerdictInput {
 #[test]
 fn a_feature_fails_the_gate_only_if_the_server_had_it_and_lacks_it() {
     for (before, now, verdict, expected) in [
-        ("a", "a", Pass, "0 new, 0 known"),
-        ("-a", "-a", Pass, "0 new, 0 known"),
+        ("a", "a", Pass, "nothing new, 0 known"),
+        ("-a", "-a", Pass, "nothing new, 0 known"),
         ("a", "-a", Violation, "1 new, 0 known"),
         ("-a b", "-a -b", Violation, "1 new, 0 known"),
         // `b` is probed only once the server has `a`.
-        ("-a", "a -b", Pass, "0 new, 1 fixed, 0 known"),
+        ("-a", "a -b", Pass, "nothing new, 1 fixed, 0 known"),
         // One of the runs had other options, and probed nothing.
-        ("", "-a", Pass, "0 new, 0 known"),
-        ("a", "", Pass, "0 new, 0 known"),
+        ("", "-a", Pass, "nothing new, 0 known"),
+        ("a", "", Pass, "nothing new, 0 known"),
     ] {
         let results = gate(&probed(before), probed(now), &[]);
         assert_eq!((results.verdict, totals(&results).as_str()), (verdict, expected), "{before} → {now}");
@@ -291,7 +297,7 @@ fn a_feature_fails_the_gate_only_if_the_server_had_it_and_lacks_it() {
 #[test]
 fn a_feature_whose_requests_fail_is_undecided_only_if_the_server_had_it() {
     let results = gate(&probed("a"), probed("?a"), &[]);
-    assert_eq!((results.verdict, totals(&results).as_str()), (Unknown, "0 new, 1 undecided, 0 known"));
+    assert_eq!((results.verdict, totals(&results).as_str()), (Unknown, "nothing new, 1 undecided, 0 known"));
     for (before, now) in [("-a", "?a"), ("", "?a"), ("?a", "-a")] {
         assert_eq!(gate(&probed(before), probed(now), &[]).verdict, Pass, "{before} → {now}");
     }
@@ -328,7 +334,7 @@ fn allow_still_applies_and_an_unfinished_check_names_nothing_as_new() {
 
     let unfinished = run_with("api", vec![finding("api", "wrong-item", 0)], None);
     let results = gate(&cases("a=1 b c"), unfinished, &SWEEP);
-    assert_eq!((results.verdict, totals(&results).as_str()), (Unknown, "0 new, 3 undecided, 0 known"));
+    assert_eq!((results.verdict, totals(&results).as_str()), (Unknown, "nothing new, 3 undecided, 0 known"));
 }
 
 #[test]
@@ -348,11 +354,11 @@ fn only_a_lost_server_leaves_a_run_undecided_whose_recorded_cases_are_decided() 
 #[test]
 fn a_race_is_known_by_its_own_name_and_never_fixed() {
     for (before, now, verdict, expected) in [
-        ("stale-read", "stale-read", Pass, "0 new, 1 known"),
-        ("stale-read", "", Pass, "0 new, 1 not seen, 0 known"),
+        ("stale-read", "stale-read", Pass, "nothing new, 1 known"),
+        ("stale-read", "", Pass, "nothing new, 1 not seen, 0 known"),
         ("stale-read", "stale-read lost-write", Violation, "1 new, 1 known"),
         ("nonlinearizable", "lost-write", Violation, "1 new, 1 not seen, 0 known"),
-        ("slo-missed", "slo-missed", Violation, "0 new, 0 known"),
+        ("slo-missed", "slo-missed", Violation, "nothing new, 0 known"),
     ] {
         let results = gate(&races(before), races(now), &[]);
         assert_eq!((results.verdict, totals(&results).as_str()), (verdict, expected), "{before} → {now}");

@@ -21,6 +21,8 @@ pub struct CasePlan {
     pub only: Option<String>,
     /// Only these cases of the sweep run, and then the load ends.
     pub selected: Option<BTreeSet<String>>,
+    /// Whether the run sends nothing beyond the `recorded` cases, since no other could change its verdict.
+    pub has_only_recorded: bool,
     /// What ends the run.
     pub extent: Extent,
     /// Whether a baseline will record the run. It then tries the suspects, and hazards that are not yet recorded.

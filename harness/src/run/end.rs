@@ -81,7 +81,10 @@ pub(super) async fn finish(context: Context, folder: RunFolder, record: Record) 
         Ok(_) => ending.measure_coverage().await,
         Err(gap) => Err(gap),
     };
-    let pace = Pace::after(ending.load.elapsed).limited_to(ending.context.spec.options.check_time);
+    let spec = &ending.context.spec;
+    let has_many_cases = spec.has_recorded_cases() || spec.ends_with_cases();
+    let pace =
+        Pace::after(ending.load.elapsed).with_cases(has_many_cases).limited_to(spec.options.check_time);
     let evaluation = ending.check(&pace).await;
     let excluded = ending.exclude_findings(&evaluation).await;
     if let Err(gap) = covered.and(excluded) {

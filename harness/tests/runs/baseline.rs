@@ -81,7 +81,10 @@ fn recorded_cases_outlast_the_time_and_every_report_names_the_new_one() {
     assert_eq!(Schema { root: schema }.fault(&stored), None);
 
     let unchanged = exits_with(0, here, &format!("{test} --time 1s --rate 400 --max-requests 1200"));
-    assert!(unchanged.contains("b.json: 0 new") && unchanged.contains("the baseline lacks"), "{unchanged}");
+    assert!(
+        unchanged.contains("b.json: nothing new") && unchanged.contains("the baseline lacks"),
+        "{unchanged}"
+    );
     exits_with(2, here, &format!("{test} --max-requests 100 --baseline-update"));
     assert_eq!(json(&file), stored);
     let capped: Value = serde_json::from_str(&report(here, "results.json")).unwrap();

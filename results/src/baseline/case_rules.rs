@@ -64,6 +64,7 @@ impl CaseRules<'_> {
             case: Some(case.id.clone()),
             now,
             before: before.cloned(),
+            same_cause_as: None,
         });
     }
 

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 #[non_exhaustive]
 pub struct Changes {
     /// Anomalies that the baseline lacks, and recorded cases with a wrong result that it lacks. Those that used to
-    /// pass come first, and among them the violations.
+    /// pass come first, and among them the violations. Many are grouped by cause instead, the largest group first.
     pub new: Vec<Change>,
     /// Recorded cases that need a feature that the server has lost. They count as new.
     pub unsupported: Vec<String>,
@@ -83,6 +83,9 @@ pub struct Change {
     /// How it failed in the baseline.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub before: Option<FailureRecord>,
+    /// For a new failure: the first case in the list that seems to have the same cause, unless that is this one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub same_cause_as: Option<String>,
 }
 
 impl Changes {

@@ -47,6 +47,9 @@ struct List {
     /// Whether a short summary shows only its total, without the entries.
     is_routine: bool,
     entries: Vec<String>,
+    /// If the entries are grouped by cause: the first of each group, with the group's size.
+    #[serde(skip)]
+    causes: Vec<String>,
 }
 
 impl Digest {
@@ -56,7 +59,7 @@ impl Digest {
         let first = runs.first()?;
         let mut lists = lists(runs, first.update);
 
-        // The first list, "new", always gets a total, even if that is 0.
+        // The first list, "new", always gets a total, even if it is empty.
         let others = lists.iter().skip(1).filter(|list| !list.entries.is_empty());
         let mut totals: Vec<String> = lists.iter().take(1).chain(others).map(List::total).collect();
         totals.push(format!("{} known", count(known(runs) as u64)));
@@ -91,12 +94,16 @@ impl Digest {
 
 impl List {
     fn total(&self) -> String {
-        format!("{} {}", count(self.entries.len() as u64), self.label)
+        match self.entries.len() {
+            0 => format!("nothing {}", self.label),
+            entries => format!("{} {}", count(entries as u64), self.label),
+        }
     }
 
     /// A line for each of the first entries, and one that counts the rest.
     fn lines(&self, chars_max: usize) -> Vec<String> {
-        let Self { label, is_urgent, entries, .. } = self;
+        let Self { label, is_urgent, .. } = self;
+        let entries = if self.causes.is_empty() { &self.entries } else { &self.causes };
         let most = if *is_urgent { URGENT_MAX } else { OTHERS_MAX };
         // Counting a single remaining entry would take as much space as showing it.
         let (shown, others) = entries.split_at(if entries.len() > most + 1 { most } else { entries.len() });
@@ -115,7 +122,7 @@ fn lists(runs: &[Changes], is_update: bool) -> Vec<List> {
     let has_incomparable = runs.iter().any(|run| run.incomparable_cases().next().is_some());
     // Lost features come before the unsupported cases, because one lost operation can account for thousands of cases.
     let lost = [entries(runs, |run| &run.lost_features), entries(runs, |run| &run.unsupported)].concat();
-    let lost = lost.into_iter().map(|name| format!("{name}: no longer supported"));
+    let lost = Vec::from_iter(lost.iter().map(|name| format!("{name}: no longer supported")));
     let gained =
         entries(runs, |run| &run.gained_features).into_iter().map(|name| format!("{name}: now supported"));
 
@@ -130,13 +137,15 @@ fn lists(runs: &[Changes], is_update: bool) -> Vec<List> {
             meaning: "failures that differ from the baseline",
             is_urgent: !is_update,
             is_routine: false,
-            entries: entries(runs, |run| &run.new).into_iter().chain(lost).collect(),
+            causes: new_causes(runs, &lost),
+            entries: [entries(runs, |run| &run.new), lost].concat(),
         },
         List {
             label: "undecided",
             meaning: "recorded cases that did not finish, and features that were neither served nor rejected",
             is_urgent: true,
             is_routine: false,
+            causes: Vec::new(),
             entries: [entries(runs, |run| &run.undecided), entries(runs, |run| &run.undecided_features)]
                 .concat(),
         },
@@ -145,6 +154,7 @@ fn lists(runs: &[Changes], is_update: bool) -> Vec<List> {
             meaning: "failures of random cases, and of cases, steps or rules that the baseline lacks",
             is_urgent: is_strict || has_incomparable,
             is_routine: !is_strict && !has_incomparable,
+            causes: Vec::new(),
             entries: entries(runs, |run| &run.unrecorded),
         },
         List {
@@ -152,6 +162,7 @@ fn lists(runs: &[Changes], is_update: bool) -> Vec<List> {
             meaning: "failures of cases or steps that the baseline lacked",
             is_urgent: false,
             is_routine: true,
+            causes: Vec::new(),
             entries: entries(runs, |run| &run.added),
         },
         List {
@@ -159,6 +170,7 @@ fn lists(runs: &[Changes], is_update: bool) -> Vec<List> {
             meaning: "cases or steps that now pass, and features that the server has gained",
             is_urgent: false,
             is_routine: false,
+            causes: Vec::new(),
             entries: entries(runs, |run| &run.fixed).into_iter().chain(gained).collect(),
         },
         List {
@@ -166,9 +178,31 @@ fn lists(runs: &[Changes], is_update: bool) -> Vec<List> {
             meaning: "recorded anomalies that did not show, and may still be there",
             is_urgent: false,
             is_routine: false,
+            causes: Vec::new(),
             entries: not_seen,
         },
     ]
+}
+
+/// A line for each cause of the new failures, and then those of the `lost` features. Empty if no two failures share a cause.
+fn new_causes(runs: &[Changes], lost: &[String]) -> Vec<String> {
+    if runs.iter().flat_map(|run| &run.new).all(|change| change.same_cause_as.is_none()) {
+        return Vec::new();
+    }
+
+    let mut lines = Vec::new();
+    for run in runs {
+        let prefix = if runs.len() > 1 { format!("{}: ", run.workload) } else { String::new() };
+        for group in run.new.chunk_by(|_, next| next.same_cause_as.is_some()) {
+            let size = if group.len() > 1 {
+                format!("{} such as ", counted(group.len(), "case"))
+            } else {
+                String::new()
+            };
+            lines.push(format!("{prefix}{size}{}", group[0]));
+        }
+    }
+    distinct(lines.iter().chain(lost))
 }
 
 /// The entries of the list that `list` selects, from all runs. If there are several runs, each entry names its workload.

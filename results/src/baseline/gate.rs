@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use super::case_rules::CaseRules;
 use super::changes::{Change, Changes};
 use super::record::{CHECK_OF_CASES, Record, case_outcomes, failure_of};
-use super::{marking, revision};
+use super::{causes, marking, revision};
 
 /// The baseline of a run, as it was when the run began. With it, `growler check` needs no other file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -88,6 +88,30 @@ impl Gate {
         self.recorded &= !recorded.is_empty() || are_left_out;
     }
 
+    /// Whether only the recorded cases can change the run's verdict or the file. Other failures would pass as unrecorded, unless the
+    /// baseline is strict. `may_be_withheld` selects the cases that a whole baseline may lack.
+    #[must_use]
+    pub fn needs_only_recorded(
+        &self,
+        sweep: &BTreeSet<&str>,
+        may_be_withheld: impl Fn(&str) -> bool,
+    ) -> bool {
+        let Record { recorded, unsupported, .. } = &self.record;
+        let is_covered =
+            |id: &&str| recorded.contains(*id) || unsupported.contains(*id) || may_be_withheld(id);
+        let is_strict = self.can_be_strict() && sweep.iter().all(is_covered);
+        !recorded.is_empty() && !self.update && !is_strict
+    }
+
+    /// Whether unrecorded violations fail the gate, provided that the baseline has every case of the sweep.
+    fn can_be_strict(&self) -> bool {
+        // A skipped case or a step without a result may hide any defect, which a random case could then hit.
+        let is_clean =
+            self.record.skip.is_empty() && !self.record.has_violation() && !self.record.lacks_result();
+        let is_current = self.record.rules_revision() >= RULES_REVISION;
+        self.sweep > 0 && is_clean && is_current && self.unselected == 0 && !self.update
+    }
+
     /// Marks each finding in `evaluation` as new or known, and lists the changes. `observed` is the record of this run. Anomalies
     /// that `permits` accepts are not listed.
     ///
@@ -118,7 +142,8 @@ impl Gate {
             self.list_newer_step(case, permits, &mut changes);
         }
         changes.undecided.index_sort_by_key(|id| changes.unfinished.binary_search(id).is_err());
-        changes.new.index_sort_by_key(rank_of_new);
+        changes.new.sort_by_key(rank_of_new);
+        causes::group(&mut changes.new, evaluation);
         changes.unrecorded.index_sort_by_key(|change| (change.before.is_none(), rank(change)));
         changes.added.index_sort_by_key(rank);
 
@@ -138,6 +163,7 @@ impl Gate {
         list.push(Change {
             name: step.name.clone(),
             warning,
+            same_cause_as: None,
             case: Some(case.id.clone()),
             now,
             before: None,
@@ -208,21 +234,18 @@ impl Gate {
         covered.extend(withheld.map(|case| &case.id));
         let lacking = self.sweep.saturating_sub(covered.len() + self.unselected);
 
-        // A skipped case or a step without a result may hide any defect, which a random case could then hit.
-        let is_clean = skip.is_empty() && !self.record.has_violation() && !self.record.lacks_result();
         let missing = recorded.difference(&observed.recorded).cloned();
         let (mut unsupported, undecided): (Vec<_>, _) =
             missing.partition(|id| observed.unsupported.contains(id));
         // Revision 1 recorded the cases of a missing operation as failures.
         unsupported.retain(|id| !self.update || !self.record.failures.contains_key(id));
         let is_outdated = self.record.rules_revision() < RULES_REVISION;
-        let is_whole = lacking == 0 && self.unselected == 0 && !is_outdated;
         let is_renewed = self.written && self.unselected == 0;
 
         Changes {
             unsupported,
             undecided,
-            strict: self.sweep > 0 && is_whole && is_clean && !self.update,
+            strict: self.can_be_strict() && lacking == 0,
             sweep: self.sweep,
             lacking,
             skipped: skip.len(),

@@ -49,6 +49,13 @@ pub(super) fn mark(
         report.findings.extend(representative(BaselineStatus::New, &failures));
         report.valid = Validity::Invalid;
     }
+
+    // The new finding with the most cases comes first. The others keep their order.
+    let new_cases =
+        |finding: &Finding| if finding.baseline == Some(BaselineStatus::New) { finding.count } else { 0 };
+    if !cases.is_empty() {
+        report.findings.sort_by_key(|finding| std::cmp::Reverse(new_cases(finding)));
+    }
 }
 
 /// Turns the undecided parts of a check of cases into notes, because the gate itself reports the cases that had to be decided.

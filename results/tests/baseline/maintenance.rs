@@ -22,12 +22,12 @@ fn judged(record: Record, run: VerdictInput) -> Results {
 fn a_newer_rule_fails_no_older_baseline() {
     let [added, reworded] = [RuleChange::Added(2), RuleChange::Reworded(2)];
     for (before, revision, now, change, verdict, expected) in [
-        ("a b c", None, "a=warning b c", added, Pass, "0 new, 1 unrecorded, 0 known"),
-        ("a b c", None, "a=1 b c", added, Pass, "0 new, 1 unrecorded, 0 known"),
+        ("a b c", None, "a=warning b c", added, Pass, "nothing new, 1 unrecorded, 0 known"),
+        ("a b c", None, "a=1 b c", added, Pass, "nothing new, 1 unrecorded, 0 known"),
         ("a b c", Some(2), "a=warning b c", added, Violation, "1 new, 0 known"),
         ("a b c", None, "a=warning b=1 c", added, Violation, "1 new, 1 unrecorded, 0 known"),
-        ("a=warning b c", None, "a=warning b c", added, Pass, "0 new, 1 known"),
-        ("a=1 b c", None, "a=2 b c", reworded, Pass, "0 new, 1 known"),
+        ("a=warning b c", None, "a=warning b c", added, Pass, "nothing new, 1 known"),
+        ("a=1 b c", None, "a=2 b c", reworded, Pass, "nothing new, 1 known"),
         ("a=1 b c", Some(2), "a=2 b c", reworded, Violation, "1 new, 0 known"),
         ("a b c", None, "a=2 b c", reworded, Violation, "1 new, 0 known"),
     ] {

@@ -32,27 +32,27 @@ fn attempt(text: &str) -> VerdictInput {
 #[test]
 fn a_timeout_in_one_run_is_no_regression() {
     for (before, now, verdict, expected) in [
-        ("timeout x", "timeout x", Pass, "0 new, 1 known"),
+        ("timeout x", "timeout x", Pass, "nothing new, 1 known"),
         ("timeout x", "timeout y", Violation, "1 new, 0 known"),
         ("timeout ok x", "timeout warning x", Violation, "1 new, 0 known"),
         // The run has the timeout.
-        ("ok x", "timeout x", Unknown, "0 new, 1 undecided, 0 known"),
-        ("warning x", "timeout x", Unknown, "0 new, 1 undecided, 0 known"),
-        ("ok x", "timeout y", Unknown, "0 new, 1 undecided, 0 known"),
-        ("ok x", "ok timeout y", Unknown, "0 new, 1 undecided, 0 known"),
-        ("ok x", "ok timeout y?", Unknown, "0 new, 1 undecided, 0 known"),
+        ("ok x", "timeout x", Unknown, "nothing new, 1 undecided, 0 known"),
+        ("warning x", "timeout x", Unknown, "nothing new, 1 undecided, 0 known"),
+        ("ok x", "timeout y", Unknown, "nothing new, 1 undecided, 0 known"),
+        ("ok x", "ok timeout y", Unknown, "nothing new, 1 undecided, 0 known"),
+        ("ok x", "ok timeout y?", Unknown, "nothing new, 1 undecided, 0 known"),
         ("ok ok x", "timeout y", Violation, "1 new, 1 undecided, 0 known"),
         ("warning ok ok", "warning timeout y", Violation, "1 new, 1 undecided, 0 known"),
         ("ok ok x", "warning timeout x", Violation, "1 new, 1 undecided, 0 known"),
-        ("ok ok x", "timeout warning x", Unknown, "0 new, 1 undecided, 0 known"),
+        ("ok ok x", "timeout warning x", Unknown, "nothing new, 1 undecided, 0 known"),
         ("ok ok", "timeout x", Violation, "1 new, 1 undecided, 0 known"),
         ("x", "ok timeout y", Violation, "1 new, 0 known"),
         // The baseline has it.
-        ("timeout x", "ok x", Pass, "0 new, 1 fixed, 0 known"),
+        ("timeout x", "ok x", Pass, "nothing new, 1 fixed, 0 known"),
         ("timeout x", "crash", Violation, "1 new, 0 known"),
-        ("timeout x", "warning x", Unknown, "0 new, 1 unrecorded, 0 known"),
-        ("timeout x", "y", Unknown, "0 new, 1 unrecorded, 0 known"),
-        ("timeout ok x", "ok y", Unknown, "0 new, 1 unrecorded, 0 known"),
+        ("timeout x", "warning x", Unknown, "nothing new, 1 unrecorded, 0 known"),
+        ("timeout x", "y", Unknown, "nothing new, 1 unrecorded, 0 known"),
+        ("timeout ok x", "ok y", Unknown, "nothing new, 1 unrecorded, 0 known"),
         ("ok timeout x", "y", Violation, "1 new, 0 known"),
         ("ok timeout x", "warning ok x", Violation, "1 new, 0 known"),
     ] {

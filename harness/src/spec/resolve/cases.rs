@@ -7,7 +7,7 @@ use growler_results::internal::{Gate, expand_case_pattern};
 use growler_workloads::internal::{CasePlan, Extent, is_aws_host, is_case, is_hazard, sweep_ids};
 use wildmatch::WildMatch;
 
-use crate::spec::{API, TestOptions};
+use crate::spec::{API, TestOptions, sweep_of};
 
 /// Whether `--case` has a pattern, and not the id of one case.
 pub(crate) fn is_pattern(text: &str) -> bool {
@@ -48,7 +48,11 @@ fn advice_on_id(id: &str) -> String {
 }
 
 /// Builds the workload's plan of cases from `--case` and the baseline. A pattern also narrows the gate to its cases.
-pub(super) fn case_plan(options: &TestOptions, mut gate: Option<&mut Gate>) -> anyhow::Result<CasePlan> {
+pub(super) fn case_plan(
+    options: &TestOptions,
+    mut gate: Option<&mut Gate>,
+    has_faults: bool,
+) -> anyhow::Result<CasePlan> {
     let mut plan =
         CasePlan { extent: extent(options), concurrency: options.concurrency, ..CasePlan::default() };
     if let Some(case) = &options.case {
@@ -62,6 +66,12 @@ pub(super) fn case_plan(options: &TestOptions, mut gate: Option<&mut Gate>) -> a
     // Record the outcomes even without a baseline, since the run may become one as part of an `audit.json`.
     let Some(gate) = gate else { return Ok(CasePlan { is_recording: plan.only.is_none(), ..plan }) };
 
+    // Faults, objectives and minimums need a load, whatever its cases show.
+    let needs_load = has_faults || !options.slo.is_empty() || options.min_ok.is_some_and(|least| least > 0);
+    let has_only_recorded = !needs_load
+        && !plan.requests_hazards
+        && gate.needs_only_recorded(&sweep_of(&gate.workload), is_hazard);
+
     let working = gate.record.features.iter().filter(|(_, is_supported)| **is_supported);
     Ok(CasePlan {
         recorded: gate.record.recorded.clone(),
@@ -71,6 +81,7 @@ pub(super) fn case_plan(options: &TestOptions, mut gate: Option<&mut Gate>) -> a
         features: working.map(|(name, _)| name.clone()).collect(),
         is_recording: gate.update,
         is_update: gate.update,
+        has_only_recorded,
         ..plan
     })
 }
@@ -123,7 +134,7 @@ mod tests {
 
     fn plan(words: &str) -> anyhow::Result<CasePlan> {
         let words = Vec::from_iter(format!("--workload api {words}").split_whitespace().map(str::to_owned));
-        case_plan(&Arguments::parse(&words)?.options()?, None)
+        case_plan(&Arguments::parse(&words)?.options()?, None, false)
     }
 
     #[test]

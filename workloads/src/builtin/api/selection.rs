@@ -134,6 +134,7 @@ impl Selection {
                 owed.into_iter().chain(sweep::sampled(others, seed)).map(Cow::Borrowed).collect()
             }
         };
+        cases.retain(|case| !self.plan.has_only_recorded || self.is_owed(case));
         cases.retain(|case| self.is_supported(case) && !self.is_skipped(case) && self.is_worth_risk(case));
         // The clean-up is not checked, so even the shortest run tests what it relies on.
         cases.index_sort_by_key(|case| !case.tests_deletion());

@@ -31,7 +31,18 @@ const DISTURBANCES_MAX: u32 = 3;
 /// Requests that are simplified one by one.
 const SHORT: usize = 8;
 
+/// How far the requests of a failure may be changed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Freedom {
+    /// The baseline has the failure, so it is only confirmed.
+    None,
+    /// The failure is a regression. Another request might show a known defect instead, and then fail on the last good release too.
+    DropRequests,
+    ChangeRequests,
+}
+
 pub(super) struct Shrinker {
+    freedom: Freedom,
     id: String,
     scope: Scope,
     /// The simplest requests that have failed, and how they did.
@@ -55,7 +66,7 @@ pub(super) struct Shrinker {
 
 impl Shrinker {
     /// Warnings and known failures are only confirmed. So are those whose trials would be slow, costly or dangerous.
-    pub(super) fn new(case: &Case, failure: &Failure, distinguishing: Features, is_known: bool) -> Self {
+    pub(super) fn new(case: &Case, failure: &Failure, distinguishing: Features, freedom: Freedom) -> Self {
         let best: Sequence = case.steps.iter().take(failure.step + 1).cloned().map(Arc::new).collect();
         let is_unsuitable = failure.is_at_deadline()
             || failure.has_repeated_page
@@ -63,6 +74,7 @@ impl Shrinker {
             || case.steps.iter().any(hazard::may_crash);
 
         Self {
+            freedom,
             id: case.id.clone(),
             scope: if placement::uses_whole_tables(case) { Scope::Table } else { Scope::Items },
             current: best.clone(),
@@ -71,7 +83,7 @@ impl Shrinker {
             distinguishing,
             locating: 0,
             purpose: Purpose::Confirmation,
-            is_last: is_known || is_unsuitable || !failure.kind.is_violation(),
+            is_last: freedom == Freedom::None || is_unsuitable || !failure.kind.is_violation(),
             steps: Vec::new(),
             cursor: 0,
             tried: HashSet::new(),
@@ -133,6 +145,10 @@ impl Shrinker {
             return failure.reproduces(&self.failure);
         }
 
+        if self.freedom == Freedom::DropRequests {
+            return failure.has_symptom_of(&self.failure) && failure.features == self.failure.features;
+        }
+
         let mut kept = self.distinguishing;
         if self.failure.kind == Kind::WrongReadResult {
             kept = kept.union(vec![Feature::Query, Feature::Scan].into());
@@ -144,10 +160,14 @@ impl Shrinker {
     fn list_steps(&mut self, tables: &Database) {
         let kind = self.failure.kind;
         let is_unchanged = self.is_unchanged();
-        self.steps = if is_unchanged { locating_steps(&self.best, kind) } else { Vec::new() };
+        let may_change = self.freedom == Freedom::ChangeRequests;
+        self.steps = if is_unchanged && may_change { locating_steps(&self.best, kind) } else { Vec::new() };
         self.cursor = if is_unchanged { 0 } else { self.cursor - self.locating };
         self.locating = self.steps.len();
-        self.steps.extend(simpler_steps(tables, &self.best, kind));
+        self.steps.extend(shorter_steps(&self.best));
+        if may_change {
+            self.steps.extend(simpler_steps(tables, &self.best, kind));
+        }
     }
 
     fn choose(&mut self, has_time: bool) {
@@ -191,8 +211,8 @@ fn locating_steps(requests: &[Arc<Request>], kind: Kind) -> Vec<Sequence> {
     steps
 }
 
-/// The sequences that are one step simpler.
-fn simpler_steps(database: &Database, requests: &[Arc<Request>], kind: Kind) -> Vec<Sequence> {
+/// The sequences that lack some of the requests before the last one, the shortest first.
+fn shorter_steps(requests: &[Arc<Request>]) -> Vec<Sequence> {
     let Some((_, rest)) = requests.split_last() else { return Vec::new() };
     let mut steps = Vec::new();
     let mut length = rest.len().next_power_of_two();
@@ -201,6 +221,12 @@ fn simpler_steps(database: &Database, requests: &[Arc<Request>], kind: Kind) -> 
         steps.extend((0..rest.len()).step_by(length).map(without));
         length /= 2;
     }
+    steps
+}
+
+/// The sequences in which one request or one value is simpler.
+fn simpler_steps(database: &Database, requests: &[Arc<Request>], kind: Kind) -> Vec<Sequence> {
+    let mut steps = Vec::new();
     // A long case is cut down first.
     let is_as_valid = |trial: &Sequence| {
         trial.iter().zip(requests).all(|(new, old)| database.invalidity(new) == database.invalidity(old))

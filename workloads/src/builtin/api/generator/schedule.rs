@@ -22,7 +22,7 @@ use super::queue::{Queue, Rank, Task};
 use crate::builtin::api::case::Case;
 use crate::builtin::api::placement::takes_prefix;
 use crate::builtin::api::selection::Selection;
-use crate::builtin::api::shrinker::Shrinker;
+use crate::builtin::api::shrinker::{Freedom, Shrinker};
 use crate::case_plan::Extent;
 
 /// Attempts at an undecided case during the load.
@@ -123,7 +123,8 @@ impl Schedule {
     }
 
     fn ends_with_sweep(&self) -> bool {
-        self.selection.plan.selected.is_some() || self.is_untimed()
+        let plan = &self.selection.plan;
+        plan.selected.is_some() || plan.has_only_recorded || self.is_untimed()
     }
 
     /// Whether the load has nothing more to send. `running` is the most urgent rank in progress.
@@ -242,7 +243,14 @@ impl Schedule {
 
         let Some(case) = self.selection.find(id) else { return };
         let distinguishing = ledger.distinguishing_features(id);
-        let shrinker = Shrinker::new(&case, failure, distinguishing, self.selection.is_known(id, failure));
+        let freedom = if self.selection.is_known(id, failure) {
+            Freedom::None
+        } else if self.is_new(id, failure) {
+            Freedom::DropRequests
+        } else {
+            Freedom::ChangeRequests
+        };
+        let shrinker = Shrinker::new(&case, failure, distinguishing, freedom);
         let rank = if failure.kind.is_violation() { Rank::Violation } else { Rank::Warning };
         let task = self.task(Cow::Owned(shrinker.case()), rank);
         self.push(Task {
@@ -374,6 +382,18 @@ mod tests {
 
         schedule.near_cap();
         assert_eq!(schedule.len(), 3);
+    }
+
+    #[test]
+    fn a_gate_that_only_recorded_cases_can_fail_sends_no_other() {
+        let plan = CasePlan { has_only_recorded: true, ..gate_of(3).selection.plan };
+        let created =
+            Vec::from_iter(tables::schemas().into_iter().map(|schema| (schema.name.clone(), schema)));
+        let mut schedule = Schedule::new(Selection::new(&plan, &created, &Server::default()), 1, false);
+
+        assert_eq!(schedule.queue.remove(Rank::Recorded).len(), 3);
+        schedule.refill(&Ledger::default(), None, true, Duration::ZERO);
+        assert!(schedule.len() == 0 && schedule.is_exhausted(None));
     }
 
     #[test]
