@@ -49,6 +49,12 @@ pub struct Audit {
     /// Those of `skipped` that are optional and that no option excluded, each with the reason.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub left_out: BTreeMap<String, String>,
+    /// Those of `skipped` whose runs `--fail-fast` ended, or kept from starting.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub not_reached: Vec<String>,
+    /// What the faults of each workload's run caused, such as failovers and restarts, as a sentence.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub provoked: BTreeMap<String, String>,
     /// The guarantees that `--expect-file` lacks, by workload. They are reported, and do not fail the audit.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unlisted: Vec<String>,
@@ -82,6 +88,8 @@ impl From<AuditFile> for Audit {
             reasons: Vec::new(),
             skipped: Vec::new(),
             left_out: BTreeMap::new(),
+            not_reached: Vec::new(),
+            provoked: BTreeMap::new(),
             unlisted: Vec::new(),
             features: BTreeMap::new(),
             cases: BTreeMap::new(),

@@ -33,6 +33,8 @@ pub enum NoteKind {
     LeftBehind,
     /// The workload `api` ran only some cases of its sweep.
     PartialSweep,
+    /// Some of the races that the workload provokes did not take place.
+    MissingRaces,
     /// Anything else.
     #[serde(other)]
     Remark,
@@ -43,7 +45,7 @@ impl NoteKind {
     pub(crate) const fn label(self) -> &'static str {
         match self {
             Self::BlindSpot => "blind spot: ",
-            Self::NotTested | Self::PartialSweep => "not tested: ",
+            Self::NotTested | Self::PartialSweep | Self::MissingRaces => "not tested: ",
             Self::NotConfirmed => "not confirmed: ",
             Self::NodesNotWatched | Self::LeftBehind | Self::Remark => "",
         }

@@ -4,6 +4,8 @@
 //! decides which of them a finding breaks. [`evaluate`] decides how each run counts and records that in the suite, so the
 //! audit and its suite have one verdict.
 //!
+//! On nodes that growler runs, five workloads go first and pursue their [`goals`]. The other runs are short, with timed faults.
+//!
 //! On an endpoint or a cluster, `api` runs last and alone, because a request may crash the server. Before its load, `ttl`
 //! waits until the server deletes an expired item. The other runs go ahead during that wait, except on a cluster that
 //! growler does not start.
@@ -15,6 +17,7 @@
 mod baseline;
 mod budget;
 mod expectation;
+mod goals;
 mod outcome;
 mod plan;
 mod run_options;
@@ -27,7 +30,7 @@ use growler_checker::finding::NoteKind;
 use growler_checker::internal::CollectTree;
 use growler_results::audit::{Answer, Asked, Audit, AuditFile};
 use growler_results::internal::BaselineFile;
-use growler_results::suite::SuiteFile;
+use growler_results::suite::{Run, SuiteFile};
 use growler_results::verdict::Verdict;
 use growler_workloads::audit::Guarantee;
 
@@ -61,6 +64,13 @@ pub(crate) fn evaluate(
     for outcome in &outcomes {
         let mut row = summary::row(outcome, &findings);
         let mut verdict = outcome.verdict(&findings);
+        if let Some(missing) =
+            outcome.missing_races().filter(|_| selection.requires_races && row.answer == Answer::Kept)
+        {
+            row.answer = Answer::NotShown;
+            row.reasons = vec![missing];
+            verdict = verdict.combine(Verdict::Vacuous);
+        }
         if unlisted.contains(&outcome.guarantee.workload) {
             let mut own = outcome.run.also.iter().copied().chain([verdict]);
             verdict = own
@@ -92,6 +102,9 @@ pub(crate) fn evaluate(
                 .push(note.to_string());
         }
     }
+    for outcome in &outcomes {
+        audit.provoked.extend(outcome.provoked().map(|words| (outcome.guarantee.workload.to_owned(), words)));
+    }
     audit.cases = outcomes.iter().flat_map(Outcome::cases).collect_tree();
     audit.missing_features = outcomes.iter().flat_map(Outcome::missing_features).collect();
     audit.features = outcomes.iter().flat_map(Outcome::features).collect_tree();
@@ -105,6 +118,25 @@ pub(crate) fn evaluate(
     audit.reasons = reasons;
     audit.skipped = selection.skipped();
     audit
+}
+
+/// After a violation under `--fail-fast`, removes the runs that it cut short or kept from starting. Returns their workloads.
+pub(crate) fn drop_unreached(suite: &mut SuiteFile, selection: &mut Selection) -> Vec<String> {
+    let mut runs = suite.rows.iter().flat_map(|row| &row.runs);
+    if !runs.any(|run| run.verdict == Some(Verdict::Violation)) {
+        return Vec::new();
+    }
+
+    // A run with other trouble, such as a fault that it could not heal, must still be reported.
+    let is_unreached = |run: &Run| {
+        let has_trouble =
+            run.also.iter().any(|also| matches!(also, Verdict::Environment | Verdict::Internal));
+        matches!(run.verdict, None | Some(Verdict::Interrupted)) && !has_trouble
+    };
+    let unreached = suite.rows.extract_if(.., |row| row.runs.iter().all(is_unreached));
+    let workloads = Vec::from_iter(unreached.map(|row| row.name));
+    selection.skip.extend_from_slice(&workloads);
+    workloads
 }
 
 /// Records in the suite how the run of a guarantee counts.

@@ -59,6 +59,8 @@ pub(crate) struct Overrides {
     /// Options of every row, by their long names.
     pub(crate) options: FlatOptions,
     pub(crate) known: BaselineOptions,
+    /// Whether a row without `time` lasts as long as `growler test` would, instead of 30 s.
+    pub(crate) allows_untimed: bool,
 }
 
 /// A suite that is ready to run: every row of it has been checked.
@@ -74,6 +76,8 @@ pub(crate) struct Ready {
     pub(crate) beside: Option<usize>,
     /// A row that may crash a shared server. Its runs start when all others have ended.
     pub(crate) last: Option<usize>,
+    /// Whether the first violation interrupts the other runs.
+    pub(crate) fails_fast: bool,
 }
 
 impl Ready {
@@ -118,14 +122,14 @@ pub(crate) fn read(path: &Path, overrides: Overrides) -> anyhow::Result<Ready> {
 
 /// Parses a suite's file, and checks every row. The error is the first mistake, with its line.
 pub(crate) fn parse_with(name: &str, text: &str, overrides: Overrides) -> anyhow::Result<Ready> {
-    let Overrides { seeds, parallel, options, known } = overrides;
+    let Overrides { seeds, parallel, options, known, allows_untimed } = overrides;
     let file = file::File::parse(name, text)?;
     let seeds = seeds.unwrap_or_else(|| file.seeds.clone()).0;
     let mut rows = matrix::rows(&file, name, text, seeds.len(), &options)?;
     baseline::apply(&known, &mut rows)?;
     let mut arguments = Vec::new();
     for row in &rows {
-        let checked = arguments::checked(row, &seeds);
+        let checked = arguments::checked(row, &seeds, allows_untimed);
         arguments.push(checked.map_err(|error| arguments::locate(error, name, row, &options))?);
     }
     let runs = || seeds.iter().map(|seed| Run { seed: *seed, ..Run::default() }).collect();
@@ -140,7 +144,7 @@ pub(crate) fn parse_with(name: &str, text: &str, overrides: Overrides) -> anyhow
         map: file.map,
         ..SuiteFile::default()
     };
-    Ok(Ready { suite, arguments, label: |_| None, beside: None, last: None })
+    Ok(Ready { suite, arguments, label: |_| None, beside: None, last: None, fails_fast: false })
 }
 
 #[cfg(test)]

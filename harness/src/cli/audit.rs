@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::Context;
 use clap::Args;
 use growler_results::audit::Audit;
+use growler_results::internal::BaselineFile;
 use growler_results::run::read_json;
 use growler_results::schema::Versioned;
 use growler_results::verdict::Verdict;
@@ -46,13 +47,17 @@ pub(crate) struct AuditCommand {
     #[arg(long, value_name = "NAME", conflicts_with_all = ["endpoint", "cluster"])]
     bug: Option<String>,
 
-    /// Time for load and checking, over all workloads; waits come on top [default: 5m for all but the optional ones]
+    /// Time for load and checking, over all workloads; waits come on top [default: 5m, or up to 15m on nodes that growler runs]
     #[arg(long, value_parser = duration, value_name = "TIME")]
     time: Option<Duration>,
 
     /// Run these cases of `api` to their end, beside --time; '*' is the whole sweep
     #[arg(long, value_name = "PATTERN")]
     case: Option<String>,
+
+    /// End at the first violation
+    #[arg(long, conflicts_with_all = ["baseline", "expect_file"])]
+    fail_fast: bool,
 
     /// Random seed of every run
     #[arg(long, default_value_t = 1, value_name = "N")]
@@ -112,8 +117,21 @@ impl AuditCommand {
         self.selection.check().usage()?;
         let plan =
             Plan::new(self.selection.guarantees(), self.time, overlap).with_baseline(self.known.clone());
-        let plan = plan.with_cases(self.api_cases());
-        let (suite, mut limits, shortfall) = plan.suite(&self.options, self.seed).usage()?;
+        let mut plan = plan.with_cases(self.api_cases());
+        let is_ours = cluster.as_ref().is_some_and(ClusterFile::is_ours);
+        let kept_short_by = self.keeps_runs_short(given.as_ref());
+        if is_ours && kept_short_by.is_none() {
+            plan = plan.pursuing_goals();
+        }
+
+        let (mut suite, mut limits, shortfall) = plan.suite(&self.options, self.seed).usage()?;
+        suite.fails_fast = self.fail_fast;
+        self.selection.requires_races = self.time.is_none() && self.rate.is_none() && !self.options.has_cap();
+        if let Some(cause) = kept_short_by.filter(|_| is_ours && !self.options.has_plan()) {
+            limits.push(format!(
+                "faults come by the clock, not from scenarios, because of {cause}; --plan scenarios finds more bugs of failover"
+            ));
+        }
         limits.extend(left_out.iter().map(|(name, why)| format!("{name} is left out: {why}")));
         let mut preview = limits.clone();
         if self.dry_run || self.allow_remote {
@@ -129,6 +147,11 @@ impl AuditCommand {
         preview.iter().for_each(|line| terminal::say(line));
         warn();
         let mut reports = suite::run(suite, &self.out, false)?;
+        let not_reached = if self.fail_fast {
+            audit::drop_unreached(&mut reports.suite, &mut self.selection)
+        } else {
+            Vec::new()
+        };
         let target = match cluster {
             Some(cluster) => cluster.name,
             None if self.endpoint.is_empty() => "the bundled store".to_owned(),
@@ -145,6 +168,7 @@ impl AuditCommand {
         );
         audit.limits = limits;
         audit.left_out = left_out;
+        audit.not_reached = not_reached;
         if let Some((path, given)) =
             self.known.baseline.as_ref().zip(given).filter(|_| self.known.baseline_update)
         {
@@ -152,6 +176,18 @@ impl AuditCommand {
         }
         reports.audit = Some(audit);
         self.publish(reports)
+    }
+
+    /// The option for which all runs are short and timed, if there is one. Gates with these were made under such runs.
+    fn keeps_runs_short(&self, baseline: Option<&BaselineFile>) -> Option<&'static str> {
+        let causes = [
+            (self.time.is_some(), "--time"),
+            (self.options.has_plan(), "--plan"),
+            (self.options.has_cap(), "a cap"),
+            (self.expect_file.is_some(), "--expect-file"),
+            (baseline.is_some_and(BaselineFile::is_older), "the baseline"),
+        ];
+        causes.into_iter().find_map(|(applies, cause)| applies.then_some(cause))
     }
 
     /// The cases that the `api` run must finish, if any. For a baseline update without `--time`, that run itself
@@ -181,6 +217,7 @@ impl AuditCommand {
             ("cluster", self.cluster.as_ref().map(|file| json!(file.display().to_string()))),
             ("allow-remote", self.allow_remote.then_some(json!(true))),
             ("rate", self.rate.map(|rate| json!((rate / f64::from(parallel)).to_string()))),
+            ("fail-fast", self.fail_fast.then_some(json!(true))),
             ("bug", self.bug.as_ref().map(|bug| json!(bug))),
         ];
         for (name, value) in options {

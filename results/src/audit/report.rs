@@ -63,7 +63,7 @@ impl Audit {
         let omitted = self.not_tested.get(&row.workload).cloned().unwrap_or_default();
         let all_notes = self.notes.get(&row.workload).into_iter().flatten();
         let notes: Vec<_> = all_notes.filter(|note| !omitted.contains(note)).collect();
-        Value::from(Serde((row, row.answer.words(), row.answer.style(), row.grounds(), &omitted, notes)))
+        Value::from(Serde((row, row.answer.words(), row.answer.style(), self.grounds(row), &omitted, notes)))
     }
 
     fn cause_view(&self, group: &CauseGroup, runs: &SuiteRuns) -> Value {

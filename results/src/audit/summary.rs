@@ -34,7 +34,11 @@ impl Summary {
             name: "audit".to_owned(),
             lead: audit.lead(),
             reasons: audit.reasons.clone(),
-            scope: vec![Fact::new("target", &audit.table.target), Fact::new("tested", tested)],
+            scope: vec![
+                Fact::new("target", &audit.table.target),
+                Fact::new("tested", tested),
+                Fact::new("provoked", runs.provoked()),
+            ],
             baseline: Digest::of(&audit.changes),
             table: audit.guarantees(),
             outcomes: [accepted_totals(&audit.counts()), audit.outcomes()].concat(),
@@ -161,10 +165,18 @@ impl Audit {
         Table { columns: ["guarantee", "result", "evidence"].map(str::to_owned).into(), rows }
     }
 
+    /// The evidence for a row's result. A guarantee that was kept under faults comes with what they provoked.
+    pub(super) fn grounds(&self, row: &Asked) -> String {
+        match self.provoked.get(&row.workload).filter(|_| row.answer == Answer::Kept) {
+            Some(provoked) => format!("{}; {provoked}", row.grounds()),
+            None => row.grounds(),
+        }
+    }
+
     fn evidence(&self, row: &Asked) -> String {
         if matches!(row.answer, Answer::Kept | Answer::Broken) {
             let share = self.share_kept(row).map(|share| format!("; {share}"));
-            return format!("{}: {}{}", row.promise, row.grounds(), share.unwrap_or_default());
+            return format!("{}: {}{}", row.promise, self.grounds(row), share.unwrap_or_default());
         }
         // An unreachable server gives every row the same long reason.
         let first = self.table.promises.iter().find(|other| other.grounds() == row.grounds());
@@ -221,13 +233,18 @@ impl Audit {
 
     /// Notes that list the guarantees that did not run, or that cannot fail the audit.
     pub(super) fn omissions(&self) -> Vec<String> {
-        let (unasked, asked): (Vec<_>, Vec<_>) =
-            self.skipped.iter().cloned().partition(|name| self.left_out.contains_key(name));
+        let (unasked, asked): (Vec<_>, Vec<_>) = self
+            .skipped
+            .iter()
+            .filter(|name| !self.not_reached.contains(name))
+            .cloned()
+            .partition(|name| self.left_out.contains_key(name));
 
         let mut lines = Vec::new();
         for (label, names) in [
             ("not in --expect-file, so reported without failing the audit", self.unlisted.join(", ")),
             ("left out by --only or --skip", abridged(&asked)),
+            ("not decided, because --fail-fast ended the audit", abridged(&self.not_reached)),
             ("optional, and not run", unasked.join(", ")),
         ] {
             lines.extend((!names.is_empty()).then(|| format!("{label}: {names}")));

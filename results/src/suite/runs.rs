@@ -11,6 +11,7 @@ use crate::summary::data::under_faults;
 use crate::summary::diagnostic::Diagnostic;
 use crate::summary::diagnostics_file::DiagnosticsFile;
 use crate::verdict::Verdict;
+use crate::verdict::nodes::failovers::Disruptions;
 
 /// The most runs whose diagnostics are kept. The others are shown by their reasons.
 const WITH_DIAGNOSTICS_MAX: usize = 100;
@@ -26,6 +27,8 @@ pub struct SuiteRuns {
     pub(super) has_reproducible_finding: bool,
     /// The kinds of fault that took effect in any run. None if no run has a plan.
     faults: Option<BTreeSet<String>>,
+    /// What the faults of all runs caused. None if no run had faults.
+    disruptions: Option<Disruptions>,
 }
 
 impl SuiteRuns {
@@ -60,11 +63,14 @@ impl SuiteRuns {
             self.diagnostics.insert((row.name.clone(), run.seed), diagnostics);
         }
 
+        let test = has("test.json").then(|| directory.read_json::<TestFile>(&directory.test_json()));
+        let Some(Ok(Some(test))) = test else { return };
+        if let Some(disruptions) = &test.disruptions {
+            self.disruptions.get_or_insert_default().add(disruptions);
+        }
+
         // A bug report needs operations, and the requests that only growler's own client records.
-        if self.failing(row, run).iter().any(|finding| !finding.evidence.is_empty())
-            && has("test.json")
-            && let Ok(Some(test)) = directory.read_json::<TestFile>(&directory.test_json())
-        {
+        if self.failing(row, run).iter().any(|finding| !finding.evidence.is_empty()) {
             self.has_reproducible_finding |= !test.has_external_client();
         }
     }
@@ -79,6 +85,11 @@ impl SuiteRuns {
         let is_violation = run.counts_as == Some(Verdict::Violation);
         let found = self.diagnostics.get(&(row.name.clone(), run.seed)).filter(|_| is_violation);
         found.into_iter().flatten().filter(|finding| !finding.is_accepted()).collect()
+    }
+
+    /// What the faults of all runs caused. Empty without faults.
+    pub(crate) fn provoked(&self) -> String {
+        self.disruptions.as_ref().map(Disruptions::describe).unwrap_or_default()
     }
 
     /// A clause that names the faults that took effect: `, under kill and partition`. Empty if the faults are not

@@ -11,6 +11,7 @@ use growler_results::run::RunError;
 use growler_results::verdict::Verdict;
 
 use super::outcome::Outcome;
+use crate::judge::baseline::planner_to_record;
 
 /// What the runs that can be trusted add to the `given` baseline, for `audit.json`.
 pub(super) fn records(outcomes: &[Outcome], given: Option<&BaselineFile>) -> BTreeMap<String, Record> {
@@ -20,7 +21,9 @@ pub(super) fn records(outcomes: &[Outcome], given: Option<&BaselineFile>) -> BTr
         if outcome.limitation().is_some() {
             records.remove(workload);
         } else if let Some(observed) = trusted_record(outcome) {
-            records.entry(workload.to_owned()).or_default().absorb(observed);
+            let record = records.entry(workload.to_owned()).or_default();
+            record.absorb(observed);
+            record.planner = outcome.test.as_ref().and_then(planner_to_record);
         }
     }
     records

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anyhow::Context;
 use growler_checker::anomaly::dynamodb::ATTRIBUTE_NOT_REMOVED;
-use growler_checker::finding::{self, BaselineStatus};
+use growler_checker::finding::{self, BaselineStatus, NoteKind};
 use growler_checker::history::History;
 use growler_checker::internal::CollectTree;
 use growler_checker::internal::api::Feature;
@@ -15,7 +15,7 @@ use growler_results::internal::Changes;
 use growler_results::internal::{Reading, Recording};
 use growler_results::suite::Run;
 use growler_results::verdict::{Limitation, Verdict};
-use growler_results::{Results, RunFolder};
+use growler_results::{Results, RunFolder, TestFile};
 use growler_workloads::audit::{Attribution, Evidence, Guarantee, attribute};
 
 use crate::compat;
@@ -25,6 +25,7 @@ pub(super) struct Outcome {
     pub(super) guarantee: &'static Guarantee,
     pub(super) run: Run,
     pub(super) results: Option<Results>,
+    pub(super) test: Option<TestFile>,
     /// The findings of a violation, or those that the plan or a baseline allowed, each with what attribution needs of it.
     evidence: Vec<(finding::Finding, Evidence)>,
 }
@@ -54,7 +55,7 @@ impl Outcome {
     /// Reads a run of the suite in `directory`. If that fails, its verdict stands, and its first reason says why.
     pub(super) fn read(guarantee: &'static Guarantee, run: Run, directory: &Path) -> Self {
         let path = run.run.as_ref().map(|run| directory.join(run));
-        let mut outcome = Self { guarantee, run, results: None, evidence: Vec::new() };
+        let mut outcome = Self { guarantee, run, results: None, test: None, evidence: Vec::new() };
         if let Some(Err(error)) = path.map(|path| outcome.load(&path)) {
             outcome.run.reasons.insert(0, format!("the files of the run cannot be read: {error}"));
         }
@@ -62,6 +63,10 @@ impl Outcome {
     }
 
     fn load(&mut self, run: &Path) -> anyhow::Result<()> {
+        // Without its description, the run's verdict and findings still stand.
+        let folder = RunFolder::open(run)?;
+        self.test = folder.read_json(&folder.test_json()).ok().flatten();
+
         let results: &Results = self.results.insert(read_results(run)?);
         let is_violation = self.run.verdict == Some(Verdict::Violation);
         let mut found: Vec<_> = results.checks.keys().flat_map(|check| results.findings_of(check)).collect();
@@ -79,6 +84,17 @@ impl Outcome {
             self.evidence = found.into_iter().map(describe).collect();
         }
         Ok(())
+    }
+
+    /// What the run's faults caused, such as failovers. None without faults.
+    pub(super) fn provoked(&self) -> Option<String> {
+        Some(self.test.as_ref()?.disruptions.as_ref()?.describe())
+    }
+
+    /// The run's note on the races that did not take place, if it has one.
+    pub(super) fn missing_races(&self) -> Option<String> {
+        let mut notes = self.results.iter().flat_map(|results| &results.typed_notes);
+        notes.find(|note| note.kind == NoteKind::MissingRaces).map(ToString::to_string)
     }
 
     /// How the run differs from its baseline, if it had one.

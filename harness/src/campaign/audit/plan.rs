@@ -13,12 +13,12 @@ use growler_workloads::internal::{TableKind, table_kind};
 use serde_json::json;
 
 use super::budget::Budget;
-use super::outcome;
 use super::run_options::{RunOptions, Sharing};
 use super::selection::{Selection, is_opt_in};
+use super::{goals, outcome};
 use crate::campaign::suite::{self, Overrides, Ready, Seeds};
 use crate::run::{Allowance, CAP_FLAGS};
-use crate::spec::{API, BaselineOptions, Endpoints, Restores, duration};
+use crate::spec::{API, BaselineOptions, Endpoints, PLAN_RANDOM, Restores, duration};
 
 /// Concurrent runs: each has its own system, or mostly waits for a shared one.
 const PARALLEL: u32 = 2;
@@ -28,9 +28,6 @@ const TIME: Duration = Duration::from_secs(300);
 
 /// The load of each run if `--time` is too short for any, and its time for checking. Released versions accepted every `--time`.
 const FALLBACK: (Duration, Duration) = (Duration::from_secs(15), Duration::from_secs(10));
-
-/// The least time for checking recorded cases, whose number does not depend on `--time`.
-const RECORDED_CHECK: Duration = Duration::from_secs(60);
 
 /// The workloads that report an ignored `REMOVE` before their load, and then do without it.
 const PROBE_REMOVAL: [&str; 2] = ["mutex", "index"];
@@ -68,6 +65,8 @@ pub(crate) struct Plan {
     /// Each run's time for its load and its checks.
     load: Duration,
     check: Duration,
+    /// The longest load of the runs that pursue goals. None if no run does.
+    longest: Option<Duration>,
 }
 
 impl Plan {
@@ -99,7 +98,35 @@ impl Plan {
             cases: None,
             load: tenths(slot * 2 / 3),
             check: tenths(slot * 3 / 10),
+            longest: None,
         }
+    }
+
+    /// Lets the workloads that can pursue goals do so, ahead of the others.
+    pub(crate) fn pursuing_goals(self) -> Self {
+        let name_at = |position: Option<usize>| position.map(|at| self.guarantees[at].workload);
+        let (beside, last) = (name_at(self.beside), name_at(self.last));
+        let (long, short): (Vec<_>, Vec<_>) =
+            self.guarantees.iter().copied().partition(|one| goals::can_pursue(one));
+
+        let count = |runs: usize| u32::try_from(runs).unwrap_or(u32::MAX);
+        let runs = goals::Runs {
+            long: count(long.len()),
+            short: count(short.len() - beside.iter().chain(&last).count()),
+            has_last: last.is_some(),
+            short_time: self.load + self.check,
+            parallel: self.parallel,
+        };
+        let longest = (!long.is_empty()).then(|| runs.longest_load());
+
+        let guarantees = [long, short].concat();
+        let position = |name: Option<&str>| guarantees.iter().position(|one| Some(one.workload) == name);
+        Self { beside: position(beside), last: position(last), longest, guarantees, ..self }
+    }
+
+    /// The longest load of this run, if it pursues goals.
+    fn longest_load(&self, guarantee: &Guarantee) -> Option<Duration> {
+        self.longest.filter(|_| goals::can_pursue(guarantee))
     }
 
     pub(crate) fn with_baseline(self, known: BaselineOptions) -> Self {
@@ -230,15 +257,17 @@ impl Plan {
         let runs = guarantees.len();
         let extra =
             beside.map(|at| format!(", and {} beside them", guarantees[at].workload)).unwrap_or_default();
+        let origin = if self.longest.is_some() { "each other run gets" } else { origin };
         let times = format!(
             "{origin} {load:?} of load and {check:?} of checking ({runs} in all, {parallel} at a time{extra})"
         );
         let mut limits: Vec<_> = std::iter::once(times).chain(options.deadlines()).collect();
-        let mut text = format!("name = \"audit\"\nparallel = {parallel}\n[defaults]\n");
-        writeln!(text, "check-time = \"{}ms\"", check.as_millis())?;
-        if options.get("plan").is_none() {
-            writeln!(text, "plan = \"{}\"", crate::spec::PLAN_RANDOM)?;
+        if let Some(longest) = self.longest {
+            let long = guarantees.iter().filter(|one| goals::can_pursue(one)).map(|one| one.workload);
+            limits.insert(0, goals::announcement(&Vec::from_iter(long), longest));
         }
+
+        let mut text = format!("name = \"audit\"\nparallel = {parallel}\n[defaults]\n");
         let (mut first, mut caps) = (String::new(), vec![String::new(); runs]);
         // TOML reads these JSON values as the same.
         for (name, sharing, value) in &options.0 {
@@ -266,7 +295,12 @@ impl Plan {
             let own = if ahead < *parallel as usize || *beside == Some(at) { first.as_str() } else { "" };
             write!(text, "[[test]]\nname = \"{name}\"\n[test.options]\nworkload = \"{name}\"\n{own}")?;
             text.push_str(&caps[at]);
-            text.push_str(&self.special_options(name, check));
+            if let Some(longest) = self.longest_load(guarantee) {
+                writeln!(text, "time-limit = \"{}s\"", longest.as_secs())?;
+                continue;
+            }
+
+            text.push_str(&self.short_run_options(name, check, options));
             let needed = least_load(guarantee, options);
             let part = division.map_or(load, |(_, loads)| loads[at]);
             let cases = self.cases.as_ref().filter(|_| name == API);
@@ -294,21 +328,31 @@ impl Plan {
         Ok((self.parse(&text, seed)?, limits))
     }
 
-    /// The lines that only some workloads have in the suite's file.
-    fn special_options(&self, workload: &str, check: Duration) -> String {
-        if PROBE_REMOVAL.contains(&workload) {
-            // The run still decides its own guarantee, and the audit counts the finding.
-            format!("allow = [\"{ATTRIBUTE_NOT_REMOVED}\"]\n")
-        } else if workload == API && (self.known.baseline.is_some() || self.cases.is_some()) {
-            format!("check-time = \"{}ms\"\n", check.max(RECORDED_CHECK).as_millis())
-        } else {
-            String::new()
+    /// The lines of the suite's file that only the runs without goals have.
+    fn short_run_options(&self, workload: &str, check: Duration, options: &RunOptions) -> String {
+        let mut lines = Vec::new();
+        if options.get("plan").is_none() {
+            lines.push(format!("plan = \"{PLAN_RANDOM}\"\n"));
         }
+        // The number of its cases does not depend on `--time`, so `api` then checks them as `growler test` would.
+        let has_cases = workload == API && (self.known.baseline.is_some() || self.cases.is_some());
+        if !has_cases {
+            lines.push(format!("check-time = \"{}ms\"\n", check.as_millis()));
+        }
+        // The run still decides its own guarantee, and the audit counts the finding.
+        if PROBE_REMOVAL.contains(&workload) {
+            lines.push(format!("allow = [\"{ATTRIBUTE_NOT_REMOVED}\"]\n"));
+        }
+        lines.concat()
     }
 
     fn parse(&self, text: &str, seed: u64) -> anyhow::Result<Ready> {
-        let overrides =
-            Overrides { seeds: Some(Seeds(vec![seed])), known: self.known.clone(), ..Overrides::default() };
+        let overrides = Overrides {
+            seeds: Some(Seeds(vec![seed])),
+            known: self.known.clone(),
+            allows_untimed: true,
+            ..Overrides::default()
+        };
         // The line in a file that the user never saw would only confuse.
         let ready = suite::parse_with("audit", text, overrides).map_err(|e| {
             let causes: Vec<_> = e.chain().skip(1).map(ToString::to_string).collect();
@@ -367,120 +411,4 @@ fn inline_table(pairs: &serde_json::Value) -> String {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::spec::TestSpec;
-
-    fn plan(runs: usize, seconds: Option<u64>, is_serial: bool) -> Plan {
-        let overlap = if is_serial { Overlap::Serial } else { Overlap::Parallel };
-        Plan::new(GUARANTEES[..runs].iter().collect(), seconds.map(Duration::from_secs), overlap)
-    }
-
-    fn specs(plan: &Plan, options: &RunOptions) -> Vec<TestSpec> {
-        plan.suite(options, 1).unwrap().0.specs().unwrap()
-    }
-
-    #[test]
-    fn load_and_checking_fit_the_time() {
-        for (runs, seconds, is_serial) in [(18, 120, false), (18, 300, true), (3, 30, false), (1, 10, false)]
-        {
-            let plan = plan(runs, Some(seconds), is_serial);
-            let specs = specs(&plan, &RunOptions::default());
-            let rounds = specs.chunks(plan.parallel as usize);
-            let total: Duration =
-                rounds.map(|runs| runs[0].load.time + runs[0].options.check_time.unwrap()).sum();
-            let time = Duration::from_secs(seconds);
-            assert!(specs.len() == runs && total <= time && total > time * 9 / 10, "{total:?} of {time:?}");
-        }
-        assert_eq!(plan(1, None, false).load, plan(19, Some(300), false).load);
-        let (suite, limits, _) = plan(18, Some(5), false).suite(&RunOptions::default(), 1).unwrap();
-        assert_eq!(suite.specs().unwrap()[0].load.time, FALLBACK.0);
-        assert!(limits[0].contains("--time is too short"), "{limits:?}");
-    }
-
-    #[test]
-    fn optional_rows_run_where_they_are_free_and_fit() {
-        let left_out = |endpoints: &[&str], include: &[&str], is_remote: bool| {
-            let mut options = RunOptions::default();
-            if !endpoints.is_empty() {
-                options.set("endpoint", json!(endpoints));
-            }
-            if is_remote {
-                options.set("allow-remote", json!(true));
-            }
-            let include = include.iter().map(|name| (*name).to_owned()).collect();
-            let mut selection = Selection { include, ..Selection::default() };
-            let plan = |selection: &Selection| Plan::new(selection.guarantees(), None, Overlap::Parallel);
-            plan(&selection).leave_out(&mut selection, &options, 1, None);
-            let specs = specs(&plan(&selection), &options);
-            assert_eq!(specs.len() + selection.skip.len(), GUARANTEES.len());
-            selection.skip.join(" ")
-        };
-        let regions = ["us-east-1=http://127.0.0.1:1", "us-west-2=http://127.0.0.1:2"];
-        assert_eq!(left_out(&[], &[], false), "");
-        assert_eq!(left_out(&["http://127.0.0.1:1"], &[], false), "global-table global-table-strong restore");
-        assert_eq!(left_out(&regions, &[], false), "global-table-strong restore");
-        assert_eq!(left_out(&regions, &["restore"], true), "global-table global-table-strong");
-    }
-
-    #[test]
-    fn the_wait_for_expiry_takes_no_slot() {
-        let plan = |only: &[&str], overlap| {
-            let guarantees = GUARANTEES.iter().filter(|row| only.contains(&row.workload)).collect();
-            Plan::new(guarantees, Some(Duration::from_secs(30)), overlap)
-        };
-        let three = plan(&["register", "set", "ttl"], Overlap::BesideExpiry);
-        assert_eq!((three.beside, three.peak(), three.load.as_secs()), (Some(2), 3, 20));
-        let options = RunOptions(vec![
-            ("endpoint", Sharing::Same, "http://127.0.0.1:1".into()),
-            ("wait", Sharing::First, "7s".into()),
-        ]);
-        assert_eq!(specs(&three, &options)[2].target.endpoints().unwrap().wait.as_secs(), 7);
-        assert_eq!(plan(&["register", "ttl"], Overlap::BesideExpiry).peak(), 2);
-        assert_eq!(plan(&["register", "set", "ttl"], Overlap::Serial).peak(), 1);
-    }
-
-    #[test]
-    fn api_runs_last_and_alone_on_a_server_that_it_may_crash() {
-        let plan = |overlap| {
-            let selection = Selection { only: vec!["register".into(), "api".into()], ..Selection::default() };
-            let plan = Plan::new(selection.guarantees(), Some(Duration::from_secs(30)), overlap);
-            (plan.last, plan.load.as_secs())
-        };
-        assert_eq!([plan(Overlap::BesideExpiry), plan(Overlap::Parallel)], [(Some(0), 10), (None, 20)]);
-    }
-
-    #[test]
-    fn a_run_takes_load_from_others_but_does_not_outlast_the_audit() {
-        let options = RunOptions(vec![
-            ("endpoint", Sharing::Same, "http://127.0.0.1:1".into()),
-            ("rate", Sharing::Same, "40".into()),
-        ]);
-        let loads = |is_serial, seconds| {
-            let specs = specs(&plan(2, Some(seconds), is_serial), &options);
-            Vec::from_iter(specs.iter().map(|spec| spec.load.time.as_secs()))
-        };
-        assert_eq!((loads(true, 90), loads(false, 45)), (vec![17, 42], vec![30, 30]));
-    }
-
-    #[test]
-    fn runs_share_the_caps_and_wait_once() {
-        let options = |cap: &str| {
-            RunOptions(vec![
-                ("endpoint", Sharing::Same, "http://127.0.0.1:1".into()),
-                ("wait", Sharing::First, "7s".into()),
-                ("max-requests", Sharing::Cap("requests"), cap.into()),
-            ])
-        };
-        let runs: Vec<_> = specs(&plan(3, None, false), &options("6000"))
-            .iter()
-            .map(|spec| (spec.load.caps[0], spec.target.endpoints().unwrap().wait.as_secs()))
-            .collect();
-        let (caps, waits): (Vec<_>, Vec<_>) =
-            runs.into_iter().map(|(cap, wait)| (cap.unwrap(), wait)).unzip();
-        // Most operations of cas-register fail, so it needs more than register.
-        assert!(caps[1] > caps[0] && (5997..=6000).contains(&caps.iter().sum::<u64>()), "{caps:?}");
-        assert_eq!(waits, [7, 7, 0]);
-        assert!(plan(3, None, false).suite(&options("2"), 1).is_err());
-    }
-}
+mod tests;

@@ -71,6 +71,15 @@ impl RunOptions {
         self.0.iter().find(|(given, ..)| *given == name).map(|(.., value)| value)
     }
 
+    /// Whether a cap was given.
+    pub(crate) fn has_cap(&self) -> bool {
+        self.0.iter().any(|(_, sharing, _)| matches!(sharing, Sharing::Cap(_)))
+    }
+
+    pub(crate) fn has_plan(&self) -> bool {
+        self.get("plan").is_some()
+    }
+
     /// A sentence for each wait, with its deadline.
     pub(super) fn deadlines(&self) -> impl Iterator<Item = String> {
         definitions().filter_map(|(name, sharing, argument)| {
@@ -104,7 +113,7 @@ impl Args for RunOptions {
                 Sharing::Same if name == "plan" => argument
                     .value_name("NAME")
                     .value_parser([PLAN_RANDOM, PLAN_SCENARIOS])
-                    .help("Fault planner [default: random]")
+                    .help("Fault planner of every run, which is then a short one [default: scenarios for five workloads on nodes that growler runs, else random]")
                     .long_help(None),
                 Sharing::Same | Sharing::Deadline(..) | Sharing::First => argument,
             }

@@ -43,6 +43,10 @@ pub(crate) struct Selection {
     /// Fail if one of these guarantees, or with `all` any selected one, is not offered or cannot be tested
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = crate::spec::listed_name())]
     pub(super) require: Vec<String>,
+
+    /// Whether a guarantee is kept only if the races that its workload provokes took place.
+    #[arg(skip)]
+    pub(crate) requires_races: bool,
 }
 
 impl Selection {

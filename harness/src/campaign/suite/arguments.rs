@@ -8,10 +8,10 @@ use super::matrix::{FlatOptions, PlannedRow, table_entry};
 use crate::spec::{Arguments, TIME_DEFAULT, TestOptions, TestSpec, What, unknown_option};
 
 /// The arguments of a row, without the reserved ones, checked with every seed as far as is possible before a run.
-pub(super) fn checked(row: &PlannedRow, seeds: &[u64]) -> anyhow::Result<Arguments> {
+pub(super) fn checked(row: &PlannedRow, seeds: &[u64], allows_untimed: bool) -> anyhow::Result<Arguments> {
     let mut arguments = written(&row.options)?;
     // A suite's length, and its division into shards, must be known in advance.
-    if !arguments.has("time") {
+    if !arguments.has("time") && !allows_untimed {
         arguments.set("time", &format!("{TIME_DEFAULT:?}"));
     }
     let mut options = arguments.options()?;

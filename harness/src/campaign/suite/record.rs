@@ -112,7 +112,10 @@ pub(crate) fn add_results(suite: &mut SuiteFile, row: usize, seed: u64, results:
     suite.baselines.record(name, seed, results);
     let Some(results) = results else { return };
 
-    let not_tested = results.typed_notes.iter().filter(|note| note.kind == NoteKind::NotTested);
+    let not_tested = results
+        .typed_notes
+        .iter()
+        .filter(|note| matches!(note.kind, NoteKind::NotTested | NoteKind::MissingRaces));
     add_once(&mut suite.notes, name, results.notes.clone());
     add_once(&mut suite.minor_notes, name, minor_notes(results));
     add_once(&mut suite.not_tested, name, not_tested.map(ToString::to_string));

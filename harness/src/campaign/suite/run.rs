@@ -69,6 +69,7 @@ pub(crate) fn run(ready: Ready, out: &Path, resume: bool) -> Result<Reports, Com
             is_resumed,
             arguments: ready.arguments,
             label: ready.label,
+            fails_fast: ready.fails_fast,
             reports: RefCell::new(reports),
         };
         let queues = std::iter::repeat_n(&jobs, parallel).chain([&beside]);
@@ -87,6 +88,7 @@ struct Runner {
     is_resumed: bool,
     arguments: Vec<Arguments>,
     label: fn(&Results) -> Option<&'static str>,
+    fails_fast: bool,
     reports: RefCell<Reports>,
 }
 
@@ -232,6 +234,9 @@ impl Runner {
         let label = self.label(&outcome);
         let run = Run { took_ms: Some(took_ms), ..self.recorded(job, outcome, directory).await };
         say(&format!("end   {}: {label} ({:.1} s)", job.title, took_ms as f64 / 1000.0));
+        if self.fails_fast && run.verdict == Some(Verdict::Violation) {
+            self.interrupt.halt("--fail-fast".to_owned());
+        }
         self.store(job, run);
     }
 

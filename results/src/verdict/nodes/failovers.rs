@@ -41,7 +41,8 @@ pub struct Disruptions {
 
 impl Disruptions {
     /// A summary such as `9 failovers, 2 full restarts, in 14 scenarios, with a lag of up to 316 writes`.
-    pub(crate) fn describe(&self) -> String {
+    #[must_use]
+    pub fn describe(&self) -> String {
         let mut parts = Vec::from_iter(self.failovers.map(|count| counted(count, "failover")));
         parts.push(counted(self.full_restarts, "full restart"));
         parts.extend(self.describe_crashes());
@@ -52,6 +53,15 @@ impl Disruptions {
             parts.push(format!("with a lag of up to {}", counted(self.longest_lag, "write")));
         }
         parts.join(", ")
+    }
+
+    /// Adds the counts of another run. Disk sites are left out, since runs share them.
+    pub(crate) fn add(&mut self, other: &Self) {
+        self.failovers = [self.failovers, other.failovers].into_iter().flatten().reduce(u64::saturating_add);
+        self.full_restarts = self.full_restarts.saturating_add(other.full_restarts);
+        self.scenarios = self.scenarios.saturating_add(other.scenarios);
+        self.crash_points = self.crash_points.saturating_add(other.crash_points);
+        self.longest_lag = self.longest_lag.max(other.longest_lag);
     }
 
     fn describe_crashes(&self) -> Option<String> {
