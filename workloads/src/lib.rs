@@ -84,4 +84,5 @@ pub mod internal {
     pub use crate::probe::single_node::create_canary_at;
     pub use crate::registry::{DynamoDbWorkload, descriptor, table_kind};
     pub use crate::set_up::error::PrepareError;
+    pub use crate::workload::shape::with_races;
 }

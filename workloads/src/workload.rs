@@ -11,7 +11,7 @@
 //!
 //! A generator is a pure function of its seed, and of the clock and completions that it is given. It never blocks.
 
-mod shape;
+pub(crate) mod shape;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -354,6 +354,18 @@ pub trait Generator: Send {
     /// while. Not called after [`Generator::finish`].
     fn next_write(&mut self, context: &Context) -> Next {
         self.next(context)
+    }
+
+    /// Whether the next two operations race with each other, so that two workers should take them at the same moment.
+    #[doc(hidden)]
+    fn is_race_next(&self) -> bool {
+        false
+    }
+
+    /// The kinds of race that it provokes, but of which none has taken place.
+    #[doc(hidden)]
+    fn missing_races(&self) -> Vec<String> {
+        Vec::new()
     }
 
     /// Tells the generator of an event as it was recorded: invocation or completion.

@@ -135,7 +135,7 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) {
             inspection.violation(ITEM_NOT_CREATED, Some(attributes::target(&call.request)), rule);
         }
         (_, Some(CONDITION_FAILED)) => {
-            if call.request.get("ConditionExpression").is_none() {
+            if ["ConditionExpression", "Expected"].iter().all(|name| call.request.get(name).is_none()) {
                 let target = attributes::target(&call.request);
                 inspection.violation(WRONG_ERROR, Some(target), Rule::FailedWithoutCondition {});
             }

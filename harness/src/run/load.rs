@@ -18,6 +18,7 @@ pub(crate) mod minimums;
 pub(crate) mod noise;
 pub(crate) mod outages;
 pub(crate) mod process_ids;
+mod races;
 pub(crate) mod readers;
 pub(crate) mod recording;
 pub(crate) mod rerouting;
@@ -98,6 +99,8 @@ struct Source {
     scheduled: ScheduledEvents,
     rerouting: Rerouting,
     outages: Outages,
+    /// Releases the worker that waits for its rival in a race.
+    first_racer: Option<tokio::sync::oneshot::Sender<()>>,
     /// When the workers sent only writes, in nanoseconds. A period that goes on ends at the maximum.
     long_lags: Vec<std::ops::Range<u64>>,
     minimums: Minimums,
@@ -156,6 +159,7 @@ impl Load {
                 scheduled: ScheduledEvents::default(),
                 rerouting: Rerouting::default(),
                 outages: Outages::default(),
+                first_racer: None,
                 long_lags: Vec::new(),
                 minimums: Minimums::default(),
                 stale_finals: None,
@@ -275,6 +279,13 @@ impl Load {
                 Arrival::Now => None,
                 Arrival::At(ns) => Some(ns),
                 Arrival::ModeChanged => continue,
+            };
+
+            let intended = match self.await_rival(&mut mode).await {
+                races::Start::AtOnce => intended,
+                // The wait is growler's own, so it must not count as latency.
+                races::Start::AfterWaiting => intended.map(|_| self.clock.now_ns()),
+                races::Start::ModeChanged => continue,
             };
 
             match self.begin(client, &mut processes, home, intended) {

@@ -137,6 +137,7 @@ impl Run {
         control.tell_workers(Mode::Stop);
         self.join(&mut workers).await;
         self.notes.long_lags = load.long_lags();
+        self.notes.typed.extend(load.missing_races());
         self.note_marks(marks);
         display.abort();
         self.finish_control(control).await;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use growler_checker::anomaly::{STALE_IMAGE, admits};
 use growler_nemesis::Plan;
 use growler_nemesis::internal::Property;
-use growler_workloads::internal::with_cases;
+use growler_workloads::internal::{with_cases, with_races};
 use growler_workloads::tables::Tables;
 use growler_workloads::workload::{Mode, Options, Shape};
 
@@ -42,6 +42,10 @@ pub(crate) fn options(spec: &TestSpec, clock: RunClock, plan: &Plan) -> Options 
     options.ttl_wait = spec.deadlines.ttl;
     options.is_remote = is_remote(spec);
     options.promise = Some(spec.promise.clone());
+
+    // Races could fail an older baseline on an unchanged server, and they wait for each other, which would skew an objective.
+    let has_older_baseline = spec.baseline.as_ref().is_some_and(|gate| gate.is_older);
+    let options = with_races(options, !has_older_baseline && spec.options.slo.is_empty());
     with_cases(options, spec.cases.clone())
 }
 

@@ -78,7 +78,10 @@ impl Case {
         // Collect the reads and writes of items, in the order in which they were sent.
         let key = anomaly.key.as_ref().map(ToString::to_string);
         let mut requests: Vec<_> = finding.exchanges.iter().filter_map(Request::parse).collect();
-        requests.retain(Request::is_about_items);
+        if requests.iter().any(|request| request.is_in_other_dialect() && !request.is_nearby()) {
+            return Err("scripts that race know only expressions, not PartiQL or legacy parameters");
+        }
+        requests.retain(|request| request.is_about_items() && !request.is_in_other_dialect());
         requests.index_sort_by_key(|request| request.exchange.sent_ns);
         let name = requests.iter().find_map(Request::table).ok_or(NO_REQUESTS)?.to_owned();
         // A script must touch no table but the one that it creates.

@@ -34,6 +34,11 @@ impl<'a> Request<'a> {
         self.is_write() || READ_APIS.contains(&self.api())
     }
 
+    /// Whether it has a condition that is no expression.
+    pub(super) fn is_in_other_dialect(&self) -> bool {
+        self.api() == "ExecuteStatement" || self.params.get("Expected").is_some()
+    }
+
     pub(super) fn is_paged(&self) -> bool {
         matches!(self.api(), "Query" | "Scan")
     }

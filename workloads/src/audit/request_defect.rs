@@ -51,7 +51,11 @@ fn writes(workload: &str) -> Option<&'static [Shape]> {
         // Plain puts and deletes of numbers: a defect that they show is one of `register`.
         "register" | "set" | "long-fork" | "global-table" => &[],
         "cas-register" | "stream" | "global-table-strong" => &[CAS],
-        "upsert" => &[PUT, UPDATE, CAS, TXN, BATCH],
+        "upsert" => &[
+            PUT, UPDATE, CAS, TXN, BATCH,
+            &[PutItem, UpdateItem, Legacy, Set, Actions, Condition, Equal, NotExists, List, Map],
+            &[ExecuteStatement, Puts, Updates, Set, Actions, Condition, Equal, List, Map],
+        ],
         "mutex" => &[
             &[UpdateItem, Set, Actions, IfNotExists, Plus, Condition, Or, NotExists, Ordering, UpdatedNew],
             &[UpdateItem, Remove, Condition, Equal],

@@ -6,14 +6,16 @@
 //!
 //! [`operation_mix`] lists the workloads. [`writes`] and [`reads`] send requests, [`probes`] finds out which the server accepts, and
 //! [`costs`] what they cost. [`item_generator`] and [`create`] generate the load. [`transactions`] builds `rw-register` ([`versions`]) and
-//! `long-fork` ([`long_fork`]) on top.
+//! `long-fork` ([`long_fork`]) on top. `upsert` and `rw-register` provoke [`races`], those of `upsert` also in other [`dialects`].
 
 mod costs;
 mod create;
+mod dialects;
 mod item_generator;
 mod long_fork;
 mod operation_mix;
 mod probes;
+mod races;
 mod reads;
 mod transactions;
 mod versions;
@@ -35,8 +37,9 @@ use crate::operations::request_tokens::RequestTokens;
 use crate::pages::Options;
 use crate::set_up::features::{FeatureSupport, Features};
 use crate::tables::{ItemKey, Table};
-use crate::workload::{Completion, Deadline, Description, Generator, Invocation, Journal, Shape};
+use crate::workload::{self, Completion, Deadline, Description, Generator, Invocation, Journal, Shape};
 use create::CreateGenerator;
+use dialects::DIALECTS;
 pub(crate) use item_generator::COLD_PREFIX;
 use item_generator::ItemsGenerator;
 use long_fork::ForkGenerator;
@@ -90,6 +93,7 @@ pub(crate) struct Items {
     /// Requests so far, which vary the page size.
     requests: AtomicU32,
     pub(crate) features: Features,
+    provokes_races: bool,
 }
 
 /// The writes and reads of the mix that the server supports, each with its weight.
@@ -128,7 +132,21 @@ impl Items {
             table,
             requests: AtomicU32::new(0),
             features: Features::default(),
+            provokes_races: false,
         }
+    }
+
+    /// Adds races to the load, unless the run rules them out. A race takes two clients.
+    fn with_races(self, shape: &Shape, options: &workload::Options) -> Self {
+        Self { provokes_races: options.provokes_races && shape.concurrency > 1, ..self }
+    }
+
+    /// The ways of writing that race with each other in `upsert`.
+    fn racing_ways(&self) -> Vec<&'static str> {
+        let with_expressions = self.offered.writes.iter().map(|(way, _)| *way).filter(|way| *way != BATCH);
+        let dialects =
+            DIALECTS.into_iter().filter(|(_, feature)| self.features.has(*feature)).map(|(way, _)| way);
+        with_expressions.chain(dialects).filter(|_| self.provokes_races).collect()
     }
 
     /// An operation, and those that go with it.
@@ -196,6 +214,9 @@ impl Binding for Items {
 
     async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
         self.probe_requests(client, journal).await?;
+        if self.provokes_races && self.mix.pattern == Pattern::Creation {
+            self.probe_dialects(client, journal).await;
+        }
         let costs = if self.mix.removes { Vec::new() } else { self.odd_costs(client, journal).await };
         Ok(costs.into_iter().map(Note::remark).chain(self.features.notes()).collect())
     }
@@ -208,10 +229,12 @@ impl Binding for Items {
         let Self { mix, offered, .. } = self;
         match mix.pattern {
             Pattern::Mixed => Box::new(ItemsGenerator::new(mix, shape, offered)),
-            Pattern::Creation => Box::new(CreateGenerator::new(shape, offered)),
+            Pattern::Creation => Box::new(CreateGenerator::new(shape, offered).racing(&self.racing_ways())),
             Pattern::Versions => {
                 let returns_images = self.replaced.is_returned_by_put();
-                Box::new(VersionsGenerator::new(mix.groups, mix.items, shape.seed, offered, returns_images))
+                let generator =
+                    VersionsGenerator::new(mix.groups, mix.items, shape.seed, offered, returns_images);
+                Box::new(if self.provokes_races { generator.racing() } else { generator })
             }
             Pattern::Forks => Box::new(ForkGenerator::new(shape.seed)),
         }

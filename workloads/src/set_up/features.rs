@@ -41,6 +41,8 @@ pub(crate) enum Feature {
     IndexRange,
     LargePages,
     Remove,
+    LegacyPut,
+    LegacyUpdate,
     Call(&'static str),
 }
 
@@ -72,6 +74,8 @@ impl Feature {
             Self::IndexRange => "sort key conditions on an index",
             Self::LargePages => "pages cut at 1 MB",
             Self::Remove => "REMOVE in an update expression",
+            Self::LegacyPut => "Expected in PutItem",
+            Self::LegacyUpdate => "Expected in UpdateItem",
             Self::Call(api) => api,
         }
     }

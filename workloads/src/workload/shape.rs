@@ -58,6 +58,14 @@ pub struct Options {
     pub promise: Option<String>,
     /// Which cases `api` runs.
     pub(crate) cases: CasePlan,
+    /// Whether `upsert` and `rw-register` provoke races on fresh keys.
+    pub(crate) provokes_races: bool,
+}
+
+/// The options, with or without the races of `upsert` and `rw-register`.
+#[must_use]
+pub fn with_races(options: Options, provokes_races: bool) -> Options {
+    Options { provokes_races, ..options }
 }
 
 impl Default for Options {
@@ -75,6 +83,7 @@ impl Default for Options {
             is_remote: false,
             promise: None,
             cases: CasePlan::default(),
+            provokes_races: false,
         }
     }
 }

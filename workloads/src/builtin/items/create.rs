@@ -1,6 +1,7 @@
 //! Generates `upsert`. If an item is absent, the next few clients race to create it, by various calls. If it exists, they
-//! read, delete or overwrite it.
+//! read, delete or overwrite it. In between, each pair of calls has its [races](super::races) on fresh keys.
 
+use super::races::{Pairing, Race, Races};
 use super::{BATCH, GET, Offered, PUT, UPDATE, read, write};
 use crate::generator::KeyPool;
 use crate::generator::prelude::*;
@@ -15,6 +16,7 @@ pub(super) struct CreateGenerator {
     racers: usize,
     /// The item of the current race, and how many more clients join it.
     race: Option<(Key, usize)>,
+    races: Races,
     written: i64,
     final_phase: FinalPhase,
 }
@@ -27,9 +29,31 @@ impl CreateGenerator {
             offered: offered.clone(),
             racers: shape.concurrency.clamp(1, RACERS),
             race: None,
+            races: Races::default(),
             written: 0,
             final_phase: FinalPhase::default(),
         }
+    }
+
+    /// Lets each of these ways of writing race with itself and with each other one.
+    pub(super) fn racing(self, ways: &[&'static str]) -> Self {
+        let pairs =
+            (0..ways.len()).flat_map(|first| ways[first..].iter().map(move |second| [ways[first], *second]));
+        Self { races: Races::new(pairs), ..self }
+    }
+
+    /// Two writes with the same condition, on a fresh key.
+    fn fresh_race(&mut self, Pairing { mut ways, is_present }: Pairing) -> Race {
+        let key = self.keys.set_aside();
+        let old = is_present.then(|| self.value());
+        let set_up = old.map(|old| write(PUT, old.into()).on(key.clone()));
+
+        // Either call may be the one that misses the other's lock.
+        if self.rng.random() {
+            ways.reverse();
+        }
+        let rivals = ways.map(|way| invocation("cas", json!([old, self.value()])).on(key.clone()).by(way));
+        Race { set_up, rivals, read: None }
     }
 
     fn value(&mut self) -> i64 {
@@ -74,16 +98,34 @@ impl CreateGenerator {
 
 impl Generator for CreateGenerator {
     fn next(&mut self, context: &Context) -> Next {
-        self.final_phase.next(context).unwrap_or_else(|| Next::Op(self.operation()))
+        if let Some(next) = self.final_phase.next(context) {
+            return next;
+        }
+
+        let op = self.races.next().unwrap_or_else(|| self.operation());
+        if let Some(pairing) = self.races.due() {
+            let race = self.fresh_race(pairing);
+            self.races.begin(pairing, race);
+        }
+        Next::Op(op)
     }
 
     fn update(&mut self, event: &Event) {
         self.keys.update(event);
+        self.races.update(event);
         // An indeterminate delete would excuse a second winner of a later race, and a write a race without any.
         if let Some(key) = event.key.as_ref().filter(|_| event.f != "read" && event.kind == EventType::Info) {
             self.keys.retire(key);
         }
         self.final_phase.update(event);
+    }
+
+    fn is_race_next(&self) -> bool {
+        self.races.is_next()
+    }
+
+    fn missing_races(&self) -> Vec<String> {
+        self.races.missing()
     }
 
     fn witness(&mut self) -> Option<Witness> {

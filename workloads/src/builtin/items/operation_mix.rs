@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use growler_checker::history::Key;
 
-use super::{BATCH, COLD, GET, Items, NESTED, PUT, QUERY, SCAN, TXN, UPDATE};
+use super::{BATCH, COLD, GET, Items, NESTED, PUT, QUERY, SCAN, TXN, UPDATE, races};
 use crate::descriptor::prelude::*;
 use crate::generator::Life;
 
@@ -163,15 +163,23 @@ pub(crate) static UPSERT: Descriptor = Descriptor {
     },
     scenario: Scenario { functions: &["write", "read", "cas"], races: true, checks: model_checks },
     promised: promised::ITEMS,
-    dynamodb: |shape, _| Box::new(Items::new(&UPSERT.description, &UPSERT_MIX, shape)),
+    dynamodb: |shape, options| {
+        Box::new(Items::new(&UPSERT.description, &UPSERT_MIX, shape).with_races(shape, options))
+    },
     tables: TableKind::Plain { carries_keys: false },
-    actions: &["BatchWriteItem"],
-    cost: |load| Cost::new(spending(1.0, 0.45, 0.95, 0.13), load.pool(f64::MAX), load.final_read(1.0, 1.0)),
+    actions: &["BatchWriteItem", "PartiQLInsert", "PartiQLUpdate"],
+    cost: |load| {
+        Cost::new(
+            spending(1.0, 0.45, 0.95, 0.13),
+            load.pool(f64::MAX) + races::count(load.operations),
+            load.final_read(1.0, 1.0),
+        )
+    },
     contribution: Contribution { ok: 0.33, contended: 0.11 },
     footprint: Footprint { disk_bytes: 340, memory_bytes: 700, has_checks_across_keys: false },
     audit: Some(Audited {
         position: 2,
-        statement: "when clients race to create an item with attribute_not_exists, exactly one succeeds",
+        statement: "when clients race to create or replace an item under a condition, exactly one succeeds",
         source: Audited::CONDITIONS,
         causes: &[Cause::Conditions],
     }),

@@ -10,7 +10,7 @@
 use growler_checker::history::EventType;
 use serde_json::json;
 
-use super::{BATCH, CHECK, GET, Items, Mix, PUT, Pattern, QUERY, TXN};
+use super::{BATCH, CHECK, GET, Items, Mix, PUT, Pattern, QUERY, TXN, races};
 use crate::descriptor::Unrecorded;
 use crate::descriptor::prelude::*;
 use crate::generator::{TransactionGenerator, invocation, together};
@@ -28,10 +28,20 @@ pub(crate) static RW_REGISTER: Descriptor = Descriptor {
     },
     scenario: Scenario { functions: &["txn"], races: true, checks: model_checks },
     promised: promised::TRANSACTIONS,
-    dynamodb: |shape, _| Box::new(Transactions(Items::new(&RW_REGISTER.description, &RW_MIX, shape))),
+    dynamodb: |shape, options| {
+        Box::new(Transactions(
+            Items::new(&RW_REGISTER.description, &RW_MIX, shape).with_races(shape, options),
+        ))
+    },
     tables: TableKind::Plain { carries_keys: false },
     actions: &["BatchGetItem", "ConditionCheckItem", "Query"],
-    cost: |load| Cost::new(spending(1.17, 2.0, 0.5, 1.8), RW_MIX.items_in(load), load.final_read(0.17, 2.0)),
+    cost: |load| {
+        Cost::new(
+            spending(1.17, 2.0, 0.5, 1.8),
+            RW_MIX.items_in(load) + 2.0 * races::count(load.operations),
+            load.final_read(0.17, 2.0),
+        )
+    },
     contribution: Contribution { ok: 1.1, contended: 0.01 },
     footprint: Footprint { disk_bytes: 410, memory_bytes: 1_400, has_checks_across_keys: false },
     audit: Some(Audited {

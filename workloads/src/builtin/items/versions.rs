@@ -3,7 +3,11 @@
 //! One transaction in eight is on a *pair* of items: it writes one if the other is unchanged, while another client does the
 //! reverse, and only one may commit. Of the rest, two in five write one to three items that have the values last seen (one
 //! in three of those only checks its last item), one in ten is a single PutItem, and the others read.
+//!
+//! In between are [races](super::races) on fresh pairs. A transaction that checks one item and writes the other races with its
+//! reverse, or with a PutItem of the item that it checks.
 
+use super::races::{Pairing, Race, Races};
 use super::{BATCH, GET, Mix, Offered, PUT, QUERY, TXN};
 use crate::generator::prelude::*;
 use crate::generator::{Epochs, Life, Seen, together};
@@ -30,6 +34,9 @@ pub(super) struct VersionsGenerator {
     /// How many epochs there have been.
     count: usize,
     overwritten: Recent<String>,
+    races: Races,
+    /// The items of each race so far.
+    raced_pairs: Vec<[String; 2]>,
     final_phase: FinalPhase,
 }
 
@@ -62,8 +69,45 @@ impl VersionsGenerator {
             ),
             count: 1,
             overwritten: Recent::default(),
+            races: Races::default(),
+            raced_pairs: Vec::new(),
             final_phase: FinalPhase::default(),
         }
+    }
+
+    pub(super) fn racing(self) -> Self {
+        Self { races: Races::new([[TXN, TXN], [TXN, PUT]]), ..self }
+    }
+
+    fn race(&mut self, Pairing { ways: [_, rival_way], is_present }: Pairing) -> Race {
+        let number = self.raced_pairs.len();
+        let [one, other] = ["a", "b"].map(|side| format!("r{number}{side}/00"));
+        self.raced_pairs.push([one.clone(), other.clone()]);
+
+        let creation = is_present.then(|| [&one, &other].map(|item| self.write(item, &Value::Null)));
+        let [old_one, old_other] =
+            [0, 1].map(|side| creation.as_ref().map_or(Value::Null, |steps| steps[side][1][2].clone()));
+        let set_up = creation.map(|steps| transaction(TXN, steps.concat()));
+
+        let first = self.check_and_write((&other, &old_other), (&one, &old_one));
+        let second = match rival_way {
+            PUT => self.put(&other),
+            _ => self.check_and_write((&one, &old_one), (&other, &old_other)),
+        };
+        Race { set_up, rivals: [first, second], read: Some(transaction(TXN, vec![read(&one), read(&other)])) }
+    }
+
+    /// Checks one item and writes another. Each comes with the value that it must have.
+    fn check_and_write(&mut self, checked: (&str, &Value), written: (&str, &Value)) -> Invocation {
+        // The check comes first, so that it is evaluated before any lock is taken.
+        let mut steps = vec![json!(["r", checked.0, checked.1])];
+        steps.extend(self.write(written.0, written.1));
+        transaction(TXN, steps)
+    }
+
+    fn put(&mut self, item: &str) -> Invocation {
+        let steps = self.write(item, &Value::Null);
+        transaction(PUT, steps[usize::from(!self.returns_images)..].to_vec())
     }
 
     /// An item of the current epoch.
@@ -126,10 +170,7 @@ impl VersionsGenerator {
             self.epochs.current().seen.last(&one),
             self.epochs.current().seen.to_check(&other, &mut self.rng),
         );
-        // The check comes first, so that it is evaluated before any lock is taken.
-        let mut steps = vec![json!(["r", other, checked])];
-        steps.extend(self.write(&one, &old));
-        transaction(TXN, steps)
+        self.check_and_write((&other, &checked), (&one, &old))
     }
 
     fn operation(&mut self) -> Invocation {
@@ -151,8 +192,7 @@ impl VersionsGenerator {
             0..4 => self.change(),
             4 => {
                 let item = self.item();
-                let steps = self.write(&item, &Value::Null);
-                transaction(PUT, steps[usize::from(!self.returns_images)..].to_vec())
+                self.put(&item)
             }
             5 if offers(QUERY) => {
                 let group = self.rng.random_range(0..self.groups);
@@ -167,10 +207,21 @@ impl VersionsGenerator {
 
 impl Generator for VersionsGenerator {
     fn next(&mut self, context: &Context) -> Next {
-        self.final_phase.next(context).unwrap_or_else(|| Next::Op(self.operation()))
+        if let Some(next) = self.final_phase.next(context) {
+            return next;
+        }
+
+        let op = self.races.next().unwrap_or_else(|| self.operation());
+        if let Some(pairing) = self.races.due() {
+            let race = self.race(pairing);
+            self.races.begin(pairing, race);
+        }
+        Next::Op(op)
     }
 
     fn update(&mut self, event: &Event) {
+        self.races.update(event);
+
         let steps = event.value.as_array().map(Vec::as_slice).unwrap_or_default();
         let epoch = steps.first().and_then(|step| self.epoch_of(step[1].as_str()?));
         let is_its_epoch = |groups: &ActiveGroups| Some(groups.epoch) == epoch;
@@ -178,7 +229,7 @@ impl Generator for VersionsGenerator {
             self.epochs.count_indeterminate(is_its_epoch);
         }
 
-        for step in steps.iter().filter(|_| event.kind == EventType::Ok) {
+        for step in steps.iter().filter(|_| event.kind == EventType::Ok && epoch.is_some()) {
             let Some(item) = step[1].as_str().map(str::to_owned) else { continue };
             if step[0] == "w" {
                 self.overwritten.note(&item);
@@ -190,6 +241,14 @@ impl Generator for VersionsGenerator {
         self.final_phase.update(event);
     }
 
+    fn is_race_next(&self) -> bool {
+        self.races.is_next()
+    }
+
+    fn missing_races(&self) -> Vec<String> {
+        self.races.missing()
+    }
+
     fn burst(&mut self, seed: u64) -> Option<Invocation> {
         let epoch = self.epoch_of(self.overwritten.starting_at(seed).next()?);
         let items = self.overwritten.starting_at(seed).filter(|item| self.epoch_of(item) == epoch);
@@ -198,8 +257,12 @@ impl Generator for VersionsGenerator {
 
     fn finish(&mut self) {
         let reads = |group| (0..self.items).map(move |item| read(&Mix::key(group, item).to_string()));
-        self.final_phase
-            .begin((0..self.count * self.groups).map(|group| transaction(TXN, reads(group).collect())));
+        let groups = (0..self.count * self.groups).map(|group| transaction(TXN, reads(group).collect()));
+        let pairs = self
+            .raced_pairs
+            .iter()
+            .map(|pair| transaction(TXN, pair.iter().map(|item| read(item)).collect()));
+        self.final_phase.begin(groups.chain(pairs));
     }
 }
 

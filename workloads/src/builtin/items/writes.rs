@@ -7,6 +7,7 @@ use growler_checker::internal::CollectTree;
 use serde::Serialize;
 use serde_json::Value;
 
+use super::dialects::is_dialect;
 use super::{BATCH, CHECK, ItemOp, Items, NESTED, TXN, UPDATE, each, key_of, unprocessed};
 use crate::dynamodb::request::{
     ALL_OLD, BatchWriteItem, DeleteItem, DeleteRequest, Expressions, PutItem, PutRequest, TransactWriteItems,
@@ -88,6 +89,7 @@ impl Items {
         match steps[0].op.via.as_deref() {
             Some(BATCH) => self.write_batch(client, node, steps).await,
             Some(TXN) => self.write_together(client, node, steps).await,
+            Some(via) if is_dialect(via) => self.write_in_dialect(client, node, &steps[0]).await,
             _ => self.write_one(client, node, &steps[0]).await,
         }
     }

@@ -1,0 +1,65 @@
+//! Starts the two operations of a race together.
+//!
+//! Workers are busy or wait for their arrivals, so two consecutive operations may be milliseconds apart. The first worker that
+//! finds a race due therefore waits for a second one, before either takes an operation.
+
+use std::time::Duration;
+
+use growler_checker::finding::{Note, NoteKind};
+use tokio::sync::{oneshot, watch};
+
+use super::{Load, Mode};
+
+/// How long a worker waits for its rival. It then goes alone.
+const RIVAL_WAIT: Duration = Duration::from_millis(250);
+
+/// How many kinds of race a note names.
+const NAMED: usize = 2;
+
+/// How a worker goes on.
+pub(super) enum Start {
+    AtOnce,
+    AfterWaiting,
+    ModeChanged,
+}
+
+impl Load {
+    pub(super) async fn await_rival(&self, mode: &mut watch::Receiver<Mode>) -> Start {
+        let Some(rival) = self.line_up() else { return Start::AtOnce };
+        tokio::select! {
+            biased;
+            _ = mode.wait_for(|mode| *mode != Mode::Go) => Start::ModeChanged,
+            _ = tokio::time::timeout(RIVAL_WAIT, rival) => Start::AfterWaiting,
+        }
+    }
+
+    /// Returns the signal of a second worker, if this is the first one of a race. A second one releases the first.
+    fn line_up(&self) -> Option<oneshot::Receiver<()>> {
+        let mut source = self.source.lock();
+        if source.is_ending || !source.generator.is_race_next() {
+            return None;
+        }
+        if source.first_racer.take().is_some_and(|first| first.send(()).is_ok()) {
+            return None;
+        }
+
+        let (sender, receiver) = oneshot::channel();
+        source.first_racer = Some(sender);
+        Some(receiver)
+    }
+
+    /// A note on the kinds of race that did not take place, if there are any.
+    pub(crate) fn missing_races(&self) -> Option<Note> {
+        let missing = self.source.lock().generator.missing_races();
+        let named = missing.chunks(NAMED).next()?.join(", ");
+        let others = if missing.len() > NAMED {
+            format!(", and {} more", missing.len() - NAMED)
+        } else {
+            String::new()
+        };
+        Some(Note::new(
+            NoteKind::MissingRaces,
+            format!("races of {named}{others}; they need more --time or a higher --rate"),
+        ))
+    }
+}
