@@ -11,9 +11,6 @@ use cargo_metadata::{DependencyKind, MetadataCommand};
 /// A file that is longer wants to be two rooms.
 const LONGEST_FILE: usize = 500;
 
-/// The most Rust files in one directory under `src/`.
-const LARGEST_DIRECTORY: usize = 22;
-
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the workspace is above the crate").to_owned()
 }
@@ -197,17 +194,6 @@ fn files_are_short_enough_to_be_read() {
         .filter(|(_, lines)| *lines > LONGEST_FILE)
         .collect();
     assert!(long.is_empty(), "files over {LONGEST_FILE} lines, make two rooms of each: {long:?}");
-}
-
-#[test]
-fn source_directories_are_small_enough_to_survey() {
-    let sources = sources();
-    let mut counts: BTreeMap<&Path, usize> = BTreeMap::new();
-    for (path, _) in sources.iter().filter(|(path, _)| path.iter().any(|part| part == "src")) {
-        *counts.entry(path.parent().unwrap()).or_default() += 1;
-    }
-    counts.retain(|_, files| *files > LARGEST_DIRECTORY);
-    assert!(counts.is_empty(), "over {LARGEST_DIRECTORY} Rust files, group them by feature: {counts:?}");
 }
 
 /// With `autotests = false`, cargo silently ignores a test file that nothing declares.

@@ -10,6 +10,7 @@
 pub(crate) mod arrivals;
 pub(crate) mod burst;
 mod cases;
+mod counters;
 mod events;
 mod extra_clients;
 pub(crate) mod followers;
@@ -45,6 +46,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc, watch};
 
 pub(crate) use self::cases::FinalLimit;
+pub use self::counters::Counters;
 pub(crate) use self::events::{completions, invoked};
 pub(crate) use self::extra_clients::{Crowd, Member, Purpose};
 use self::minimums::Minimums;
@@ -68,30 +70,6 @@ pub enum Mode {
     Hold,
     /// Finish the current operation, and exit.
     Stop,
-}
-
-/// Completions so far.
-#[derive(Debug, Default)]
-pub struct Counters {
-    /// Operations that took effect.
-    pub ok: AtomicU64,
-    /// Operations that definitely had no effect.
-    pub fail: AtomicU64,
-    /// Indeterminate operations, which may or may not have taken effect.
-    pub info: AtomicU64,
-    /// Operations that are open right now.
-    pub open: AtomicU64,
-}
-
-impl Counters {
-    fn count(&self, completion: EventType) {
-        let counter = match completion {
-            EventType::Ok => &self.ok,
-            EventType::Fail => &self.fail,
-            EventType::Info | EventType::Invoke => &self.info,
-        };
-        counter.fetch_add(1, Ordering::Relaxed);
-    }
 }
 
 struct Source {
