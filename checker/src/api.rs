@@ -47,7 +47,8 @@ pub use feature::{Feature, Features};
 pub use mismatch::{Aspect, Difference, Kind, Mismatch};
 pub use request::{
     Attribute, Call, Change, Deadline, Flaw, Get, Index, IteratorType, KeySchema, Mistake, Poll, Projection,
-    Recorded, Request, ReturnValues, Schema, Search, Select, Style, Syntax, Trial, ViewType, Write,
+    Recorded, Request, ReturnValues, Schema, Search, Select, StreamProbe, StreamQuestion, Style, Syntax,
+    Trial, ViewType, Write,
 };
 pub use response::{Outcome, Response};
 pub use role::{Attempt, GENERATED, Manifest, Purpose, RANDOM, Role};

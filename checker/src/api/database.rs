@@ -2,6 +2,7 @@
 
 mod damage;
 mod reads;
+mod stream_probes;
 mod tokens;
 mod writes;
 
@@ -66,6 +67,9 @@ impl Database {
                 self.write(op, request, outcome)
             }
             (Call::Poll(poll), _) => self.poll(request, poll, outcome),
+            (Call::ProbeStream(probe), Outcome::Response(response)) => {
+                self.probe_stream(request, probe.question, response)
+            }
             (Call::Get(_) | Call::BatchGet(_) | Call::TransactGet(_), Outcome::Response(response)) => {
                 self.get(request, response)
             }

@@ -118,6 +118,10 @@ pub enum Aspect {
     RepeatedPage,
     /// Whether the `CancellationReasons` of a cancelled transaction name a member that failed.
     Reasons,
+    /// Whether two stream records have the same `eventID`.
+    SharedEventId,
+    /// Whether a stream that was enabled again has records of earlier writes.
+    OldRecords,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

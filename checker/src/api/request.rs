@@ -1,12 +1,14 @@
 //! Tables and requests, as a history records them (`checker/RULES.md#histories`).
 
 mod mistake;
+mod stream_probe;
 
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 pub use self::mistake::Mistake;
+pub use self::stream_probe::{StreamProbe, StreamQuestion};
 use super::expression::{Action, Condition, Path};
 use super::role::Role;
 pub use super::style::Style;
@@ -180,6 +182,7 @@ pub enum Call {
     TransactWrite(Vec<Write>),
     TransactGet(Vec<Get>),
     Poll(Poll),
+    ProbeStream(StreamProbe),
 }
 
 /// The language in which a request is written.
@@ -358,7 +361,7 @@ impl Request {
     pub fn operation(&self) -> &'static str {
         match (&self.call, self.syntax) {
             (Call::CreateTable(_), _) => "CreateTable",
-            (Call::Poll(_), _) => "GetRecords",
+            (Call::Poll(_) | Call::ProbeStream(_), _) => "GetRecords",
             (Call::Write(_) | Call::Get(_) | Call::Search(_), Syntax::Partiql) => "ExecuteStatement",
             (Call::BatchWrite(_) | Call::BatchGet(_), Syntax::Partiql) => "BatchExecuteStatement",
             (Call::TransactWrite(_) | Call::TransactGet(_), Syntax::Partiql) => "ExecuteTransaction",
@@ -398,7 +401,8 @@ impl Request {
         let own = match &self.call {
             Call::CreateTable(Schema { name: table, .. })
             | Call::Search(Search { table, .. })
-            | Call::Poll(Poll { table, .. }) => Some(table),
+            | Call::Poll(Poll { table, .. })
+            | Call::ProbeStream(StreamProbe { table, .. }) => Some(table),
             _ => None,
         };
         let written = self.writes().iter().map(|write| &write.table);

@@ -174,6 +174,8 @@ pub(super) struct Delivery {
     /// The type of its iterator, if it is the first record since GetShardIterator.
     pub(super) iterator: Option<IteratorType>,
     pub(super) event_name: Text,
+    /// Only a probe records it.
+    pub(super) event_id: Text,
     pub(super) sequence_number: Text,
     pub(super) keys: Item,
     pub(super) old_image: Option<Item>,

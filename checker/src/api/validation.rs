@@ -7,7 +7,7 @@ use super::limits;
 use super::number::Number;
 use super::request::{
     Attribute, Call, Change, Flaw, Get, Index, KeySchema, Projection, Request, ReturnValues, Schema, Search,
-    Select, Syntax, Write,
+    Select, StreamQuestion, Syntax, Write,
 };
 use super::response::{NOT_FOUND, TOKEN_MISMATCH, VALIDATION};
 use super::value::{AttributeValue, Item, Type, canonical, sorted};
@@ -76,6 +76,8 @@ reasons! {
     RepeatedOperand: "contains with the same path twice",
     Token: "the token of another transaction",
     Parameter: "a malformed parameter",
+    Shard: "an iterator of a shard that does not exist",
+    SequenceNumber: "an iterator that lacks its sequence number",
 }
 
 impl Invalid {
@@ -83,7 +85,7 @@ impl Invalid {
     #[must_use]
     pub fn error(self) -> &'static str {
         match self {
-            Self::Table => NOT_FOUND,
+            Self::Table | Self::Shard => NOT_FOUND,
             Self::Token => TOKEN_MISMATCH,
             _ => VALIDATION,
         }
@@ -116,6 +118,11 @@ impl Validation {
             Call::BatchGet(_) | Call::TransactWrite(_) | Call::TransactGet(_) => {
                 all.members(request, MEMBERS_MAX);
             }
+            Call::ProbeStream(probe) => all.invalid.extend(match probe.question {
+                StreamQuestion::UnknownShard => Some(Invalid::Shard),
+                StreamQuestion::NoSequenceNumber(_) => Some(Invalid::SequenceNumber),
+                StreamQuestion::EventIds | StreamQuestion::EnabledAgain => None,
+            }),
             Call::CreateTable(_) | Call::Write(_) | Call::Get(_) | Call::Poll(_) => {}
         }
         all

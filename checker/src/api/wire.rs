@@ -107,7 +107,7 @@ impl Request {
     fn parameters(&self) -> Value {
         match &self.call {
             Call::CreateTable(schema) => create_table(schema),
-            Call::Poll(_) => Value::Null,
+            Call::Poll(_) | Call::ProbeStream(_) => Value::Null,
             _ if self.syntax == Syntax::Partiql => partiql::body(self),
             Call::Write(write) => self.write(write).into(),
             Call::Get(get) => {

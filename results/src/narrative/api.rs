@@ -118,6 +118,7 @@ impl RequestText {
                     .map(|kind| format!(", with new iterators of the type {}", word(kind)))
                     .unwrap_or_default()
             )),
+            Call::ProbeStream(probe) => Some(format!("GetRecords {}", probe.question.describe())),
             Call::Search(search) => Some(format!(
                 "All pages{}{}",
                 if search.segments.is_some() { " of all segments" } else { "" },
@@ -178,6 +179,8 @@ pub(crate) fn subject(difference: &Difference) -> String {
         Aspect::EmptyImage => "the presence of an empty image",
         Aspect::Cursor => "the presence of a LastEvaluatedKey at Limit",
         Aspect::RepeatedPage => "the repetition of a page and its cursor",
+        Aspect::SharedEventId => "the presence of two records with one eventID",
+        Aspect::OldRecords => "the presence of earlier records in a stream that was enabled again",
         Aspect::Reasons => "the presence of a failed member in CancellationReasons",
     };
     whole.to_owned() + &difference.member.map(|at| format!(" of member {}", at + 1)).unwrap_or_default()

@@ -28,6 +28,9 @@ pub(super) fn derive(counterexample: &Counterexample) -> Result<Vec<(&'static st
     if requests.iter().any(|request| request.style == Style::Arn) {
         return Err("it needs the ARN that the server gives its table");
     }
+    if requests.iter().any(|request| matches!(request.call, Call::ProbeStream(_))) {
+        return Err("scripts only read on in a stream, and send no other request about it");
+    }
     if difference.aspect == Aspect::RepeatedPage {
         return Err("its last read never ends");
     }
@@ -78,6 +81,7 @@ fn renamed(counterexample: &Counterexample) -> (Vec<Schema>, Vec<Arc<Request>>) 
             Call::Get(get) => rename(&mut get.table),
             Call::Search(search) => rename(&mut search.table),
             Call::Poll(poll) => rename(&mut poll.table),
+            Call::ProbeStream(probe) => rename(&mut probe.table),
             Call::BatchWrite(all) | Call::TransactWrite(all) => {
                 all.iter_mut().for_each(|one| rename(&mut one.table));
             }

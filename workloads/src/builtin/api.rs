@@ -32,6 +32,7 @@ mod random;
 mod selection;
 mod shrinker;
 mod simplify;
+mod stream_probes;
 mod sweep;
 mod tables;
 
@@ -41,7 +42,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures_util::future::join_all;
-use growler_checker::internal::api::{Call, Recorded, Request, Role, Schema, Style, Text};
+use growler_checker::internal::api::{
+    Call, Recorded, Request, Role, Schema, StreamProbe, StreamQuestion, Style, Text,
+};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -98,6 +101,7 @@ pub(crate) static API: Descriptor = Descriptor {
         "BatchGetItem",
         "BatchWriteItem",
         "ConditionCheckItem",
+        "UpdateTable",
         "DescribeStream",
         "GetShardIterator",
         "GetRecords",
@@ -205,6 +209,8 @@ struct Generated {
     operations: Features,
     /// The last idempotency token. They start at a number that is unique to the run.
     token: AtomicU64,
+    /// How many tables probes of streams have created.
+    temporary_tables: AtomicU64,
 }
 
 impl Generated {
@@ -232,6 +238,7 @@ impl Generated {
             },
             live: LiveTables::new(workload, &shape.tables),
             tracker: None,
+            temporary_tables: AtomicU64::default(),
             features: Features::default(),
             operations: Features::default(),
             token: BuildHasherDefault::<DefaultHasher>::default().hash_one(&shape.tables.prefix).into(),
@@ -255,6 +262,29 @@ impl Generated {
         }
     }
 
+    async fn probe_stream(&self, execution: &Execution<'_>, probe: &StreamProbe) -> Result<Value, Failure> {
+        let no_stream = || Failure::new("unsendable", format!("{} has no stream", probe.table));
+        if probe.question != StreamQuestion::EnabledAgain {
+            let consumer = self.live.consumer(&probe.table).ok_or_else(no_stream)?;
+            let stream_arn = consumer.lock().await.stream_arn().to_owned();
+            return execution.probe_stream(&stream_arn, probe.question).await;
+        }
+
+        // Other cases rely on the table's own stream, and an update without a response may disable it at any later time.
+        let (_, model) =
+            self.settings.tables.iter().find(|(logical, _)| logical == STRINGS).ok_or_else(no_stream)?;
+        let number = self.temporary_tables.fetch_add(1, Ordering::Relaxed);
+        let name = format!("{}-stream{number}", self.settings.namespace).into();
+        let schema = Schema { name, indexes: Vec::new(), ..model.clone() };
+
+        let work =
+            Box::pin(self.live.with_temporary(execution.client, &schema, execution.enable_again(&schema)));
+        match &self.tracker {
+            Some(tracker) => tracker.track(work).await,
+            None => work.await,
+        }
+    }
+
     async fn send(
         &self,
         client: &Client,
@@ -272,6 +302,9 @@ impl Generated {
         match (&request.call, role) {
             (Call::CreateTable(schema), Some(Role::Replace(retired))) => {
                 self.replace(client, schema, &retired).await
+            }
+            (Call::ProbeStream(probe), _) => {
+                stream_probes::answer(Box::pin(self.probe_stream(&execution, probe)).await)
             }
             (Call::Poll(poll), _) => match self.live.consumer(&poll.table) {
                 Some(consumer) => execution.poll(poll, &consumer).await,

@@ -10,7 +10,7 @@ use crate::api::mismatch::{Aspect, Kind, Mismatch};
 use crate::api::response::VALIDATION;
 
 /// Raise it with each release that adds a rule, or words a result differently.
-pub const RULES_REVISION: u32 = 2;
+pub const RULES_REVISION: u32 = 3;
 
 /// How a revision changed the result of a step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,6 +28,7 @@ impl RuleChange {
         match mismatch.difference.aspect {
             Aspect::Reasons | Aspect::RepeatedPage => Some(Self::Added(2)),
             Aspect::Outcome if rejects_in_of_booleans(mismatch) => Some(Self::Added(2)),
+            Aspect::Outcome if hides_false_condition(mismatch) => Some(Self::Added(3)),
             // Revision 1 followed the cursor for 256 pages.
             _ => exchange.has_repeated_page().then_some(Self::Reworded(2)),
         }
@@ -38,4 +39,8 @@ fn rejects_in_of_booleans(mismatch: &Mismatch) -> bool {
     let is_rejection =
         mismatch.kind == Kind::ValidRequestRejected && mismatch.difference.actual == VALIDATION;
     is_rejection && mismatch.features.has(Feature::In) && mismatch.features.has(Feature::Bool)
+}
+
+fn hides_false_condition(mismatch: &Mismatch) -> bool {
+    mismatch.kind == Kind::WrongErrorType(None) && mismatch.difference.actual == VALIDATION
 }

@@ -9,9 +9,10 @@ use crate::api::evaluation::Obstacle;
 use crate::api::mismatch::{Aspect, Defect, Difference, Kind, Origin, SUCCESS};
 use crate::api::request::{Call, Change, Request, Syntax, Write};
 use crate::api::response::{
-    CANCELED, CONDITION_FAILED, DUPLICATE_ITEM, Outcome, Reason, Response, Responses, Unprocessed,
+    CANCELED, CONDITION_FAILED, DUPLICATE_ITEM, Outcome, Reason, Response, Responses, Unprocessed, VALIDATION,
 };
 use crate::api::table::Content;
+use crate::api::validation::Invalid;
 use crate::api::value::Item;
 use crate::api::write::{Prediction, Reply};
 
@@ -247,10 +248,12 @@ impl Database {
             )),
             // A member without a reason may not have been evaluated.
             Some(CANCELED) => {
-                predictions.iter().zip(reasons).enumerate().find_map(|(at, (prediction, reason))| {
-                    let (kind, difference) = prediction.check(member_reply(prediction, reason)?)?;
-                    Some((kind, difference.of_member(at)))
-                })
+                let defect =
+                    predictions.iter().zip(reasons).enumerate().find_map(|(at, (prediction, reason))| {
+                        let (kind, difference) = prediction.check(member_reply(prediction, reason)?)?;
+                        Some((kind, difference.of_member(at)))
+                    });
+                defect.or_else(|| hidden_condition(predictions, reasons))
             }
             Some(CONDITION_FAILED | DUPLICATE_ITEM) if may_fail => {
                 outcome(Kind::WrongErrorType(None), CANCELED)
@@ -264,6 +267,20 @@ impl Database {
 /// A PartiQL batch, whose statements succeed or fail one by one.
 fn is_statement_batch(request: &Request) -> bool {
     request.syntax == Syntax::Partiql && matches!(request.call, Call::BatchWrite(_))
+}
+
+/// The warning for a member whose condition is false, but whose reason is that its update lacks an operand. Applications branch
+/// on `ConditionalCheckFailed`.
+fn hidden_condition(predictions: &[Prediction<'_>], reasons: &[Reason]) -> Option<Defect> {
+    let is_hidden = |(prediction, reason): (&Prediction<'_>, &Reason)| {
+        let lacks_operand = prediction.invalid() == Some(Invalid::MissingOperand);
+        prediction.holds == Some(false) && lacks_operand && reason.error() == Some(VALIDATION)
+    };
+    let member = predictions.iter().zip(reasons).position(is_hidden)?;
+    Some((
+        Kind::WrongErrorType(None),
+        Difference::new(Aspect::Outcome, [CONDITION_FAILED], VALIDATION).of_member(member),
+    ))
 }
 
 fn member_reply<'a>(prediction: &Prediction<'_>, reason: &'a Reason) -> Option<Reply<'a>> {

@@ -144,6 +144,7 @@ impl Request {
             Call::CreateTable(schema) => schema.name.to_string(),
             Call::Search(search) => Prose.search(search),
             Call::Poll(poll) => poll.iterator.map(word).unwrap_or_default(),
+            Call::ProbeStream(probe) => probe.question.describe().to_owned(),
             Call::Write(_) | Call::Get(_) => members.concat(),
             _ => format!("[{}]", members.join(" | ")),
         };

@@ -177,6 +177,8 @@ pub(crate) fn compare(difference: &Difference) -> String {
         Aspect::EmptyImage => "presence of an empty image",
         Aspect::Cursor => "presence of a LastEvaluatedKey at Limit",
         Aspect::RepeatedPage => "repetition of a page and its cursor",
+        Aspect::SharedEventId => "presence of two records with one eventID",
+        Aspect::OldRecords => "presence of earlier records in a stream that was enabled again",
         Aspect::Reasons => "presence of a failed member in CancellationReasons",
     };
     let member = difference.member.map(|at| format!(" for member {}", at + 1)).unwrap_or_default();

@@ -41,6 +41,10 @@ impl Case {
         ["invalid/index-key/", "limits/key/", "composite/write/"].iter().any(|area| self.id.starts_with(area))
     }
 
+    pub(super) fn probes_stream(&self) -> bool {
+        self.steps.iter().any(|step| matches!(step.call, Call::ProbeStream(_)))
+    }
+
     pub(super) fn polls(&self) -> bool {
         self.steps.iter().any(is_poll)
     }

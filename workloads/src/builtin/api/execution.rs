@@ -86,7 +86,7 @@ operations! {
 
 /// The type of the error, if the server rejected the request for what it says. An unknown name may come from a gateway,
 /// after the write was applied.
-fn rejection(failure: &Failure) -> Option<&str> {
+pub(super) fn rejection(failure: &Failure) -> Option<&str> {
     let is_known = |name| matches!(Seen::from_status(400, name), Seen::Service(_));
     match failure.error.as_str() {
         dynamodb::outcome::CONDITION_FAILED => Some("ConditionalCheckFailedException"),

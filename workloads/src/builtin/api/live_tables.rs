@@ -146,6 +146,24 @@ impl LiveTables {
         result
     }
 
+    /// Creates a table, runs `work`, and deletes the table again.
+    pub(super) async fn with_temporary<T>(
+        &self,
+        client: &Client,
+        schema: &Schema,
+        work: impl Future<Output = Result<T, Failure>>,
+    ) -> Result<T, Failure> {
+        let _turn = self.replacing.lock().await;
+        let result = match self.create(client, schema).await {
+            Ok(()) => work.await,
+            Err(error) => Err(Failure::new("table-not-ready", error.released().to_string())),
+        };
+
+        // The tear-down tries again, and reports a table that remains.
+        _ = self.delete(client, |name| schema.name == name).await;
+        result
+    }
+
     async fn add(&self, client: &Client, schema: &Schema) -> Result<(), String> {
         self.create(client, schema).await.map_err(|error| error.released().to_string())?;
         self.open_stream(client, schema)

@@ -91,6 +91,7 @@ impl Placement<'_> {
                     .for_each(|condition| self.condition(condition));
             }
             Call::Poll(poll) => self.table(&mut poll.table),
+            Call::ProbeStream(probe) => self.table(&mut probe.table),
             Call::CreateTable(schema) => self.table(&mut schema.name),
         }
         request

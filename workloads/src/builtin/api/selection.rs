@@ -205,7 +205,7 @@ impl Selection {
         let wanted = self.wanted(&created.schema.name);
 
         match &request.call {
-            Call::Poll(_) => created.schema.stream.is_some(),
+            Call::Poll(_) | Call::ProbeStream(_) => created.schema.stream.is_some(),
             Call::Search(search) => search.index.as_ref().is_none_or(|name| {
                 created.schema.index(name) == wanted.and_then(|schema| schema.index(name))
             }),

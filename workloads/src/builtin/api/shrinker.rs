@@ -71,6 +71,7 @@ impl Shrinker {
         let is_unsuitable = failure.is_at_deadline()
             || failure.has_repeated_page
             || case.is_large()
+            || case.probes_stream()
             || case.steps.iter().any(hazard::may_crash);
 
         Self {

@@ -104,7 +104,7 @@ pub(super) fn request(request: &Request) -> Vec<Request> {
             .map(Call::Get)
             .chain(lists(all, 1, get).into_iter().map(Call::TransactGet))
             .collect(),
-        Call::CreateTable(_) | Call::Poll(_) => Vec::new(),
+        Call::CreateTable(_) | Call::Poll(_) | Call::ProbeStream(_) => Vec::new(),
     };
     all.each(calls, |copy, call| copy.call = call).done()
 }

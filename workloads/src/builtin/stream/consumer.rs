@@ -227,6 +227,10 @@ impl Consumer {
         Self { is_verbatim: true, ..Self::new(stream) }
     }
 
+    pub(in crate::builtin) fn stream_arn(&self) -> &str {
+        &self.stream
+    }
+
     /// Makes the next poll replace each shard's iterator by one of this type.
     pub(in crate::builtin) fn reposition(&mut self, kind: IteratorType) {
         self.shards.values_mut().for_each(|shard| (shard.iterator, shard.wanted) = (None, Some(kind)));

@@ -38,7 +38,7 @@ impl Round {
                 self.invalidate_member(gets, |round, get| round.invalidate_key(&mut get.table, &mut get.key));
             }
             Call::Search(search) => self.invalidate_search(search),
-            Call::CreateTable(_) | Call::Poll(_) => {}
+            Call::CreateTable(_) | Call::Poll(_) | Call::ProbeStream(_) => {}
         }
     }
 

@@ -1,15 +1,18 @@
 //! Batches and transactions: pairs of members, their order and atomicity, and items that pass from one call to another.
 
-use growler_checker::internal::api::{Call, Change, Condition, Get, Request, Write};
+use growler_checker::internal::api::{Action, Call, Change, Condition, Get, Operand, Request, Write};
 use itertools::iproduct;
 
-use super::notation::{Address, changes, equals, get_calls, number, overwrite, path, string, write_calls};
+use super::notation::{
+    Address, at, changes, equals, get_calls, number, overwrite, path, string, write_calls,
+};
 use super::samples::document;
 use super::{Sweep, syntax};
 use crate::builtin::api::tables::STRINGS;
 
 pub(super) fn add(sweep: &mut Sweep) {
     pairs(sweep);
+    conditions_first(sweep);
     reads(sweep);
     sequences(sweep);
 }
@@ -72,6 +75,21 @@ fn pairs(sweep: &mut Sweep) {
                 &reads,
             );
         }
+    }
+}
+
+/// The condition guards an update that would be invalid, as in a debit of an account that must exist.
+fn conditions_first(sweep: &mut Sweep) {
+    let address = Address::first();
+    let operands = Box::new([at("a"), Operand::Value(number("1"))]);
+    let updates = [("plus", Operand::Plus(operands.clone())), ("minus", Operand::Minus(operands))];
+    let states = [("absent", Vec::new()), ("without-attribute", vec![address.store(None)])];
+
+    for ((name, operand), (state, set_up)) in iproduct!(updates, states) {
+        let write = address
+            .write_if(Change::Update(vec![Action::Set(path("a"), operand)]), Condition::Exists(path("a")));
+        let id = format!("transaction/condition-first/{name}/{state}");
+        sweep.add_in(syntax::EXPRESSION, &id, &set_up, &Call::TransactWrite(vec![write]), &[address.read()]);
     }
 }
 

@@ -1,7 +1,7 @@
 //! Streams: the record of each kind of write in each view, and where each type of iterator starts.
 
 use growler_checker::internal::api::{
-    Action, Call, Change, Condition, IteratorType, Poll, Request, Schema, Type,
+    Action, Call, Change, Condition, IteratorType, Poll, Request, Schema, StreamProbe, StreamQuestion, Type,
 };
 use itertools::iproduct;
 
@@ -18,6 +18,7 @@ pub(super) fn add(sweep: &mut Sweep) {
         iterators(sweep, &schema);
         if schema.name == STRINGS {
             images(sweep, &schema);
+            probes(sweep, &schema);
         }
     }
 }
@@ -110,4 +111,24 @@ fn iterators(sweep: &mut Sweep, schema: &Schema) {
         steps.extend(ending(schema));
         sweep.add(format!("stream/iterator/{}/{name}", schema.name), steps);
     }
+}
+
+fn probes(sweep: &mut Sweep, schema: &Schema) {
+    let probe =
+        |question| Request::from(Call::ProbeStream(StreamProbe { table: schema.name.clone(), question }));
+    for (name, question) in [
+        ("unknown-shard", StreamQuestion::UnknownShard),
+        ("at-without-number", StreamQuestion::NoSequenceNumber(IteratorType::AtSequenceNumber)),
+        ("after-without-number", StreamQuestion::NoSequenceNumber(IteratorType::AfterSequenceNumber)),
+        ("enabled-again", StreamQuestion::EnabledAgain),
+    ] {
+        sweep.add(format!("stream/probe/{name}"), vec![probe(question)]);
+    }
+
+    // The poll waits until the stream has these records.
+    let mut steps =
+        vec![Address::nth(schema, 1).store(number("1")), Address::nth(schema, 2).store(number("2"))];
+    steps.extend(ending(schema));
+    steps.push(probe(StreamQuestion::EventIds));
+    sweep.add("stream/probe/event-ids".to_owned(), steps);
 }
