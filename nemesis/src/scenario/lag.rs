@@ -38,6 +38,12 @@ impl ScenarioSettings {
         self.limit() / 3
     }
 
+    /// Whether only the time of two long lags is left. A run with a fixed `--time` may be too short to spend it so.
+    pub(super) fn is_lag_due(&self, now: Duration) -> bool {
+        let end = Duration::from_nanos(self.request.window[1]);
+        self.earliest_end.is_some() && now + 2 * self.longest_lag() >= end
+    }
+
     /// Why the run has no long lag, if it has none.
     #[must_use]
     pub fn obstacle_to_long_lag(&self) -> Option<Obstacle> {

@@ -99,6 +99,7 @@ impl Knowledge {
             long_hold: reserve.map_or(long_hold, |reserve| long_hold.min(reserve * 2 / 3)),
             expects_failover: self.failover.is_expected(),
             is_urgent: reserve.is_some() || self.is_broken(),
+            is_lag_due: false,
             is_broken: self.is_broken(),
         }
     }
@@ -270,7 +271,8 @@ impl Scheduler {
             return self.records.last().map(Scenario::without_results);
         }
 
-        let situation = self.known.situation((!has_time).then(|| self.reserve()));
+        let mut situation = self.known.situation((!has_time).then(|| self.reserve()));
+        situation.is_lag_due = has_time && self.known.settings.is_lag_due(now);
         let scenario = self.goals.next(&situation, &mut self.rng);
         self.provocation = match self.goals.current() {
             Some(Aim::Site(site)) => situation.crashes().provocation(site),

@@ -67,6 +67,8 @@ pub(in crate::scenario) struct Situation<'a> {
     pub(in crate::scenario) expects_failover: bool,
     /// Whether the kinds that have yet to take effect cannot wait.
     pub(in crate::scenario) is_urgent: bool,
+    /// Whether a long lag cannot wait, because the run must still have room for its repetition.
+    pub(in crate::scenario) is_lag_due: bool,
     /// Whether the cluster has stopped recovering.
     pub(in crate::scenario) is_broken: bool,
 }

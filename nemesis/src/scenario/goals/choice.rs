@@ -3,9 +3,11 @@
 //! 1. When time is short, a goal whose first step injects a kind of fault that has yet to take effect.
 //! 2. A goal that uses a neglected kind: one that has yet to take effect, or one that the user added to the default ones and
 //!    that is short of its share of the time.
-//! 3. A disk site, if crashes at sites have had less than a third of the time. Many bugs show only in some crashes at their site.
-//! 4. A goal that is not met.
-//! 5. Once all are met: random scenarios, and in between any goal again.
+//! 3. A long lag or its repetition, once a third of the run's limit has passed. On a slow cluster they would otherwise come too
+//!    late to end.
+//! 4. A disk site, if crashes at sites have had less than a third of the time. Many bugs show only in some crashes at their site.
+//! 5. A goal that is not met.
+//! 6. Once all are met: random scenarios, and in between any goal again.
 //!
 //! Within a rule, the goal that is least met for its cost wins. Among equals, crashes at disk sites share the time with the
 //! other scenarios, which keep their order.
@@ -47,6 +49,7 @@ impl Goals {
         let of_neglected =
             (!neglected.is_empty()).then(|| self.best(serves_neglected, situation, rng)).flatten();
         of_neglected
+            .or_else(|| self.choose_due_lag(situation, rng))
             .or_else(|| self.choose_neglected_site(situation, rng))
             .or_else(|| self.best(|goal| goal.is_open(situation), situation, rng))
             .or_else(|| self.choose_surplus(situation, rng))
@@ -74,6 +77,13 @@ impl Goals {
 
         let kinds = self.all.iter().filter(|goal| !goal.is_given_up()).filter_map(|goal| goal.aim.kind());
         kinds.filter(|kind| !is_default(kind) && is_short(kind)).collect()
+    }
+
+    fn choose_due_lag(&self, situation: &Situation<'_>, rng: &mut ChaCha8Rng) -> Option<usize> {
+        let is_lag = |goal: &Goal| {
+            matches!(goal.aim, Aim::LongLag | Aim::CrashesAfterLongLag) && goal.is_open(situation)
+        };
+        situation.is_lag_due.then(|| self.best(is_lag, situation, rng)).flatten()
     }
 
     fn choose_neglected_site(&self, situation: &Situation<'_>, rng: &mut ChaCha8Rng) -> Option<usize> {
