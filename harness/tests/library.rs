@@ -206,6 +206,27 @@ fn a_write_that_returns_false_is_not_taken_for_applied() {
 }
 
 #[test]
+#[ignore = "long"]
+fn a_client_that_offers_delete_is_tested_for_values_that_come_back() {
+    struct IgnoresDeletes(Memory);
+    impl Client for IgnoresDeletes {
+        type Connection = ();
+        const OFFERS_DELETE: bool = true;
+        async fn connect(&self, _node: &Node) -> Result<(), ClientError> {
+            Ok(())
+        }
+        async fn invoke(&self, (): &mut (), request: &Request) -> Result<Response, ClientError> {
+            if request.function == "delete" {
+                return Ok(Response::Ok(Value::Null));
+            }
+            self.0.invoke(&mut (), request).await
+        }
+    }
+    let outcome = run(&Test::new(IgnoresDeletes(Memory::default())), &["--time", "15s"]).0.unwrap();
+    assert_eq!(outcome.verdict(), Verdict::Violation, "{outcome}");
+}
+
+#[test]
 fn what_a_run_cannot_do_is_a_usage_error() {
     struct Queue;
     impl Model for Queue {

@@ -163,3 +163,30 @@ fn a_guarantee_of_the_baseline_must_be_offered_until_an_update_removes_it() {
     let workloads = json(&file)["workloads"].take();
     assert_eq!(Vec::from_iter(workloads.as_object().unwrap().keys()), ["counter", "set"]);
 }
+
+#[test]
+#[ignore = "long"]
+fn fail_fast_ends_an_audit_at_a_condition_that_only_legacy_requests_ignore() {
+    let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
+    let url = intercepting(store.url(), |request| request.contains("\"Expected\""), 200, "{}");
+    let options = ["--only", "upsert,counter,item,scan", "--time", "60m", "--rate", "200", "--fail-fast"];
+
+    let (result, output) = audit(&url, out.path(), &options, "violation");
+    assert_eq!(answers(&result), ["broken"], "{result}");
+    assert_eq!(result["not_reached"], serde_json::json!(["counter", "item", "scan"]));
+    assert!(stdout(&output).contains("--fail-fast ended the audit"), "{}", stdout(&output));
+}
+
+#[test]
+#[ignore = "long"]
+fn races_go_on_without_a_dialect_that_is_denied() {
+    let (store, out) = (Store::start(&["--nodes", "1"]), tempfile::tempdir().unwrap());
+    let url = rejecting(&store, &[".ExecuteStatement"], "AccessDeniedException");
+    let options = "--only upsert --time 15s --timeout 30s --min-ok 1 --min-exposure 0 --min-sensitivity 0";
+
+    let (result, _) = audit(&url, out.path(), &Vec::from_iter(options.split_whitespace()), "pass");
+    assert!(result["not_tested"]["upsert"].to_string().contains("ExecuteStatement"), "{result}");
+    let directory = latest(out.path()).join(result["promises"][0]["report"].as_str().unwrap());
+    let history = std::fs::read_to_string(directory.with_file_name("history.jsonl")).unwrap();
+    assert!(history.matches("legacy-update").count() > 20 && history.matches("\"partiql\"").count() <= 6);
+}

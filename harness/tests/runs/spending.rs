@@ -43,7 +43,8 @@ fn shape(description: &Description, tables: Tables) -> Shape {
         keys: 4,
         popularity: Popularity::Uniform,
         ops_per_key: 100,
-        concurrency: 1,
+        // Only its races send PartiQL, and they take two clients.
+        concurrency: if description.name == "upsert" { 2 } else { 1 },
         seed: 1,
         tables,
         mode: Mode::of(description.promises[0]),
@@ -96,7 +97,10 @@ async fn exchanges(
     let tables =
         Tables { prefix: format!("growler-{}-", description.name), existing: existing.map(Into::into) };
     let canary = Canary::new(&tables);
-    let mut workload = growler_workloads::create(description.name, &shape(description, tables)).unwrap();
+    let options =
+        growler_workloads::internal::with_races(growler_workloads::workload::Options::default(), true);
+    let mut workload =
+        growler_workloads::create_with(description.name, &shape(description, tables), &options).unwrap();
     exchange::capturing(async {
         workload.set_up(&client).await.unwrap();
         canary.set_up(&client).await.unwrap();
@@ -232,7 +236,10 @@ async fn every_workload_sends_exactly_what_its_policy_allows() {
         let allowed = allowed(&json!(Policy::new(&[description], store.url(), None)));
         // Generated requests need some actions only rarely. Tables are deleted after the load.
         let mut awaited = allowed.clone();
-        awaited.retain(|(action, _)| description.model.starts_with("api") && !action.contains("Table"));
+        awaited.retain(|(action, _)| {
+            description.model.starts_with("api")
+                && (!action.contains("Table") || action.ends_with("UpdateTable"))
+        });
         let needed = needed(&exchanges(store, description, None, caps, awaited).await);
         assert_eq!(needed, allowed, "{}", description.name);
     };

@@ -218,6 +218,7 @@ fn an_optional_row_fails_only_with_a_violation_unless_it_is_named() {
 #[test]
 fn a_selection_is_checked() {
     let select = |only, skip, require| Selection {
+        requires_races: false,
         include: Vec::new(),
         only: names(only),
         skip: names(skip),
@@ -418,4 +419,20 @@ fn a_known_defect_of_requests_covers_no_other_of_its_name() {
     assert_eq!(Runs::new().mismatched(ADD).verdict(&bare.audit(None)), Violation);
     let race = Runs::new().mismatched(ADD).found("counter", "lost-increment", "UpdateItem");
     assert_eq!(race.verdict(&earlier), Violation);
+}
+
+#[test]
+fn by_default_a_guarantee_is_kept_only_if_its_races_took_place() {
+    let mut runs = Runs::new().ended("upsert", Pass, &[]);
+    let path = runs.directory.path().join("upsert/results.json");
+    let mut results: Value = serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
+    results["typed_notes"] = json!([{"kind": "missing-races", "text": "races of put against put"}]);
+    std::fs::write(path, results.to_string()).unwrap();
+
+    for (requires_races, answer, verdict) in [(true, NotShown, Vacuous), (false, Kept, Pass)] {
+        runs.selection.requires_races = requires_races;
+        let AuditFile { verdict: found, promises, .. } = runs.audit(None).table;
+        let row = promises.iter().find(|row| row.workload == "upsert").unwrap();
+        assert_eq!((row.answer, found), (answer, verdict));
+    }
 }
