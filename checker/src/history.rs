@@ -15,7 +15,7 @@ mod memory_limit;
 mod moment;
 mod operation;
 mod overlaps;
-mod paired;
+pub(crate) mod paired;
 mod pairing;
 pub(crate) mod payload;
 pub(crate) mod unsent;

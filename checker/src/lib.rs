@@ -104,6 +104,7 @@ pub mod internal {
     pub use crate::finding::wording::who;
     pub use crate::finding::{Op, facts};
     pub use crate::history::json_line::numbers::{as_given, unmarked};
+    pub use crate::history::paired::with_write_only_periods;
     pub use crate::history::payload::{CustomCall, is_request};
     pub use crate::history::unsent::was_never_sent;
     pub use crate::invariants::transfers::serial::{BANK_PROMISES, orders_only_sessions};

@@ -380,7 +380,7 @@ fn an_update_replaces_cases_and_accumulates_races() {
         "anomalies": ["lost-write", "stale-read"],
         "failures": [{"name": "wrong-item", "result": "1", "step": 2, "cases": ["b"]}],
         "recorded": ["a", "b"],
-        "revision": 2,
+        "revision": 3,
         "unsupported": ["c"],
     });
     assert_eq!(json!(stored), expected);
@@ -412,7 +412,7 @@ fn the_file_groups_cases_and_keeps_what_others_wrote() {
       "recorded": [
         "x/{a,b}/{1,2}"
       ],
-      "revision": 2
+      "revision": 3
     }
   },
   "zone": 1

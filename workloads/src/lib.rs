@@ -48,6 +48,7 @@ pub mod permissions;
 pub mod probe;
 #[doc(hidden)]
 pub mod promises;
+mod race_source;
 mod registry;
 mod relay;
 mod set_up;
@@ -82,6 +83,7 @@ pub mod internal {
     pub use crate::generator::stale_finals::StaleFinals;
     pub use crate::generator::written_once::keys_written_once;
     pub use crate::probe::single_node::create_canary_at;
+    pub use crate::race_source::RaceSource;
     pub use crate::registry::{DynamoDbWorkload, descriptor, table_kind};
     pub use crate::set_up::error::PrepareError;
     pub use crate::workload::shape::with_races;

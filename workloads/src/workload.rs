@@ -356,16 +356,10 @@ pub trait Generator: Send {
         self.next(context)
     }
 
-    /// Whether the next two operations race with each other, so that two workers should take them at the same moment.
+    /// The races that it provokes, if any.
     #[doc(hidden)]
-    fn is_race_next(&self) -> bool {
-        false
-    }
-
-    /// The kinds of race that it provokes, but of which none has taken place.
-    #[doc(hidden)]
-    fn missing_races(&self) -> Vec<String> {
-        Vec::new()
+    fn races(&self) -> Option<&dyn crate::race_source::RaceSource> {
+        None
     }
 
     /// Tells the generator of an event as it was recorded: invocation or completion.

@@ -46,20 +46,6 @@ impl<'h> History<'h> {
         Self { events, operations: operations.into(), initial_process, ..Self::default() }
     }
 
-    /// The same history, with the times during which the load deliberately sent no reads. No verdict of a check depends on them.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_write_only_periods(&self, write_only_periods: Vec<Range<u64>>) -> Self {
-        Self {
-            events: self.events,
-            operations: Arc::clone(&self.operations),
-            understood: self.understood.clone(),
-            initial_process: self.initial_process,
-            write_only_periods,
-            ..Self::default()
-        }
-    }
-
     /// Whether the operation began while the load deliberately sent no reads.
     pub(crate) fn is_in_write_only_period(&self, operation: &Operation<'_>) -> bool {
         self.write_only_periods.iter().any(|period| period.contains(&operation.invocation.time))
@@ -90,5 +76,21 @@ impl<'h> History<'h> {
             index.initial_process = self.initial_process;
             index
         })
+    }
+}
+
+/// The same history, with the times during which the load deliberately sent no reads. No verdict of a check depends on them.
+#[must_use]
+pub fn with_write_only_periods<'a>(
+    history: &History<'a>,
+    write_only_periods: Vec<Range<u64>>,
+) -> History<'a> {
+    History {
+        events: history.events,
+        operations: Arc::clone(&history.operations),
+        understood: history.understood.clone(),
+        initial_process: history.initial_process,
+        write_only_periods,
+        ..History::default()
     }
 }

@@ -15,7 +15,7 @@ use growler_checker::anomaly::{FRACTURED_READ, LOST_UPDATE, LOST_WRITE, STALE_RE
 use growler_checker::finding::Finding;
 use growler_checker::history::{Event, History, pair};
 use growler_checker::internal::batches::{Batch, Divisibility, Storage};
-use growler_checker::internal::{IndexSort, Plan, without_end};
+use growler_checker::internal::{IndexSort, Plan, with_write_only_periods, without_end};
 use growler_checker::sensitivity::{AMID_WRITES, Sensitivity, SensitivityPlan};
 use growler_checker::transactions::{self, Isolation, Level, Phenomenon, Within};
 use growler_checker::verdict::{Anomaly, Check};
@@ -54,7 +54,7 @@ pub(crate) fn measure_loaded(
 ) -> Result<BTreeMap<String, Sensitivity>, String> {
     let Some(long) = loaded.long() else {
         // The loaded history has cached indexes, which a copy lacks.
-        let copy = (!long_lags.is_empty()).then(|| loaded.history.with_write_only_periods(long_lags));
+        let copy = (!long_lags.is_empty()).then(|| with_write_only_periods(loaded.history, long_lags));
         return Ok(measure(&plan.checks, copy.as_ref().unwrap_or(loaded.history), &found, seed, until));
     };
     let is_divisible =
@@ -62,7 +62,7 @@ pub(crate) fn measure_loaded(
     let batches = if is_divisible { long.batches().unwrap_or_default() } else { &[] };
     let events = load_measured(long, batches, plan, loaded.history)?;
     let history = History::new(&events).map_err(|error| error.to_string())?;
-    let history = history.with_write_only_periods(long_lags);
+    let history = with_write_only_periods(&history, long_lags);
 
     let is_loaded = |index: &u64| events.binary_search_by_key(index, |event| event.index).is_ok();
     found.values_mut().for_each(|all| all.retain(|anomaly| anomaly.ops.iter().all(is_loaded)));

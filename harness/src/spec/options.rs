@@ -184,7 +184,7 @@ pub(crate) struct TestOptions {
 
     /// The longest load without --time. An audit gives it to its runs.
     #[arg(long, value_parser = duration, value_name = "TIME", hide = true)]
-    pub(crate) time_limit: Option<Duration>,
+    pub(crate) longest_load: Option<Duration>,
 
     /// Number of concurrent clients [default: 24, or 8 for api]
     ///

@@ -1,6 +1,7 @@
 //! Resolves the user's options into a spec: validates them against one another, and fills in the defaults that follow from them.
 
 pub(super) mod cases;
+mod fault_kinds;
 mod maintenance;
 pub(super) mod planner;
 
@@ -12,16 +13,16 @@ use anyhow::{Context, anyhow, bail};
 use growler_checker::internal::ModelKind;
 use growler_nemesis::cluster::Unavailable;
 use growler_nemesis::internal::{Property, with_implied};
-use growler_nemesis::stage::Capability;
-use growler_nemesis::{DEFAULT_FAULTS, Recipe, recipes};
+use growler_nemesis::{Recipe, recipes};
 use growler_store::node::Style;
 use growler_workloads::workload::Description;
 
+use self::fault_kinds::{check_combination, find_faults, possible};
 use super::client::{self, UserClient};
 use super::plan_file::PlanFile;
 use super::{
     ClusterFile, Endpoints, Faults, Load, Restores, Scenarios, Seeds, Store, Target, TestOptions, TestSpec,
-    What, any_seed, needs, objectives, regions,
+    What, any_seed, objectives, regions,
 };
 use crate::error::CommandError;
 use crate::linked::{self, Linked};
@@ -31,15 +32,6 @@ const ENDPOINT_WINDOW: Duration = Duration::from_millis(1_500);
 
 /// A longer `--time` is cut to these fifty years, because the planner multiplies nanoseconds by ten in 64 bits.
 const TIME_MAX: Duration = Duration::from_secs(50 * 365 * 86_400);
-
-/// The capabilities that a plain endpoint offers to faults.
-const OF_ENDPOINTS: &[Capability] = &[Capability::Network, Capability::Requests, Capability::Load];
-
-/// The default faults of the global-table workloads.
-const REGION_FAULTS: &[&str] = &["region", "region-partition", "region-delay", "region-clock", "kill"];
-
-/// The default faults of `restore`. A clock fault would widen its tolerance by up to a minute.
-const RESTORE_FAULTS: &[&str] = &["partition", "kill", "pause"];
 
 impl TestSpec {
     /// Resolves these options into the spec of a run.
@@ -305,124 +297,6 @@ fn find_external_workload(options: &TestOptions, target: &Target) -> anyhow::Res
         find_workload(options, target)?;
     }
     Ok(found)
-}
-
-fn find_faults(
-    options: &TestOptions,
-    workload: &Description,
-    target: &Target,
-) -> anyhow::Result<Vec<String>> {
-    if options.faults.is_empty() && options.case.is_none() {
-        let usual = match workload.regions() {
-            Some(_) => REGION_FAULTS,
-            None if workload.needs_archive() => RESTORE_FAULTS,
-            None => &DEFAULT_FAULTS,
-        };
-        let default = usual.iter().chain(&["power-loss"]).filter(|kind| match target {
-            Target::Bundled(_) => usual.contains(kind),
-            // A system that growler does not run gets faults only on request.
-            Target::Cluster(file) => file.is_ours() && file.lacks(kind).is_none(),
-            Target::Endpoints(_) => false,
-        });
-        return Ok(default.map(|f| (*f).to_owned()).collect());
-    }
-    if options.faults.iter().any(|f| f == "none") {
-        if options.faults.len() > 1 {
-            bail!("--faults none cannot be combined with other kinds");
-        }
-        return Ok(Vec::new());
-    }
-    each_once(options.faults.iter().map(String::as_str))
-}
-
-/// Splits `kinds` into those that the target supports, and a warning for each that is skipped. An unsupported kind is
-/// an error, except with `--skip-impossible`, or if it is a default that this machine cannot inject.
-fn possible(
-    kinds: Vec<String>,
-    options: &TestOptions,
-    target: &Target,
-    has_client: bool,
-) -> anyhow::Result<(Vec<String>, Vec<String>)> {
-    let of_endpoint = |kind: &str| {
-        let need = needs(kind).iter().find(|need| !OF_ENDPOINTS.contains(need))?;
-        Some(format!(
-            "the fault {kind} needs control of the nodes' {need}, but on an endpoint growler controls \
-             only the client links"
-        ))
-    };
-    let missing = |kind: &str| match target {
-        _ if has_client && needs(kind).contains(&Capability::Requests) && !is_plain_http(target) => Some(
-            format!("the fault {kind} needs growler's own client, or a DynamoDB endpoint at an http:// URL"),
-        ),
-        Target::Bundled(store) => {
-            let needed = needs(kind).iter().find_map(|need| store_lacks(*need, store))?;
-            Some(format!("the fault {kind} needs {needed}"))
-        }
-        Target::Cluster(file) => file.lacks(kind),
-        Target::Endpoints(_) => of_endpoint(kind),
-    };
-    let (mut can, mut skipped) = (Vec::new(), Vec::new());
-    for kind in kinds {
-        let Some(why) = missing(&kind) else {
-            let Some(why) = target.cluster().and_then(|file| file.unavailable(&kind)) else {
-                can.push(kind);
-                continue;
-            };
-            let is_default =
-                options.faults.is_empty() && (options.plan.is_none() || planner::named(options).is_some());
-            if !is_default && !options.skip_impossible {
-                return Err(why).context(format!("the fault {kind} does not work on this machine"));
-            }
-            skipped.push(format!("the fault {kind} does not work on this machine, and was skipped: {why}"));
-            continue;
-        };
-        if !options.skip_impossible {
-            let place = if fixed_plan(options)?.is_some() { "the plan" } else { "--faults" };
-            bail!("{why}; leave it out of {place}, or skip it with --skip-impossible");
-        }
-        skipped.push(format!("{why}: it was skipped (--skip-impossible)"));
-    }
-    Ok((can, skipped))
-}
-
-/// Whether a proxy can read the requests of an external client.
-fn is_plain_http(target: &Target) -> bool {
-    let urls = match target {
-        Target::Bundled(_) => Vec::new(),
-        Target::Cluster(file) => file.client_urls(),
-        Target::Endpoints(endpoints) => endpoints.urls.clone(),
-    };
-    urls.iter().all(|url| url.starts_with("http://"))
-}
-
-/// What the bundled store, as configured, lacks for this capability. `None` if it has the capability.
-fn store_lacks(need: Capability, store: &Store) -> Option<&'static str> {
-    use Capability::*;
-    let topology = &store.topology;
-    match need {
-        Processes | Shutdown | Network | Clocks | Requests | Load => None,
-        Custom | Upgrades | Packets | Disks => Some("a cluster file (--cluster)"),
-        Splits => (store.style != Style::Leader).then_some("the leader store"),
-        Zones => topology.zones.is_none().then_some("--zones"),
-        Cells => topology.cells.is_none().then_some("--cells"),
-        Regions => topology
-            .regions
-            .is_none()
-            .then_some("regions, which --workload global-table and global-table-strong have"),
-        Membership => topology.regions.is_some().then_some("a store without regions"),
-        Replacement if store.nodes < 3 => Some("at least three nodes"),
-        Replacement => (store.settings.get("w").is_some_and(|w| w == "1"))
-            .then_some("w > 1: a lost disk may hold the only copy of a write"),
-    }
-}
-
-/// Rejects faults that could together destroy a majority of some item's replicas.
-fn check_combination(kinds: &[String]) -> anyhow::Result<()> {
-    let pair = Property::Corrupts.first_of(kinds).zip(Property::ChangesMembers.first_of(kinds));
-    if let Some((corrupt, other)) = pair {
-        bail!("the faults {corrupt} and {other} cannot be combined: together they could destroy a majority");
-    }
-    Ok(())
 }
 
 /// Checks that `--allow` and `--expect` name anomalies that exist.

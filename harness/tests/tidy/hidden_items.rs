@@ -9,8 +9,8 @@ use syn::{Attribute, Ident, UseTree, Visibility};
 /// The hidden items that releases have promised: on each line a file, and then its items.
 const RELEASED: &str = include_str!("hidden_items.txt");
 
-/// Trait methods with a parameter whose type is only in `internal`. The contract excludes them with that type.
-const INTERNAL_METHODS: [&str; 2] = ["examine_with", "prefetch"];
+/// Trait methods with a parameter or result whose type is only in `internal`. The contract excludes them with that type.
+const INTERNAL_METHODS: [&str; 3] = ["examine_with", "prefetch", "races"];
 
 type Sources = BTreeMap<PathBuf, String>;
 

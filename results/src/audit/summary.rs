@@ -28,17 +28,15 @@ impl Summary {
         let findings = audit.diagnostics(runs);
         let reports = bug_reports(runs).filter(|_| findings.iter().any(|finding| !finding.is_accepted()));
         let tested = audit.tested() + &runs.under_faults();
+        let mut scope = vec![Fact::new("target", &audit.table.target), Fact::new("tested", tested)];
+        scope.extend(runs.provoked().map(|provoked| Fact::new("provoked", provoked)));
 
         let mut summary = Self {
             verdict: Some(audit.table.verdict),
             name: "audit".to_owned(),
             lead: audit.lead(),
             reasons: audit.reasons.clone(),
-            scope: vec![
-                Fact::new("target", &audit.table.target),
-                Fact::new("tested", tested),
-                Fact::new("provoked", runs.provoked()),
-            ],
+            scope,
             baseline: Digest::of(&audit.changes),
             table: audit.guarantees(),
             outcomes: [accepted_totals(&audit.counts()), audit.outcomes()].concat(),

@@ -88,8 +88,8 @@ impl SuiteRuns {
     }
 
     /// What the faults of all runs caused. Empty without faults.
-    pub(crate) fn provoked(&self) -> String {
-        self.disruptions.as_ref().map(Disruptions::describe).unwrap_or_default()
+    pub(crate) fn provoked(&self) -> Option<String> {
+        self.disruptions.as_ref().map(Disruptions::describe).filter(|sentence| !sentence.is_empty())
     }
 
     /// A clause that names the faults that took effect: `, under kill and partition`. Empty if the faults are not

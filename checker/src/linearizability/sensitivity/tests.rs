@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use super::mutations::{Fault, FaultKind, Images, Mutation, inject};
 use super::{Subject, verdict};
 use crate::collections::ids::Id;
+use crate::history::paired::with_write_only_periods;
 use crate::history::{Event, History, HistoryBuilder};
 use crate::linearizability::general::{Job, JobId, Limits};
 use crate::linearizability::{Linearizable, Problem};
@@ -175,7 +176,7 @@ fn the_unread_writes_of_a_long_lag_do_not_lower_the_sensitivity() {
     let events = (3..=10).fold(usual, |history, value| history.write(0, value)).read(0, 10).events();
     let lag = events[8].time..events[24].time;
 
-    let history = History::new(&events).unwrap().with_write_only_periods(Vec::from([lag]));
+    let history = with_write_only_periods(&History::new(&events).unwrap(), Vec::from([lag]));
     let outside = Linearizable::cas_register().sensitivity(&history, &SensitivityPlan::new(1)).unwrap();
 
     let counts = |measured: &Sensitivity| {

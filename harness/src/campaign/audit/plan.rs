@@ -296,7 +296,7 @@ impl Plan {
             write!(text, "[[test]]\nname = \"{name}\"\n[test.options]\nworkload = \"{name}\"\n{own}")?;
             text.push_str(&caps[at]);
             if let Some(longest) = self.longest_load(guarantee) {
-                writeln!(text, "time-limit = \"{}s\"", longest.as_secs())?;
+                writeln!(text, "longest-load = \"{}s\"", longest.as_secs())?;
                 continue;
             }
 

@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use growler_checker::finding::{Note, NoteKind};
+use growler_workloads::internal::RaceSource;
 use tokio::sync::{oneshot, watch};
 
 use super::{Load, Mode};
@@ -36,7 +37,7 @@ impl Load {
     /// Returns the signal of a second worker, if this is the first one of a race. A second one releases the first.
     fn line_up(&self) -> Option<oneshot::Receiver<()>> {
         let mut source = self.source.lock();
-        if source.is_ending || !source.generator.is_race_next() {
+        if source.is_ending || !source.generator.races().is_some_and(RaceSource::is_next) {
             return None;
         }
         if source.first_racer.take().is_some_and(|first| first.send(()).is_ok()) {
@@ -50,7 +51,7 @@ impl Load {
 
     /// A note on the kinds of race that did not take place, if there are any.
     pub(crate) fn missing_races(&self) -> Option<Note> {
-        let missing = self.source.lock().generator.missing_races();
+        let missing = self.source.lock().generator.races()?.missing();
         let named = missing.chunks(NAMED).next()?.join(", ");
         let others = if missing.len() > NAMED {
             format!(", and {} more", missing.len() - NAMED)

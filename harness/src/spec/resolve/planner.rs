@@ -160,7 +160,7 @@ fn has_applicable_scenario(spec: &TestSpec) -> bool {
 }
 
 fn choose_duration(spec: &mut TestSpec) {
-    let longest = spec.options.time_limit.map_or(LONGEST, |limit| limit.max(spec.load.time));
+    let longest = spec.options.longest_load.map_or(LONGEST, |limit| limit.max(spec.load.time));
     let for_each_kind = spec.faults.window.saturating_mul(spec.faults.kinds.len() as u32);
     let is_too_short = for_each_kind > spec.load.time - spec.load.warm_up;
 

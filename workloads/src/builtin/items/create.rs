@@ -5,6 +5,7 @@ use super::races::{Pairing, Race, Races};
 use super::{BATCH, GET, Offered, PUT, UPDATE, read, write};
 use crate::generator::KeyPool;
 use crate::generator::prelude::*;
+use crate::race_source::RaceSource;
 
 /// The most clients that race for one item.
 const RACERS: usize = 6;
@@ -120,12 +121,8 @@ impl Generator for CreateGenerator {
         self.final_phase.update(event);
     }
 
-    fn is_race_next(&self) -> bool {
-        self.races.is_next()
-    }
-
-    fn missing_races(&self) -> Vec<String> {
-        self.races.missing()
+    fn races(&self) -> Option<&dyn RaceSource> {
+        Some(&self.races)
     }
 
     fn witness(&mut self) -> Option<Witness> {

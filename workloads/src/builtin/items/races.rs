@@ -10,6 +10,7 @@ use std::collections::VecDeque;
 use growler_checker::history::{CONDITION_FAILED, Process};
 
 use crate::generator::prelude::*;
+use crate::race_source::RaceSource;
 
 /// The races of one run, over all pairings. Each adds keys to the final reads.
 const RACES_MAX: u32 = 600;
@@ -129,11 +130,6 @@ impl Races {
         self.active.push(active);
     }
 
-    /// Whether the next two operations are rivals.
-    pub(super) fn is_next(&self) -> bool {
-        self.second.is_none() && !self.ready.is_empty()
-    }
-
     /// The next operation of a race. None if an ordinary one is due.
     pub(super) fn next(&mut self) -> Option<Invocation> {
         if let Some(second) = self.second.take() {
@@ -182,14 +178,6 @@ impl Races {
             self.tallies[ended.tally].raced += u32::from(ended.is_sound);
         }
     }
-
-    /// The pairings of which no race took place, such as `put against txn on an absent item`.
-    pub(super) fn missing(&self) -> Vec<String> {
-        let describe = |&Pairing { ways: [one, other], is_present }: &Pairing| {
-            format!("{one} against {other} on {} item", if is_present { "an existing" } else { "an absent" })
-        };
-        self.tallies.iter().filter(|tally| tally.raced == 0).map(|tally| describe(&tally.pairing)).collect()
-    }
 }
 
 impl Active {
@@ -198,6 +186,19 @@ impl Active {
         let rivals = self.waiting.take()?;
         self.pending.extend(rivals.iter().map(Pending::of));
         Some(rivals)
+    }
+}
+
+impl RaceSource for Races {
+    fn is_next(&self) -> bool {
+        self.second.is_none() && !self.ready.is_empty()
+    }
+
+    fn missing(&self) -> Vec<String> {
+        let describe = |&Pairing { ways: [one, other], is_present }: &Pairing| {
+            format!("{one} against {other} on {} item", if is_present { "an existing" } else { "an absent" })
+        };
+        self.tallies.iter().filter(|tally| tally.raced == 0).map(|tally| describe(&tally.pairing)).collect()
     }
 }
 

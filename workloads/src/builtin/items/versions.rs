@@ -11,6 +11,7 @@ use super::races::{Pairing, Race, Races};
 use super::{BATCH, GET, Mix, Offered, PUT, QUERY, TXN};
 use crate::generator::prelude::*;
 use crate::generator::{Epochs, Life, Seen, together};
+use crate::race_source::RaceSource;
 
 /// The most items of one transaction.
 const MOST: usize = 3;
@@ -241,12 +242,8 @@ impl Generator for VersionsGenerator {
         self.final_phase.update(event);
     }
 
-    fn is_race_next(&self) -> bool {
-        self.races.is_next()
-    }
-
-    fn missing_races(&self) -> Vec<String> {
-        self.races.missing()
+    fn races(&self) -> Option<&dyn RaceSource> {
+        Some(&self.races)
     }
 
     fn burst(&mut self, seed: u64) -> Option<Invocation> {
