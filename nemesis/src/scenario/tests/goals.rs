@@ -141,3 +141,15 @@ fn members_leave_and_rejoin_and_often_beside_another_fault() {
         assert_eq!(pair[0].steps[0].targets, pair[1].steps[0].targets);
     }
 }
+
+#[test]
+fn a_long_lag_is_due_after_a_third_of_any_run_that_is_not_short() {
+    let open_ended = with_default_faults(3);
+    let fixed = with_default_faults(3).with_time(300 * SECOND);
+    let short = with_default_faults(3).with_time(60 * SECOND);
+
+    for settings in [&open_ended.settings, &fixed.settings] {
+        assert!(!settings.is_lag_due(60 * SECOND) && settings.is_lag_due(120 * SECOND));
+    }
+    assert!(!short.settings.is_lag_due(50 * SECOND));
+}
