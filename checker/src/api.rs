@@ -38,7 +38,7 @@ mod write;
 pub use cases::{
     CaseRecord, Ending, Exchange, Failure, FailureRecord, FailureSignature, Group, Irregularity, Ledger,
     OriginalStep, RULES_REVISION, RuleChange, Source, Standing, StepResult, group_by_features, group_cases,
-    step_list,
+    is_newer_case, step_list,
 };
 pub use database::{Database, Verdict};
 pub use excerpts::Excerpts;

@@ -33,6 +33,6 @@ pub use grouping::{Group, group_by_features, group_cases};
 pub use ledger::Ledger;
 pub use record::{CaseRecord, Standing};
 pub use replay::Ending;
-pub use revision::{RULES_REVISION, RuleChange};
+pub use revision::{RULES_REVISION, RuleChange, is_newer_case};
 pub use signature::{FailureRecord, FailureSignature, StepResult, step_list};
 pub use source::{OriginalStep, Source};

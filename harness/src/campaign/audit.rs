@@ -17,7 +17,7 @@
 mod baseline;
 mod budget;
 mod expectation;
-mod goals;
+pub(crate) mod goals;
 mod outcome;
 mod plan;
 mod run_options;

@@ -39,7 +39,7 @@ pub(crate) fn update(
     let sweep = sweep_of(&gate.workload);
     BaselineFile::update(path, |file| {
         let record = file.workloads.entry(gate.workload.clone()).or_default();
-        record.planner = planner_to_record(test);
+        record.planner = planner_to_record(record.planner, test);
         record.retain_outcomes(|id| sweep.contains(id));
         record.absorb(&results.observed);
         skip_remaining_hazards(record, &results.observed, &sweep);
@@ -48,10 +48,14 @@ pub(crate) fn update(
     Ok(())
 }
 
-/// None for an older baseline, which stays one.
-pub(crate) fn planner_to_record(test: &TestFile) -> Option<Planner> {
+/// None for an older baseline, which stays one. Only `--plan` replaces the `earlier` planner, so that one update with a cap does not
+/// take the scenarios from later runs.
+pub(crate) fn planner_to_record(earlier: Option<Planner>, test: &TestFile) -> Option<Planner> {
     if test.baseline.as_ref().is_some_and(|gate| gate.is_older) {
         return None;
+    }
+    if earlier.is_some() && !Arguments::recorded(test).is_ok_and(|arguments| arguments.has("plan")) {
+        return earlier;
     }
     let has_scenarios = test.options.get("planner").is_some_and(|planner| planner == PLAN_SCENARIOS);
     Some(if has_scenarios { Planner::Scenarios } else { Planner::Random })
@@ -77,7 +81,7 @@ fn record_crashes(path: &Path, gate: &Gate, test: &TestFile, results: &Results) 
 
     BaselineFile::update(path, |file| {
         let record = file.workloads.entry(gate.workload.clone()).or_default();
-        record.planner = planner_to_record(test);
+        record.planner = planner_to_record(record.planner, test);
         record.absorb_crashes(observed);
     })
 }

@@ -57,20 +57,10 @@ fn resolve(options: &TestOptions, linked: Option<&Linked>) -> anyhow::Result<Tes
     super::Secrets::register_environment();
     check_values(options)?;
     check_baseline(options)?;
-    let mut file =
-        options.cluster.as_deref().map(|path| ClusterFile::read(path, &options.var)).transpose()?;
-    let client = UserClient::of(options, file.as_ref(), linked)?;
-    if let (Some(file), Some(linked)) = (&mut file, linked) {
-        file.is_run_by_growler = linked.is_command();
-    }
+    let (file, client) = read_cluster_and_client(options, linked)?;
     let has_client = client.is_some();
     let target = find_target(options, file, has_client)?;
-    let workload = match linked.and_then(|linked| linked.model_named(&options.workload)) {
-        Some(model) => model.description,
-        None if super::custom::is_wanted(options) => super::custom::workload(options, client.as_ref())?,
-        None if has_client => find_external_workload(options, &target)?,
-        None => find_workload(options, &target)?,
-    };
+    let workload = choose_workload(options, linked, client.as_ref(), &target)?;
     // Find the wanted kinds of fault: those of a plan file or a recipe, else those of `--faults` or the default ones.
     let recipe = options.plan.as_deref().and_then(find_recipe);
     let fixed = fixed_plan(options)?;
@@ -259,6 +249,34 @@ fn find_target(options: &TestOptions, file: Option<ClusterFile>, has_client: boo
     let endpoints = if has_client { endpoints } else { endpoints.with_proxy() };
     check(&endpoints, options.allow_remote)?;
     Ok(Target::Endpoints(endpoints))
+}
+
+fn read_cluster_and_client(
+    options: &TestOptions,
+    linked: Option<&Linked>,
+) -> anyhow::Result<(Option<ClusterFile>, Option<UserClient>)> {
+    let mut file =
+        options.cluster.as_deref().map(|path| ClusterFile::read(path, &options.var)).transpose()?;
+    let client = UserClient::of(options, file.as_ref(), linked)?;
+    if let (Some(file), Some(linked)) = (&mut file, linked) {
+        file.is_run_by_growler = linked.is_command();
+    }
+    Ok((file, client))
+}
+
+/// The user's own model comes before a built-in workload of its name.
+fn choose_workload(
+    options: &TestOptions,
+    linked: Option<&Linked>,
+    client: Option<&UserClient>,
+    target: &Target,
+) -> anyhow::Result<&'static Description> {
+    Ok(match linked.and_then(|linked| linked.model_named(&options.workload)) {
+        Some(model) => model.description,
+        None if super::custom::is_wanted(options) => super::custom::workload(options, client)?,
+        None if client.is_some() => find_external_workload(options, target)?,
+        None => find_workload(options, target)?,
+    })
 }
 
 fn find_workload(options: &TestOptions, target: &Target) -> anyhow::Result<&'static Description> {

@@ -10,7 +10,9 @@ use std::collections::BTreeSet;
 use growler_checker::Evaluation;
 use growler_checker::anomaly::dynamodb::SERVER_CRASH;
 use growler_checker::finding::BaselineStatus;
-use growler_checker::internal::api::{CaseFailure, CaseOutcome, CaseStatus, RULES_REVISION, cases_of};
+use growler_checker::internal::api::{
+    CaseFailure, CaseOutcome, CaseStatus, RULES_REVISION, cases_of, is_newer_case,
+};
 use growler_checker::internal::features::{FeatureStatus, FeatureSupport};
 use growler_checker::internal::{CollectTree, IndexSort, Report};
 use serde::{Deserialize, Serialize};
@@ -41,12 +43,19 @@ pub struct Gate {
     recorded: bool,
     /// The number of cases in the sweep.
     sweep: usize,
+    /// The number of cases that the baseline lacks because a later release added them.
+    #[serde(skip_serializing_if = "is_zero")]
+    newer: usize,
     /// The number of the baseline's cases that are not in the sweep.
     retired: usize,
     /// The number of its cases that `--case` leaves out.
     unselected: usize,
     /// The baseline's results, without those of retired, skipped and unselected cases.
     pub record: Record,
+}
+
+fn is_zero(count: &usize) -> bool {
+    *count == 0
 }
 
 impl Gate {
@@ -64,7 +73,11 @@ impl Gate {
         record.retain_outcomes(|id| sweep.contains(id) && !skip.contains(id));
 
         let recorded = has_section && (sweep.is_empty() || !record.recorded.is_empty());
+        let is_lacking = |id: &str| !record.recorded.contains(id) && !record.unsupported.contains(id);
+        let newer =
+            sweep.iter().filter(|id| is_lacking(id) && is_newer_case(id, record.rules_revision())).count();
         Self {
+            newer,
             file,
             workload: workload.to_owned(),
             recorded,
@@ -97,18 +110,19 @@ impl Gate {
         may_be_withheld: impl Fn(&str) -> bool,
     ) -> bool {
         let Record { recorded, unsupported, .. } = &self.record;
-        let is_covered =
-            |id: &&str| recorded.contains(*id) || unsupported.contains(*id) || may_be_withheld(id);
+        let may_lack = |id: &str| may_be_withheld(id) || is_newer_case(id, self.record.rules_revision());
+        let is_covered = |id: &&str| recorded.contains(*id) || unsupported.contains(*id) || may_lack(id);
         let is_strict = self.can_be_strict() && sweep.iter().all(is_covered);
         !recorded.is_empty() && !self.update && !is_strict
     }
 
-    /// Whether unrecorded violations fail the gate, provided that the baseline has every case of the sweep.
+    /// Whether unrecorded violations fail the gate, provided that the baseline has every case of its release.
     fn can_be_strict(&self) -> bool {
         // A skipped case or a step without a result may hide any defect, which a random case could then hit.
         let is_clean =
             self.record.skip.is_empty() && !self.record.has_violation() && !self.record.lacks_result();
-        let is_current = self.record.rules_revision() >= RULES_REVISION;
+        // Revision 1 accepted responses that are violations now.
+        let is_current = self.record.rules_revision() > 1;
         self.sweep > 0 && is_clean && is_current && self.unselected == 0 && !self.update
     }
 
@@ -245,7 +259,7 @@ impl Gate {
         Changes {
             unsupported,
             undecided,
-            strict: self.can_be_strict() && lacking == 0,
+            strict: self.can_be_strict() && lacking <= self.newer,
             sweep: self.sweep,
             lacking,
             skipped: skip.len(),

@@ -35,7 +35,7 @@ use crate::generator::invocation;
 use crate::operations::old_images::Replaced;
 use crate::operations::request_tokens::RequestTokens;
 use crate::pages::Options;
-use crate::set_up::features::{FeatureSupport, Features};
+use crate::set_up::features::{Feature, FeatureSupport, Features};
 use crate::tables::{ItemKey, Table};
 use crate::workload::{self, Completion, Deadline, Description, Generator, Invocation, Journal, Shape};
 use create::CreateGenerator;
@@ -144,9 +144,20 @@ impl Items {
     /// The ways of writing that race with each other in `upsert`.
     fn racing_ways(&self) -> Vec<&'static str> {
         let with_expressions = self.offered.writes.iter().map(|(way, _)| *way).filter(|way| *way != BATCH);
-        let dialects =
-            DIALECTS.into_iter().filter(|(_, feature)| self.features.has(*feature)).map(|(way, _)| way);
-        with_expressions.chain(dialects).filter(|_| self.provokes_races).collect()
+        with_expressions.chain(self.offered_optional_ways()).filter(|_| self.provokes_races).collect()
+    }
+
+    /// The ways of writing that only races use, each with the feature that it needs.
+    fn optional_ways(&self) -> Vec<(&'static str, Feature)> {
+        let update = (self.mix.pattern == Pattern::Versions).then_some((UPDATE, Feature::Call("UpdateItem")));
+        update.into_iter().chain(DIALECTS).collect()
+    }
+
+    fn offered_optional_ways(&self) -> impl Iterator<Item = &'static str> {
+        self.optional_ways()
+            .into_iter()
+            .filter(|(_, feature)| self.features.has(*feature))
+            .map(|(way, _)| way)
     }
 
     /// An operation, and those that go with it.
@@ -214,7 +225,7 @@ impl Binding for Items {
 
     async fn probe(&mut self, client: &Client, journal: &dyn Journal) -> Result<Vec<Note>, PrepareError> {
         self.probe_requests(client, journal).await?;
-        if self.provokes_races && self.mix.pattern == Pattern::Creation {
+        if self.provokes_races {
             self.probe_dialects(client, journal).await;
         }
         let costs = if self.mix.removes { Vec::new() } else { self.odd_costs(client, journal).await };
@@ -234,7 +245,11 @@ impl Binding for Items {
                 let returns_images = self.replaced.is_returned_by_put();
                 let generator =
                     VersionsGenerator::new(mix.groups, mix.items, shape.seed, offered, returns_images);
-                Box::new(if self.provokes_races { generator.racing() } else { generator })
+                Box::new(if self.provokes_races {
+                    generator.racing(self.offered_optional_ways())
+                } else {
+                    generator
+                })
             }
             Pattern::Forks => Box::new(ForkGenerator::new(shape.seed)),
         }

@@ -12,6 +12,14 @@ use crate::api::response::VALIDATION;
 /// Raise it with each release that adds a rule, or words a result differently.
 pub const RULES_REVISION: u32 = 3;
 
+/// Whether the sweep gained this case after the release that had this revision. It is false for revision 1, whose baselines have not
+/// been whole since 0.1.2.
+#[must_use]
+pub fn is_newer_case(id: &str, revision: u32) -> bool {
+    const OF_REVISION_3: [&str; 2] = ["stream/probe/", "transaction/condition-first/"];
+    revision == 2 && OF_REVISION_3.iter().any(|prefix| id.starts_with(prefix))
+}
+
 /// How a revision changed the result of a step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

@@ -259,6 +259,11 @@ impl Database {
                 outcome(Kind::WrongErrorType(None), CANCELED)
             }
             Some(CONDITION_FAILED | DUPLICATE_ITEM) => outcome(Kind::WrongConditionResult, SUCCESS),
+            Some(VALIDATION)
+                if invalid.is_some() && predictions.iter().all(|one| one.after.is_ok() || is_masked(one)) =>
+            {
+                outcome(Kind::WrongErrorType(None), CANCELED)
+            }
             error => check_validity(&validation, error, predictions.iter().any(|one| one.after.is_err())),
         }
     }
@@ -269,12 +274,16 @@ fn is_statement_batch(request: &Request) -> bool {
     request.syntax == Syntax::Partiql && matches!(request.call, Call::BatchWrite(_))
 }
 
+/// Whether a member's update lacks an operand, but must not be evaluated, because its condition is false.
+fn is_masked(prediction: &Prediction<'_>) -> bool {
+    prediction.holds == Some(false) && prediction.invalid() == Some(Invalid::MissingOperand)
+}
+
 /// The warning for a member whose condition is false, but whose reason is that its update lacks an operand. Applications branch
 /// on `ConditionalCheckFailed`.
 fn hidden_condition(predictions: &[Prediction<'_>], reasons: &[Reason]) -> Option<Defect> {
     let is_hidden = |(prediction, reason): (&Prediction<'_>, &Reason)| {
-        let lacks_operand = prediction.invalid() == Some(Invalid::MissingOperand);
-        prediction.holds == Some(false) && lacks_operand && reason.error() == Some(VALIDATION)
+        is_masked(prediction) && reason.error() == Some(VALIDATION)
     };
     let member = predictions.iter().zip(reasons).position(is_hidden)?;
     Some((

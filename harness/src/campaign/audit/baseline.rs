@@ -23,7 +23,7 @@ pub(super) fn records(outcomes: &[Outcome], given: Option<&BaselineFile>) -> BTr
         } else if let Some(observed) = trusted_record(outcome) {
             let record = records.entry(workload.to_owned()).or_default();
             record.absorb(observed);
-            record.planner = outcome.test.as_ref().and_then(planner_to_record);
+            record.planner = outcome.test.as_ref().and_then(|test| planner_to_record(record.planner, test));
         }
     }
     records

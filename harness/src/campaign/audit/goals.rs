@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use growler_results::internal::{BaselineFile, Planner};
 use growler_workloads::audit::Guarantee;
 
 use crate::spec::LONGEST;
@@ -17,6 +18,14 @@ const OVERHEAD: Duration = Duration::from_secs(10);
 
 pub(super) fn can_pursue(guarantee: &Guarantee) -> bool {
     WORKLOADS.contains(&guarantee.workload)
+}
+
+/// Whether a baseline ties a workload that could pursue goals to timed faults.
+pub(crate) fn keeps_timed_faults(baseline: &BaselineFile) -> bool {
+    let is_timed = |workload: &&str| {
+        baseline.workloads.get(*workload).is_some_and(|record| record.planner == Some(Planner::Random))
+    };
+    baseline.is_older() || WORKLOADS.iter().any(is_timed)
 }
 
 /// The runs that share an audit's time.
@@ -48,11 +57,12 @@ impl Runs {
 }
 
 /// The sentence that tells the user how long the audit takes.
-pub(super) fn announcement(workloads: &[&str], longest_load: Duration) -> String {
+pub(super) fn announcement(workloads: &[&str], longest_load: Duration, runs_all_cases: bool) -> String {
     let minutes = AUDIT_MAX.as_secs() / 60;
     let workloads = workloads.join(", ");
+    let cases = if runs_all_cases { ", plus the time for the cases of `api`" } else { "" };
     format!(
-        "the audit takes at most {minutes} minutes; these run under scenarios until their goals are met, for up to \
+        "the audit takes at most {minutes} minutes{cases}; these run under scenarios until their goals are met, for up to \
          {longest_load:?} each: {workloads}"
     )
 }

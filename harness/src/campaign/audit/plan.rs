@@ -264,7 +264,8 @@ impl Plan {
         let mut limits: Vec<_> = std::iter::once(times).chain(options.deadlines()).collect();
         if let Some(longest) = self.longest {
             let long = guarantees.iter().filter(|one| goals::can_pursue(one)).map(|one| one.workload);
-            limits.insert(0, goals::announcement(&Vec::from_iter(long), longest));
+            let runs_all_cases = self.cases.is_some() || self.known.baseline.is_some();
+            limits.insert(0, goals::announcement(&Vec::from_iter(long), longest, runs_all_cases));
         }
 
         let mut text = format!("name = \"audit\"\nparallel = {parallel}\n[defaults]\n");

@@ -197,6 +197,10 @@ impl Generator for Carrying {
         }
     }
 
+    fn races(&self) -> Option<&dyn growler_workloads::internal::RaceSource> {
+        self.workload.races()
+    }
+
     fn witness(&mut self) -> Option<growler_workloads::workload::Witness> {
         self.workload.witness()
     }

@@ -122,14 +122,16 @@ fn keeps_random_planner(spec: &TestSpec) -> Option<&'static str> {
         (!options.slo.is_empty(), "--slo"),
         (options.bounds.min_availability.is_some(), "--min-availability"),
         (options.case.is_some(), "--case"),
-        (spec.baseline.as_ref().is_some_and(has_timed_faults), "the baseline"),
+        (spec.baseline.as_ref().is_some_and(|gate| has_timed_faults(gate, spec)), "the baseline"),
     ];
     causes.into_iter().find_map(|(applies, cause)| applies.then_some(cause))
 }
 
 /// Whether a baseline was recorded under the random planner. One of `api` always is, since its cases decide the run's length.
-fn has_timed_faults(gate: &Gate) -> bool {
-    gate.is_older || gate.workload == API || gate.record.planner == Some(Planner::Random)
+fn has_timed_faults(gate: &Gate, spec: &TestSpec) -> bool {
+    // A run without scenarios records that planner too, although it had the flexible duration.
+    let chose_clock = gate.record.planner == Some(Planner::Random) && has_applicable_scenario(spec);
+    gate.is_older || gate.workload == API || chose_clock
 }
 
 /// Why the faults must be known in advance, if they must.

@@ -5,7 +5,6 @@ use std::time::Duration;
 use growler_checker::internal::api::{
     AttributeValue, Call, Change, IteratorType, Schema, StreamQuestion, Write,
 };
-use growler_checker::internal::concerns_access;
 use serde::Serialize;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
@@ -38,10 +37,24 @@ pub(super) fn answer(result: Result<Value, Failure>) -> Answer<Value> {
     match result {
         Ok(response) => Outcome::Ok(response).into(),
         // A policy for an earlier release lacks UpdateTable. A repetition would not change that.
-        Err(failure) if rejection(&failure).is_some() || concerns_access(&failure.error) => {
+        Err(failure) if rejection(&failure).is_some() || is_denial(&failure) => {
             Outcome::Ok(json!({"Error": failure.error, "Message": failure.message})).into()
         }
         Err(failure) => Outcome::Fail(failure).into(),
+    }
+}
+
+fn is_denial(failure: &Failure) -> bool {
+    matches!(failure.error.as_str(), "AccessDeniedException" | "http-401" | "http-403")
+}
+
+/// A table that is still being updated, or a stream that is not visible yet, leaves the question open.
+fn undecided_while_settling(failure: Failure) -> Failure {
+    match failure.error.as_str() {
+        "ResourceInUseException" | "ResourceNotFoundException" => {
+            Failure::new("table-not-ready", failure.message)
+        }
+        _ => failure,
     }
 }
 
@@ -81,9 +94,9 @@ impl Execution<'_> {
 
         self.update_stream(&schema.name, json!({"StreamEnabled": false})).await?;
         let enabled = json!({"StreamEnabled": true, "StreamViewType": schema.stream});
-        let stream_arn = self.update_stream(&schema.name, enabled).await?;
+        let stream_arn = self.update_stream(&schema.name, enabled).await.map_err(undecided_while_settling)?;
         let stream_arn = stream_arn.ok_or_else(|| Failure::new("table-not-ready", "it has no stream"))?;
-        self.first_records(&stream_arn).await
+        self.first_records(&stream_arn).await.map_err(undecided_while_settling)
     }
 
     /// Returns the table's latest stream, once the update has ended.

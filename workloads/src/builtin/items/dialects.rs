@@ -31,6 +31,9 @@ pub(super) const DIALECTS: [(&str, Feature); 3] = [
     (PARTIQL, Feature::Call("ExecuteStatement")),
 ];
 
+/// The pause before a probe is repeated after an error that may pass, such as throttling.
+const RETRY_PAUSE: std::time::Duration = std::time::Duration::from_millis(500);
+
 /// PartiQL's error for an INSERT of an existing item.
 const DUPLICATE_ITEM: &str = "DuplicateItemException";
 
@@ -125,15 +128,17 @@ impl Items {
     /// Finds the dialects that the server offers. No failure ends the set-up, not even a denial of access: the workload needs
     /// none of them.
     pub(super) async fn probe_dialects(&mut self, client: &Client, journal: &dyn Journal) {
-        for (via, feature) in DIALECTS {
+        for (via, feature) in self.optional_ways() {
             let mut failure = None;
             for attempt in 0..TRIES {
                 failure = self
                     .try_dialect(client, journal, via, format!("probe-{via}-{attempt}").into())
                     .await
                     .err();
-                if failure.is_none() {
-                    break;
+                match &failure {
+                    None => break,
+                    Some(failure) if rejects_shape(failure) => (),
+                    Some(_) => tokio::time::sleep(RETRY_PAUSE).await,
                 }
             }
 

@@ -111,7 +111,8 @@ impl Races {
         let share = RACES_MAX.checked_div(self.tallies.len() as u32)?;
         let open =
             self.tallies.iter().filter(|tally| tally.raced < share && tally.begun < share * TRIES_PER_RACE);
-        open.min_by_key(|tally| tally.begun).map(|tally| tally.pairing)
+        // A pairing that a fault has spoiled goes first, since "kept" needs each to take place once.
+        open.min_by_key(|tally| (tally.raced > 0, tally.begun)).map(|tally| tally.pairing)
     }
 
     pub(super) fn begin(&mut self, pairing: Pairing, Race { set_up, rivals, read }: Race) {

@@ -34,7 +34,7 @@ pub(crate) static RW_REGISTER: Descriptor = Descriptor {
         ))
     },
     tables: TableKind::Plain { carries_keys: false },
-    actions: &["BatchGetItem", "ConditionCheckItem", "Query"],
+    actions: &["BatchGetItem", "ConditionCheckItem", "PartiQLInsert", "PartiQLUpdate", "Query", "UpdateItem"],
     cost: |load| {
         Cost::new(
             spending(1.17, 2.0, 0.5, 1.8),

@@ -76,8 +76,9 @@ impl VersionsGenerator {
         }
     }
 
-    pub(super) fn racing(self) -> Self {
-        Self { races: Races::new([[TXN, TXN], [TXN, PUT]]), ..self }
+    /// A transaction's `ConditionCheck` races with a transaction, a `PutItem`, and a conditional write in each of these ways.
+    pub(super) fn racing(self, ways: impl Iterator<Item = &'static str>) -> Self {
+        Self { races: Races::new([TXN, PUT].into_iter().chain(ways).map(|rival| [TXN, rival])), ..self }
     }
 
     fn race(&mut self, Pairing { ways: [_, rival_way], is_present }: Pairing) -> Race {
@@ -93,7 +94,8 @@ impl VersionsGenerator {
         let first = self.check_and_write((&other, &old_other), (&one, &old_one));
         let second = match rival_way {
             PUT => self.put(&other),
-            _ => self.check_and_write((&one, &old_one), (&other, &old_other)),
+            TXN => self.check_and_write((&one, &old_one), (&other, &old_other)),
+            way => transaction(way, self.write(&other, &old_other).into()),
         };
         Race { set_up, rivals: [first, second], read: Some(transaction(TXN, vec![read(&one), read(&other)])) }
     }
