@@ -94,6 +94,7 @@ mod clean;
 mod cli;
 mod clock;
 mod compat;
+mod docker;
 mod error;
 mod interrupt;
 mod judge;

@@ -49,8 +49,8 @@ pub(crate) use baseline::{API, BaselineOptions, sweep_of};
 pub(crate) use bounds::{Bounds, ORDERED_WRITES};
 pub(crate) use client::{ClientCommand, UserClient};
 pub(crate) use cluster::{
-    Addresses, ClusterFile, Commands, Condition, HealCheck, HttpProbe, LeaderOnly, Lifecycle, Maintenance,
-    Member, Node, Variables, judges_errors, needs,
+    Addresses, CLIENT, ClusterFile, Commands, Condition, HealCheck, HttpProbe, LeaderOnly, Lifecycle,
+    Maintenance, Member, Node, Variables, container_name, judges_errors, needs, with_host,
 };
 pub(crate) use custom::{CUSTOM, PROPOSE};
 pub(crate) use growler_results::secrets::redacted;

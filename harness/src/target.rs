@@ -16,7 +16,10 @@ mod probe_client;
 mod route;
 mod scratch;
 mod shortage;
+mod stack;
 mod status;
+
+pub(crate) use stack::removal::remove_abandoned as remove_abandoned_stacks;
 
 pub(crate) use bundled::{AdminClient, Bundled, BundledOptions, FatalError, SECRET};
 pub(crate) use cluster::{

@@ -240,7 +240,7 @@ pub trait Processes: Send + Sync {
         Err(ClusterError::new("upgrade", node, "no upgrade command is configured"))
     }
 
-    /// Whether the node is a child of this process. Any other node may fail to start for external reasons, so that is no finding.
+    /// Whether this process created the node for the test. Any other node may fail to start for external reasons, so that is no finding.
     fn is_ours(&self, node: &str) -> bool {
         let _ = node;
         true

@@ -28,10 +28,11 @@ pub use crate::network::proxy::upstream::{Upstream, bind_proxies};
 pub use crate::platform::descendants;
 pub use crate::platform::mark::Mark;
 pub use crate::platform::proc_stat::ProcStat;
+pub use crate::platform::server_watch::{EndCause, ServerEnd, ServerWatch, find_server};
 #[cfg(target_os = "macos")]
 pub use crate::platform::stand_ins::{serve_agent, watch_agent};
 pub use crate::process::listeners::expect_listeners;
-pub use crate::process::own_exits::{latest_own_exit, own_exit_until};
+pub use crate::process::own_exits::{latest_own_exit, own_exit_until, undisturbed_pid};
 pub use crate::process::slot::OwnExit;
 pub use crate::process::start_sparing_restarts;
 pub use crate::run::log_trigger::check_log_trigger;

@@ -9,7 +9,9 @@ mod linux;
 #[cfg(target_os = "macos")]
 mod macos;
 pub(crate) mod mark;
+pub(crate) mod proc_net;
 pub(crate) mod proc_stat;
+pub(crate) mod server_watch;
 #[cfg(target_os = "macos")]
 pub(crate) mod stand_ins;
 
@@ -25,7 +27,7 @@ use self::linux as system;
 #[cfg(target_os = "macos")]
 use self::macos as system;
 pub use self::system::die_with_parent;
-pub(crate) use self::system::{Tripwire, all_processes};
+pub(crate) use self::system::{ExitWatch, Tripwire, all_processes};
 use crate::cluster::ProcessState;
 
 pub(crate) const IS_LINUX: bool = cfg!(target_os = "linux");

@@ -113,7 +113,7 @@ pub mod internal {
         pub use crate::files::node_records::recoveries;
         pub use crate::verdict::errors::{ErrorCounts, RequestError};
         pub use crate::verdict::node_events::{
-            Action, Controller, Exit, ExitKind, Intervention, NodeEvent, Occasion, Period, Probe,
+            Action, Controller, EndCause, Exit, ExitKind, Intervention, NodeEvent, Occasion, Period, Probe,
             ProbeRequest, ProcessEnd, Reach, Round, Setting, Time,
         };
         pub use crate::verdict::nodes::failovers::FailoverCount;

@@ -99,18 +99,8 @@ impl AuditCommand {
         let given = self.known.read().usage()?;
         self.known.warn_of_unknown_keys();
         self.known.resolve_links();
-        let cluster = self.cluster.as_deref().map(|path| ClusterFile::read(path, &[])).transpose().usage()?;
-        let has_client = self.client.is_some() || crate::linked::INSTALLED.get().is_some();
-        if has_client || cluster.as_ref().is_some_and(|cluster| cluster.client.is_some()) {
-            let why = "an audit checks DynamoDB's API, which an external client hides; use `growler test` or `growler suite`";
-            return Err(anyhow::anyhow!(why)).usage();
-        }
-        let overlap = match &cluster {
-            Some(cluster) if !cluster.is_ours() => Overlap::Serial,
-            // The bundled store deletes an expired item at once, so there is no wait for expiry to overlap with.
-            None if self.endpoint.is_empty() => Overlap::Parallel,
-            _ => Overlap::BesideExpiry,
-        };
+        let cluster = self.read_cluster()?;
+        let overlap = self.overlap(cluster.as_ref());
         let plan = Plan::new(self.selection.guarantees(), self.time, overlap);
         self.add_own_options(plan.peak());
         let left_out = plan.leave_out(&mut self.selection, &self.options, self.seed, earlier.as_ref());
@@ -178,6 +168,27 @@ impl AuditCommand {
         self.publish(reports)
     }
 
+    /// Reads the cluster file, if there is one, and refuses an external client.
+    fn read_cluster(&self) -> Result<Option<ClusterFile>, CommandError> {
+        let cluster = self.cluster.as_deref().map(|path| ClusterFile::read(path, &[])).transpose().usage()?;
+        let has_client = self.client.is_some() || crate::linked::INSTALLED.get().is_some();
+        if has_client || cluster.as_ref().is_some_and(|cluster| cluster.client.is_some()) {
+            let why = "an audit checks DynamoDB's API, which an external client hides; use `growler test` or `growler suite`";
+            return Err(anyhow::anyhow!(why)).usage();
+        }
+        Ok(cluster)
+    }
+
+    fn overlap(&self, cluster: Option<&ClusterFile>) -> Overlap {
+        match cluster {
+            // Copies of a stack may need the same static addresses, and more memory than the machine has.
+            Some(cluster) if !cluster.has_only_processes() => Overlap::Serial,
+            // The bundled store deletes an expired item at once, so there is no wait for expiry to overlap with.
+            None if self.endpoint.is_empty() => Overlap::Parallel,
+            _ => Overlap::BesideExpiry,
+        }
+    }
+
     /// The option for which all runs are short and timed, if there is one. Gates with these were made under such runs.
     fn keeps_runs_short(&self, baseline: Option<&BaselineFile>) -> Option<&'static str> {
         let causes = [
@@ -185,7 +196,7 @@ impl AuditCommand {
             (self.options.has_plan(), "--plan"),
             (self.options.has_cap(), "a cap"),
             (self.expect_file.is_some(), "--expect-file"),
-            (baseline.is_some_and(BaselineFile::is_older), "the baseline"),
+            (baseline.is_some_and(audit::goals::keeps_timed_faults), "the baseline"),
         ];
         causes.into_iter().find_map(|(applies, cause)| applies.then_some(cause))
     }

@@ -11,9 +11,10 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::access::Access;
 use crate::clean::{Leftover, Scope, SecondLook, Status, WATCHED_FOR, run_prefix, survey, survey_run};
+use crate::docker::{block_on, docker};
 use crate::error::{Blame, CommandError};
 use crate::spec::{ClusterFile, key_value};
-use crate::target::{OwnCluster, remove_abandoned_scratch};
+use crate::target::{OwnCluster, remove_abandoned_scratch, remove_abandoned_stacks};
 use crate::terminal::{counted, say};
 
 const MARKS: &str = "A run writes a heartbeat to its canary table every 30 s, outside --max-requests. With --yes, a run \
@@ -22,7 +23,7 @@ const MARKS: &str = "A run writes a heartbeat to its canary table every 30 s, ou
 
 /// Options of `growler clean`.
 ///
-/// Without --endpoint, removes the directories that this user's killed runs left on this machine. With it,
+/// Without --endpoint, removes the directories and Compose stacks that this user's killed runs left on this machine. With it,
 /// lists the leftover tables (or, with --table, items) and whether each is safe to delete; --yes deletes
 /// those that are.
 #[derive(Debug, Args)]
@@ -84,6 +85,12 @@ impl CleanCommand {
             let removed = remove_abandoned_scratch();
             removed.iter().for_each(|path| super::print(&format!("removed {}", path.display())));
             super::print(&format!("directories of killed runs removed: {}", removed.len()));
+            // Most machines have no Docker engine, so it is no error if none responds.
+            if block_on(docker("version").run()).is_ok() {
+                for stack in block_on(remove_abandoned_stacks()).environment()? {
+                    super::print(&format!("removed the stack {stack}"));
+                }
+            }
             return Ok(Verdict::Pass);
         }
         let runtime = tokio::runtime::Runtime::new().environment()?;

@@ -181,7 +181,7 @@ impl DoctorCommand {
             }))
             .internal()?;
         } else {
-            let state = if file.has_agents() { "running" } else { "started" };
+            let state = if file.has_agents() && !file.is_ours() { "running" } else { "started" };
             super::print(&format!("{:<18} {state}: {}{logs}", "nodes", nodes.join(", ")));
             super::print(&format!("{:<18} {}", "leader", describe_leaders(leaders.as_deref())));
             if let Some(ClientTrial { works, reason }) = &client {

@@ -2,13 +2,14 @@
 //!
 //! There are four kinds of node. A *process* has `run`: growler starts it on this machine, and it dies with growler. An
 //! *externally managed* node has `start` and `kill`, which may use ssh, docker or kubectl. An *attached* node has neither,
-//! and growler leaves it alone. A node with `agent` is controlled from its own host.
+//! and growler leaves it alone. A node with `agent` is controlled from its own host, and so is a service of [`compose`].
 //! `[node]` holds the defaults, and `[nodes.NAME]` overrides them.
 //!
 //! Commands are templates ([`Variables`]) that `sh` runs in the file's directory. Each is rendered with example
 //! addresses when the file is read, so a mistake is reported with its line before anything starts.
 
 mod agent;
+mod compose;
 mod condition;
 mod maintenance;
 mod membership;
@@ -18,6 +19,7 @@ mod signal;
 mod support;
 mod template_context;
 mod template_engine;
+mod validation;
 mod vars;
 mod written_node;
 
@@ -27,8 +29,6 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use growler_nemesis::internal::FilePatterns;
-use growler_nemesis::network::switch::SwitchNetwork;
-use growler_results::internal::values::is_name_character;
 use nix::sys::signal::Signal;
 use serde::{Deserialize, Deserializer};
 use toml::Spanned;
@@ -36,7 +36,9 @@ use toml::Spanned;
 use super::hint::FileKind;
 use super::{Endpoints, toml_file};
 use crate::mechanism::Mechanism;
-use agent::{AgentKeys, have_agents};
+use agent::AgentKeys;
+use compose::starter;
+pub(crate) use compose::{container_name, with_host};
 pub(crate) use condition::{Condition, HttpProbe};
 pub(crate) use maintenance::Maintenance;
 use membership::MembershipCommands;
@@ -61,6 +63,8 @@ pub(crate) struct ClusterFile {
     pub(crate) path: PathBuf,
     pub(crate) name: String,
     pub(crate) vars: Vars,
+    /// The compose file whose services the nodes are.
+    pub(crate) compose: Option<PathBuf>,
     /// How long an election takes, or the detection of a dead node.
     pub(crate) failover: Duration,
     /// Whether the file sets `failover`, as opposed to using the default.
@@ -107,6 +111,8 @@ pub(crate) struct Node {
     pub(crate) ports: Ports,
     /// Succeeds once the node is ready, beyond accepting connections.
     pub(crate) ready: Option<Condition>,
+    /// The health check of its container. It may need a quorum, so a restart does not wait for it.
+    pub(crate) health_check: Option<Condition>,
     /// Succeeds while the node is a leader.
     pub(crate) leads: Option<Condition>,
     /// A log line with one of these texts counts as a crash.
@@ -127,9 +133,9 @@ pub(crate) struct Node {
 }
 
 impl Node {
-    /// `ready`, unless it is a log probe. A log never retracts a line, so it cannot show the node's current state.
+    /// `ready`, or else the health check. A log never retracts a line, so a log probe cannot show the node's current state.
     pub(crate) fn live_ready(&self) -> Option<&Condition> {
-        self.ready.as_ref().filter(|ready| !matches!(ready, Condition::Log(_)))
+        self.ready.as_ref().filter(|ready| !matches!(ready, Condition::Log(_))).or(self.health_check.as_ref())
     }
 }
 
@@ -168,6 +174,7 @@ pub(crate) struct Commands {
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 struct Written {
     name: Option<String>,
+    compose: Option<PathBuf>,
     #[serde(default)]
     vars: Vars,
     #[serde(default, deserialize_with = "time")]
@@ -266,6 +273,9 @@ impl Text<'_> {
 impl ClusterFile {
     /// Reads a file, with these values of `--var`.
     pub(crate) fn read(path: &Path, vars: &[(String, String)]) -> anyhow::Result<Self> {
+        if starter::is_compose_file(path) && path.is_file() {
+            return Err(starter::print_draft(path));
+        }
         let text = std::fs::read_to_string(path).with_context(|| format!("--cluster {}", path.display()))?;
         Self::parse(path, &text, vars)
     }
@@ -278,19 +288,16 @@ impl ClusterFile {
             bail!("{}: no [nodes.NAME] section: a cluster needs at least one node", text.name);
         }
         let vars = written.vars.clone().with(vars).with_context(|| text.name.clone())?;
-        let example = |index, ports: &Ports| Variables::example(&names, index, ports, &vars);
+        let has_compose = written.compose.is_some();
+        let example = |index, ports: &Ports| match Variables::example(&names, index, ports, &vars) {
+            example if has_compose => example.in_project("project"),
+            example => example,
+        };
         let shared_endpoint = written.shared_endpoint(&text, &example(0, &written.node.ports()))?;
         let nodes = written.nodes(&text, example)?;
         let mechanisms = written.mechanisms(&text, &nodes)?;
         let first = example(0, &Ports::new());
-        for (name, fault) in &written.faults {
-            let targets = if fault.get_ref().is_per_node() { nodes.len() } else { 1 };
-            for (index, node) in nodes.values().enumerate().take(targets) {
-                let has_log = matches!(node.lifecycle, Lifecycle::Process(_));
-                let checked = fault.get_ref().check(&example(index, &node.ports), has_log);
-                checked.with_context(|| format!("{}: faults.{name}", text.at(fault)))?;
-            }
-        }
+        written.check_faults(&text, &nodes, example)?;
         let maintenance = written.maintenance(&text, &nodes, example)?;
         let founders = nodes.values().filter(|node| !node.is_spare).count();
         let Some((index, founder)) = nodes.values().enumerate().find(|(_, node)| !node.is_spare) else {
@@ -301,7 +308,7 @@ impl ClusterFile {
             checked.with_context(|| format!("{}: membership", text.at(membership)))?;
         }
         // By default, take down only a minority of nodes that growler does not run, since somebody else may depend on them.
-        let most = if are_ours(&nodes) { nodes.len() } else { (founders - 1) / 2 };
+        let most = if has_compose || are_processes(&nodes) { nodes.len() } else { (founders - 1) / 2 };
         let stem = path.file_stem().map(|stem| stem.to_string_lossy().into_owned());
         let client = written.client.map(|command| {
             let at = format!("{}: client", text.at(&command));
@@ -309,11 +316,13 @@ impl ClusterFile {
         });
         let mut file = Self {
             path: path.to_owned(),
+            compose: written.compose.map(|compose| path.with_file_name("").join(compose)),
             name: written.name.or(stem).unwrap_or_else(|| "cluster".to_owned()),
             failover: written.failover.unwrap_or(FAILOVER),
             sets_failover: written.failover.is_some(),
             deadline: written.deadline.unwrap_or(DEADLINE),
-            lease: agent::check(&nodes, written.lease).with_context(|| text.name.clone())?,
+            lease: agent::check(&nodes, written.lease.or(has_compose.then_some(compose::LEASE)))
+                .with_context(|| text.name.clone())?,
             max_unavailable: written.max_unavailable.unwrap_or(most),
             set_up: text.template("set-up", written.set_up, &first)?,
             tear_down: text.template("tear-down", written.tear_down, &first)?,
@@ -347,9 +356,20 @@ impl ClusterFile {
         self.path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
     }
 
-    /// Whether growler starts all nodes, and they end with it.
+    /// Whether growler owns the nodes: it creates them for one run, and nobody else depends on them.
     pub(crate) fn is_ours(&self) -> bool {
-        are_ours(&self.nodes)
+        self.compose.is_some() || self.has_only_processes()
+    }
+
+    /// Like [`Self::is_ours`], for one node.
+    pub(crate) fn owns(&self, node: &str) -> bool {
+        self.compose.is_some()
+            || self.nodes.get(node).is_some_and(|node| matches!(node.lifecycle, Lifecycle::Process(_)))
+    }
+
+    /// Whether all nodes have `run`, so that growler also controls their data directories.
+    pub(crate) fn has_only_processes(&self) -> bool {
+        are_processes(&self.nodes)
     }
 
     /// Whether Ctrl-C may cut the start short. Otherwise it must finish, so that growler knows what to stop and tear down.
@@ -374,77 +394,8 @@ impl ClusterFile {
     }
 }
 
-fn are_ours(nodes: &BTreeMap<String, Node>) -> bool {
+fn are_processes(nodes: &BTreeMap<String, Node>) -> bool {
     nodes.values().all(|node| matches!(node.lifecycle, Lifecycle::Process(_)))
-}
-
-impl Written {
-    /// Validates the nodes. `example` gives the variables of the node at an index.
-    fn nodes(
-        &self,
-        text: &Text<'_>,
-        example: impl Fn(usize, &Ports) -> Variables,
-    ) -> anyhow::Result<BTreeMap<String, Node>> {
-        let defaults = self.node.clone().or_endpoint(self.endpoint.clone());
-        let mut nodes = BTreeMap::new();
-        for (index, (name, own)) in self.nodes.iter().enumerate() {
-            let (at, name) = (text.at(name), name.get_ref());
-            let is_plain = name.chars().all(|c| is_name_character(c) || "-_.".contains(c));
-            // A name is a directory, and an argument of commands.
-            let is_misread = matches!(name.as_str(), "" | "." | "..") || name.starts_with('-');
-            if !is_plain || is_misread || name == growler_nemesis::cluster::CLIENTS {
-                bail!("{at}: a node cannot be called `{name}`: use letters, digits and inner hyphens");
-            }
-            let node = own.clone().over(defaults.clone());
-            if node.has_fixed_ports() && self.network == NetworkKind::Proxies {
-                bail!("{at}: fixed ports need `{}`", Mechanism::Namespaces.setting());
-            }
-            let place = example(index, &node.ports());
-            nodes.insert(name.clone(), node.checked(text, &at, &place)?);
-        }
-        Ok(nodes)
-    }
-
-    /// Validates the maintenance commands, for every node.
-    fn maintenance(
-        &self,
-        text: &Text<'_>,
-        nodes: &BTreeMap<String, Node>,
-        example: impl Fn(usize, &Ports) -> Variables,
-    ) -> anyhow::Result<BTreeMap<String, Maintenance>> {
-        let mut commands = BTreeMap::new();
-        for (name, command) in &self.maintenance {
-            for (index, node) in nodes.values().enumerate() {
-                let checked = command.get_ref().check(&example(index, &node.ports), self.disks);
-                checked.with_context(|| format!("{}: maintenance.{name}", text.at(command)))?;
-            }
-            commands.insert(name.clone(), command.get_ref().clone());
-        }
-        Ok(commands)
-    }
-
-    /// The mechanisms that the file opts into, if its nodes can have them.
-    fn mechanisms(&self, text: &Text<'_>, nodes: &BTreeMap<String, Node>) -> anyhow::Result<Vec<Mechanism>> {
-        let opted = [
-            (Mechanism::Namespaces, self.network == NetworkKind::Namespaces),
-            (Mechanism::Clocks, self.clocks),
-            (Mechanism::Disks, self.disks),
-        ];
-        let mechanisms: Vec<_> =
-            opted.into_iter().filter_map(|(mechanism, on)| on.then_some(mechanism)).collect();
-        let by_agents = have_agents(nodes).then_some(Mechanism::Clocks);
-        let local = mechanisms.iter().find(|mechanism| Some(**mechanism) != by_agents);
-        if let Some(mechanism) = local.filter(|_| !are_ours(nodes)) {
-            bail!("{}: `{}` needs `run` for every node", text.name, mechanism.setting());
-        }
-        if self.network == NetworkKind::Namespaces && nodes.len() > SwitchNetwork::MAX_NODES {
-            bail!("{}: namespaces hold at most {} nodes", text.name, SwitchNetwork::MAX_NODES);
-        }
-        if let Some(patterns) = self.corrupt_files.as_ref().filter(|_| !self.disks) {
-            bail!("{}: `corrupt-files` needs `{}`", text.at(patterns), Mechanism::Disks.setting());
-        }
-        Ok(mechanisms)
-    }
 }
 
 #[cfg(test)]

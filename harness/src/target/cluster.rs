@@ -11,16 +11,20 @@
 mod agent_set_up;
 mod agents;
 mod command_runner;
+mod compose;
 mod custom_faults;
 mod events;
 mod heal;
 mod health;
 mod journal;
 mod layout;
+mod local_servers;
 mod maintenance;
 mod membership;
+mod mend;
 mod node_state;
 mod paths;
+mod port_probe;
 mod processes;
 mod restoration;
 mod sandbox;
@@ -55,21 +59,22 @@ use super::leader_probe::LeaderProbe;
 use super::ports::Ports;
 use super::route::Leader;
 use super::scratch::{Scratch, remove_abandoned_links};
+use super::stack::Stack;
 use crate::mechanism::Mechanism;
 use crate::spec::{ClusterFile, Condition, Lifecycle, Variables};
-use agents::{Agents, Attempt};
+use agents::Agents;
 use command_runner::CommandRunner;
-use heal::{Heal, HealReport};
+use heal::Heal;
 pub(crate) use health::{HealthProbes, Page};
 use journal::Journal;
 use layout::{choose_ports, client_endpoints, commands, listeners, places, proxies};
+use local_servers::LocalServers;
 pub(crate) use maintenance::Maintainer;
 pub(crate) use node_state::Unhealthy;
 use paths::PlainPaths;
 pub(crate) use restoration::FailedHeals;
 use sandbox::Sandbox;
 pub(crate) use sandbox::enter_namespaces;
-use starts::Starts;
 use transport::Shell;
 pub(crate) use trial::Trial;
 
@@ -109,12 +114,15 @@ struct Nodes {
     changes: parking_lot::Mutex<membership::Changes>,
     /// The nodes that growler starts.
     processes: Arc<LocalProcesses>,
+    servers: LocalServers,
     /// Controls externally managed nodes, and runs all other commands and probes.
     runner: CommandRunner,
     /// Set once the agents are connected, if the nodes have any.
     agents: OnceLock<Agents>,
     network: Option<Arc<ProxyNetwork>>,
     disk_faults: Arc<DiskFaults>,
+    /// The copy of the Compose stack, if the file has one.
+    stack: Option<Stack>,
     /// Declared last, so that the processes are dropped before their disks and links.
     sandbox: Sandbox,
 }
@@ -124,19 +132,24 @@ impl OwnCluster {
     /// have [entered the namespaces](enter_namespaces) that they need. The seed decides which packets a fault hits.
     pub(crate) async fn start(
         file: &Arc<ClusterFile>,
-        logs: &Path,
+        log_directory: &Path,
         faults: &[String],
         seed: u64,
     ) -> anyhow::Result<Self> {
         let scratch = Scratch::create().context("cannot create a scratch directory for the nodes' data")?;
         let data = scratch.path().to_owned();
         let mut ports = Ports::default();
-        let addresses = choose_ports(file, &mut ports)?;
-        let log_of = |node: &NodeName| (node.clone(), logs.join(node).join("node.log"));
+        let stack = Stack::reserve(file).await?;
+        let addresses = choose_ports(file, stack.as_ref(), &mut ports)?;
+        let log_of = |node: &NodeName| (node.clone(), log_directory.join(node).join("node.log"));
         let logs: BTreeMap<_, _> = file.nodes.keys().map(log_of).collect_tree();
         let mut paths = PlainPaths::default();
         // Render the templates once without proxies, to learn the addresses that the proxies must forward to.
-        let direct = places(file, &addresses, None, &logs, &data, &mut paths)?;
+        let direct = places(file, stack.as_ref(), &addresses, None, &logs, &data, &mut paths)?;
+        let file = &match &stack {
+            Some(stack) => Arc::new(stack.resolve_endpoints(file, &direct)?),
+            None => Arc::clone(file),
+        };
         let endpoints = client_endpoints(file, &direct)?;
         let names: Vec<_> = file.nodes.keys().cloned().collect();
         let sandbox = Sandbox::create(&file.mechanisms_for(faults), &names, &data, seed).await?;
@@ -146,23 +159,19 @@ impl OwnCluster {
             false => None,
         };
         // Render them again, so that each node reaches its peers through its proxies.
-        let layouts = places(file, &addresses, network.as_deref(), &logs, &data, &mut paths)?;
+        let layouts = places(file, stack.as_ref(), &addresses, network.as_deref(), &logs, &data, &mut paths)?;
         let mut places = layouts.clone();
         places.values_mut().for_each(|place| place.retain(|node| !file.nodes[node].is_spare));
         let commands = commands(file, &places, &logs).await?;
         let processes = sandbox.processes(commands, listeners(file, &direct).await?, network.clone())?;
-        // Faults that can outlive this process need a journal. Heal what an earlier run left in it before anything starts.
-        let outlives = !file.is_ours() || !file.faults.is_empty();
-        let journal = outlives.then(|| Journal::open(&file.path)).transpose()?;
-        let shell = Arc::new(Shell::new(file, &data, sandbox.switch.clone()));
-        let runner = CommandRunner::new(file, &places, journal.unwrap_or_default(), shell);
-        let unhealed = runner.heal_inherited().await.unhealed;
-        anyhow::ensure!(unhealed.is_empty(), "an earlier run left faults: {}", unhealed.join("; "));
-        runner.disown_inherited();
-        remove_abandoned_links();
+        let mut runner = open_runner(file, &places, Shell::new(file, &data, sandbox.switch.clone())).await?;
+        if let Some(stack) = &stack {
+            runner = runner.start_stack(stack, log_directory).await?;
+        }
         let disk_faults = Arc::new(DiskFaults::new(logs));
-        let (file, changes) = (Arc::clone(file), parking_lot::Mutex::default());
+        let (file, changes) = (Arc::clone(&runner.file), parking_lot::Mutex::default());
         let nodes = Arc::new(Nodes {
+            servers: LocalServers::watch(&file, &places, &processes),
             file,
             places,
             layouts,
@@ -172,6 +181,7 @@ impl OwnCluster {
             agents: OnceLock::new(),
             network,
             disk_faults,
+            stack,
             sandbox,
         });
         nodes.expect_first_starts();
@@ -204,37 +214,6 @@ impl OwnCluster {
         self.await_shared_endpoint().await?;
         self.note_listeners().await;
         Ok(())
-    }
-
-    /// Heals the faults in a killed run's journal, and stops the nodes that it started.
-    pub(crate) async fn mend(file: &Arc<ClusterFile>) -> anyhow::Result<HealReport> {
-        let scratch = Scratch::create().context("cannot create a scratch directory for command output")?;
-        let addresses = choose_ports(file, &mut Ports::default())?;
-        let logs =
-            file.nodes.keys().map(|node| (node.clone(), scratch.path().join("node.log"))).collect_tree();
-        let mut paths = PlainPaths::default();
-        let mut places = places(file, &addresses, None, &logs, scratch.path(), &mut paths)?;
-        places.values_mut().for_each(|place| place.retain(|node| !file.nodes[node].is_spare));
-
-        let shell = Arc::new(Shell::new(file, scratch.path(), None));
-        let runner = CommandRunner::new(file, &places, Journal::open(&file.path)?, shell);
-        let mut report = runner.heal_inherited().await;
-        let agents = match file.has_agents() {
-            true => {
-                Some(Attempt::connect(file, &places, None, &runner.heals).await?.clean(&mut report).await)
-            }
-            false => None,
-        };
-
-        report.extend(Starts { file, runner: &runner, agents: agents.as_ref() }.undo().await);
-        if let Some(agents) = agents {
-            agents.close().await;
-        }
-
-        if report.unhealed.is_empty() {
-            remove_abandoned_links();
-        }
-        Ok(report)
     }
 
     pub(crate) fn cluster(&self) -> Arc<dyn Cluster> {
@@ -290,7 +269,7 @@ impl OwnCluster {
         })
     }
 
-    pub(super) fn file(&self) -> &ClusterFile {
+    pub(crate) fn file(&self) -> &ClusterFile {
         &self.nodes.file
     }
 }
@@ -376,6 +355,22 @@ impl Nodes {
         let action = if self.is_ours(node) { "start" } else { AWAIT_READY };
         outcome.map_err(|why| error(action, node, &why))
     }
+}
+
+/// Faults that can outlive this process need a journal. This heals what an earlier run left in it, before anything starts.
+async fn open_runner(
+    file: &Arc<ClusterFile>,
+    places: &BTreeMap<NodeName, Variables>,
+    shell: Shell,
+) -> anyhow::Result<CommandRunner> {
+    let outlives = !file.is_ours() || !file.faults.is_empty();
+    let journal = outlives.then(|| Journal::open(&file.path)).transpose()?;
+    let runner = CommandRunner::new(file, places, journal.unwrap_or_default(), Arc::new(shell));
+    let unhealed = runner.heal_inherited().await.unhealed;
+    anyhow::ensure!(unhealed.is_empty(), "an earlier run left faults: {}", unhealed.join("; "));
+    runner.disown_inherited();
+    remove_abandoned_links();
+    Ok(runner)
 }
 
 /// How often `leads` is sampled. Nodes that growler does not run may be remote or shared, so they are asked less often.

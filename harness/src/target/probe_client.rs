@@ -18,6 +18,11 @@ impl ProbeClient {
         Self { direct: direct(), proxied: proxied.build().expect("the HTTP client cannot be set up") }
     }
 
+    /// For containers on this machine, whose addresses a proxy could not reach.
+    pub(super) fn without_proxy() -> Self {
+        Self { direct: direct(), proxied: direct() }
+    }
+
     pub(super) fn get(&self, url: impl Into<String>) -> reqwest::RequestBuilder {
         let endpoint = Endpoint { name: String::new(), url: url.into(), connect_to: None };
         let client = if endpoint.is_loopback() { &self.direct } else { &self.proxied };

@@ -42,6 +42,8 @@ impl Host {
 
     fn config(&self, lease: Duration) -> AgentConfig {
         let spec = NodeSpec {
+            port: None,
+            is_owned: false,
             name: "n1".to_owned(),
             pid: "cat pid 2>/dev/null".to_owned(),
             cgroup: None,

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use super::companion_log::CompanionLog;
 use super::protocol::{Process, Status};
+use crate::platform::server_watch::ServerEnd;
 
 /// An agent that is lost this soon after its node has probably been shut down with it.
 const SHUTDOWN_GRACE: Duration = Duration::from_secs(5);
@@ -76,6 +77,8 @@ enum Life {
 pub(super) struct ExitLog {
     exits: Vec<RemoteExit>,
     pub(super) companions: CompanionLog,
+    /// The ends of supervised servers that have not been taken yet, each with the time of its report.
+    pub(super) server_ends: Vec<(Instant, ServerEnd)>,
     life: Life,
     /// When a status last showed whether the node runs.
     last_status: Instant,
@@ -91,6 +94,7 @@ impl ExitLog {
         Self {
             exits: Vec::new(),
             companions: CompanionLog::default(),
+            server_ends: Vec::new(),
             life: Life::NeverSeen,
             last_status: Instant::now(),
             boot_id: None,

@@ -96,7 +96,7 @@ impl Host {
             }
             Request::ReadClock => return Ok(Response::Clock { offset_ns: self.clock.offset_ns().await? }),
             Request::ListSockets => {
-                let main = self.service.find_all().await?.ok_or("it is down")?;
+                let main = self.service.find_cheaply().await?.ok_or("it is down")?;
                 return sockets::list(main, &self.service.processes()?).map(Response::Sockets);
             }
             Request::Look => _ = self.service.find_unpaused().await?,

@@ -10,9 +10,10 @@ use serde::{Deserialize, Serialize};
 
 use super::traffic::TrafficReport;
 use crate::cluster::{ClockSetting, NodeName};
+use crate::platform::server_watch::ServerEnd;
 
 /// Both sides must have the same. Raise the protocol's number when a message changes.
-pub(super) const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (protocol 7)");
+pub(super) const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (protocol 8)");
 /// A younger process may be a launcher or a short command.
 pub(super) const SETTLED_AGE: Duration = Duration::from_secs(2);
 
@@ -37,6 +38,10 @@ pub struct NodeSpec {
     pub shutdown_timeout: Duration,
     /// Follows its log.
     pub logs: Option<String>,
+    /// The TCP port of its endpoint, or its `listen-port`. A forwarder may lead from there to another port.
+    pub port: Option<u16>,
+    /// Whether growler has created and started it. Its commands are then known to work, and nobody else stops it.
+    pub is_owned: bool,
     /// How long faults outlast the connection.
     pub lease: Duration,
     /// How long a command may take.
@@ -331,6 +336,7 @@ pub(super) enum AgentMessage {
     },
     Log(String),
     Traffic(TrafficReport),
+    ServerEnd(ServerEnd),
     /// The lease is over, for this reason.
     Ended(String),
 }

@@ -18,6 +18,7 @@ use super::session::{AgentConfig, Session};
 use super::traffic::TrafficReport;
 use crate::cluster::lease::LeaseExpiry;
 use crate::cluster::{ClockSetting, ProcessState};
+use crate::platform::server_watch::ServerEnd;
 
 const FIRST_BACKOFF: Duration = Duration::from_millis(250);
 const BACKOFF_MAX: Duration = Duration::from_secs(3);
@@ -83,6 +84,9 @@ impl RemoteNode {
     /// Starts the agent, and takes the node's lock. Its effects are then those that earlier runs have left.
     pub async fn connect(config: AgentConfig) -> Result<Self, ConnectError> {
         let exits = Arc::new(Mutex::new(ExitLog::new(config.spec.shutdown_timeout)));
+        if config.spec.is_owned {
+            exits.lock().note_started();
+        }
         let session = Session::open(&config, &exits).await?;
         let state = State {
             effects: session.opened.effects.iter().map(|effect| (*effect, Origin::EarlierSession)).collect(),
@@ -165,6 +169,12 @@ impl RemoteNode {
     #[must_use]
     pub fn take_process_ends(&self, end: Instant) -> Vec<ProcessEnd> {
         self.shared.exits.lock().companions.take(end)
+    }
+
+    /// The ends of its supervised servers since the last call.
+    #[must_use]
+    pub fn take_server_ends(&self) -> Vec<(Instant, ServerEnd)> {
+        std::mem::take(&mut self.shared.exits.lock().server_ends)
     }
 
     /// The programs that only its cgroup names, and that have lost a process since the last call.

@@ -19,6 +19,7 @@ use super::protocol::{
     AgentMessage, ConnectError, DriverMessage, Effect, NodeSpec, Opened, Request, VERSION, encode,
 };
 use super::watchdog::Watchdog;
+use crate::platform::server_watch::ServerWatch;
 
 const HEARTBEAT: Duration = Duration::from_millis(200);
 const LOCK_POLL: Duration = Duration::from_millis(50);
@@ -169,6 +170,7 @@ impl Server {
                 self.send_heartbeats(),
                 self.send_log(logs),
                 self.poll_process(),
+                self.watch_server(),
                 self.await_signal(),
             )
         });
@@ -230,6 +232,16 @@ impl Server {
         loop {
             sleep(PROCESS_POLL).await;
             self.host.service.poll().await;
+        }
+    }
+
+    async fn watch_server(&self) {
+        let mut watch = ServerWatch::default();
+        loop {
+            if let Some(end) = self.host.service.poll_server(&mut watch) {
+                self.send(AgentMessage::ServerEnd(end));
+            }
+            sleep(ServerWatch::INTERVAL).await;
         }
     }
 

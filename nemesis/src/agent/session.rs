@@ -197,6 +197,9 @@ impl Session {
                         return format!("cannot write {}: {e}", config.log.display());
                     }
                 }
+                Some(AgentMessage::ServerEnd(end)) => {
+                    self.exits.lock().server_ends.push((Instant::now(), end));
+                }
                 Some(AgentMessage::Traffic(report)) => self.traffic.lock().push(report),
                 Some(AgentMessage::Ended(reason)) => return reason,
                 Some(_) => return "it sent an invalid message".to_owned(),

@@ -1,9 +1,9 @@
 //! Processes on Linux: the parent-death signal, and `/proc`.
 
 use std::fs;
-use std::os::fd::{AsRawFd, OwnedFd};
-use std::os::unix::process::CommandExt;
-use std::process::Command;
+use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
+use std::os::unix::process::{CommandExt, ExitStatusExt};
+use std::process::{Command, ExitStatus};
 
 use nix::errno::Errno;
 use nix::libc;
@@ -54,6 +54,40 @@ impl Tripwire {
             Ok(Self { _ends: ends })
         };
         arm().inspect_err(|e| tracing::warn!("the children of process {group} may outlive growler: {e}")).ok()
+    }
+}
+
+/// Learns the exit status of a process that is not our child. It holds a pidfd, for which Linux 6.15 and later keep that status.
+#[derive(Debug)]
+pub(crate) struct ExitWatch(OwnedFd);
+
+/// The first version of the kernel's `struct pidfd_info`.
+#[repr(C)]
+#[derive(Default)]
+struct PidfdInfo {
+    mask: u64,
+    cgroup: u64,
+    ids: [u32; 11],
+    exit_code: i32,
+}
+
+impl ExitWatch {
+    pub(crate) fn open(pid: Pid) -> Option<Self> {
+        // SAFETY: the call takes two integers.
+        let file = Errno::result(unsafe { libc::syscall(libc::SYS_pidfd_open, pid.as_raw(), 0) }).ok()?;
+        // SAFETY: the descriptor is new, so nothing else owns it.
+        Some(Self(unsafe { OwnedFd::from_raw_fd(file.try_into().ok()?) }))
+    }
+
+    /// None until its parent has reaped it, and always on an older kernel.
+    pub(crate) fn status(&self) -> Option<ExitStatus> {
+        const PIDFD_GET_INFO: u32 = 0xC040_FF0B;
+        const PIDFD_INFO_EXIT: u64 = 1 << 3;
+
+        let mut info = PidfdInfo { mask: PIDFD_INFO_EXIT, ..PidfdInfo::default() };
+        // SAFETY: the request encodes the size of `info`, which outlives the call.
+        Errno::result(unsafe { libc::ioctl(self.0.as_raw_fd(), PIDFD_GET_INFO as _, &raw mut info) }).ok()?;
+        (info.mask & PIDFD_INFO_EXIT != 0).then(|| ExitStatus::from_raw(info.exit_code))
     }
 }
 

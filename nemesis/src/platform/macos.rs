@@ -72,3 +72,17 @@ impl Stat {
         })
     }
 }
+
+/// On macOS, growler does not learn the exit status of a process that is not its child.
+#[derive(Debug)]
+pub(crate) enum ExitWatch {}
+
+impl ExitWatch {
+    pub(crate) fn open(_: Pid) -> Option<Self> {
+        None
+    }
+
+    pub(crate) fn status(&self) -> Option<std::process::ExitStatus> {
+        match *self {}
+    }
+}

@@ -16,3 +16,10 @@ pub fn latest_own_exit(processes: &LocalProcesses, node: &str) -> Option<OwnExit
 pub fn own_exit_until(processes: &LocalProcesses, node: &str, time: Instant) -> Option<OwnExit> {
     processes.slots.get(node)?.own_exits().into_iter().rfind(|exit| exit.time <= time)
 }
+
+/// The id of the node's process, unless growler is ending it.
+#[must_use]
+pub fn undisturbed_pid(processes: &LocalProcesses, node: &str) -> Option<u32> {
+    let slot = processes.slots.get(node)?;
+    slot.pid().filter(|_| slot.dying().is_none())
+}

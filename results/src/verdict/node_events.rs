@@ -94,6 +94,13 @@ pub enum NodeEvent {
     },
     Exit(Exit),
     ProcessEnd(ProcessEnd),
+    /// The process that owned the node's listening socket ended, while the node's main process lived on.
+    ServerEnd {
+        node: String,
+        at: Time,
+        program: String,
+        cause: EndCause,
+    },
     /// The node was found down, or did not start, while no fault was keeping it down. It may have failed before `at`.
     FoundDown {
         node: String,
@@ -252,6 +259,18 @@ pub struct ProcessEnd {
     pub replaced: Option<Time>,
     /// When the whole node went down instead.
     pub node_down: Option<Time>,
+}
+
+/// How a supervised server ended.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum EndCause {
+    /// It died of this signal, which a program gets for its own errors.
+    Crash(String),
+    /// It ended in another way, and was restarted.
+    Exit,
+    /// It was restarted, and the kernel does not say how it ended.
+    Unknown,
 }
 
 /// A round of probes. They began together, and each was repeated until it was served or the round ended.

@@ -125,11 +125,18 @@ impl Run {
     /// Notes what growler cannot check because the whole cluster has one shared endpoint.
     fn note_unchecked(&mut self) {
         let Some(file) = self.spec.target.cluster() else { return };
-        if file.shared_endpoint.is_some() && file.has_agents() && !self.spec.faults.kinds.is_empty() {
+        let has_foreign_agents = file.has_agents() && !file.is_ours();
+        if file.shared_endpoint.is_some() && has_foreign_agents && !self.spec.faults.kinds.is_empty() {
             self.notes.warnings.push(
                 "growler assumed that the cluster's endpoint leads to the processes that `pid` names"
                     .to_owned(),
             );
+        }
+        if file.compose.is_some()
+            && self.spec.faults.kinds.iter().any(|kind| kind == "kill" || kind == "restart")
+        {
+            let warning = "kills kept unsynced writes, since containers get no disk faults; a missing fsync goes unnoticed";
+            self.notes.warnings.push(warning.to_owned());
         }
         if file.hides_replicas() {
             self.node_log.append(NodeEvent::ReplicasHidden);

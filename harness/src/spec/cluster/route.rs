@@ -92,7 +92,8 @@ impl ClusterFile {
                 continue;
             }
 
-            let has_port = matches!(node.lifecycle, Lifecycle::Process(_)) && node.ports.contains_key(CLIENT);
+            let is_ours = self.compose.is_some() || matches!(node.lifecycle, Lifecycle::Process(_));
+            let has_port = is_ours && node.ports.contains_key(CLIENT);
             // The port's protocol is unknown, so `tcp://` makes probes only connect to it.
             node.endpoint =
                 if has_port { format!("tcp://{{{{ address.{CLIENT} }}}}") } else { template.clone() };
@@ -118,7 +119,8 @@ impl ClusterFile {
     fn distinct_places(&self) -> Vec<Variables> {
         let mut members = Vec::new();
         for ((name, node), index) in self.nodes.iter().zip(1..) {
-            let ip = if self.uses(Mechanism::Namespaces) { SwitchNetwork::address(index) } else { node.ip() };
+            let has_own_network = self.uses(Mechanism::Namespaces) || self.compose.is_some();
+            let ip = if has_own_network { SwitchNetwork::address(index) } else { node.ip() };
             let address = SocketAddr::from((ip, index as u16));
             members.push(Member::new(
                 name,
@@ -215,6 +217,6 @@ impl ClusterFile {
         for member in place.members.iter_mut().chain(&mut place.peers).chain([&mut place.own]) {
             member.ip = self.nodes[&member.node].ip();
         }
-        place.fill(template).ok()
+        place.fill(template).ok().map(|url| self.as_local(url))
     }
 }

@@ -73,7 +73,8 @@ impl ClusterFile {
                 return (self.nodes.len() < 2).then(|| format!("the fault {kind} needs two nodes"));
             }
 
-            let is_possible = self.is_ours() || self.has_agents() && mechanism == Mechanism::Clocks;
+            let is_possible =
+                self.has_only_processes() || self.has_agents() && mechanism == Mechanism::Clocks;
             let nodes = if is_possible { "" } else { ", and nodes that growler starts with `run`" };
             let setting = mechanism.setting();
             return (!self.uses(mechanism)).then(|| format!("the fault {kind} needs `{setting}`{nodes}"));

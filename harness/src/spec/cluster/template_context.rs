@@ -17,7 +17,7 @@ use super::Vars;
 use super::template_engine::{render, uses_any};
 
 /// The variables whose values depend on the node for which a template is rendered.
-const OF_NODE: [&str; 8] = ["node", "index", "ip", "address", "port", "data", "log", "peers"];
+const OF_NODE: [&str; 9] = ["container", "node", "index", "ip", "address", "port", "data", "log", "peers"];
 
 /// Where a node listens, by the names of its ports.
 pub(crate) type Addresses = BTreeMap<String, SocketAddr>;
@@ -60,6 +60,11 @@ pub(crate) struct Variables {
     /// In a custom fault: an upper bound of its length, in seconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) duration: Option<u64>,
+    /// With `compose`: the name of the copy's project, and that of the node's container.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) project: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) container: Option<String>,
     /// The file's parameters.
     pub(crate) vars: Vars,
 }
@@ -92,6 +97,8 @@ impl Variables {
             joining: false,
             via: None,
             duration: None,
+            project: None,
+            container: None,
             vars: vars.clone(),
         }
     }

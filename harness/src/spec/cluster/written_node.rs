@@ -11,7 +11,7 @@ use serde::Deserialize;
 use toml::Spanned;
 
 use super::agent::{AgentKeys, parse_addresses};
-use super::{CLIENT, Commands, Condition, Lifecycle, Node, Ports, Text, Variables, signal, time};
+use super::{CLIENT, Commands, Condition, Lifecycle, Node, Ports, Text, Variables, compose, signal, time};
 
 #[derive(Debug, Clone, Deserialize)]
 #[serde(untagged, expecting = "a list of names, or a table of port numbers")]
@@ -183,24 +183,60 @@ impl WrittenNode {
         })
     }
 
+    /// The keys of the agent that controls a Compose service.
+    fn service_keys(&self, text: &Text<'_>, at: &str, place: &Variables) -> anyhow::Result<AgentKeys> {
+        let node = &place.own.node;
+        let replaced = [
+            ("run", &self.run),
+            ("agent", &self.agent),
+            ("pid", &self.pid),
+            ("cgroup", &self.cgroup),
+            ("ip", &self.ip),
+            ("logs", &self.logs),
+            ("start", &self.start),
+            ("pause", &self.pause),
+            ("resume", &self.resume),
+            ("status", &self.status),
+        ];
+        if let Some((key, _)) = replaced.iter().find(|(_, value)| value.is_some()) {
+            bail!(
+                "{at}: the node {node} is a service of `compose`, which growler controls itself: remove `{key}`"
+            );
+        }
+        if !self.has_fixed_ports() && (self.ports.is_some() || self.endpoint.is_none()) {
+            bail!(
+                "{at}: the node {node} needs its port inside the container, as in `ports = {{ client = 8000 }}`"
+            );
+        }
+
+        Ok(AgentKeys {
+            kill: text.template("kill", self.kill.clone(), place)?,
+            shutdown: text.template("shutdown", self.shutdown.clone(), place)?,
+            listen_port: self.listen_port.map(NonZeroU16::get),
+            ..compose::agent_keys()
+        })
+    }
+
     /// Validates the node. `at` is its position in the file.
     pub(super) fn checked(self, text: &Text<'_>, at: &str, place: &Variables) -> anyhow::Result<Node> {
         let (node, ports) = (&place.own.node, self.ports());
         let of = |what: &str, command| text.template(what, command, place);
+        let is_service = place.container.is_some();
         let lifecycle = match of("agent", self.agent.clone())? {
+            _ if is_service => Lifecycle::Agent(self.service_keys(text, at, place)?),
             Some(command) => Lifecycle::Agent(self.agent_keys(command, text, at, place)?),
             None => self.lifecycle(text, at, place)?,
         };
-        let endpoint = match (of("endpoint", self.endpoint)?, &lifecycle) {
-            (Some(endpoint), _) => endpoint,
-            (None, Lifecycle::Process(_)) if place.own.address.contains_key(CLIENT) => {
+        let is_ours = is_service || matches!(lifecycle, Lifecycle::Process(_));
+        let endpoint = match of("endpoint", self.endpoint)? {
+            Some(endpoint) => endpoint,
+            None if is_ours && place.own.address.contains_key(CLIENT) => {
                 format!("http://{{{{ address.{CLIENT} }}}}")
             }
-            (None, _) => bail!("{at}: the node {node} has no `endpoint` for clients"),
+            None => bail!("{at}: the node {node} has no `endpoint` for clients"),
         };
-        let has_log = matches!(lifecycle, Lifecycle::Process(_));
-        let ready = text.condition("ready", self.ready, place, has_log)?;
-        let leads = text.condition("leads", self.leads, place, has_log)?;
+        let ready = text.condition("ready", self.ready, place, is_ours)?;
+        let leads = text.condition("leads", self.leads, place, is_ours)?;
         let upgrade = of("upgrade", self.upgrade)?;
         if upgrade.is_some() && matches!(lifecycle, Lifecycle::Attached) {
             bail!("{at}: the node {node} has `upgrade` but neither `run` nor `start`");
@@ -210,6 +246,7 @@ impl WrittenNode {
             endpoint,
             ports,
             ready,
+            health_check: None,
             leads,
             alarms: self.alarms.unwrap_or_default(),
             env: self.env,

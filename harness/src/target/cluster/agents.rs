@@ -21,7 +21,7 @@ use growler_nemesis::ProxyNetwork;
 use growler_nemesis::cluster::{ClusterError, NodeName};
 use growler_nemesis::internal::{
     AgentConfig, Cgroup, ConnectError, EarlyEnd, Effect, Facility, LeaseExpiry, LogStatus, NodeLeases,
-    NodeSpec, OwnTraffic, ProcessEnd, RemoteNode,
+    NodeSpec, OwnTraffic, ProcessEnd, RemoteNode, ServerEnd,
 };
 use growler_results::test_file::command_line;
 use parking_lot::Mutex;
@@ -161,6 +161,8 @@ fn config(file: &ClusterFile, place: &Variables) -> anyhow::Result<AgentConfig> 
         shutdown_signal: node.shutdown_signal.as_str().to_owned(),
         shutdown_timeout: node.shutdown_timeout.unwrap_or(file.deadline),
         logs: fill(&keys.logs)?,
+        port: keys.listen_port.or_else(|| endpoint_port(file, place)),
+        is_owned: file.is_ours(),
         lease: file.lease,
         deadline: file.deadline,
     };
@@ -171,6 +173,11 @@ fn config(file: &ClusterFile, place: &Variables) -> anyhow::Result<AgentConfig> 
         created.with_context(|| format!("cannot create {}", log.display()))?;
     }
     Ok(AgentConfig { command: place.fill(&keys.command)?, directory: file.folder().to_owned(), log, spec })
+}
+
+fn endpoint_port(file: &ClusterFile, place: &Variables) -> Option<u16> {
+    let url = place.fill(file.own_endpoint(&place.own.node)?).ok()?;
+    reqwest::Url::parse(&url).ok()?.port_or_known_default()
 }
 
 impl Agents {
@@ -184,6 +191,17 @@ impl Agents {
         let mut all = Vec::new();
         for (name, node) in &self.nodes {
             all.extend(node.remote.take_process_ends(end).into_iter().map(|one| (name.clone(), one)));
+        }
+        all
+    }
+
+    /// The ends of supervised servers since the last call.
+    pub(super) fn take_server_ends(&self) -> Vec<(NodeName, Instant, ServerEnd)> {
+        let mut all = Vec::new();
+        for (name, node) in &self.nodes {
+            all.extend(
+                node.remote.take_server_ends().into_iter().map(|(time, end)| (name.clone(), time, end)),
+            );
         }
         all
     }

@@ -136,8 +136,8 @@ impl InFlight {
 }
 
 pub(super) struct CommandRunner {
-    file: Arc<ClusterFile>,
-    places: BTreeMap<NodeName, Variables>,
+    pub(super) file: Arc<ClusterFile>,
+    pub(super) places: BTreeMap<NodeName, Variables>,
     transport: Arc<dyn Transport>,
     pub(super) journal: Journal,
     records: Mutex<BTreeMap<NodeName, NodeRecord>>,
@@ -308,9 +308,7 @@ impl CommandRunner {
     }
 
     fn external_nodes(&self) -> Vec<&NodeName> {
-        let external =
-            self.file.nodes.iter().filter(|(_, node)| !matches!(node.lifecycle, Lifecycle::Process(_)));
-        external.map(|(name, _)| name).collect()
+        self.file.nodes.keys().filter(|node| !self.file.owns(node)).collect()
     }
 
     fn commands(&self, node: &str) -> Result<&Commands, String> {

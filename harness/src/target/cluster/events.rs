@@ -5,7 +5,9 @@ use std::time::Instant;
 use growler_nemesis::cluster::{NodeName, Processes};
 use growler_nemesis::internal::{self as nemesis, RemoteExit};
 use growler_results::internal::last_log_lines;
-use growler_results::internal::nodes::{Controller, Exit, ExitKind, NodeEvent, ProcessEnd, Setting};
+use growler_results::internal::nodes::{
+    Controller, EndCause, Exit, ExitKind, NodeEvent, ProcessEnd, Setting, Time,
+};
 
 use super::OwnCluster;
 use super::agents::{Agents, CONFIRMATION_TIME};
@@ -90,6 +92,12 @@ impl OwnCluster {
             }));
         }
 
+        let mut server_ends = self.nodes.servers.take_ends();
+        server_ends.extend(self.nodes.agents.get().into_iter().flat_map(Agents::take_server_ends));
+        events.extend(
+            server_ends.into_iter().map(|(node, time, end)| server_end(node, clock.time_of(time), end)),
+        );
+
         events.extend(self.nodes.disk_faults.take_events(clock));
         for (name, node) in &self.nodes.file.nodes {
             events.extend(self.nodes.disk_faults.take_alarms(name, &node.alarms, clock));
@@ -112,6 +120,15 @@ async fn confirmed_exits(
         () = interrupted => (),
     }
     agents.take_exits(end)
+}
+
+fn server_end(node: NodeName, at: Time, end: nemesis::ServerEnd) -> NodeEvent {
+    let cause = match end.cause {
+        nemesis::EndCause::Crash(signal) => EndCause::Crash(signal),
+        nemesis::EndCause::Exit => EndCause::Exit,
+        nemesis::EndCause::Unknown => EndCause::Unknown,
+    };
+    NodeEvent::ServerEnd { node, at, program: end.program, cause }
 }
 
 fn remote_exit(node: NodeName, exit: &RemoteExit, clock: RunClock) -> NodeEvent {

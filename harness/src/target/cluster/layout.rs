@@ -17,12 +17,16 @@ use crate::mechanism::Mechanism;
 use crate::spec::{Addresses, ClusterFile, Lifecycle, Member, Node, Variables};
 use crate::target::endpoints::addresses;
 use crate::target::ports::Ports;
+use crate::target::stack::Stack;
 
 /// The first port that growler assigns inside a namespace, where all are free.
 const FIRST_PORT: u16 = 15_001;
 
 /// The IP address of the node with this number, from 1.
-fn ip(file: &ClusterFile, index: usize) -> Ipv4Addr {
+fn ip(file: &ClusterFile, stack: Option<&Stack>, index: usize) -> Ipv4Addr {
+    if let Some(address) = stack.and_then(|stack| stack.address(file.nodes.keys().nth(index - 1)?)) {
+        return address;
+    }
     if file.uses(Mechanism::Namespaces) {
         return SwitchNetwork::address(index);
     }
@@ -31,14 +35,15 @@ fn ip(file: &ClusterFile, index: usize) -> Ipv4Addr {
 
 pub(super) fn choose_ports(
     file: &ClusterFile,
+    stack: Option<&Stack>,
     ports: &mut Ports,
 ) -> anyhow::Result<BTreeMap<NodeName, Addresses>> {
     let mut all = BTreeMap::new();
     for ((name, node), index) in file.nodes.iter().zip(1..) {
         let mut own = Addresses::new();
         for ((port, fixed), assigned) in node.ports.iter().zip(FIRST_PORT..) {
-            let address = match file.uses(Mechanism::Namespaces) {
-                true => SocketAddr::from((ip(file, index), fixed.unwrap_or(assigned))),
+            let address = match file.uses(Mechanism::Namespaces) || stack.is_some() {
+                true => SocketAddr::from((ip(file, stack, index), fixed.unwrap_or(assigned))),
                 false => ports.free().context("no free port on loopback")?,
             };
             own.insert(port.clone(), address);
@@ -51,6 +56,7 @@ pub(super) fn choose_ports(
 /// Each node's template context: its own addresses, and the other nodes' through its proxies.
 pub(super) fn places(
     file: &ClusterFile,
+    stack: Option<&Stack>,
     addresses: &BTreeMap<NodeName, Addresses>,
     network: Option<&ProxyNetwork>,
     logs: &BTreeMap<NodeName, PathBuf>,
@@ -68,13 +74,18 @@ pub(super) fn places(
                 |address: &SocketAddr| network.and_then(|n| n.way(own, node, *address)).unwrap_or(*address);
             let there = addresses.get(node).into_iter().flatten();
             let address = there.map(|(port, address)| (port.clone(), through(address))).collect_tree();
-            Member::new(node, place, ip(file, place), address)
+            Member::new(node, place, ip(file, stack, place), address)
         };
         let folder = data.join(own);
         std::fs::create_dir_all(&folder).with_context(|| format!("cannot create {}", folder.display()))?;
         let folders = [paths.of(&folder)?, paths.of(&logs[own])?, paths.of(data)?, program.clone()];
         let members = file.nodes.keys().zip(1..).map(seen).collect();
-        places.insert(own.clone(), Variables::of(members, index, folders, &file.vars));
+        let place = Variables::of(members, index, folders, &file.vars);
+        let place = match stack {
+            Some(stack) => place.in_project(&stack.name),
+            None => place,
+        };
+        places.insert(own.clone(), place);
     }
     Ok(places)
 }
@@ -98,7 +109,8 @@ pub(super) async fn proxies(
     let mut links = Vec::new();
     for (to, url) in endpoints {
         upstreams.insert(to.clone(), Upstream { addresses: addresses(url).await?, is_shared });
-        for from in ports.keys().filter(|from| *from != to) {
+        // Agents cut the links between their nodes.
+        for from in ports.keys().filter(|from| *from != to && !file.has_agents()) {
             let all = ports.get(to).into_iter().flatten();
             links.extend(all.map(|(_, target)| Link { from: from.clone(), to: to.clone(), target: *target }));
         }

@@ -118,7 +118,7 @@ impl Membership for Nodes {
         let commands = &self.file.membership;
         let lists_members = commands.members.is_some() || commands.placement.is_some();
         let expects_joining = self.file.nodes[node].is_spare || self.can_replace();
-        self.file.is_ours() && commands.join.is_some() && lists_members && expects_joining
+        self.file.has_only_processes() && commands.join.is_some() && lists_members && expects_joining
     }
 
     fn can_replace(&self) -> bool {

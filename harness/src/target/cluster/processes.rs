@@ -21,6 +21,9 @@ impl Nodes {
     async fn start_by_agent(&self, agents: &Agents, node: &str) -> Result<(), ClusterError> {
         let is_restart = agents.has_run(node);
         let _command = self.runner.interventions.command(Some(node));
+        if is_restart {
+            self.runner.starts(self.place(node)?);
+        }
         agents.start(&self.runner, &self.current_place(node)?).await?;
 
         match self.ready(node).await {
@@ -57,7 +60,10 @@ impl Processes for Nodes {
         }
 
         match self.lifecycle(node) {
-            Some(Lifecycle::Process(_)) => self.processes.kill(node).await,
+            Some(Lifecycle::Process(_)) => {
+                self.processes.kill(node).await?;
+                self.servers.confirm_kill(node).await.map_err(|why| error("kill", node, why))
+            }
             _ => self.runner.take_away(self.place(node)?, Outage::Kill).await,
         }
     }
@@ -93,7 +99,13 @@ impl Processes for Nodes {
         }
 
         match self.lifecycle(node) {
-            Some(Lifecycle::Process(_)) => self.processes.pause(node).await,
+            Some(Lifecycle::Process(_)) => {
+                self.processes.pause(node).await?;
+                self.servers
+                    .confirm_pause(node, &self.processes)
+                    .await
+                    .map_err(|why| error("pause", node, why))
+            }
             _ => self.runner.take_away(self.place(node)?, Outage::Pause).await,
         }
     }
@@ -140,7 +152,9 @@ impl Processes for Nodes {
 
         if let Some(own) = self.file.nodes.get(node).filter(|_| self.is_ours(node)) {
             let limit = own.shutdown_timeout.unwrap_or(self.file.deadline);
-            return self.processes.shut_down_with(node, own.shutdown_signal, limit).await;
+            let shutdown = self.processes.shut_down_with(node, own.shutdown_signal, limit).await?;
+            self.servers.confirm_kill(node).await.map_err(|why| error("shut down", node, why))?;
+            return Ok(shutdown);
         }
         // Only the command knows how it ended the node.
         self.runner.take_away(self.place(node)?, Outage::Shutdown).await?;
@@ -168,6 +182,6 @@ impl Processes for Nodes {
     }
 
     fn is_ours(&self, node: &str) -> bool {
-        matches!(self.lifecycle(node), Some(Lifecycle::Process(_)))
+        self.file.owns(node)
     }
 }

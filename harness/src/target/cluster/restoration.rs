@@ -140,6 +140,9 @@ impl Nodes {
         if let Some(agents) = self.agents.get() {
             agents.close().await;
         }
+        if let Some(stack) = &self.stack {
+            troubles.extend(stack.remove().await.err().map(|e| e.to_string()));
+        }
 
         troubles.extend(self.processes.shutdown().await.err().map(|e| e.to_string()));
         troubles.extend(self.runner.tear_down().await.err());

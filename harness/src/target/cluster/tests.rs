@@ -60,6 +60,8 @@ fn nodes(file: &Arc<ClusterFile>, hosts: &Arc<Hosts>, journal: Journal) -> Arc<N
         agents: OnceLock::new(),
         network: None,
         disk_faults: Arc::default(),
+        servers: super::LocalServers::default(),
+        stack: None,
         sandbox,
     })
 }

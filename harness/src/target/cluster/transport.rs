@@ -16,6 +16,7 @@ use nix::errno::Errno;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
+use super::port_probe::{Reply, probe};
 use crate::platform::supervisor::{DaemonStarter, shell};
 use crate::spec::ClusterFile;
 use crate::target::endpoints::resolve;
@@ -107,6 +108,11 @@ pub(super) trait Transport: Send + Sync {
 
     async fn contact(&self, url: &str) -> Contact;
 
+    /// Whether a server gives an HTTP response on a new connection.
+    async fn responds(&self, url: &str) -> bool {
+        self.contact(url).await == Contact::Responds
+    }
+
     /// The body of a successful response.
     async fn page(&self, url: &str) -> Result<String, Failure>;
 }
@@ -134,7 +140,10 @@ impl Shell {
             file: Arc::clone(file),
             scratch: scratch.to_owned(),
             outputs: AtomicU64::default(),
-            http: ProbeClient::new(switch.as_ref().map(|_| SwitchNetwork::CONTROL.into())),
+            http: match file.compose {
+                Some(_) => ProbeClient::without_proxy(),
+                None => ProbeClient::new(switch.as_ref().map(|_| SwitchNetwork::CONTROL.into())),
+            },
             switch,
         }
     }
@@ -240,6 +249,10 @@ impl Transport for Shell {
             Err(e) if e.is_timeout() => Contact::Silent,
             Err(_) => self.connect(url).await,
         }
+    }
+
+    async fn responds(&self, url: &str) -> bool {
+        probe(url).await == Reply::Response
     }
 
     async fn page(&self, url: &str) -> Result<String, Failure> {

@@ -2,7 +2,7 @@
 //!
 //! The node is down if `pid` prints nothing, `0` or a dead process, or exits with 1 and no message, as `pgrep` does. After
 //! any other failure, its state is unknown. `pid` runs before each kill, shutdown, pause and skew, and every one to four
-//! seconds. A detached process escapes faults until it has been seen there; a cgroup has no such gap.
+//! seconds; for a container, only at each start. A detached process escapes faults until it has been seen there; a cgroup has no such gap.
 //!
 //! To follow a node of several processes, read this module, `host/members.rs` (which is the manager),
 //! `agent/companion_log.rs`.

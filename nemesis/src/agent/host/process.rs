@@ -36,6 +36,13 @@ impl Process {
         String::from_utf8_lossy(&status).lines().any(|line| line.starts_with("State:\tT"))
     }
 
+    /// Whether it is process 1 of a PID namespace below the agent's.
+    pub(super) fn is_container_init(self) -> bool {
+        let status = fs::read(format!("/proc/{}/status", self.pid)).unwrap_or_default();
+        let is_init = |line: &str| line.starts_with("NSpid:") && line.ends_with("\t1");
+        self.pid != 1 && String::from_utf8_lossy(&status).lines().any(is_init)
+    }
+
     /// Does nothing if it has ended. Without a signal, only tests the permission.
     pub(crate) fn signal(self, signal: impl Into<Option<Signal>>) -> Result<(), String> {
         if !self.is_alive() {

@@ -1,5 +1,6 @@
 //! Finds, stops, starts and pauses a node: the processes that `pid` and `cgroup` name, and their descendants.
 
+mod server;
 mod start;
 
 use std::collections::BTreeSet;
@@ -56,6 +57,8 @@ struct Seen {
     roots: Vec<String>,
     /// Whether `start` has been seen to work. Until then, a node that stays down may only show a wrong command.
     has_started: bool,
+    /// Whether the node has been seen to listen on the port of its endpoint.
+    listens_on_port: bool,
 }
 
 impl Seen {
@@ -80,7 +83,8 @@ pub(crate) struct Service {
 impl Service {
     pub(super) fn new(spec: NodeSpec, journal: Arc<Journal>) -> Self {
         let members = Members::with_subordinates(journal.entries().detached);
-        Self { spec, journal, seen: Mutex::new(Seen { members, ..Seen::default() }) }
+        let seen = Seen { members, has_started: spec.is_owned, ..Seen::default() };
+        Self { spec, journal, seen: Mutex::new(seen) }
     }
 
     /// The main process of the latest lookup, if it is still alive.
@@ -177,7 +181,7 @@ impl Service {
     /// The same, and finds the processes that have started since the latest lookup.
     pub(super) async fn find_all(&self) -> Result<Option<Process>, String> {
         // `pid` may ask the node, which cannot respond while it is paused.
-        if self.is_paused() {
+        if self.is_paused() || self.is_whole_container() {
             return self.find().await;
         }
 
@@ -185,6 +189,19 @@ impl Service {
             Err(e) if self.has_several() || self.main().is_none() => Err(e.to_string()),
             _ => Ok(self.main()),
         }
+    }
+
+    /// Whether `pid` has only ever named the first process of a container. All others descend from that one, so `pid` has nothing
+    /// to add while it lives.
+    fn is_whole_container(&self) -> bool {
+        !self.has_several()
+            && self.spec.cgroup.is_none()
+            && self.main().is_some_and(Process::is_container_init)
+    }
+
+    /// The main process. It runs `pid` only if the node may have other processes than that one's descendants.
+    pub(super) async fn find_cheaply(&self) -> Result<Option<Process>, String> {
+        if self.has_several() { self.find_all().await } else { self.find().await }
     }
 
     fn is_paused(&self) -> bool {

@@ -19,7 +19,7 @@
 //! that stays down after `start` has crashed if that agent has started it before; otherwise the command may be wrong.
 //!
 //! If another of its processes is missing for `deadline`, the result is `node-crashed` if growler started all nodes, and
-//! otherwise `environment`.
+//! otherwise `environment`. A server under a supervisor has crashed only if it died of a signal such as SIGSEGV.
 
 use std::time::Duration;
 
@@ -30,7 +30,7 @@ use super::{Cover, Downtime, Excuse, Log, NodeVerdict};
 use crate::text::words::{counted, seconds};
 use crate::verdict::Crash;
 use crate::verdict::node_events::{
-    Action, Controller, Exit, ExitKind, Intervention, NodeEvent, Period, ProcessEnd, Time,
+    Action, Controller, EndCause, Exit, ExitKind, Intervention, NodeEvent, Period, ProcessEnd, Time,
 };
 
 /// How long after a command its new process may be found.
@@ -39,6 +39,9 @@ const RETURN_LAG: Duration = Duration::from_secs(5);
 /// A child's exit is timed by the thread that reaps it, which may be this late. If a restarted process dies so soon, the
 /// nemesis finds it down.
 const REAPED_WITHIN: Duration = Duration::from_millis(250);
+
+/// A supervised server is polled, so its end may be reported this late.
+const SERVER_END_LAG: Duration = Duration::from_secs(1);
 
 /// What one event means for its run.
 #[derive(Debug)]
@@ -142,6 +145,11 @@ fn failure(event: &NodeEvent, name: &str, interventions: &[&Intervention], log: 
             down: Some(Period { from: end.noticed, until: end.replaced.or(end.node_down) }),
             judgement: judge_process_end(end, interventions, log),
         }),
+        NodeEvent::ServerEnd { node, at, program, cause } if node == name => Some(Failure {
+            at: *at,
+            down: None,
+            judgement: judge_server_end(*at, program, cause, interventions),
+        }),
         // An agent reports the exit itself, with its circumstances.
         NodeEvent::FoundDown { node, at, reason }
             if node == name && log.controller(node) != Controller::Agent =>
@@ -209,6 +217,35 @@ fn was_found_down(exit: &Exit, log: &Log<'_>) -> bool {
     log.events.iter().any(
         |event| matches!(event, NodeEvent::FoundDown { node, at, .. } if *node == exit.node && is_close(*at)),
     )
+}
+
+fn judge_server_end(at: Time, program: &str, cause: &EndCause, interventions: &[&Intervention]) -> Judgement {
+    let is_recent = |one: &&&Intervention| {
+        one.period.from <= at && one.period.until.is_none_or(|until| at.since(until) <= SERVER_END_LAG)
+    };
+    let mut recent = interventions.iter().filter(is_recent).map(|one| &one.action);
+
+    match cause {
+        EndCause::Exit => Judgement::Restart,
+        EndCause::Unknown => Judgement::Note(format!(
+            "had a restart of its server process `{program}`; growler needs Linux 6.15 to tell whether that crashed"
+        )),
+        EndCause::Crash(signal) => {
+            let clause = format!("its server process `{program}` died of {signal}");
+            if has_disk_fault(interventions, at, SERVER_END_LAG) {
+                Judgement::Allowed(clause)
+            } else if recent.any(may_end_server) {
+                Judgement::Restart
+            } else {
+                Judgement::Crash(Cause::Seen(clause))
+            }
+        }
+    }
+}
+
+/// A custom fault may send any signal, and a node that changes its membership may refuse to run.
+fn may_end_server(action: &Action) -> bool {
+    matches!(action, Action::CustomFault(_) | Action::Join | Action::Replace | Action::Leave)
 }
 
 /// The manager has `deadline` to replace a process, once no fault is in its way.

@@ -73,7 +73,10 @@ pub(super) struct Ports {
 impl Ports {
     /// `None` if a node is on another machine.
     pub(super) fn of(system: &System) -> Option<Self> {
-        let (mut numbers, is_foreign) = (BTreeSet::new(), system.is_foreign());
+        // Containers do not descend from growler either.
+        let is_foreign =
+            system.is_foreign() || system.own_cluster().is_some_and(|cluster| cluster.file().has_agents());
+        let mut numbers = BTreeSet::new();
         // The bundled nodes are children. Other nodes that growler starts may have addresses in namespaces.
         for endpoint in system.endpoints().iter().filter(|_| !matches!(system, System::Bundled(_))) {
             let url = reqwest::Url::parse(&endpoint.url).ok().filter(|_| endpoint.is_loopback());

@@ -60,6 +60,11 @@ impl Agents {
     }
 
     pub(super) async fn check_identity(&self, name: &str) -> Result<(), String> {
+        // For a stack of its own, growler has written `pid` itself.
+        if self.file.is_ours() {
+            return Ok(());
+        }
+
         let node = &self.nodes[name];
         let listen_port = self.file.nodes[name].agent().and_then(|keys| keys.listen_port);
 

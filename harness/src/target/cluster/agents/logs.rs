@@ -64,7 +64,7 @@ impl AgentNode {
             Some(LogProblem::PartialLine)
         } else if was_interrupted {
             Some(LogProblem::Interruption)
-        } else if !log.has_printed && status.pid().is_some() {
+        } else if !log.has_printed && status.pid().is_some() && !self.config.spec.is_owned {
             Some(LogProblem::Silence)
         } else {
             None

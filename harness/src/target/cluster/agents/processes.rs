@@ -108,6 +108,10 @@ impl Agents {
         };
 
         self.probe_outage(node);
+        // The address of a dead container is silent. Refused connections tell its clients that their requests have failed.
+        if let Some(proxies) = self.proxies.as_ref().filter(|_| self.file.is_ours()) {
+            proxies.node_down(name);
+        }
 
         let signal = killed.map(|_| self.file.nodes[name].shutdown_signal.as_str());
         Ok(Shutdown { signal, exit_code: None, killed })
@@ -170,6 +174,9 @@ impl Agents {
         if is_first && listens != Ok(true) {
             let why = match self.own_endpoint(node) {
                 _ if listens.is_ok() => "it exited before it listened",
+                Some(_) if self.file.is_ours() => {
+                    "its port accepts no connections; check `ports`, and that the server listens on more than loopback"
+                }
                 Some(_) => "its endpoint does not listen",
                 None => "the process that `pid` names does not listen, or not on `listen-port`",
             };
@@ -188,6 +195,13 @@ impl Agents {
             return Ok(());
         }
 
+        let name = &node.config.spec.name;
+        let is_spare = self.file.nodes[name].is_spare;
+        if self.file.is_ours() {
+            // Compose has started the founders, and a second start would hide a crash. The whole stack is removed at the end.
+            return if is_spare { node.remote.start().await } else { Err(node.with_log_hint("it exited")) };
+        }
+
         if self.responds(node).await {
             return Err(format!(
                 "its endpoint responds, but `{}` names no live process",
@@ -195,8 +209,6 @@ impl Agents {
             ));
         }
 
-        let name = &node.config.spec.name;
-        let is_spare = self.file.nodes[name].is_spare;
         let began = Instant::now();
         let started = node.remote.start().await;
         if node.remote.take_stayed_down() {

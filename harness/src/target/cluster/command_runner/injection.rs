@@ -45,9 +45,22 @@ impl CommandRunner {
         self.write_ahead(&outage.entry(node), &undo)?;
         self.send(outage.action(), &command, &mut in_flight.injection).await?;
         self.verify(node, &command, wanted).await?;
+        if commands.status.is_some() && self.responds(place).await {
+            let action = outage.action();
+            return Err(format!(
+                "its endpoint kept responding, so `{action}` and `status` probably miss the server"
+            ));
+        }
 
         self.record(node).faulted = Some(wanted);
         Ok(())
+    }
+
+    /// Whether the node responds at an endpoint of its own.
+    async fn responds(&self, place: &Variables) -> bool {
+        let url = self.file.own_endpoint(&place.own.node).and_then(|endpoint| place.fill(endpoint).ok());
+        let Some(url) = url else { return false };
+        self.transport.responds(&url).await
     }
 
     pub(super) fn write_ahead(&self, entry: &str, undo: &str) -> Result<(), String> {

@@ -11,10 +11,9 @@ use tokio::time::{sleep, timeout};
 
 use crate::target::cluster::agents::{AgentNode, Agents};
 use crate::target::cluster::node_state::Unhealthy;
+use crate::target::cluster::port_probe::{Reply, probe};
 use crate::target::endpoints::{find, resolve};
-use crate::target::probe_client;
 
-const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 const POLL: Duration = Duration::from_millis(50);
 
@@ -31,11 +30,10 @@ impl Agents {
         &self,
         node: &AgentNode,
     ) -> impl Future<Output = bool> + use<> {
-        let request =
-            self.own_endpoint(node).map(|url| probe_client::direct().get(url).timeout(RESPONSE_TIMEOUT));
+        let reply = self.own_endpoint(node).map(probe);
         async {
-            let Some(request) = request else { return false };
-            request.send().await.is_ok_and(|response| !matches!(response.status().as_u16(), 502..=504))
+            let Some(reply) = reply else { return false };
+            reply.await == Reply::Response
         }
     }
 

@@ -1,0 +1,177 @@
+//! Runs Docker's client. Docker runs the containers, and Compose parses the compose file.
+
+use std::ffi::OsStr;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, anyhow, ensure};
+use serde_json::Value;
+use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWriteExt, BufReader};
+
+use crate::platform::supervisor::DaemonStarter;
+use crate::terminal::say;
+
+/// How long a command may take, unless it shows progress.
+const TIMEOUT: Duration = Duration::from_secs(120);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(3);
+/// How many of a command's last lines are kept, and how many an error quotes.
+const LINES_KEPT: usize = 200;
+const LINES_QUOTED: usize = 3;
+const LINE_MAX: u64 = 4096;
+
+/// A command of Docker's client. It is killed if its future is dropped, and Ctrl-C does not reach it.
+pub(crate) struct Docker {
+    command: Command,
+    input: Vec<u8>,
+    shows_progress: bool,
+}
+
+/// What a command that succeeded has printed.
+pub(crate) struct Printed {
+    pub(crate) stdout: String,
+    /// The last lines of standard error.
+    pub(crate) stderr: Vec<String>,
+}
+
+/// A command that begins with these words, which spaces separate.
+pub(crate) fn docker(words: &str) -> Docker {
+    let mut command = Command::new("docker");
+    command.args(words.split(' ')).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    Docker { command, input: Vec::new(), shows_progress: false }
+}
+
+impl Docker {
+    pub(crate) fn args(mut self, arguments: impl IntoIterator<Item = impl AsRef<OsStr>>) -> Self {
+        self.command.args(arguments);
+        self
+    }
+
+    pub(crate) fn input(self, input: Vec<u8>) -> Self {
+        Self { input, ..self }
+    }
+
+    /// Lets it take any time, and prints its latest line every few seconds.
+    pub(crate) fn showing_progress(self) -> Self {
+        Self { shows_progress: true, ..self }
+    }
+
+    /// Starts it, with a pipe for each standard stream.
+    pub(crate) fn spawn(self) -> anyhow::Result<DaemonStarter> {
+        DaemonStarter::spawn(self.command)
+            .context("cannot run `docker`; install Docker and its Compose plugin")
+    }
+
+    /// Runs it, and returns its standard output. An error is Docker's own message.
+    pub(crate) async fn output(self) -> anyhow::Result<String> {
+        Ok(self.run().await?.stdout)
+    }
+
+    /// The words of its output, such as a list of ids.
+    pub(crate) async fn words(self) -> anyhow::Result<Vec<String>> {
+        Ok(self.output().await?.split_whitespace().map(str::to_owned).collect())
+    }
+
+    pub(crate) async fn json(self) -> anyhow::Result<Value> {
+        serde_json::from_str(&self.output().await?).context("Docker printed no valid JSON")
+    }
+
+    pub(crate) async fn run(self) -> anyhow::Result<Printed> {
+        if self.shows_progress {
+            return self.run_without_limit().await;
+        }
+        let finished = tokio::time::timeout(TIMEOUT, self.run_without_limit()).await;
+        finished.map_err(|_| anyhow!("Docker did not respond within {TIMEOUT:?}"))?
+    }
+
+    async fn run_without_limit(mut self) -> anyhow::Result<Printed> {
+        let input = std::mem::take(&mut self.input);
+        let shows_progress = self.shows_progress;
+        let mut process = self.spawn()?;
+        let child = &mut process.child;
+        let (Some(mut stdin), Some(mut stdout), Some(stderr)) =
+            (child.stdin.take(), child.stdout.take(), child.stderr.take())
+        else {
+            unreachable!("all three are pipes")
+        };
+
+        // If it exits without reading its input, its own message says why.
+        let write = async move { drop(stdin.write_all(&input).await) };
+        let read = async {
+            if shows_progress {
+                return Ok(last_lines(stdout, true).await.join("\n"));
+            }
+            let mut bytes = Vec::new();
+            stdout.read_to_end(&mut bytes).await.map(|_| String::from_utf8_lossy(&bytes).into_owned())
+        };
+        let ((), stdout, stderr) = tokio::join!(write, read, last_lines(stderr, shows_progress));
+
+        let status = child.wait().await?;
+        ensure!(status.success(), "Docker failed ({status}): {}", message(&stderr));
+        Ok(Printed { stdout: stdout?.trim().to_owned(), stderr })
+    }
+}
+
+/// Reads a stream to its end, and returns its last lines that are not empty.
+pub(crate) async fn last_lines(stream: impl AsyncRead + Unpin, shows_progress: bool) -> Vec<String> {
+    let mut stream = BufReader::new(stream);
+    let mut lines = Vec::new();
+    let mut shown = Instant::now();
+    loop {
+        let mut bytes = Vec::new();
+        if (&mut stream).take(LINE_MAX).read_until(b'\n', &mut bytes).await.unwrap_or(0) == 0 {
+            return lines;
+        }
+        let line = String::from_utf8_lossy(&bytes).trim().to_owned();
+        if line.is_empty() {
+            continue;
+        }
+
+        if shows_progress && shown.elapsed() >= PROGRESS_INTERVAL {
+            say(&format!("docker: {line}"));
+            shown = Instant::now();
+        }
+        if lines.len() == LINES_KEPT {
+            lines.remove(0);
+        }
+        lines.push(line);
+    }
+}
+
+/// The last few lines as one, without Compose's lines of progress.
+pub(crate) fn message(lines: &[String]) -> String {
+    let is_progress =
+        |line: &str| ["Container ", "Network ", "Volume "].iter().any(|start| line.starts_with(start));
+    let lines: Vec<&str> = lines.iter().map(String::as_str).filter(|line| !is_progress(line)).collect();
+    lines[lines.len().saturating_sub(LINES_QUOTED)..].join("; ")
+}
+
+/// The project of a compose file, with its variables, paths and defaults resolved by Compose. This needs no engine.
+pub(crate) async fn read_project(file: &Path) -> anyhow::Result<Value> {
+    if let Err(e) = docker("compose version").run().await {
+        return Err(e.context("a compose file needs `docker compose`, version 2 or later"));
+    }
+
+    let mut command = docker("compose");
+    for file in [file.to_owned()].into_iter().chain(override_file(file)) {
+        command = command.args([OsStr::new("--file"), file.as_os_str()]);
+    }
+    command.args(["config", "--format", "json"]).json().await.with_context(|| file.display().to_string())
+}
+
+/// The file that `docker compose up` would merge into this one, if there is any.
+fn override_file(file: &Path) -> Option<PathBuf> {
+    let stem = file.file_stem()?.to_str().filter(|stem| ["compose", "docker-compose"].contains(stem))?;
+    let candidates =
+        ["yaml", "yml"].map(|extension| file.with_file_name(format!("{stem}.override.{extension}")));
+    candidates.into_iter().find(|candidate| candidate.is_file())
+}
+
+/// Runs Docker's commands from code that is not async, whether or not its thread belongs to a runtime.
+pub(crate) fn block_on<T: Send>(work: impl Future<Output = anyhow::Result<T>> + Send) -> anyhow::Result<T> {
+    std::thread::scope(|scope| {
+        let run = || tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(work);
+        let thread = std::thread::Builder::new().spawn_scoped(scope, run)?;
+        thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    })
+}

@@ -1,0 +1,69 @@
+//! Cluster files with `compose`, whose nodes are the services of a compose file. Growler runs a throw-away copy of that stack,
+//! and controls each node through an agent in a helper container.
+
+pub(super) mod starter;
+
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use super::agent::AgentKeys;
+use super::{ClusterFile, Variables};
+
+/// Nobody else depends on the stack, so a lease need only outlast the stalls of a busy machine.
+pub(super) const LEASE: Duration = Duration::from_secs(60);
+
+const AGENT: &str = "exec docker exec --interactive {{ project }}_helper growler agent";
+const PID: &str = "docker container inspect --format {% raw %}'{{.State.Pid}}'{% endraw %} {{ container }}";
+/// `docker start` does nothing until the engine has noticed the container's death.
+const START: &str = "docker wait {{ container }} && docker start {{ container }}";
+/// `docker logs` ends with its container, so it runs once now, and once for each later start.
+const LOGS: &str =
+    "{ echo; docker events --filter container={{ container }} --filter event=start; } | while read -r _; do
+  started=$(docker container inspect --format {% raw %}'{{.State.StartedAt}}'{% endraw %} {{ container }})
+  docker logs --follow --since \"$started\" {{ container }}
+done";
+
+/// The commands of a service's agent. They run in the helper container.
+pub(super) fn agent_keys() -> AgentKeys {
+    AgentKeys {
+        command: AGENT.to_owned(),
+        pid: PID.to_owned(),
+        cgroup: None,
+        start: START.to_owned(),
+        kill: None,
+        shutdown: None,
+        logs: Some(LOGS.to_owned()),
+        listen_port: None,
+        addresses: Vec::new(),
+    }
+}
+
+/// The name of a service's container in the copy.
+pub(crate) fn container_name(project: &str, service: &str) -> String {
+    format!("{project}-{service}")
+}
+
+impl Variables {
+    /// Adds the variables of a service in this Compose project.
+    pub(crate) fn in_project(self, project: &str) -> Self {
+        let container = container_name(project, &self.own.node);
+        Self { project: Some(project.to_owned()), container: Some(container), ..self }
+    }
+}
+
+impl ClusterFile {
+    /// An endpoint as the checks for remote hosts must see it. That of a stack is always on this machine, whatever service it names.
+    pub(super) fn as_local(&self, url: String) -> String {
+        let on_loopback = || with_host(&url, Ipv4Addr::LOCALHOST);
+        self.compose.as_ref().and_then(|_| on_loopback()).unwrap_or(url)
+    }
+}
+
+/// The URL with another host. None if it is no URL with a host.
+pub(crate) fn with_host(url: &str, host: Ipv4Addr) -> Option<String> {
+    let mut parsed = reqwest::Url::parse(url).ok()?;
+    parsed.set_ip_host(host.into()).ok()?;
+    // The parser adds a slash to an empty path.
+    let text = parsed.as_str();
+    Some(if url.ends_with('/') { text } else { text.trim_end_matches('/') }.to_owned())
+}

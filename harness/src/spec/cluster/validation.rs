@@ -1,0 +1,102 @@
+//! Validates the sections of a cluster file against its nodes.
+
+use std::collections::BTreeMap;
+
+use anyhow::{Context, bail};
+use growler_nemesis::network::switch::SwitchNetwork;
+use growler_results::internal::values::is_name_character;
+
+use super::agent::have_agents;
+use super::{Lifecycle, Maintenance, NetworkKind, Node, Ports, Text, Variables, Written, are_processes};
+use crate::mechanism::Mechanism;
+
+impl Written {
+    /// Validates the nodes. `example` gives the variables of the node at an index.
+    pub(super) fn nodes(
+        &self,
+        text: &Text<'_>,
+        example: impl Fn(usize, &Ports) -> Variables,
+    ) -> anyhow::Result<BTreeMap<String, Node>> {
+        let defaults = self.node.clone().or_endpoint(self.endpoint.clone());
+        let mut nodes = BTreeMap::new();
+        for (index, (name, own)) in self.nodes.iter().enumerate() {
+            let (at, name) = (text.at(name), name.get_ref());
+            let is_plain = name.chars().all(|c| is_name_character(c) || "-_.".contains(c));
+            // A name is a directory, and an argument of commands.
+            let is_misread = matches!(name.as_str(), "" | "." | "..") || name.starts_with('-');
+            if !is_plain || is_misread || name == growler_nemesis::cluster::CLIENTS {
+                bail!("{at}: a node cannot be called `{name}`: use letters, digits and inner hyphens");
+            }
+            let node = own.clone().over(defaults.clone());
+            if node.has_fixed_ports() && self.network == NetworkKind::Proxies && self.compose.is_none() {
+                bail!("{at}: fixed ports need `{}` or `compose`", Mechanism::Namespaces.setting());
+            }
+            let place = example(index, &node.ports());
+            nodes.insert(name.clone(), node.checked(text, &at, &place)?);
+        }
+        Ok(nodes)
+    }
+
+    /// Validates the custom faults, for every node that they may target.
+    pub(super) fn check_faults(
+        &self,
+        text: &Text<'_>,
+        nodes: &BTreeMap<String, Node>,
+        example: impl Fn(usize, &Ports) -> Variables,
+    ) -> anyhow::Result<()> {
+        for (name, fault) in &self.faults {
+            let targets = if fault.get_ref().is_per_node() { nodes.len() } else { 1 };
+            for (index, node) in nodes.values().enumerate().take(targets) {
+                let has_log = self.compose.is_some() || matches!(node.lifecycle, Lifecycle::Process(_));
+                let checked = fault.get_ref().check(&example(index, &node.ports), has_log);
+                checked.with_context(|| format!("{}: faults.{name}", text.at(fault)))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Validates the maintenance commands, for every node.
+    pub(super) fn maintenance(
+        &self,
+        text: &Text<'_>,
+        nodes: &BTreeMap<String, Node>,
+        example: impl Fn(usize, &Ports) -> Variables,
+    ) -> anyhow::Result<BTreeMap<String, Maintenance>> {
+        let mut commands = BTreeMap::new();
+        for (name, command) in &self.maintenance {
+            for (index, node) in nodes.values().enumerate() {
+                let checked = command.get_ref().check(&example(index, &node.ports), self.disks);
+                checked.with_context(|| format!("{}: maintenance.{name}", text.at(command)))?;
+            }
+            commands.insert(name.clone(), command.get_ref().clone());
+        }
+        Ok(commands)
+    }
+
+    /// The mechanisms that the file opts into, if its nodes can have them.
+    pub(super) fn mechanisms(
+        &self,
+        text: &Text<'_>,
+        nodes: &BTreeMap<String, Node>,
+    ) -> anyhow::Result<Vec<Mechanism>> {
+        let opted = [
+            (Mechanism::Namespaces, self.network == NetworkKind::Namespaces),
+            (Mechanism::Clocks, self.clocks),
+            (Mechanism::Disks, self.disks),
+        ];
+        let mechanisms: Vec<_> =
+            opted.into_iter().filter_map(|(mechanism, on)| on.then_some(mechanism)).collect();
+        let by_agents = have_agents(nodes).then_some(Mechanism::Clocks);
+        let local = mechanisms.iter().find(|mechanism| Some(**mechanism) != by_agents);
+        if let Some(mechanism) = local.filter(|_| !are_processes(nodes)) {
+            bail!("{}: `{}` needs `run` for every node", text.name, mechanism.setting());
+        }
+        if self.network == NetworkKind::Namespaces && nodes.len() > SwitchNetwork::MAX_NODES {
+            bail!("{}: namespaces hold at most {} nodes", text.name, SwitchNetwork::MAX_NODES);
+        }
+        if let Some(patterns) = self.corrupt_files.as_ref().filter(|_| !self.disks) {
+            bail!("{}: `corrupt-files` needs `{}`", text.at(patterns), Mechanism::Disks.setting());
+        }
+        Ok(mechanisms)
+    }
+}

@@ -1,0 +1,31 @@
+//! Starts the stack of a cluster file with `compose`. From then on, its nodes are those of any cluster with agents.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use super::command_runner::CommandRunner;
+use crate::spec::ClusterFile;
+use crate::target::stack::Stack;
+
+impl CommandRunner {
+    /// Runs `set-up`, which may build an image or write files, and then starts the stack. Returns the runner with the completed file.
+    pub(super) async fn start_stack(mut self, stack: &Stack, logs: &Path) -> anyhow::Result<Self> {
+        let started = async {
+            self.set_up().await.map_err(anyhow::Error::msg)?;
+            stack.start(&self.file, &self.places, logs).await
+        };
+
+        match started.await {
+            // Neither command may run again before the agents connect.
+            Ok(file) => self.file = Arc::new(ClusterFile { set_up: None, exists: None, ..file }),
+            Err(e) => {
+                let troubles =
+                    [stack.remove().await.err().map(|e| e.to_string()), self.tear_down().await.err()];
+                let all: Vec<_> =
+                    [format!("{e:#}")].into_iter().chain(troubles.into_iter().flatten()).collect();
+                anyhow::bail!("{}", self.file.vars.secrets().redact_output(&all.join("; ")));
+            }
+        }
+        Ok(self)
+    }
+}

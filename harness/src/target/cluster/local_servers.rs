@@ -1,0 +1,118 @@
+//! The servers behind the nodes that have `run`. Growler signals the process that `run` starts, which may be a wrapper or a
+//! supervisor instead of the server.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+
+use growler_nemesis::LocalProcesses;
+use growler_nemesis::cluster::{NodeName, Processes};
+use growler_nemesis::internal::{ServerEnd, ServerWatch, find_server, undisturbed_pid};
+use parking_lot::Mutex;
+use tokio_util::task::AbortOnDropHandle;
+
+use super::port_probe::{PortKind, probe};
+use crate::mechanism::Mechanism;
+use crate::spec::{CLIENT, ClusterFile, Lifecycle, Variables};
+
+const WRAPPER: &str = "its port kept responding, so `run` is probably a wrapper, such as Docker's client; start the server \
+                       itself with `exec`, or use `compose` or `agent`";
+/// A socket may outlast its killed process for a moment.
+const CLOSE_TIME: Duration = Duration::from_millis(100);
+
+/// Where a node itself listens.
+struct OwnPort {
+    url: String,
+    number: Option<u16>,
+    kind: PortKind,
+}
+
+impl OwnPort {
+    fn of(file: &ClusterFile, place: &Variables) -> Option<Self> {
+        if let Some(address) = place.own.address.get(CLIENT) {
+            let url = format!("http://{address}");
+            return Some(Self { url, number: Some(address.port()), kind: PortKind::Assigned });
+        }
+
+        let url = place.fill(file.own_endpoint(&place.own.node)?).ok()?;
+        let number = reqwest::Url::parse(&url).ok()?.port_or_known_default();
+        Some(Self { url, number, kind: PortKind::Endpoint })
+    }
+}
+
+type Ends = Arc<Mutex<Vec<(NodeName, Instant, ServerEnd)>>>;
+
+#[cfg_attr(test, derive(Default))]
+pub(super) struct LocalServers {
+    /// The ports at which faults are confirmed.
+    ports: BTreeMap<NodeName, OwnPort>,
+    ends: Ends,
+    _watches: Vec<AbortOnDropHandle<()>>,
+}
+
+impl LocalServers {
+    pub(super) fn watch(
+        file: &ClusterFile,
+        places: &BTreeMap<NodeName, Variables>,
+        processes: &Arc<LocalProcesses>,
+    ) -> Self {
+        let ends = Ends::default();
+        let mut ports = BTreeMap::new();
+        let mut watches = Vec::new();
+        for (name, _) in file.nodes.iter().filter(|(_, node)| matches!(node.lifecycle, Lifecycle::Process(_)))
+        {
+            let port = OwnPort::of(file, &places[name]);
+            let number = port.as_ref().and_then(|port| port.number);
+            let watching = watch(name.clone(), number, Arc::downgrade(processes), Arc::clone(&ends));
+            watches.push(AbortOnDropHandle::new(tokio::spawn(watching)));
+
+            // No process escapes the signals to a namespace, and no other can listen in it.
+            if let Some(port) = port.filter(|_| !file.uses(Mechanism::Namespaces)) {
+                ports.insert(name.clone(), port);
+            }
+        }
+        Self { ports, ends, _watches: watches }
+    }
+
+    /// The ends of supervised servers since the last call.
+    pub(super) fn take_ends(&self) -> Vec<(NodeName, Instant, ServerEnd)> {
+        std::mem::take(&mut self.ends.lock())
+    }
+
+    /// Fails if the server has survived the end of the node's processes.
+    pub(super) async fn confirm_kill(&self, node: &str) -> Result<(), &'static str> {
+        let Some(port) = self.ports.get(node) else { return Ok(()) };
+        if !probe(&port.url).await.survives_kill(port.kind) {
+            return Ok(());
+        }
+
+        tokio::time::sleep(CLOSE_TIME).await;
+        if probe(&port.url).await.survives_kill(port.kind) { Err(WRAPPER) } else { Ok(()) }
+    }
+
+    /// Fails if the server responds although the node's processes are paused.
+    pub(super) async fn confirm_pause(
+        &self,
+        node: &str,
+        processes: &LocalProcesses,
+    ) -> Result<(), &'static str> {
+        let Some((port, main)) = self.ports.get(node).zip(processes.pid(node)) else { return Ok(()) };
+        // If a paused process owns the port, a probe would only wait for its timeout, and delay the fault.
+        if find_server(main, port.number).is_some() {
+            return Ok(());
+        }
+
+        if probe(&port.url).await.survives_pause(port.kind) { Err(WRAPPER) } else { Ok(()) }
+    }
+}
+
+/// The reference to the processes is weak, since dropping them is what kills them.
+async fn watch(node: NodeName, port: Option<u16>, processes: Weak<LocalProcesses>, ends: Ends) {
+    let mut watch = ServerWatch::default();
+    while let Some(main) = processes.upgrade().map(|processes| undisturbed_pid(&processes, &node)) {
+        if let Some(end) = watch.poll(main, port) {
+            ends.lock().push((node.clone(), Instant::now(), end));
+        }
+        tokio::time::sleep(ServerWatch::INTERVAL).await;
+    }
+}

@@ -1,0 +1,177 @@
+//! A throw-away copy of a Compose stack, for a cluster file with `compose`.
+//!
+//! [`isolation`] rewrites the user's project so that the copy shares nothing with the original, which may be running.
+//! [`networks`] gives each service a fixed address, at which clients reach it from the host. [`helper`] runs the agents and
+//! [`removal`] removes everything, also after a run that was killed.
+
+mod binds;
+mod helper;
+mod isolation;
+mod networks;
+mod readiness;
+pub(crate) mod removal;
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use anyhow::{Context, anyhow, bail};
+use itertools::Itertools;
+use serde_json::{Value, json};
+
+use crate::docker::{Docker, block_on, docker, read_project};
+use crate::spec::{ClusterFile, Variables, with_host};
+use helper::Helper;
+
+/// The label of everything that belongs to a copy. Its value is the name of the copy's project.
+const LABEL: &str = "growler.project";
+
+pub(super) struct Stack {
+    /// The name of the copy's project, with which the names of its containers, networks, volumes and images begin.
+    pub(super) name: String,
+    /// The project, in the JSON form of a compose file.
+    project: Value,
+    /// The address of each service that has one.
+    addresses: BTreeMap<String, Ipv4Addr>,
+    helper: Option<Helper>,
+    is_removed: AtomicBool,
+}
+
+impl Stack {
+    /// Creates the copy's helper and networks, so that its addresses are known. None unless the file has `compose`.
+    pub(super) async fn reserve(file: &ClusterFile) -> anyhow::Result<Option<Self>> {
+        let Some(path) = &file.compose else { return Ok(None) };
+        let name = format!("growler-{:08x}", rand::random::<u32>());
+        let nodes: Vec<&str> = file.nodes.keys().map(String::as_str).collect();
+        let mut project = read_project(path).await?;
+        isolation::isolate(&mut project, &name, &nodes).with_context(|| path.display().to_string())?;
+
+        for abandoned in removal::remove_abandoned().await? {
+            tracing::warn!("an earlier run was killed: removed its stack {abandoned}");
+        }
+
+        // From here on, dropping the stack removes what has been created.
+        let mut stack = Self {
+            name,
+            project,
+            addresses: BTreeMap::new(),
+            helper: None,
+            is_removed: AtomicBool::new(false),
+        };
+        stack.helper = Some(Helper::start(&stack.name, file.is_run_by_growler).await?);
+        stack.addresses = networks::create(&mut stack.project, &stack.name).await?;
+        Ok(Some(stack))
+    }
+
+    pub(super) fn address(&self, service: &str) -> Option<Ipv4Addr> {
+        self.addresses.get(service).copied()
+    }
+
+    /// The file with its endpoints rendered, and with addresses in place of the names of services.
+    pub(super) fn resolve_endpoints(
+        &self,
+        file: &ClusterFile,
+        places: &BTreeMap<String, Variables>,
+    ) -> anyhow::Result<ClusterFile> {
+        let mut file = file.clone();
+        for (name, node) in &mut file.nodes {
+            node.endpoint = self.resolve(&places[name].fill(&node.endpoint)?)?;
+        }
+        if let Some((shared, place)) = file.shared_endpoint.as_mut().zip(places.values().next()) {
+            shared.template = self.resolve(&place.fill(&shared.template)?)?;
+        }
+        Ok(file)
+    }
+
+    /// Refuses any host outside the copy. `localhost`, for example, would lead to the user's own stack.
+    fn resolve(&self, url: &str) -> anyhow::Result<String> {
+        let parsed = reqwest::Url::parse(url).context("an `endpoint` is no URL")?;
+        let host = parsed.host_str().unwrap_or_default();
+        let is_host = |(service, address): &(&String, &Ipv4Addr)| {
+            service.eq_ignore_ascii_case(host) || address.to_string() == host
+        };
+        match self.addresses.iter().find(is_host).and_then(|(_, address)| with_host(url, *address)) {
+            Some(url) => Ok(url),
+            None => bail!(
+                "an `endpoint` names the host {host}, which is outside growler's copy of the stack; use the name of a \
+                 service ({}), and its port inside the container",
+                self.addresses.keys().join(", ")
+            ),
+        }
+    }
+
+    /// Starts all services but the spares, and waits until they are healthy. Returns the file with what the containers say of
+    /// their nodes. If a service fails, its log is saved under `logs`.
+    pub(super) async fn start(
+        &self,
+        file: &ClusterFile,
+        places: &BTreeMap<String, Variables>,
+        logs: &Path,
+    ) -> anyhow::Result<ClusterFile> {
+        let mut project = self.project.clone();
+        for (name, node) in &file.nodes {
+            for (variable, value) in &node.env {
+                project["services"][name]["environment"][variable] =
+                    json!(escape(&places[name].fill(value)?));
+            }
+        }
+        binds::copy_sources(&mut project, self.helper.as_ref().context("the stack has no helper")?).await?;
+
+        if services(&project).any(|(_, service)| service["build"].is_object()) {
+            self.compose(&project).args(["build"]).run().await?;
+        }
+        self.compose(&project).args(["create"]).run().await?;
+
+        let spares = file.spares();
+        let founders = services(&project).map(|(name, _)| name).filter(|name| !spares.contains(name));
+        let started = async {
+            self.compose(&project).args(["up", "--detach", "--no-recreate"]).args(founders).run().await?;
+            readiness::await_health(&self.name, file).await
+        };
+        match started.await {
+            Ok(containers) => Ok(readiness::complete(file, &containers)),
+            Err(e) => bail!("{e:#}{}", readiness::save_failures(&self.name, logs).await),
+        }
+    }
+
+    /// The project goes to Compose through a pipe, since its environment may hold secrets.
+    fn compose(&self, project: &Value) -> Docker {
+        let command = docker("compose --file - --project-name").args([&self.name]);
+        command.input(project.to_string().into_bytes()).showing_progress()
+    }
+
+    pub(super) async fn remove(&self) -> anyhow::Result<()> {
+        let removed = removal::remove(&self.name).await;
+        self.is_removed.store(true, Ordering::Relaxed);
+        removed.map_err(|e| anyhow!("cannot remove the stack {}: {e:#}; run `growler clean`", self.name))
+    }
+}
+
+impl Drop for Stack {
+    /// Removes a stack whose start has failed or was interrupted.
+    fn drop(&mut self) {
+        if !self.is_removed.load(Ordering::Relaxed)
+            && let Err(e) = block_on(self.remove())
+        {
+            tracing::warn!("{e:#}");
+        }
+    }
+}
+
+fn services(project: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    project["services"].as_object().into_iter().flatten()
+}
+
+/// The entries of one of a project's sections, such as `services`.
+fn entries_mut<'a>(
+    project: &'a mut Value,
+    section: &str,
+) -> impl Iterator<Item = (&'a String, &'a mut Value)> + use<'a> {
+    project.get_mut(section).and_then(Value::as_object_mut).into_iter().flatten()
+}
+
+/// Keeps Compose from reading a dollar sign as a variable.
+fn escape(text: &str) -> String {
+    text.replace('$', "$$")
+}

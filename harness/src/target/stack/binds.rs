@@ -1,0 +1,116 @@
+//! Redirects the bind mounts through which a copy of a stack could write to the user's files.
+//!
+//! A writable source may hold configuration or programs as well as data, so it is copied. Mounts of it, or of a path inside it,
+//! then lead to that one copy, and services still share what they shared before.
+
+use std::os::unix::fs::FileTypeExt;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, ensure};
+use serde_json::{Value, json};
+
+use super::escape;
+use super::helper::Helper;
+use super::isolation::mounts_mut;
+
+/// The directories of the kernel and of the host's services. A copy of them would be useless.
+const SYSTEM: [&str; 4] = ["/dev", "/proc", "/run", "/sys"];
+
+/// The source of a bind mount.
+struct Source {
+    path: PathBuf,
+    /// Whether the stack could write to it. That includes one that is missing, since Docker would create it.
+    is_written: bool,
+}
+
+impl Source {
+    fn of(mount: &Value) -> Option<Self> {
+        let written = mount["source"].as_str().filter(|_| mount["type"] == "bind")?;
+        let path = PathBuf::from(written.replace("$$", "$"));
+        let is_written = mount["read_only"] != true || is_missing(&path);
+        Some(Self { path: path.canonicalize().unwrap_or(path), is_written })
+    }
+
+    /// A socket or a device leads to the host even if it is mounted read-only.
+    fn can_be_isolated(&self) -> bool {
+        let is_special = |kind: std::fs::FileType| kind.is_socket() || kind.is_block_device();
+        let is_system = SYSTEM
+            .iter()
+            .any(|system| self.path.starts_with(system) || Path::new(system).starts_with(&self.path));
+        let reaches_host = self.path.metadata().is_ok_and(|file| is_special(file.file_type()));
+        !(reaches_host || (is_system && self.is_written))
+    }
+}
+
+/// False for a path that this user may not see, but the engine may.
+fn is_missing(path: &Path) -> bool {
+    matches!(path.try_exists(), Ok(false))
+}
+
+pub(super) async fn copy_sources(project: &mut Value, helper: &Helper) -> anyhow::Result<()> {
+    let sources: Vec<Source> = mounts_mut(project).filter_map(|mount| Source::of(mount)).collect();
+    for source in &sources {
+        let path = source.path.display();
+        ensure!(
+            source.can_be_isolated(),
+            "a service mounts {path}, which a copy of the stack cannot have to itself"
+        );
+    }
+
+    let mut copies = Vec::new();
+    for (index, root) in written_roots(&sources).into_iter().enumerate() {
+        if !is_missing(root) {
+            helper.copy(root, index).await.with_context(|| format!("cannot copy {}", root.display()))?;
+        }
+        copies.push((root, helper.path_of_copy(index)));
+    }
+
+    for mount in mounts_mut(project) {
+        let Some(source) = Source::of(mount) else { continue };
+        let inside = |(root, copy): &(&Path, PathBuf)| Some(copy.join(source.path.strip_prefix(root).ok()?));
+        if let Some(path) = copies.iter().find_map(inside) {
+            // Joining an empty path adds a slash, which a file must not have.
+            mount["source"] = json!(escape(path.to_string_lossy().trim_end_matches('/')));
+            mount["bind"] = json!({ "create_host_path": true });
+        }
+    }
+    Ok(())
+}
+
+/// The written paths that are not inside another.
+fn written_roots(sources: &[Source]) -> Vec<&Path> {
+    let mut roots: Vec<&Path> =
+        sources.iter().filter(|source| source.is_written).map(|source| &*source.path).collect();
+    roots.sort_unstable();
+    roots.dedup_by(|later, earlier| later.starts_with(*earlier));
+    roots
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn source(path: &str, is_written: bool) -> Source {
+        Source { path: path.into(), is_written }
+    }
+
+    #[test]
+    fn nested_sources_are_copied_once() {
+        let written = ["/a/data/n1", "/a/data", "/a/data-2", "/a/data"].map(|path| source(path, true));
+        let sources: Vec<_> = written.into_iter().chain([source("/a", false)]).collect();
+        assert_eq!(written_roots(&sources), ["/a/data", "/a/data-2"].map(Path::new));
+    }
+
+    #[test]
+    fn system_directories_and_sockets_are_refused() {
+        let directory = tempfile::tempdir().unwrap();
+        let socket = directory.path().join("docker.sock");
+        let _listener = std::os::unix::net::UnixListener::bind(&socket).unwrap();
+
+        assert!(!source(socket.to_str().unwrap(), false).can_be_isolated());
+        assert!(!source("/", true).can_be_isolated());
+        assert!(!source("/sys/fs/cgroup", true).can_be_isolated());
+        assert!(source("/sys/fs/cgroup", false).can_be_isolated());
+        assert!(source("/srv/data", true).can_be_isolated());
+    }
+}

@@ -1,0 +1,165 @@
+//! Creates the networks of a copy, and pins the addresses of its services. A restarted container would otherwise take the lowest
+//! free address, which may have been another node's.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{Ipv4Addr, TcpListener};
+
+use anyhow::{Context, ensure};
+use serde_json::{Value, json};
+
+use super::isolation::is_single;
+use super::{LABEL, entries_mut};
+use crate::docker::{Docker, docker};
+
+/// How often to ask for a free subnet, which a concurrent run may take first.
+const ATTEMPTS: usize = 5;
+
+/// Returns the address of each service in its first network.
+pub(super) async fn create(project: &mut Value, name: &str) -> anyhow::Result<BTreeMap<String, Ipv4Addr>> {
+    let mut pools = BTreeMap::new();
+    for (network, settings) in entries_mut(project, "networks") {
+        let own_name = format!("{name}_{network}");
+        let pool =
+            create_one(&own_name, name, settings).await.with_context(|| format!("the network {network}"))?;
+        pools.insert(network.clone(), pool);
+        *settings = json!({ "name": own_name, "external": true });
+    }
+    pin_addresses(project, pools)
+}
+
+async fn create_one(network: &str, project: &str, settings: &Value) -> anyhow::Result<Pool> {
+    let driver = settings["driver"].as_str().unwrap_or("bridge");
+    ensure!(
+        driver == "bridge",
+        "it has the driver {driver}, but a copy of the stack can only have a bridge to itself"
+    );
+
+    let ranges = settings["ipam"]["config"].as_array().map_or(&[][..], Vec::as_slice);
+    let command = || create_command(network, project, settings, ranges);
+    if ranges.iter().any(|range| Pool::of(range).is_some()) {
+        // The services' commands and files may hold addresses from this subnet, so it cannot be replaced.
+        command().run().await.context("it has a fixed subnet, so no other copy of the stack may be up")?;
+    } else {
+        create_with_free_subnet(network, command).await?;
+    }
+
+    let pool = inspect(network).await?;
+    // This rules out Docker Desktop, and rootless and remote engines. Their addresses could lead to somebody else's servers.
+    ensure!(
+        pool.gateway.is_some_and(|gateway| TcpListener::bind((gateway, 0)).is_ok()),
+        "growler cannot reach it; `compose` needs an engine that runs as root on this machine"
+    );
+    Ok(pool)
+}
+
+fn create_command(network: &str, project: &str, settings: &Value, ranges: &[Value]) -> Docker {
+    let mut options = vec![format!("--label={LABEL}={project}")];
+    for (key, option) in [("internal", "--internal"), ("enable_ipv6", "--ipv6")] {
+        options.extend((settings[key] == true).then(|| option.to_owned()));
+    }
+    for range in ranges {
+        for (key, option) in [("subnet", "--subnet"), ("gateway", "--gateway"), ("ip_range", "--ip-range")] {
+            options.extend(range[key].as_str().map(|value| format!("{option}={value}")));
+        }
+    }
+    docker("network create").args([network]).args(options)
+}
+
+/// Only Docker knows which subnets are free, but it allows fixed addresses only in one that was named. So the network is created
+/// twice.
+async fn create_with_free_subnet(network: &str, command: impl Fn() -> Docker) -> anyhow::Result<()> {
+    let mut attempts = 1;
+    loop {
+        command().run().await?;
+        let pool = inspect(network).await?;
+        docker("network rm").args([network]).run().await?;
+
+        match command().args([format!("--subnet={}/{}", pool.base, pool.prefix)]).run().await {
+            Err(_) if attempts < ATTEMPTS => attempts += 1,
+            created => return created.map(drop),
+        }
+    }
+}
+
+async fn inspect(network: &str) -> anyhow::Result<Pool> {
+    let inspected = docker("network inspect").args([network]).json().await?;
+    let ranges = inspected[0]["IPAM"]["Config"].as_array().into_iter().flatten();
+    let mut pools = ranges
+        .filter_map(|range| Pool::of(&json!({ "subnet": range["Subnet"], "gateway": range["Gateway"] })));
+    pools.next().context("it has no IPv4 subnet")
+}
+
+/// An IPv4 subnet, and the addresses that are taken in it.
+struct Pool {
+    base: Ipv4Addr,
+    prefix: u32,
+    gateway: Option<Ipv4Addr>,
+    taken: BTreeSet<Ipv4Addr>,
+}
+
+impl Pool {
+    fn of(range: &Value) -> Option<Self> {
+        let (base, prefix) = range["subnet"].as_str()?.split_once('/')?;
+        let base: Ipv4Addr = base.parse().ok()?;
+        let prefix = prefix.parse().ok().filter(|prefix| (1..=30).contains(prefix))?;
+        let gateway = range["gateway"].as_str().and_then(|gateway| gateway.parse().ok());
+        let gateway = gateway.or_else(|| base.to_bits().checked_add(1).map(Ipv4Addr::from_bits));
+        Some(Self { base, prefix, gateway, taken: gateway.into_iter().collect() })
+    }
+
+    /// Takes the highest free address. Docker gives the lowest ones to containers that are not pinned.
+    fn take(&mut self) -> Option<Ipv4Addr> {
+        let broadcast = self.base.to_bits() | (u32::MAX >> self.prefix);
+        let mut addresses = (self.base.to_bits() + 1..broadcast).rev().map(Ipv4Addr::from_bits);
+        addresses.find(|address| self.taken.insert(*address))
+    }
+}
+
+fn static_address(attachment: &Value) -> Option<Ipv4Addr> {
+    attachment["ipv4_address"].as_str()?.parse().ok()
+}
+
+fn pin_addresses(
+    project: &mut Value,
+    mut pools: BTreeMap<String, Pool>,
+) -> anyhow::Result<BTreeMap<String, Ipv4Addr>> {
+    for (_, service) in entries_mut(project, "services") {
+        for (network, attachment) in entries_mut(service, "networks") {
+            if let Some(pool) = pools.get_mut(network) {
+                pool.taken.extend(static_address(attachment));
+            }
+        }
+    }
+
+    let mut addresses = BTreeMap::new();
+    for (name, service) in entries_mut(project, "services").filter(|(_, service)| is_single(service)) {
+        for (network, attachment) in entries_mut(service, "networks") {
+            let address = static_address(attachment).or_else(|| pools.get_mut(network)?.take());
+            let address =
+                address.with_context(|| format!("the network {network} has no free address for {name}"))?;
+            attachment["ipv4_address"] = json!(address);
+            addresses.entry(name.clone()).or_insert(address);
+        }
+    }
+    Ok(addresses)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pinned_addresses_avoid_static_ones_and_the_gateway() {
+        let mut project = json!({"services": {
+            "a": {"networks": {"net": null}},
+            "b": {"networks": {"net": {"ipv4_address": "10.0.0.5"}}},
+            "c": {"networks": {"net": null}},
+            "workers": {"scale": 2, "networks": {"net": null}},
+        }});
+        let pool = Pool::of(&json!({"subnet": "10.0.0.0/29", "gateway": "10.0.0.6"})).unwrap();
+
+        let addresses = pin_addresses(&mut project, [("net".to_owned(), pool)].into()).unwrap();
+        assert_eq!(json!(addresses), json!({"a": "10.0.0.4", "b": "10.0.0.5", "c": "10.0.0.3"}));
+        assert_eq!(project["services"]["c"]["networks"]["net"]["ipv4_address"], "10.0.0.3");
+    }
+}

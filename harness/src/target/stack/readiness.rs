@@ -1,0 +1,151 @@
+//! Waits for the containers of a copy to become healthy, and reads what they say about their nodes.
+
+use std::fmt::Write;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use anyhow::bail;
+use itertools::Itertools;
+use nix::sys::signal::Signal;
+use serde_json::Value;
+
+use super::LABEL;
+use crate::docker::{docker, message};
+use crate::spec::{ClusterFile, Condition};
+use crate::terminal::say;
+
+const POLL: Duration = Duration::from_millis(250);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
+
+/// What `docker inspect` says of the container of a service.
+pub(super) struct Container(Value);
+
+impl Container {
+    fn service(&self) -> Option<&str> {
+        self.0["Config"]["Labels"]["com.docker.compose.service"].as_str()
+    }
+
+    fn status(&self) -> &str {
+        self.0["State"]["Status"].as_str().unwrap_or_default()
+    }
+
+    /// Whether it runs, and its health check has this status.
+    fn has_health(&self, status: &str) -> bool {
+        self.status() == "running" && self.0["State"]["Health"]["Status"] == status
+    }
+
+    fn has_failed(&self) -> bool {
+        self.has_health("unhealthy") || self.0["State"]["ExitCode"] != 0
+    }
+
+    /// A clause about a container that has exited or is unhealthy.
+    fn trouble(&self) -> String {
+        let state = &self.0["State"];
+        if self.status() == "exited" {
+            return format!("exited with {}", state["ExitCode"]);
+        }
+
+        let checks = state["Health"]["Log"].as_array();
+        let output = checks.and_then(|checks| checks.last()?["Output"].as_str()).unwrap_or_default();
+        let lines: Vec<_> = output.trim().lines().map(str::to_owned).collect();
+        match message(&lines) {
+            quoted if quoted.is_empty() => "is unhealthy".to_owned(),
+            quoted => format!("is unhealthy, and its health check printed `{quoted}`"),
+        }
+    }
+
+    /// A probe that runs its health check now. Docker's own status may be a whole interval old.
+    fn health_check(&self) -> Option<Condition> {
+        let test = self.0["Config"]["Healthcheck"]["Test"].as_array()?;
+        let words: Vec<&str> = test.iter().filter_map(Value::as_str).collect();
+        let command = match words[..] {
+            ["CMD", ..] => words[1..].to_vec(),
+            ["CMD-SHELL", script] => vec!["/bin/sh", "-c", script],
+            _ => return None,
+        };
+
+        let quoted = command.iter().map(|word| format!("'{}'", word.replace('\'', "'\\''"))).join(" ");
+        Some(Condition::Command(format!("docker exec {{{{ container }}}} {{% raw %}}{quoted}{{% endraw %}}")))
+    }
+
+    fn stop_signal(&self) -> Option<Signal> {
+        let name = self.0["Config"]["StopSignal"].as_str()?;
+        match name.parse::<i32>() {
+            Ok(number) => Signal::try_from(number).ok(),
+            Err(_) => format!("SIG{}", name.trim_start_matches("SIG")).parse().ok(),
+        }
+    }
+}
+
+async fn inspect(project: &str) -> anyhow::Result<Vec<Container>> {
+    let ids = docker("ps --all --quiet").args([format!("--filter=label={LABEL}={project}")]).words().await?;
+    let Value::Array(all) = docker("container inspect").args(ids).json().await? else {
+        return Ok(Vec::new());
+    };
+    Ok(all.into_iter().map(Container).filter(|container| container.service().is_some()).collect())
+}
+
+/// Waits until no health check is undecided. That needs no deadline, since each has a number of retries.
+pub(super) async fn await_health(project: &str, file: &ClusterFile) -> anyhow::Result<Vec<Container>> {
+    let is_node =
+        |container: &Container| container.service().is_some_and(|name| file.nodes.contains_key(name));
+    let mut shown = Instant::now();
+    loop {
+        let containers = inspect(project).await?;
+        let is_lost =
+            |one: &&Container| one.has_health("unhealthy") || (is_node(one) && one.status() == "exited");
+        if let Some(lost) = containers.iter().find(is_lost) {
+            bail!("the service {} {}", lost.service().unwrap_or_default(), lost.trouble());
+        }
+
+        let starting = containers
+            .iter()
+            .filter(|one| one.has_health("starting"))
+            .filter_map(Container::service)
+            .join(", ");
+        if starting.is_empty() {
+            // A service that is no node may be a client or a job that the test does not need.
+            for failed in containers.iter().filter(|one| one.has_failed()) {
+                tracing::warn!("the service {} {}", failed.service().unwrap_or_default(), failed.trouble());
+            }
+            return Ok(containers);
+        }
+
+        if shown.elapsed() >= PROGRESS_INTERVAL {
+            say(&format!("docker: waiting for the health checks of {starting}"));
+            shown = Instant::now();
+        }
+        tokio::time::sleep(POLL).await;
+    }
+}
+
+/// Gives the nodes their containers' health checks and stop signals.
+pub(super) fn complete(file: &ClusterFile, containers: &[Container]) -> ClusterFile {
+    let mut file = file.clone();
+    for container in containers {
+        let Some(node) = container.service().and_then(|name| file.nodes.get_mut(name)) else { continue };
+        node.health_check = container.health_check();
+        if node.shutdown_signal == Signal::SIGTERM {
+            node.shutdown_signal = container.stop_signal().unwrap_or(Signal::SIGTERM);
+        }
+    }
+    file
+}
+
+/// Saves the logs of the services that have failed, before the stack is removed. Returns a clause for each, to end an error.
+pub(super) async fn save_failures(project: &str, logs: &Path) -> String {
+    let mut clauses = String::new();
+    for container in inspect(project).await.unwrap_or_default().iter().filter(|one| one.has_failed()) {
+        let Some((service, id)) = container.service().zip(container.0["Id"].as_str()) else { continue };
+        let Ok(printed) = docker("logs --tail 200").args([id]).run().await else { continue };
+        let lines: Vec<String> = printed.stdout.lines().map(str::to_owned).chain(printed.stderr).collect();
+
+        let directory = logs.join(service);
+        let log = directory.join("node.log");
+        let saved = std::fs::create_dir_all(&directory).and_then(|()| std::fs::write(&log, lines.join("\n")));
+        if let Some(last) = lines.last().filter(|_| saved.is_ok()) {
+            let _ = write!(clauses, "; the log of {service}, {}, ends with `{last}`", log.display());
+        }
+    }
+    clauses
+}

@@ -1,0 +1,33 @@
+"""The tutorial's storage behind one port, without replication. Its first process ends by a signal after 100 requests."""
+import json
+import os
+import sys
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
+
+from tutorial import execute
+
+port, signal = int(sys.argv[1]), int(sys.argv[2])
+state = Path("state.json")
+is_first = not state.exists()
+tables = {} if is_first else json.loads(state.read_text())
+
+
+class Handler(BaseHTTPRequestHandler):
+    served = 0
+
+    def do_POST(self):
+        Handler.served += 1
+        if signal and is_first and Handler.served == 100:
+            os.kill(os.getpid(), signal)
+
+        request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        status, body = execute(tables, self.headers["X-Amz-Target"].split(".")[-1], request)
+        state.write_text(json.dumps(tables))
+        self.send_response(status)
+        self.end_headers()
+        self.wfile.write(json.dumps(body).encode())
+
+
+HTTPServer.request_queue_size = 128
+HTTPServer(("127.0.0.1", port), Handler).serve_forever()

@@ -1,0 +1,187 @@
+//! Watches a node's *server*: the process that owns its listening socket. Under a supervisor such as supervisord, the server
+//! can die and be restarted while the node's main process lives on.
+
+use std::collections::BTreeSet;
+use std::os::unix::process::ExitStatusExt;
+use std::process::ExitStatus;
+use std::time::Duration;
+
+use nix::sys::signal::Signal;
+use nix::unistd::Pid;
+use serde::{Deserialize, Serialize};
+
+use super::proc_net::{LISTENING, Socket, add_inodes, read_table};
+use super::{ExitWatch, Stat, all_processes};
+
+/// The signals that a program gets for its own errors. Any other may be a supervisor's or an operator's.
+const CRASH_SIGNALS: [Signal; 5] =
+    [Signal::SIGSEGV, Signal::SIGABRT, Signal::SIGBUS, Signal::SIGILL, Signal::SIGFPE];
+
+/// The end of a server that its node's main process has outlived.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServerEnd {
+    /// The name of its program.
+    pub program: String,
+    /// How it ended.
+    pub cause: EndCause,
+}
+
+/// How a server ended.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum EndCause {
+    /// It died of this signal, such as `SIGSEGV`.
+    Crash(String),
+    /// It exited, or died of a signal that does not show an error of its own. Another server has replaced it.
+    Exit,
+    /// The kernel does not say. Another server has replaced it.
+    Unknown,
+}
+
+impl EndCause {
+    fn of(status: Option<ExitStatus>) -> Self {
+        let Some(status) = status else { return Self::Unknown };
+        match CRASH_SIGNALS.iter().find(|signal| status.signal() == Some(**signal as i32)) {
+            Some(signal) => Self::Crash(signal.as_str().to_owned()),
+            None => Self::Exit,
+        }
+    }
+}
+
+#[derive(Debug)]
+struct Server {
+    pid: Pid,
+    started: u64,
+    program: String,
+    exit: Option<ExitWatch>,
+}
+
+impl Server {
+    fn open(pid: Pid) -> Option<Self> {
+        let exit = ExitWatch::open(pid);
+        let started = Stat::read(pid)?.started;
+        let program = std::fs::read_to_string(format!("/proc/{pid}/comm")).ok()?;
+        Some(Self { pid, started, program: program.trim().to_owned(), exit })
+    }
+
+    fn is_alive(&self) -> bool {
+        Stat::read(self.pid).is_some_and(|stat| !stat.exited && stat.started == self.started)
+    }
+
+    fn end(&self) -> ServerEnd {
+        let status = self.exit.as_ref().and_then(ExitWatch::status);
+        ServerEnd { program: self.program.clone(), cause: EndCause::of(status) }
+    }
+}
+
+#[derive(Debug, Default)]
+enum State {
+    #[default]
+    Searching,
+    /// The main process is the server, and its exit is seen anyway.
+    Unsupervised,
+    Running(Server),
+    /// The server has ended, and nothing has replaced it yet.
+    Ended(Server),
+}
+
+/// Follows the servers of one node.
+#[derive(Debug, Default)]
+pub struct ServerWatch {
+    main: Option<u32>,
+    state: State,
+}
+
+impl ServerWatch {
+    /// How often to call [`Self::poll`].
+    pub const INTERVAL: Duration = Duration::from_millis(250);
+
+    /// Looks at the node once. `main` is its main process, or none while it is down or being stopped. `port` is where clients
+    /// connect, if that is known.
+    ///
+    /// An end is returned by a later poll than the one that saw it, since a shell that merely waits for the server exits with it.
+    pub fn poll(&mut self, main: Option<u32>, port: Option<u16>) -> Option<ServerEnd> {
+        if self.main != main {
+            *self = Self { main, state: State::Searching };
+        }
+        let main = main?;
+
+        let (state, end) = match std::mem::take(&mut self.state) {
+            State::Searching => (search(main, port), None),
+            State::Running(server) if !server.is_alive() => (State::Ended(server), None),
+            State::Ended(server) => match (search(main, port), server.end()) {
+                // A crash counts at once. Any other end may be part of a shutdown, unless a successor listens.
+                (State::Searching, ServerEnd { cause: EndCause::Exit | EndCause::Unknown, .. }) => {
+                    (State::Ended(server), None)
+                }
+                (next, end) => (next, Some(end)),
+            },
+            unchanged @ (State::Running(_) | State::Unsupervised) => (unchanged, None),
+        };
+        self.state = state;
+        end
+    }
+}
+
+fn search(main: u32, port: Option<u16>) -> State {
+    match find_server(main, port) {
+        Some(pid) if pid == main => State::Unsupervised,
+        Some(pid) => Server::open(Pid::from_raw(pid.cast_signed())).map_or(State::Searching, State::Running),
+        None => State::Searching,
+    }
+}
+
+/// The process that listens on `port`, among `main` and its descendants. Workers may share their parent's socket, so a parent
+/// comes before its children. Without a port, any will do.
+#[must_use]
+pub fn find_server(main: u32, port: Option<u16>) -> Option<u32> {
+    let is_wanted =
+        |socket: &Socket| socket.state == LISTENING && port.is_none_or(|port| socket.local.port() == port);
+    let sockets = ["tcp", "tcp6"].into_iter().flat_map(|name| read_table(main, name));
+    let listeners: BTreeSet<u64> = sockets.filter(is_wanted).map(|socket| socket.inode).collect();
+    if listeners.is_empty() {
+        return None;
+    }
+
+    let listens = |pid: &u32| {
+        let mut inodes = BTreeSet::new();
+        let _ = add_inodes(*pid, &mut inodes);
+        !inodes.is_disjoint(&listeners)
+    };
+    Some(main).filter(listens).or_else(|| descendants_by_depth(main).into_iter().find(listens))
+}
+
+fn descendants_by_depth(main: u32) -> Vec<u32> {
+    let mut rest = all_processes();
+    let mut found = vec![main];
+    let mut next = 0;
+    while let Some(&parent) = found.get(next) {
+        let children = rest.extract_if(.., |stat| stat.parent.as_raw().cast_unsigned() == parent);
+        found.extend(children.map(|stat| stat.pid.as_raw().cast_unsigned()));
+        next += 1;
+    }
+    found.split_off(1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_signal_for_its_own_error_is_a_crash() {
+        let crash = |name: &str| EndCause::Crash(name.to_owned());
+        let core_dumped = 0x80;
+        let cases = [
+            (Some(Signal::SIGABRT as i32 | core_dumped), crash("SIGABRT")),
+            (Some(Signal::SIGSEGV as i32), crash("SIGSEGV")),
+            (Some(Signal::SIGKILL as i32), EndCause::Exit),
+            (Some(Signal::SIGTERM as i32), EndCause::Exit),
+            (Some(6 << 8), EndCause::Exit),
+            (Some(0), EndCause::Exit),
+            (None, EndCause::Unknown),
+        ];
+
+        for (status, cause) in cases {
+            assert_eq!(EndCause::of(status.map(ExitStatus::from_raw)), cause, "{status:?}");
+        }
+    }
+}
