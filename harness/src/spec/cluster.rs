@@ -37,7 +37,7 @@ use super::hint::FileKind;
 use super::{Endpoints, toml_file};
 use crate::mechanism::Mechanism;
 use agent::AgentKeys;
-use compose::starter;
+use compose::{ComposeFile, starter};
 pub(crate) use compose::{container_name, with_host};
 pub(crate) use condition::{Condition, HttpProbe};
 pub(crate) use maintenance::Maintenance;
@@ -63,8 +63,7 @@ pub(crate) struct ClusterFile {
     pub(crate) path: PathBuf,
     pub(crate) name: String,
     pub(crate) vars: Vars,
-    /// The compose file whose services the nodes are.
-    pub(crate) compose: Option<PathBuf>,
+    pub(crate) compose: Option<ComposeFile>,
     /// How long an election takes, or the detection of a dead node.
     pub(crate) failover: Duration,
     /// Whether the file sets `failover`, as opposed to using the default.
@@ -316,7 +315,7 @@ impl ClusterFile {
         });
         let mut file = Self {
             path: path.to_owned(),
-            compose: written.compose.map(|compose| path.with_file_name("").join(compose)),
+            compose: written.compose.map(|name| ComposeFile::new(path, &name, &nodes)),
             name: written.name.or(stem).unwrap_or_else(|| "cluster".to_owned()),
             failover: written.failover.unwrap_or(FAILOVER),
             sets_failover: written.failover.is_some(),

@@ -185,7 +185,9 @@ impl OwnCluster {
             sandbox,
         });
         nodes.expect_first_starts();
-        nodes.connect_before_set_up().await?;
+        if nodes.stack.is_none() {
+            nodes.connect_before_set_up().await?;
+        }
         let connect_to = |node: &NodeName| nodes.network.as_ref()?.address(CLIENTS, node);
         let endpoints = endpoints
             .into_iter()
@@ -363,7 +365,8 @@ async fn open_runner(
     places: &BTreeMap<NodeName, Variables>,
     shell: Shell,
 ) -> anyhow::Result<CommandRunner> {
-    let outlives = !file.is_ours() || !file.faults.is_empty();
+    // The custom faults of a stack name its containers, and end with them.
+    let outlives = !file.is_ours() || (!file.faults.is_empty() && file.compose.is_none());
     let journal = outlives.then(|| Journal::open(&file.path)).transpose()?;
     let runner = CommandRunner::new(file, places, journal.unwrap_or_default(), Arc::new(shell));
     let unhealed = runner.heal_inherited().await.unhealed;

@@ -41,7 +41,7 @@ pub(super) struct Stack {
 impl Stack {
     /// Creates the copy's helper and networks, so that its addresses are known. None unless the file has `compose`.
     pub(super) async fn reserve(file: &ClusterFile) -> anyhow::Result<Option<Self>> {
-        let Some(path) = &file.compose else { return Ok(None) };
+        let Some(path) = file.compose.as_ref().map(|compose| &compose.path) else { return Ok(None) };
         let name = format!("growler-{:08x}", rand::random::<u32>());
         let nodes: Vec<&str> = file.nodes.keys().map(String::as_str).collect();
         let mut project = read_project(path).await?;
@@ -123,7 +123,7 @@ impl Stack {
         }
         self.compose(&project).args(["create"]).run().await?;
 
-        let spares = file.spares();
+        let spares = file.compose.as_ref().map_or(&[][..], |compose| &compose.spares);
         let founders = services(&project).map(|(name, _)| name).filter(|name| !spares.contains(name));
         let started = async {
             self.compose(&project).args(["up", "--detach", "--no-recreate"]).args(founders).run().await?;

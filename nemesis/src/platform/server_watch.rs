@@ -88,6 +88,7 @@ enum State {
 #[derive(Debug, Default)]
 pub struct ServerWatch {
     main: Option<u32>,
+    port: Option<u16>,
     state: State,
 }
 
@@ -100,8 +101,8 @@ impl ServerWatch {
     ///
     /// An end is returned by a later poll than the one that saw it, since a shell that merely waits for the server exits with it.
     pub fn poll(&mut self, main: Option<u32>, port: Option<u16>) -> Option<ServerEnd> {
-        if self.main != main {
-            *self = Self { main, state: State::Searching };
+        if (self.main, self.port) != (main, port) {
+            *self = Self { main, port, state: State::Searching };
         }
         let main = main?;
 
@@ -131,13 +132,16 @@ fn search(main: u32, port: Option<u16>) -> State {
 }
 
 /// The process that listens on `port`, among `main` and its descendants. Workers may share their parent's socket, so a parent
-/// comes before its children. Without a port, any will do.
+/// comes before its children. Without a port, any that has a connection will do, which rules out an idle sshd or exporter.
 #[must_use]
 pub fn find_server(main: u32, port: Option<u16>) -> Option<u32> {
-    let is_wanted =
-        |socket: &Socket| socket.state == LISTENING && port.is_none_or(|port| socket.local.port() == port);
-    let sockets = ["tcp", "tcp6"].into_iter().flat_map(|name| read_table(main, name));
-    let listeners: BTreeSet<u64> = sockets.filter(is_wanted).map(|socket| socket.inode).collect();
+    let sockets: Vec<Socket> = ["tcp", "tcp6"].into_iter().flat_map(|name| read_table(main, name)).collect();
+    let is_wanted = |listener: &&Socket| match port {
+        Some(port) => listener.local.port() == port,
+        None => sockets.iter().any(|socket| socket.is_connected_to(listener)),
+    };
+    let listeners = sockets.iter().filter(|socket| socket.state == LISTENING).filter(is_wanted);
+    let listeners: BTreeSet<u64> = listeners.map(|listener| listener.inode).collect();
     if listeners.is_empty() {
         return None;
     }

@@ -3,11 +3,13 @@
 
 pub(super) mod starter;
 
+use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::agent::AgentKeys;
-use super::{ClusterFile, Variables};
+use super::{ClusterFile, Node, Variables};
 
 /// Nobody else depends on the stack, so a lease need only outlast the stalls of a busy machine.
 pub(super) const LEASE: Duration = Duration::from_secs(60);
@@ -16,12 +18,30 @@ const AGENT: &str = "exec docker exec --interactive {{ project }}_helper growler
 const PID: &str = "docker container inspect --format {% raw %}'{{.State.Pid}}'{% endraw %} {{ container }}";
 /// `docker start` does nothing until the engine has noticed the container's death.
 const START: &str = "docker wait {{ container }} && docker start {{ container }}";
-/// `docker logs` ends with its container, so it runs once now, and once for each later start.
-const LOGS: &str =
-    "{ echo; docker events --filter container={{ container }} --filter event=start; } | while read -r _; do
+/// `docker logs` ends with its container, so it runs once now, and once for each later start. The filter also matches longer names.
+const LOGS: &str = "{
+  echo {{ container }}
+  docker events --filter container={{ container }} --filter event=start --format {% raw %}'{{.Actor.Attributes.name}}'{% endraw %}
+} | while read -r name; do
+  [ \"$name\" = {{ container }} ] || continue
   started=$(docker container inspect --format {% raw %}'{{.State.StartedAt}}'{% endraw %} {{ container }})
   docker logs --follow --since \"$started\" {{ container }}
 done";
+
+/// The compose file whose services the nodes are.
+#[derive(Debug, Clone)]
+pub(crate) struct ComposeFile {
+    pub(crate) path: PathBuf,
+    /// The services that do not start with the others. They stay here in a run that has dropped its spare nodes.
+    pub(crate) spares: Vec<String>,
+}
+
+impl ComposeFile {
+    pub(super) fn new(cluster_file: &Path, name: &Path, nodes: &BTreeMap<String, Node>) -> Self {
+        let spares = nodes.iter().filter(|(_, node)| node.is_spare).map(|(name, _)| name.clone());
+        Self { path: cluster_file.with_file_name("").join(name), spares: spares.collect() }
+    }
+}
 
 /// The commands of a service's agent. They run in the helper container.
 pub(super) fn agent_keys() -> AgentKeys {

@@ -184,7 +184,7 @@ impl WrittenNode {
     }
 
     /// The keys of the agent that controls a Compose service.
-    fn service_keys(&self, text: &Text<'_>, at: &str, place: &Variables) -> anyhow::Result<AgentKeys> {
+    fn service_keys(&self, at: &str, place: &Variables) -> anyhow::Result<AgentKeys> {
         let node = &place.own.node;
         let replaced = [
             ("run", &self.run),
@@ -194,6 +194,9 @@ impl WrittenNode {
             ("ip", &self.ip),
             ("logs", &self.logs),
             ("start", &self.start),
+            ("kill", &self.kill),
+            ("shutdown", &self.shutdown),
+            ("upgrade", &self.upgrade),
             ("pause", &self.pause),
             ("resume", &self.resume),
             ("status", &self.status),
@@ -209,12 +212,7 @@ impl WrittenNode {
             );
         }
 
-        Ok(AgentKeys {
-            kill: text.template("kill", self.kill.clone(), place)?,
-            shutdown: text.template("shutdown", self.shutdown.clone(), place)?,
-            listen_port: self.listen_port.map(NonZeroU16::get),
-            ..compose::agent_keys()
-        })
+        Ok(AgentKeys { listen_port: self.listen_port.map(NonZeroU16::get), ..compose::agent_keys() })
     }
 
     /// Validates the node. `at` is its position in the file.
@@ -223,7 +221,7 @@ impl WrittenNode {
         let of = |what: &str, command| text.template(what, command, place);
         let is_service = place.container.is_some();
         let lifecycle = match of("agent", self.agent.clone())? {
-            _ if is_service => Lifecycle::Agent(self.service_keys(text, at, place)?),
+            _ if is_service => Lifecycle::Agent(self.service_keys(at, place)?),
             Some(command) => Lifecycle::Agent(self.agent_keys(command, text, at, place)?),
             None => self.lifecycle(text, at, place)?,
         };

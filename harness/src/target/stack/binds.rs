@@ -13,8 +13,11 @@ use super::escape;
 use super::helper::Helper;
 use super::isolation::mounts_mut;
 
-/// The directories of the kernel and of the host's services. A copy of them would be useless.
-const SYSTEM: [&str; 4] = ["/dev", "/proc", "/run", "/sys"];
+/// The directories of devices and of the sockets of the host's services. A read-only mount does not protect those.
+const GATEWAYS: [&str; 2] = ["/dev", "/run"];
+/// The directories of the kernel, which cannot be copied.
+const KERNEL: [&str; 2] = ["/proc", "/sys"];
+const HARMLESS_DEVICES: [&str; 4] = ["/dev/null", "/dev/random", "/dev/urandom", "/dev/zero"];
 
 /// The source of a bind mount.
 struct Source {
@@ -27,18 +30,29 @@ impl Source {
     fn of(mount: &Value) -> Option<Self> {
         let written = mount["source"].as_str().filter(|_| mount["type"] == "bind")?;
         let path = PathBuf::from(written.replace("$$", "$"));
+        if HARMLESS_DEVICES.contains(&written) {
+            return None;
+        }
         let is_written = mount["read_only"] != true || is_missing(&path);
-        Some(Self { path: path.canonicalize().unwrap_or(path), is_written })
+        Some(Self { path: without_links(&path), is_written })
     }
 
-    /// A socket or a device leads to the host even if it is mounted read-only.
     fn can_be_isolated(&self) -> bool {
-        let is_special = |kind: std::fs::FileType| kind.is_socket() || kind.is_block_device();
-        let is_system = SYSTEM
-            .iter()
-            .any(|system| self.path.starts_with(system) || Path::new(system).starts_with(&self.path));
-        let reaches_host = self.path.metadata().is_ok_and(|file| is_special(file.file_type()));
-        !(reaches_host || (is_system && self.is_written))
+        let overlaps = |directory: &str| {
+            self.path.starts_with(directory) || Path::new(directory).starts_with(&self.path)
+        };
+        let is_socket = self.path.metadata().is_ok_and(|file| file.file_type().is_socket());
+        let reaches_host = is_socket || (GATEWAYS.into_iter().any(overlaps) && !self.path.is_file());
+        !(reaches_host || (self.is_written && KERNEL.into_iter().any(overlaps)))
+    }
+}
+
+/// Resolves the symbolic links in a path, even if its end is missing. A copied link would lead back to the user's files.
+fn without_links(path: &Path) -> PathBuf {
+    let resolve = |ancestor: &Path| Some((ancestor.canonicalize().ok()?, path.strip_prefix(ancestor).ok()?));
+    match path.ancestors().find_map(resolve) {
+        Some((existing, missing)) => existing.components().chain(missing.components()).collect(),
+        None => path.to_owned(),
     }
 }
 
@@ -102,13 +116,24 @@ mod tests {
     }
 
     #[test]
+    fn a_missing_source_below_a_link_is_outside_the_links_directory() {
+        let [project, disk] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        std::os::unix::fs::symlink(disk.path(), project.path().join("data")).unwrap();
+        assert_eq!(
+            without_links(&project.path().join("data/n1")),
+            disk.path().canonicalize().unwrap().join("n1")
+        );
+    }
+
+    #[test]
     fn system_directories_and_sockets_are_refused() {
         let directory = tempfile::tempdir().unwrap();
         let socket = directory.path().join("docker.sock");
         let _listener = std::os::unix::net::UnixListener::bind(&socket).unwrap();
 
         assert!(!source(socket.to_str().unwrap(), false).can_be_isolated());
-        assert!(!source("/", true).can_be_isolated());
+        assert!(!source("/", false).can_be_isolated());
+        assert!(!source("/run", false).can_be_isolated());
         assert!(!source("/sys/fs/cgroup", true).can_be_isolated());
         assert!(source("/sys/fs/cgroup", false).can_be_isolated());
         assert!(source("/srv/data", true).can_be_isolated());

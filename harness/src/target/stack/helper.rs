@@ -33,6 +33,9 @@ const RIGHTS: &str = "--pid=host --userns=host --cap-add=SYS_ADMIN --cap-add=NET
                       --security-opt=apparmor=unconfined --security-opt=label=disable";
 const PATH: &str = "/growler:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
+/// Fails on any error except a file that has vanished, as files do while the user's own stack runs.
+const COPY: &str = "! cp -a /source /copies/$1 2>&1 | grep -v 'No such file or directory' >&2";
+
 /// A tar archive without files.
 const EMPTY_ARCHIVE: [u8; 1024] = [0; 1024];
 
@@ -93,7 +96,7 @@ impl Helper {
                 format!("--volumes-from={name}"),
                 bind(source, "/source"),
             ])
-            .args([&name, "cp", "-a", "/source", &format!("/copies/{index}")]);
+            .args([&name, "sh", "-c", COPY, "sh", &index.to_string()]);
         command.showing_progress().run().await.map(drop)
     }
 

@@ -81,7 +81,7 @@ fn shared_resource(service: &Value) -> Option<String> {
 
     let is_set =
         |key: &&str| service.get(*key).is_some_and(|value| *value != json!([]) && *value != json!(false));
-    ["devices", "external_links", "use_api_socket", "provider"]
+    ["devices", "privileged", "external_links", "use_api_socket", "provider"]
         .into_iter()
         .find(is_set)
         .map(|key| format!("`{key}`"))

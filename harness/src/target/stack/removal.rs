@@ -30,9 +30,13 @@ async fn remove_once(project: &str) -> anyhow::Result<()> {
     remove_all("rm --force --volumes", others).await?;
     remove_all("network rm", docker("network ls --quiet").args(&by_label).words().await?).await?;
     remove_all("volume rm", docker("volume ls --quiet").args(&by_label).words().await?).await?;
+    remove_images(&format!("{project}-image-*")).await?;
     remove_all("rm --force --volumes", helpers).await?;
+    remove_images(&helper).await
+}
 
-    let images = docker("image ls --format {{.Repository}}").args([format!("--filter=reference={project}*")]);
+async fn remove_images(pattern: &str) -> anyhow::Result<()> {
+    let images = docker("image ls --format {{.Repository}}").args([format!("--filter=reference={pattern}")]);
     remove_all("image rm", images.words().await?).await
 }
 

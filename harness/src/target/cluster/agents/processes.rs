@@ -134,12 +134,15 @@ impl Agents {
         if !node.remote.effects().contains(&Effect::Paused) {
             runner.end_outage(name);
         }
+        // A start may fail although the node runs, and then its clients must not be refused.
+        let is_up = started.is_ok() || node.remote.status().pid().is_some();
+        let opened = self.proxies.as_ref().filter(|_| is_up).map_or(Ok(()), |proxies| proxies.node_up(name));
         started.map_err(|why| self.error("start", name, &why))?;
 
         if node.remote.status().addresses != addresses {
             self.refresh_links().await;
         }
-        self.proxies.as_ref().map_or(Ok(()), |proxies| proxies.node_up(name))
+        opened
     }
 
     async fn try_start(

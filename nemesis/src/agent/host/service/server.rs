@@ -16,6 +16,7 @@ impl Service {
 
     /// The endpoint's port, once the node is known to listen there. Behind a forwarder, it never is.
     fn client_port(&self, main: u32) -> Option<u16> {
+        self.spec.port?;
         let mut seen = self.seen.lock();
         seen.listens_on_port =
             seen.listens_on_port || self.spec.is_owned || find_server(main, self.spec.port).is_some();
