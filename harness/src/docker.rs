@@ -140,6 +140,11 @@ pub(crate) async fn last_lines(stream: impl AsyncRead + Unpin, shows_progress: b
 
 /// The last few lines as one, without Compose's lines of progress.
 pub(crate) fn message(lines: &[String]) -> String {
+    // Compose repeats the engine's error for each service.
+    if let Some(last) = lines.last().filter(|line| line.starts_with("Error response from daemon")) {
+        return last.clone();
+    }
+
     let is_progress =
         |line: &str| ["Container ", "Network ", "Volume "].iter().any(|start| line.starts_with(start));
     let lines: Vec<&str> = lines.iter().map(String::as_str).filter(|line| !is_progress(line)).collect();

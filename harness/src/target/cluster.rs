@@ -205,7 +205,16 @@ impl OwnCluster {
             _ports: ports,
             _paths: paths,
         };
-        if let Err(e) = cluster.begin().await {
+        if let Err(mut e) = cluster.begin().await {
+            if let Some(stack) = &cluster.nodes.stack {
+                e = anyhow::anyhow!(
+                    cluster
+                        .file()
+                        .vars
+                        .secrets()
+                        .redact_output(&stack.explain(&e, log_directory).await.to_string())
+                );
+            }
             return Err(cluster.abandon(e).await);
         }
         Ok(cluster)

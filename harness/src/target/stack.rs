@@ -121,7 +121,9 @@ impl Stack {
         if services(&project).any(|(_, service)| service["build"].is_object()) {
             self.compose(&project).args(["build"]).run().await?;
         }
-        self.compose(&project).args(["create"]).run().await?;
+        if let Err(e) = self.compose(&project).args(["create"]).run().await {
+            return Err(naming_missing_image(e, &project).await);
+        }
 
         let spares = file.compose.as_ref().map_or(&[][..], |compose| &compose.spares);
         let founders = services(&project).map(|(name, _)| name).filter(|name| !spares.contains(name));
@@ -131,8 +133,13 @@ impl Stack {
         };
         match started.await {
             Ok(containers) => Ok(readiness::complete(file, &containers)),
-            Err(e) => bail!("{e:#}{}", readiness::save_failures(&self.name, logs).await),
+            Err(e) => Err(self.explain(&e, logs).await),
         }
+    }
+
+    /// Adds to the error of a start what the services that have failed logged last, and saves their logs under `logs`.
+    pub(super) async fn explain(&self, error: &anyhow::Error, logs: &Path) -> anyhow::Error {
+        anyhow!("{error:#}{}", readiness::save_failures(&self.name, logs).await)
     }
 
     /// The project goes to Compose through a pipe, since its environment may hold secrets.
@@ -157,6 +164,16 @@ impl Drop for Stack {
             tracing::warn!("{e:#}");
         }
     }
+}
+
+/// Docker's message about a failed pull may name only the registry.
+async fn naming_missing_image(error: anyhow::Error, project: &Value) -> anyhow::Error {
+    for image in services(project).filter_map(|(_, service)| service["image"].as_str()).unique() {
+        if docker("image inspect").args([image]).run().await.is_err() {
+            return error.context(format!("the image {image} is not on this machine"));
+        }
+    }
+    error
 }
 
 fn services(project: &Value) -> impl Iterator<Item = (&String, &Value)> {

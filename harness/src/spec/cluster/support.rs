@@ -73,6 +73,10 @@ impl ClusterFile {
                 return (self.nodes.len() < 2).then(|| format!("the fault {kind} needs two nodes"));
             }
 
+            if self.compose.is_some() && mechanism == Mechanism::Disks {
+                return Some("containers get no disk faults".to_owned());
+            }
+
             let is_possible =
                 self.has_only_processes() || self.has_agents() && mechanism == Mechanism::Clocks;
             let nodes = if is_possible { "" } else { ", and nodes that growler starts with `run`" };

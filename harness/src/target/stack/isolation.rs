@@ -44,7 +44,7 @@ pub(super) fn isolate(project: &mut Value, name: &str, nodes: &[&str]) -> anyhow
 fn check_node(project: &Value, node: &str) -> anyhow::Result<()> {
     let settings = project["services"].get(node).with_context(|| {
         let known = services(project).map(|(name, _)| name).join(", ");
-        format!("the node {node} is no service, or its profile is not in COMPOSE_PROFILES; the services are {known}")
+        format!("the cluster file's node {node} is no service, or its profile is not in COMPOSE_PROFILES; the services are {known}")
     })?;
 
     ensure!(is_single(settings), "the node {node} has replicas; give each node a service of its own");

@@ -47,7 +47,8 @@ impl Container {
 
         let checks = state["Health"]["Log"].as_array();
         let output = checks.and_then(|checks| checks.last()?["Output"].as_str()).unwrap_or_default();
-        let lines: Vec<_> = output.trim().lines().map(str::to_owned).collect();
+        let lines: Vec<_> =
+            output.lines().map(str::trim).filter(|line| !line.is_empty()).map(str::to_owned).collect();
         match message(&lines) {
             quoted if quoted.is_empty() => "is unhealthy".to_owned(),
             quoted => format!("is unhealthy, and its health check printed `{quoted}`"),
@@ -112,7 +113,9 @@ pub(super) async fn await_health(project: &str, file: &ClusterFile) -> anyhow::R
         }
 
         if shown.elapsed() >= PROGRESS_INTERVAL {
-            say(&format!("docker: waiting for the health checks of {starting}"));
+            say(&format!(
+                "docker: waiting until the health checks of {starting} succeed, or use up their retries"
+            ));
             shown = Instant::now();
         }
         tokio::time::sleep(POLL).await;

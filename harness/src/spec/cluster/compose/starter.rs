@@ -27,7 +27,7 @@ pub(in crate::spec::cluster) fn print_draft(path: &Path) -> anyhow::Error {
     print_lines(draft(path, project["services"].as_object().unwrap_or(&Map::new())));
     anyhow!(
         "{} is a compose file, so growler printed a cluster file for it. Save that in this directory as cluster.toml, check \
-         its nodes and its port, and use `--cluster cluster.toml`",
+         its nodes, its port and whether it needs a `client`, and use `--cluster cluster.toml`",
         path.display()
     )
 }

@@ -176,14 +176,14 @@ impl Agents {
         let listens = timeout(self.file.deadline, self.await_listener(node)).await;
         if is_first && listens != Ok(true) {
             let why = match self.own_endpoint(node) {
-                _ if listens.is_ok() => "it exited before it listened",
-                Some(_) if self.file.is_ours() => {
-                    "its port accepts no connections; check `ports`, and that the server listens on more than loopback"
-                }
-                Some(_) => "its endpoint does not listen",
-                None => "the process that `pid` names does not listen, or not on `listen-port`",
+                _ if listens.is_ok() => "it exited before it listened".to_owned(),
+                Some(url) if self.file.is_ours() => format!(
+                    "{url} accepts no connections; check the port in the cluster file, and that the server listens on more than loopback"
+                ),
+                Some(_) => "its endpoint does not listen".to_owned(),
+                None => "the process that `pid` names does not listen, or not on `listen-port`".to_owned(),
             };
-            return Err(node.with_log_hint(why));
+            return Err(node.with_log_hint(&why));
         }
 
         // Check a spare's `pid` at its first start. Those of the founders were checked before the first fault.
