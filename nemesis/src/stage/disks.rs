@@ -109,6 +109,7 @@ impl Stage {
 
     /// Releases the hold. Returns whether that killed or revived the node.
     pub(crate) async fn repair_disk(&self, id: FaultId, node: &str) -> Result<bool, ClusterError> {
+        self.kill_before_repair(id, node).await;
         // Before the node's lock: a start that holds it may be waiting for a working disk.
         let Some(before) = self.replace_errors(id, node, DiskErrors::default()).await? else {
             return Ok(false);
@@ -216,6 +217,21 @@ impl Stage {
         let together = of_node.fold(DiskErrors::default(), combine);
         self.disk_control(node)?.0.set_errors(node, together).await?;
         Ok(Some(before))
+    }
+
+    /// Kills a node that [`Self::end_excuse`] would restart, while its disk still fails. Otherwise one more sync could write the
+    /// failed pages again, and hide their loss. That function also handles a node that is busy now, and repeats a kill that fails.
+    async fn kill_before_repair(&self, id: FaultId, node: &str) {
+        let Ok((disks, processes)) = self.disk_control(node) else { return };
+        let Some(mut life) = self.lives.get(node).and_then(|life| life.try_lock().ok()) else { return };
+
+        let is_last_fault = life.damage.failing.iter().eq([&id]);
+        let got_errors = errors_returned(disks, node) > life.damage.errors_before;
+        let runs = !life.reported && !life.damage.lost && processes.state(node) != ProcessState::Dead;
+        if is_last_fault && got_errors && runs {
+            life.killed = true;
+            let _ = processes.kill(node).await;
+        }
     }
 
     /// Ends one fault's excuse. The last one restarts the node, if it stopped or got an error.
