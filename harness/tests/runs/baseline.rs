@@ -18,7 +18,7 @@ const FAULTY_RELAY: &str = include_str!("../support/faulty_relay.py");
 const FLOORS: &str = "--min-ok 1 --min-exposure 0 --min-sensitivity 0 --timeout 30s";
 
 /// A capped run takes its cases in an order from the seed. This one begins with some that `defective_store` fails.
-const SEED: &str = "--seed 5";
+const SEED: &str = "--seed 6";
 
 /// Runs growler in `directory`, asserts its exit code, and returns its standard output and error.
 fn exits_with(expected: i32, directory: &Path, line: &str) -> String {
