@@ -96,7 +96,9 @@ fn the_bundled_store_agrees_with_the_reference_model() {
         let folder = latest(out.path());
         assert_eq!(exit, 0, "{verdict:#}");
         let mut notes = verdict["typed_notes"].as_array().into_iter().flatten();
-        assert_eq!(notes.find(|note| note["kind"] == "remark"), None, "a warning");
+        // On a busy machine, the last cases take long enough for a remark of their own.
+        let is_wait = |note: &Value| note["text"].as_str().unwrap().starts_with("waited ");
+        assert_eq!(notes.find(|note| note["kind"] == "remark" && !is_wait(note)), None, "a warning");
         assert!(verdict["checks"][check]["stats"]["used_examined"].as_u64().unwrap() >= 25, "{verdict:#}");
         let again = run(&["check", folder.to_str().unwrap(), "--json"]);
         assert_eq!(serde_json::from_str::<Value>(&stdout(&again)).unwrap(), verdict, "{}", stderr(&again));

@@ -43,8 +43,8 @@ fn shape(description: &Description, tables: Tables) -> Shape {
         keys: 4,
         popularity: Popularity::Uniform,
         ops_per_key: 100,
-        // Only its races send PartiQL, and they take two clients.
-        concurrency: if description.name == "upsert" { 2 } else { 1 },
+        // Only their races send PartiQL, and those take two clients.
+        concurrency: if ["upsert", "rw-register"].contains(&description.name) { 2 } else { 1 },
         seed: 1,
         tables,
         mode: Mode::of(description.promises[0]),

@@ -2,7 +2,7 @@
 # Starts the user's own stack, tests it as an ordinary user, and records what is on the engine before and after.
 set -eu
 
-as_user() { setpriv --reuid 60002 --regid 60002 --groups 60001 env HOME="$PWD" TMPDIR="$PWD" "$@"; }
+as_user="setpriv --reuid 60002 --regid 60002 --groups 60001 env HOME=$PWD TMPDIR=$PWD"
 inventory() {
   docker ps --all --quiet | xargs docker inspect --format '{{.Name}} {{.Id}} {{.State.StartedAt}} {{.State.Status}}' | sort
   docker volume ls --quiet
@@ -23,18 +23,18 @@ for container in first mine-n2-1; do docker exec "$container" sh -c 'echo kept >
 until docker exec first test -e /data/state.json; do sleep 0.2; done
 inventory >before
 
-as_user ./growler test --cluster compose.yaml >cluster.toml || echo $? >draft.code
-as_user ./growler test --cluster cluster.toml --dry-run >dry-run.log 2>&1
+$as_user ./growler test --cluster compose.yaml >cluster.toml || echo $? >draft.code
+$as_user ./growler test --cluster cluster.toml --dry-run >dry-run.log 2>&1
 echo 'deadline = "120s"' | cat - cluster.toml >patient.toml
 
-as_user ./growler test --cluster patient.toml --rate 100 --plan plan.json --out saving >saving.log 2>&1 || true
+$as_user ./growler test --cluster patient.toml --rate 100 --time 18s --plan plan.json --out saving >saving.log 2>&1 || true
 sed -i 's/temporary.replace(self.file)/pass/' app/server.py
-as_user ./growler test --cluster patient.toml --rate 100 --plan plan.json --out forgetting >forgetting.log 2>&1 || true
+$as_user ./growler test --cluster patient.toml --rate 100 --time 18s --plan plan.json --out forgetting >forgetting.log 2>&1 || true
 inventory >after
 
-setpriv --reuid 60002 --regid 60002 --groups 60001 env TMPDIR="$PWD" ./growler test --cluster patient.toml --out killed &
-until [ -e killed/latest/nodes/n1/node.log ]; do kill -0 $! && sleep 0.2; done
+$as_user ./growler test --cluster patient.toml --out killed &
+until [ -e killed/latest/nodes/n1/node.log ]; do kill -0 $!; sleep 0.2; done
 kill -KILL $!
 until docker ps --quiet --filter label=growler.helper --filter status=exited | grep -q .; do sleep 0.2; done
-as_user ./growler clean >clean.log
+$as_user ./growler clean >clean.log
 inventory >cleaned
