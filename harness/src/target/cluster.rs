@@ -185,9 +185,7 @@ impl OwnCluster {
             sandbox,
         });
         nodes.expect_first_starts();
-        if nodes.stack.is_none() {
-            nodes.connect_before_set_up().await?;
-        }
+        nodes.connect_before_set_up().await?;
         let connect_to = |node: &NodeName| nodes.network.as_ref()?.address(CLIENTS, node);
         let endpoints = endpoints
             .into_iter()
@@ -205,19 +203,17 @@ impl OwnCluster {
             _ports: ports,
             _paths: paths,
         };
-        if let Err(mut e) = cluster.begin().await {
-            if let Some(stack) = &cluster.nodes.stack {
-                e = anyhow::anyhow!(
-                    cluster
-                        .file()
-                        .vars
-                        .secrets()
-                        .redact_output(&stack.explain(&e, log_directory).await.to_string())
-                );
-            }
-            return Err(cluster.abandon(e).await);
+        match cluster.begin().await {
+            Ok(()) => Ok(cluster),
+            Err(e) => Err(cluster.abandon(cluster.explain(e, log_directory).await).await),
         }
-        Ok(cluster)
+    }
+
+    /// Adds to the error of a stack's start what its failed services have logged.
+    async fn explain(&self, error: anyhow::Error, log_directory: &Path) -> anyhow::Error {
+        let Some(stack) = &self.nodes.stack else { return error };
+        let explained = stack.explain(&error, log_directory).await;
+        anyhow::anyhow!(self.file().vars.secrets().redact_output(&explained.to_string()))
     }
 
     async fn begin(&self) -> anyhow::Result<()> {

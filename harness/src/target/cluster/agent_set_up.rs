@@ -8,6 +8,11 @@ impl Nodes {
     /// Connects to the agents, which locks the nodes before anything is changed. Notes a running node, which `tear-down` must not
     /// destroy. If agents are missing and `set-up` may provide them, connecting is left until after it.
     pub(super) async fn connect_before_set_up(&self) -> anyhow::Result<()> {
+        // A stack has had its `set-up`, so a failure must come later, where it is followed by `tear-down`.
+        if self.stack.is_some() {
+            return Ok(());
+        }
+
         let Some(attempt) = self.attempt().await? else { return Ok(()) };
         if let Some(node) = attempt.running_node().filter(|_| self.file.set_up.is_some()) {
             self.runner.note_running(node);
