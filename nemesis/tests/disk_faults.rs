@@ -163,7 +163,7 @@ async fn errors_add_up_and_the_last_heal_restarts_a_node_that_got_one() {
     assert!(scene.once("disk-error", &["n1"], json!({ "sync_delay_ms": 1 })).await.shows);
     assert_eq!(
         scene.fake.done().join(", ").replace("disk n1 false ", ""),
-        "3 0, 3 2, 0 2, 0 0, kill n1, start n1, 0 1, 0 0",
+        "3 0, 3 2, 0 2, kill n1, 0 0, start n1, 0 1, 0 0",
         "a slow disk alone is no reason to restart"
     );
 }
