@@ -56,6 +56,8 @@ impl PartialEq for BuiltInScenario {
 /// Decides how often and how early a scenario runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Group {
+    /// It runs once, before any other.
+    Opening,
     Main,
     /// A brief run leaves it out.
     Further,
@@ -86,6 +88,18 @@ struct Variant<'a> {
     round: usize,
     can_fail_over: bool,
 }
+
+/// Until its first election or checkpoint, a cluster may hold what set-up created only in its logs. Any other fault can end
+/// that state for the rest of the run.
+const EARLY_RESTART: BuiltInScenario = BuiltInScenario {
+    name: "early-restart",
+    about: "kills all nodes before any other fault, while the cluster is new",
+    group: Group::Opening,
+    needs_failover: false,
+    fewest_nodes: 1,
+    unavailable: |nodes, _| nodes,
+    steps: |_| vec![Step::inject(KILL, All).hold(MOMENT)],
+};
 
 /// The scenarios that depose, restart and elect leaders.
 pub const SCENARIOS: &[BuiltInScenario] = &[
@@ -249,7 +263,10 @@ pub fn built_in_scenarios(
     settings: &ScenarioSettings,
 ) -> impl Iterator<Item = &'static BuiltInScenario> + use<> {
     let on_disks = if settings.has_kind(DISK_ERROR) { DISK_ERROR_SCENARIOS } else { &[] };
-    on_disks.iter().chain(SCENARIOS).chain(REPLICA_SCENARIOS)
+    // A restart may be slow, and must not fill a short run.
+    let has_opening = settings.is_long() && !settings.is_brief && EARLY_RESTART.obstacle(settings).is_none();
+    let opening = has_opening.then_some(&EARLY_RESTART);
+    opening.into_iter().chain(on_disks).chain(SCENARIOS).chain(REPLICA_SCENARIOS)
 }
 
 /// Frequent errors meet an idle node too. Rare ones let a node get further between two.
@@ -371,6 +388,10 @@ impl BuiltInScenario {
         Scenario::new(self.name, steps)
     }
 
+    pub(super) fn is_opening(&self) -> bool {
+        self.group == Group::Opening
+    }
+
     pub(super) fn is_main(&self) -> bool {
         self.group == Group::Main
     }
@@ -384,6 +405,7 @@ impl BuiltInScenario {
     pub(super) fn demand(&self, topology: Option<Topology>, is_brief: bool) -> Demand {
         let has_leader = may_have_one_leader(topology);
         let (needed, cost) = match (self.group, has_leader) {
+            (Group::Opening, _) => (1, 2),
             (Group::Main | Group::Further, true) => (2, 2),
             (Group::Main | Group::Further, false) => (if is_brief { 1 } else { 2 }, 2),
             (_, true) if is_brief => (0, 3),

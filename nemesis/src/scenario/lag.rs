@@ -32,9 +32,6 @@ pub(super) const CRASHES_AFTER_LONG_LAG: DrawnScenario = DrawnScenario {
 /// Both of them.
 pub const LAG_SCENARIOS: &[DrawnScenario] = &[LONG_LAG, CRASHES_AFTER_LONG_LAG];
 
-/// In a shorter run, a long lag waits for its turn like any other goal.
-const SHORTEST_WITH_DUE_LAG: Duration = Duration::from_secs(120);
-
 impl ScenarioSettings {
     /// A long lag takes at most a third of the run's limit.
     pub(super) fn longest_lag(&self) -> Duration {
@@ -44,7 +41,7 @@ impl ScenarioSettings {
     /// Whether only the time of two long lags is left. A short run needs that time for its other goals.
     pub(super) fn is_lag_due(&self, now: Duration) -> bool {
         let end = Duration::from_nanos(self.request.window[1]);
-        self.limit() >= SHORTEST_WITH_DUE_LAG && now + 2 * self.longest_lag() >= end
+        self.is_long() && now + 2 * self.longest_lag() >= end
     }
 
     /// Why the run has no long lag, if it has none.

@@ -6,6 +6,8 @@ use super::step::Scenario;
 use crate::draw::PlanRequest;
 use crate::fault::registry::kinds::{DELAY, KILL, PARTITION, PAUSE, POWER_LOSS};
 
+const LONG_RUN: Duration = Duration::from_secs(120);
+
 /// The parameters of a run of scenarios.
 #[derive(Debug, Clone)]
 #[allow(clippy::struct_excessive_bools, reason = "they are independent")]
@@ -63,6 +65,11 @@ impl ScenarioSettings {
     pub(super) fn limit(&self) -> Duration {
         let [start, end] = self.request.window;
         Duration::from_nanos(end - start)
+    }
+
+    /// Whether the run can afford to serve slow goals before their turn.
+    pub(super) fn is_long(&self) -> bool {
+        self.limit() >= LONG_RUN
     }
 
     pub(super) fn allows_all_out(&self) -> bool {

@@ -190,9 +190,14 @@ impl Aim {
         if let Self::Kind(kind) = self { Some(kind) } else { None }
     }
 
-    /// Whether it takes too much of the run to be tried again.
+    /// Whether it can be reached only before any other fault.
+    pub(super) fn is_opening(&self) -> bool {
+        matches!(self, Self::BuiltIn(built_in) if built_in.is_opening())
+    }
+
+    /// Whether it cannot be tried again, or would take too much of the run.
     pub(super) fn has_one_try(&self) -> bool {
-        matches!(self, Self::LongLag | Self::CrashesAfterLongLag)
+        self.is_opening() || matches!(self, Self::LongLag | Self::CrashesAfterLongLag)
     }
 
     pub(super) fn demand(&self, situation: &Situation<'_>) -> Demand {

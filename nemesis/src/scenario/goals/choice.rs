@@ -1,5 +1,6 @@
 //! Chooses the goal that the next scenario serves. The first rule that yields a goal applies:
 //!
+//! 0. The opening restart, if the run has one.
 //! 1. When time is short, a goal whose first step injects a kind of fault that has yet to take effect.
 //! 2. A goal that uses a neglected kind: one that has yet to take effect, or one that the user added to the default ones and
 //!    that is short of its share of the time.
@@ -39,6 +40,11 @@ struct Rank {
 
 impl Goals {
     pub(super) fn choose(&self, situation: &Situation<'_>, rng: &mut ChaCha8Rng) -> Option<usize> {
+        let opening = self.all.iter().position(|goal| goal.aim.is_opening() && goal.is_open(situation));
+        if opening.is_some() {
+            return opening;
+        }
+
         let neglected = self.neglected_kinds(situation);
         let serves_neglected = |goal: &Goal| {
             let kinds = goal.aim.injected_kinds(goal.tries, situation);

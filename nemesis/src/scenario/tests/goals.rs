@@ -49,6 +49,22 @@ fn a_default_run_meets_every_goal_and_then_ends() {
 }
 
 #[test]
+fn only_a_long_run_that_may_kill_all_nodes_opens_with_that() {
+    let long = with_default_faults(3);
+    let mut short = with_default_faults(3);
+    short.settings.request.window[1] = 100_000_000_000;
+    let mut limited = with_default_faults(3);
+    limited.settings.request.can.most_away = 1;
+
+    for (simulation, expected) in [(long, vec![0]), (short, vec![]), (limited, vec![])] {
+        let outcome = simulation.run();
+        let places = outcome.scenarios.iter().enumerate().filter(|(_, one)| one.name == "early-restart");
+        assert_eq!(Vec::from_iter(places.map(|(place, _)| place)), expected);
+        assert_eq!(outcome.obstacle("early-restart"), None);
+    }
+}
+
+#[test]
 fn the_topology_is_observed_with_one_search_at_most() {
     for (is_leaderless, reports_leaders, expected, wrong_guesses) in [
         (false, true, Topology::OneLeader, 0..1),
