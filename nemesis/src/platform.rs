@@ -47,11 +47,19 @@ pub(crate) struct Stat {
 #[must_use]
 pub fn descendants(group: Pid) -> Vec<Pid> {
     let mut rest = all_processes();
-    let mut found: Vec<Pid> = rest.extract_if(.., |stat| stat.group == group).map(|stat| stat.pid).collect();
+    let members: Vec<Pid> = rest.extract_if(.., |stat| stat.group == group).map(|stat| stat.pid).collect();
+
+    let others = descendants_among(rest, &members);
+    members.into_iter().chain(others.iter().map(|stat| stat.pid)).collect()
+}
+
+/// The candidates that descend from one of the ancestors, with parents before their children.
+pub(crate) fn descendants_among(mut candidates: Vec<Stat>, ancestors: &[Pid]) -> Vec<Stat> {
+    let mut found: Vec<Stat> = candidates.extract_if(.., |stat| ancestors.contains(&stat.parent)).collect();
 
     let mut next = 0;
-    while let Some(&parent) = found.get(next) {
-        found.extend(rest.extract_if(.., |stat| stat.parent == parent).map(|stat| stat.pid));
+    while let Some(parent) = found.get(next).map(|stat| stat.pid) {
+        found.extend(candidates.extract_if(.., |stat| stat.parent == parent));
         next += 1;
     }
     found

@@ -27,7 +27,7 @@ pub enum NoteKind {
     NotTested,
     /// Violations that no verifier confirmed.
     NotConfirmed,
-    /// Growler started no node, so it could not see a crash.
+    /// Growler could not see every crash, for example because it started no node.
     NodesNotWatched,
     /// Tables or items that the run could not remove.
     LeftBehind,

@@ -68,8 +68,12 @@ fn a_supervisor_hides_neither_a_crash_nor_a_restart() {
         let keys = format!("ports = ['client']\nrun = '{run}'");
 
         let (_, log) = test(directory.path(), &keys, "--faults none --time 15s --rate 50");
-        let said = if knows_exit_status() { said } else { "had a restart of its server process" };
+        // An older kernel tells the status only if growler looks before the supervisor reaps the server.
+        if !knows_exit_status() && !log.contains(said) {
+            assert!(log.contains("only Linux 6.15 or later can tell"), "{log}");
+            continue;
+        }
         assert!(log.contains(said), "{log}");
-        assert_eq!(log.contains("node-crashed"), is_crash && knows_exit_status(), "{log}");
+        assert_eq!(log.contains("node-crashed"), is_crash, "{log}");
     }
 }

@@ -236,9 +236,8 @@ impl Server {
     }
 
     async fn watch_server(&self) {
-        let mut watch = ServerWatch::default();
         loop {
-            if let Some(end) = self.host.service.poll_server(&mut watch) {
+            for end in self.host.service.poll_server() {
                 self.send(AgentMessage::ServerEnd(end));
             }
             sleep(ServerWatch::INTERVAL).await;

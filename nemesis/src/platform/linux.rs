@@ -59,7 +59,10 @@ impl Tripwire {
 
 /// Learns the exit status of a process that is not our child. It holds a pidfd, for which Linux 6.15 and later keep that status.
 #[derive(Debug)]
-pub(crate) struct ExitWatch(OwnedFd);
+pub(crate) struct ExitWatch {
+    pid: Pid,
+    pidfd: OwnedFd,
+}
 
 /// The first version of the kernel's `struct pidfd_info`.
 #[repr(C)]
@@ -76,17 +79,28 @@ impl ExitWatch {
         // SAFETY: the call takes two integers.
         let file = Errno::result(unsafe { libc::syscall(libc::SYS_pidfd_open, pid.as_raw(), 0) }).ok()?;
         // SAFETY: the descriptor is new, so nothing else owns it.
-        Some(Self(unsafe { OwnedFd::from_raw_fd(file.try_into().ok()?) }))
+        Some(Self { pid, pidfd: unsafe { OwnedFd::from_raw_fd(file.try_into().ok()?) } })
     }
 
-    /// None until its parent has reaped it, and always on an older kernel.
+    /// The status of the process, which must have ended. An older kernel knows it only until the parent reaps the process.
     pub(crate) fn status(&self) -> Option<ExitStatus> {
+        self.status_of_zombie().or_else(|| self.status_after_reaping())
+    }
+
+    fn status_of_zombie(&self) -> Option<ExitStatus> {
+        let line = fs::read(format!("/proc/{}/stat", self.pid)).ok()?;
+        let stat = ProcStat::parse(&line)?;
+        (stat.is_zombie && stat.wait_status != 0).then(|| ExitStatus::from_raw(stat.wait_status))
+    }
+
+    fn status_after_reaping(&self) -> Option<ExitStatus> {
         const PIDFD_GET_INFO: u32 = 0xC040_FF0B;
         const PIDFD_INFO_EXIT: u64 = 1 << 3;
 
         let mut info = PidfdInfo { mask: PIDFD_INFO_EXIT, ..PidfdInfo::default() };
         // SAFETY: the request encodes the size of `info`, which outlives the call.
-        Errno::result(unsafe { libc::ioctl(self.0.as_raw_fd(), PIDFD_GET_INFO as _, &raw mut info) }).ok()?;
+        Errno::result(unsafe { libc::ioctl(self.pidfd.as_raw_fd(), PIDFD_GET_INFO as _, &raw mut info) })
+            .ok()?;
         (info.mask & PIDFD_INFO_EXIT != 0).then(|| ExitStatus::from_raw(info.exit_code))
     }
 }

@@ -26,6 +26,8 @@ pub struct ProcStat {
     pub reaped_ticks: u64,
     /// When it started, since boot.
     pub started_ticks: u64,
+    /// A zombie's status, as `waitpid` will return it. It is 0 for a reader that may not trace the process.
+    pub wait_status: i32,
 }
 
 impl ProcStat {
@@ -53,6 +55,7 @@ impl ProcStat {
             own_ticks: field(14)? + field(15)?,
             reaped_ticks: field(16)? + field(17)?,
             started_ticks: field(22)?,
+            wait_status: field(52).and_then(|status| status.try_into().ok()).unwrap_or(0),
         })
     }
 }

@@ -11,7 +11,7 @@ use nix::unistd::Pid;
 use serde::{Deserialize, Serialize};
 
 use super::proc_net::{LISTENING, Socket, add_inodes, read_table};
-use super::{ExitWatch, Stat, all_processes};
+use super::{ExitWatch, Stat, all_processes, descendants_among};
 
 /// The signals that a program gets for its own errors. Any other may be a supervisor's or an operator's.
 const CRASH_SIGNALS: [Signal; 5] =
@@ -33,7 +33,7 @@ pub enum EndCause {
     Crash(String),
     /// It exited, or died of a signal that does not show an error of its own. Another server has replaced it.
     Exit,
-    /// The kernel does not say. Another server has replaced it.
+    /// The kernel does not say.
     Unknown,
 }
 
@@ -80,7 +80,7 @@ enum State {
     /// The main process is the server, and its exit is seen anyway.
     Unsupervised,
     Running(Server),
-    /// The server has ended, and nothing has replaced it yet.
+    /// The server has ended without a known crash, and nothing has replaced it yet.
     Ended(Server),
 }
 
@@ -98,8 +98,6 @@ impl ServerWatch {
 
     /// Looks at the node once. `main` is its main process, or none while it is down or being stopped. `port` is where clients
     /// connect, if that is known.
-    ///
-    /// An end is returned by a later poll than the one that saw it, since a shell that merely waits for the server exits with it.
     pub fn poll(&mut self, main: Option<u32>, port: Option<u16>) -> Option<ServerEnd> {
         if (self.main, self.port) != (main, port) {
             *self = Self { main, port, state: State::Searching };
@@ -108,18 +106,31 @@ impl ServerWatch {
 
         let (state, end) = match std::mem::take(&mut self.state) {
             State::Searching => (search(main, port), None),
-            State::Running(server) if !server.is_alive() => (State::Ended(server), None),
-            State::Ended(server) => match (search(main, port), server.end()) {
+            State::Unsupervised => (State::Unsupervised, None),
+            State::Running(server) if server.is_alive() => (State::Running(server), None),
+            State::Running(server) | State::Ended(server) => match (search(main, port), server.end()) {
                 // A crash counts at once. Any other end may be part of a shutdown, unless a successor listens.
                 (State::Searching, ServerEnd { cause: EndCause::Exit | EndCause::Unknown, .. }) => {
                     (State::Ended(server), None)
                 }
                 (next, end) => (next, Some(end)),
             },
-            unchanged @ (State::Running(_) | State::Unsupervised) => (unchanged, None),
         };
         self.state = state;
         end
+    }
+
+    /// Returns a crash, or a possible one, that no poll has returned. Call it just before the node is stopped. Afterwards the
+    /// crash could not be told from the server's reaction to the stop.
+    pub fn take_crash(&mut self) -> Option<ServerEnd> {
+        let (State::Running(server) | State::Ended(server)) = &self.state else { return None };
+        if server.is_alive() {
+            return None;
+        }
+
+        let end = server.end();
+        self.state = State::Searching;
+        (end.cause != EndCause::Exit).then_some(end)
     }
 }
 
@@ -151,24 +162,53 @@ pub fn find_server(main: u32, port: Option<u16>) -> Option<u32> {
         let _ = add_inodes(*pid, &mut inodes);
         !inodes.is_disjoint(&listeners)
     };
-    Some(main).filter(listens).or_else(|| descendants_by_depth(main).into_iter().find(listens))
-}
-
-fn descendants_by_depth(main: u32) -> Vec<u32> {
-    let mut rest = all_processes();
-    let mut found = vec![main];
-    let mut next = 0;
-    while let Some(&parent) = found.get(next) {
-        let children = rest.extract_if(.., |stat| stat.parent.as_raw().cast_unsigned() == parent);
-        found.extend(children.map(|stat| stat.pid.as_raw().cast_unsigned()));
-        next += 1;
+    if listens(&main) {
+        return Some(main);
     }
-    found.split_off(1)
+
+    let descendants = descendants_among(all_processes(), &[Pid::from_raw(main.cast_signed())]);
+    descendants.iter().map(|stat| stat.pid.as_raw().cast_unsigned()).find(listens)
 }
 
 #[cfg(test)]
 mod tests {
+    use std::process::Command;
+
+    use nix::sys::signal::kill;
+
     use super::*;
+    use crate::platform::wait_for_exit;
+
+    /// This process plays a supervisor that has yet to reap its server.
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn a_crash_just_before_a_stop_is_returned_once() {
+        let cases = [
+            (Some(Signal::SIGILL), Some(EndCause::Crash("SIGILL".to_owned()))),
+            (Some(Signal::SIGTERM), None),
+            (None, None),
+        ];
+
+        for (signal, cause) in cases {
+            let mut command = Command::new("sh");
+            command.args(["-c", "ulimit -c 0; echo; exec sleep 600"]).stdout(std::process::Stdio::piped());
+            let mut child = command.spawn().unwrap();
+            std::io::Read::read_exact(child.stdout.as_mut().unwrap(), &mut [0]).unwrap();
+            let pid = Pid::from_raw(child.id().cast_signed());
+            let state = State::Running(Server::open(pid).unwrap());
+            let mut watch = ServerWatch { main: Some(std::process::id()), port: Some(0), state };
+
+            if let Some(signal) = signal {
+                kill(pid, signal).unwrap();
+                wait_for_exit(pid);
+            }
+            assert_eq!(watch.take_crash().map(|end| end.cause), cause, "{signal:?}");
+            assert_eq!(watch.take_crash(), None, "{signal:?}");
+
+            child.kill().unwrap();
+            child.wait().unwrap();
+        }
+    }
 
     #[test]
     fn only_a_signal_for_its_own_error_is_a_crash() {

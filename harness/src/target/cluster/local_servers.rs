@@ -40,13 +40,29 @@ impl OwnPort {
     }
 }
 
-type Ends = Arc<Mutex<Vec<(NodeName, Instant, ServerEnd)>>>;
+/// What is known of one node's servers.
+#[derive(Default)]
+struct Observed {
+    watch: ServerWatch,
+    ends: Vec<(Instant, ServerEnd)>,
+}
+
+impl Observed {
+    fn poll(&mut self, main: Option<u32>, port: Option<u16>) {
+        let end = self.watch.poll(main, port);
+        self.note(end);
+    }
+
+    fn note(&mut self, end: Option<ServerEnd>) {
+        self.ends.extend(end.map(|end| (Instant::now(), end)));
+    }
+}
 
 #[cfg_attr(test, derive(Default))]
 pub(super) struct LocalServers {
     /// The ports at which faults are confirmed.
     ports: BTreeMap<NodeName, OwnPort>,
-    ends: Ends,
+    observed: BTreeMap<NodeName, Arc<Mutex<Observed>>>,
     _watches: Vec<AbortOnDropHandle<()>>,
 }
 
@@ -56,14 +72,15 @@ impl LocalServers {
         places: &BTreeMap<NodeName, Variables>,
         processes: &Arc<LocalProcesses>,
     ) -> Self {
-        let ends = Ends::default();
+        let mut observed = BTreeMap::new();
         let mut ports = BTreeMap::new();
         let mut watches = Vec::new();
         for (name, _) in file.nodes.iter().filter(|(_, node)| matches!(node.lifecycle, Lifecycle::Process(_)))
         {
             let port = OwnPort::of(file, &places[name]);
             let number = port.as_ref().and_then(|port| port.number);
-            let watching = watch(name.clone(), number, Arc::downgrade(processes), Arc::clone(&ends));
+            let of_node = observed.entry(name.clone()).or_default();
+            let watching = watch(name.clone(), number, Arc::downgrade(processes), Arc::clone(of_node));
             watches.push(AbortOnDropHandle::new(tokio::spawn(watching)));
 
             // No process escapes the signals to a namespace, and no other can listen in it.
@@ -71,12 +88,24 @@ impl LocalServers {
                 ports.insert(name.clone(), port);
             }
         }
-        Self { ports, ends, _watches: watches }
+        Self { ports, observed, _watches: watches }
     }
 
     /// The ends of supervised servers since the last call.
     pub(super) fn take_ends(&self) -> Vec<(NodeName, Instant, ServerEnd)> {
-        std::mem::take(&mut self.ends.lock())
+        let mut all = Vec::new();
+        for (node, observed) in &self.observed {
+            let ends = std::mem::take(&mut observed.lock().ends);
+            all.extend(ends.into_iter().map(|(time, end)| (node.clone(), time, end)));
+        }
+        all
+    }
+
+    /// Keeps a crash since the last poll, which a stop of the node would hide.
+    pub(super) fn note_crash(&self, node: &str) {
+        let Some(mut observed) = self.observed.get(node).map(|observed| observed.lock()) else { return };
+        let crash = observed.watch.take_crash();
+        observed.note(crash);
     }
 
     /// Fails if the server has survived the end of the node's processes.
@@ -107,12 +136,14 @@ impl LocalServers {
 }
 
 /// The reference to the processes is weak, since dropping them is what kills them.
-async fn watch(node: NodeName, port: Option<u16>, processes: Weak<LocalProcesses>, ends: Ends) {
-    let mut watch = ServerWatch::default();
+async fn watch(
+    node: NodeName,
+    port: Option<u16>,
+    processes: Weak<LocalProcesses>,
+    observed: Arc<Mutex<Observed>>,
+) {
     while let Some(main) = processes.upgrade().map(|processes| undisturbed_pid(&processes, &node)) {
-        if let Some(end) = watch.poll(main, port) {
-            ends.lock().push((node.clone(), Instant::now(), end));
-        }
+        observed.lock().poll(main, port);
         tokio::time::sleep(ServerWatch::INTERVAL).await;
     }
 }

@@ -61,6 +61,7 @@ impl Processes for Nodes {
 
         match self.lifecycle(node) {
             Some(Lifecycle::Process(_)) => {
+                self.servers.note_crash(node);
                 self.processes.kill(node).await?;
                 self.servers.confirm_kill(node).await.map_err(|why| error("kill", node, why))
             }
@@ -152,6 +153,7 @@ impl Processes for Nodes {
 
         if let Some(own) = self.file.nodes.get(node).filter(|_| self.is_ours(node)) {
             let limit = own.shutdown_timeout.unwrap_or(self.file.deadline);
+            self.servers.note_crash(node);
             let shutdown = self.processes.shut_down_with(node, own.shutdown_signal, limit).await?;
             self.servers.confirm_kill(node).await.map_err(|why| error("shut down", node, why))?;
             return Ok(shutdown);

@@ -9,7 +9,7 @@ use nix::unistd::Pid;
 use tokio::time::{Instant, sleep};
 
 use crate::agent::protocol::Process;
-use crate::platform::{Stat, all_processes};
+use crate::platform::{Stat, all_processes, descendants_among};
 
 const POLL: Duration = Duration::from_millis(5);
 
@@ -65,12 +65,8 @@ pub(super) fn with_descendants(mut found: Vec<Process>) -> Vec<Process> {
     let mut rest = all_processes();
     rest.retain(|stat| !found.contains(&Process::of(stat)));
 
-    let mut next = 0;
-    while let Some(parent) = found.get(next).copied() {
-        let children = rest.extract_if(.., |stat| stat.parent.as_raw().cast_unsigned() == parent.pid);
-        found.extend(children.map(|stat| Process::of(&stat)));
-        next += 1;
-    }
+    let ancestors: Vec<Pid> = found.iter().map(|process| Pid::from_raw(process.pid.cast_signed())).collect();
+    found.extend(descendants_among(rest, &ancestors).iter().map(Process::of));
     found
 }
 

@@ -12,6 +12,7 @@ use nix::sys::signal::Signal;
 use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 
+use self::server::Servers;
 use super::claims::Claims;
 use super::journal::Journal;
 use super::listing::{Listing, in_cgroup};
@@ -78,13 +79,14 @@ pub(crate) struct Service {
     spec: NodeSpec,
     journal: Arc<Journal>,
     seen: Mutex<Seen>,
+    servers: Mutex<Servers>,
 }
 
 impl Service {
     pub(super) fn new(spec: NodeSpec, journal: Arc<Journal>) -> Self {
         let members = Members::with_subordinates(journal.entries().detached);
         let seen = Seen { members, has_started: spec.is_owned, ..Seen::default() };
-        Self { spec, journal, seen: Mutex::new(seen) }
+        Self { spec, journal, seen: Mutex::new(seen), servers: Mutex::default() }
     }
 
     /// The main process of the latest lookup, if it is still alive.
@@ -390,6 +392,7 @@ impl Service {
         bystanders.retain(|process| !tree.contains(process));
         self.seen.lock().claims.bystanders = bystanders;
 
+        self.note_server_crash();
         self.journal.update(|entries| {
             entries.restart = restart;
             entries.programs = programs;

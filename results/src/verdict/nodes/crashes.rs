@@ -53,6 +53,8 @@ enum Judgement {
     Undecided(String),
     /// The node is still down, perhaps without a crash. Its outage is not excused.
     StillDown(String),
+    /// A crash looks like a manager's ordinary restart here, so the run does not claim that no node crashed.
+    Unchecked(String),
     Note(String),
     /// The manager has restarted another process.
     Restart,
@@ -106,6 +108,9 @@ pub(super) fn judge<'a>(
                     }));
                 }
                 Judgement::StillDown(what) => add_possible_crash(verdict, node, &what),
+                Judgement::Unchecked(what) => {
+                    verdict.add_note(Note::new(NoteKind::NodesNotWatched, format!("{node} {what}")));
+                }
                 Judgement::Note(what) => verdict.add_note(Note::remark(format!("{node} {what}"))),
                 Judgement::Restart => restarts += 1,
                 Judgement::Expected => (),
@@ -227,8 +232,8 @@ fn judge_server_end(at: Time, program: &str, cause: &EndCause, interventions: &[
 
     match cause {
         EndCause::Exit => Judgement::Restart,
-        EndCause::Unknown => Judgement::Note(format!(
-            "had a restart of its server process `{program}`; growler needs Linux 6.15 to tell whether that crashed"
+        EndCause::Unknown => Judgement::Unchecked(format!(
+            "lost its server process `{program}`, and only Linux 6.15 or later can tell whether that crashed"
         )),
         EndCause::Crash(signal) => {
             let clause = format!("its server process `{program}` died of {signal}");

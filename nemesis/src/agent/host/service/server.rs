@@ -3,15 +3,34 @@
 use super::Service;
 use crate::platform::server_watch::{EndCause, ServerEnd, ServerWatch, find_server};
 
+#[derive(Default)]
+pub(super) struct Servers {
+    watch: ServerWatch,
+    /// The ends that the driver has not been told of.
+    ends: Vec<ServerEnd>,
+}
+
 impl Service {
-    pub(crate) fn poll_server(&self, watch: &mut ServerWatch) -> Option<ServerEnd> {
+    /// Looks at the server, and returns its ends since the last call.
+    pub(crate) fn poll_server(&self) -> Vec<ServerEnd> {
         let is_stopping = !self.journal.entries().stopping.is_empty();
         let main = self.pid().filter(|_| !is_stopping);
 
-        let end = watch.poll(main, main.and_then(|main| self.client_port(main)))?;
+        let port = main.and_then(|main| self.client_port(main));
         // The restarts of a node's companions are counted already.
-        let is_new = matches!(end.cause, EndCause::Crash(_)) || !self.has_several();
-        is_new.then_some(end)
+        let counts_restarts = !self.has_several();
+
+        let mut servers = self.servers.lock();
+        let end = servers.watch.poll(main, port);
+        servers.ends.extend(end.filter(|end| counts_restarts || end.cause != EndCause::Exit));
+        std::mem::take(&mut servers.ends)
+    }
+
+    /// Keeps a crash since the last poll, which a stop of the node would hide.
+    pub(super) fn note_server_crash(&self) {
+        let mut servers = self.servers.lock();
+        let crash = servers.watch.take_crash();
+        servers.ends.extend(crash);
     }
 
     /// The endpoint's port, once the node is known to listen there. Behind a forwarder, it never is.
