@@ -5,11 +5,9 @@
 //! the file never looks better than the exit code. Messages contain keys and values, so each line passes through
 //! [`visible()`].
 
-use std::cmp::Reverse;
 use std::time::Duration;
 
 use growler_checker::anomaly::{SLO_MISSED, admits};
-use growler_checker::finding::Severity;
 use growler_checker::internal::is_violation;
 use growler_checker::verdict::{CheckResult, Validity};
 use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, TestSuite};
@@ -126,7 +124,10 @@ fn check_cases(
 
         let mut case = new_case(name, subject, status);
         if check.valid == Validity::Invalid && matches!(case.status, TestCaseStatus::Success { .. }) {
-            case.set_system_out(format!("allowed or expected:\n{}", text(&findings)));
+            case.set_system_out(format!(
+                "allowed or expected:\n{}",
+                text(&finding_lines(findings.into_iter()))
+            ));
         }
         cases.push(case);
     }
@@ -207,20 +208,18 @@ fn status(
     name: &str,
     check: &CheckResult,
     expectations: &Expectations,
-    findings: &[String],
+    diagnostics: &[&Diagnostic],
 ) -> TestCaseStatus {
     let found = results.findings_of(name);
     let forbidden = found.iter().filter(|finding| !expectations.permit_finding(finding, &admits));
     let permits = |anomaly: &str| expectations.permit(anomaly, &admits);
     let (proven, unproven): (Vec<_>, Vec<_>) = forbidden.partition(|finding| is_violation(finding, &permits));
-    let worst = proven
-        .into_iter()
-        .min_by_key(|finding| Reverse(Severity::of(finding.name())))
-        .map(|finding| &finding.anomaly);
+    let findings = &finding_lines(diagnostics.iter().copied());
     match check.valid {
-        Validity::Invalid if worst.is_some() || check.anomalies.is_empty() => {
-            let kind = worst.map_or("violation", |a| &a.kind);
-            let message = worst.map_or("the check failed", |a| &a.explanation);
+        Validity::Invalid if !proven.is_empty() || check.anomalies.is_empty() => {
+            let first = diagnostics.first();
+            let kind = first.map_or("violation", |first| &first.kind);
+            let message = first.map_or("the check failed", |first| &first.explanation);
             failed(NonSuccessKind::Failure, kind, message, findings)
         }
         _ if !unproven.is_empty() => failed(
@@ -281,11 +280,11 @@ pub(crate) fn text(lines: &[String]) -> String {
     lines.iter().map(|line| visible(line)).collect::<Vec<_>>().join("\n")
 }
 
-/// The description of the summary's findings whose kinds of anomaly this check reported.
-fn diagnostics(summary: &Summary, check: &CheckResult) -> Vec<String> {
+/// The summary's findings whose kinds of anomaly this check reported, in the summary's order.
+fn diagnostics<'s>(summary: &'s Summary, check: &CheckResult) -> Vec<&'s Diagnostic> {
     let is_reported =
         |finding: &&Diagnostic| check.anomalies.iter().any(|anomaly| anomaly.kind == finding.kind);
-    finding_lines(summary.findings.iter().filter(is_reported))
+    summary.findings.iter().filter(is_reported).collect()
 }
 
 /// Describes the first `DETAILED_MAX` findings in full, and the others by their headings.

@@ -1,13 +1,11 @@
 //! The sentence that says what the verdict of a run means.
 
-use std::collections::BTreeMap;
-
-use growler_checker::verdict::Validity;
+use growler_checker::verdict::{Anomaly, Validity};
 
 use crate::analysis::meaning::{is_of_the_promise, is_sequential};
 use crate::baseline::Changes;
 use crate::files::contents::Contents;
-use crate::text::words::join_and;
+use crate::text::words::{grouped, join_and};
 use crate::verdict::{Results, Verdict};
 
 /// What the verdict means here, in one sentence.
@@ -50,13 +48,17 @@ fn passed(contents: &Contents<'_>, promised: &str) -> String {
     format!("Only allowed or expected anomalies were found: {}.", join_and(&known, "and"))
 }
 
+/// Lists the names of these findings, each once and in their order.
+fn names(found: Vec<(&str, &Anomaly)>) -> String {
+    let by_name = grouped(found.into_iter().map(|(_, anomaly)| (anomaly.kind.as_str(), ())));
+    join_and(&Vec::from_iter(by_name.into_iter().map(|(name, _)| name)), "and")
+}
+
 fn violated(contents: &Contents<'_>, promised: &str) -> String {
     let allowed = |kind: &String| contents.results.iter().any(|results| results.allowed.contains(kind));
     let all = contents.results.iter().flat_map(Results::all_worth_telling);
     let found = all.filter(|(_, anomaly)| !allowed(&anomaly.kind));
-    let (broken, others): (BTreeMap<&str, _>, BTreeMap<&str, _>) =
-        found.map(|(check, anomaly)| (anomaly.kind.as_str(), check)).partition(|(_, c)| is_of_the_promise(c));
-    let names = |found: BTreeMap<&str, &str>| join_and(&found.into_keys().collect::<Vec<_>>(), "and");
+    let (broken, others): (Vec<_>, Vec<_>) = found.partition(|(check, _)| is_of_the_promise(check));
     let mut checks = contents.results.iter().flat_map(|results| &results.checks);
     let is_undecided =
         checks.any(|(name, check)| is_of_the_promise(name) && check.valid == Validity::Unknown);
