@@ -6,6 +6,7 @@ mod details;
 pub(crate) mod directory;
 pub mod exchanges;
 pub(crate) mod leaders;
+pub(crate) mod maintenance;
 pub(crate) mod node_log;
 pub(crate) mod node_records;
 pub(crate) mod outside_cpu;

@@ -347,3 +347,25 @@ fn a_run_whose_faults_lack_evidence_is_not_called_free_of_faults() {
     fs::write(run.plan_json(), plan.replace("installed", "indeterminate")).unwrap();
     assert_in_order(&page(&run), &["without a confirmed fault"]);
 }
+
+#[test]
+fn a_maintenance_command_comes_before_the_faults_only_if_it_is_rarer() {
+    let command = "maintenance command `move` ran on n2";
+    let faults = "uring partition n1";
+    for (starts_ms, order) in [
+        (vec![5_600], [command, faults]),
+        (Vec::from_iter((0..100).map(|nth| 200 + 300 * nth)), [faults, command]),
+    ] {
+        let (_out, run) = stale_read();
+        let line = |ms: &u64| {
+            let period = json!({"from": ms * MS, "until": (ms + 40) * MS});
+            format!("{}\n", json!({"event": "maintenance", "name": "move", "node": "n2", "period": period}))
+        };
+        fs::write(run.path().join("node-events.jsonl"), String::from_iter(starts_ms.iter().map(line)))
+            .unwrap();
+
+        let page = page(&run);
+        let situation = page.split("explanation situation\">").nth(1).unwrap().split('<').next().unwrap();
+        assert_in_order(situation, &order);
+    }
+}

@@ -1,7 +1,8 @@
-//! When a finding happened, and the faults and leaders of that time. The report and the bug report share it.
+//! When a finding happened, and the faults, changes and leaders of that time. The report and the bug report share it.
 //!
 //! It shows what coincided with the finding, not what caused it.
 
+mod changes;
 mod crashes;
 mod moment;
 mod undone;
@@ -15,6 +16,7 @@ use growler_checker::internal::details::Details;
 use growler_checker::internal::{CollectTree, IndexSort};
 use growler_checker::verdict::Anomaly;
 
+use self::changes::Change;
 pub(crate) use self::moment::missed_write;
 use self::undone::Rarity;
 use crate::files::contents::Contents;
@@ -37,7 +39,7 @@ const POWER_LOSSES_NAMED: usize = 2;
 
 /// What a finding is about.
 #[derive(Debug)]
-pub(crate) enum Incident<'a> {
+pub(crate) enum Occurrence<'a> {
     Operations(Vec<Step<'a>>),
     Crash(&'a Crash),
     Recovery(&'a RecoveryMiss),
@@ -48,7 +50,7 @@ pub(crate) enum Incident<'a> {
 /// The circumstances of one finding.
 #[derive(Debug)]
 pub(crate) struct Situation<'a> {
-    pub(crate) incident: Incident<'a>,
+    pub(crate) occurrence: Occurrence<'a>,
     /// The start and end of the finding's [`moment`], in nanoseconds since the run began.
     pub(crate) span: (u64, u64),
     /// The period of all the operations that the report shows for the finding.
@@ -61,6 +63,10 @@ pub(crate) struct Situation<'a> {
     /// The leaders of each partition during the span. Partitions with overlapping claims come first, then those whose leader
     /// changed.
     pub(crate) leadership: Vec<Leadership<'a>>,
+    /// The maintenance commands and changes of tables during the span, the rarest first.
+    pub(crate) changes: Vec<Change>,
+    /// How many of `changes` are rarer in the run than the active faults.
+    striking_changes: usize,
     pub(crate) end_ns: u64,
     wrong: Option<&'a Operation<'a>>,
     /// The tenure as leader that the node of the wrong response had just begun, or was about to begin.
@@ -83,8 +89,8 @@ impl<'a> Situation<'a> {
     ) -> Option<Self> {
         let end_ns = contents.end_ns();
         let details = contents.details(check, anomaly, is_detailed && moment::has_elements(contents));
-        let (incident, surroundings) = incident(contents, anomaly, end_ns)?;
-        let (from, to) = moment_of(contents, anomaly, contents.facts(check, anomaly), &details, &incident)
+        let (occurrence, surroundings) = occurrence(contents, anomaly, end_ns)?;
+        let (from, to) = moment_of(contents, anomaly, contents.facts(check, anomaly), &details, &occurrence)
             .unwrap_or(surroundings);
         let to = to.max(from);
         let before = |fault: &FaultEntry| from.checked_sub(fault.window(u64::MAX)?.1).filter(|ns| *ns > 0);
@@ -94,9 +100,11 @@ impl<'a> Situation<'a> {
         let active: Vec<_> = contents.faults().filter(|fault| fault.overlaps(from, to, u64::MAX)).collect();
         let recent = healed.partition_point(|(_, ns)| *ns <= RECENT_NS);
         healed.truncate(recent.max(usize::from(active.is_empty())));
-        let partitions: BTreeSet<&str> = match &incident {
-            Incident::Operations(steps) => steps.iter().filter_map(|step| step.op.partition()).collect_tree(),
-            Incident::Recovery(miss) if miss.partition != WHOLE => [miss.partition.as_str()].into(),
+        let partitions: BTreeSet<&str> = match &occurrence {
+            Occurrence::Operations(steps) => {
+                steps.iter().filter_map(|step| step.op.partition()).collect_tree()
+            }
+            Occurrence::Recovery(miss) if miss.partition != WHOLE => [miss.partition.as_str()].into(),
             _ => BTreeSet::new(),
         };
         // The last tenures end with the run, and a crash may be noticed later.
@@ -106,13 +114,20 @@ impl<'a> Situation<'a> {
         let wrong = details.wrong.and_then(|index| contents.operation(index));
         let new_tenure = wrong.and_then(|wrong| new_tenure(&contents.leaders, &leadership, wrong));
         let knows_all_faults = contents.knows_all_faults();
-        let crashes = match &incident {
-            Incident::Operations(steps) => crashes::before_response(contents, &details, steps),
-            Incident::Crash(crash) => crashes::before_exit(contents, crash),
-            Incident::Recovery(_) | Incident::FinalReads => crashes::before_outage(contents.faults(), from),
+        let crashes = match &occurrence {
+            Occurrence::Operations(steps) => crashes::before_response(contents, &details, steps),
+            Occurrence::Crash(crash) => crashes::before_exit(contents, crash),
+            Occurrence::Recovery(_) | Occurrence::FinalReads => {
+                crashes::before_outage(contents.faults(), from)
+            }
         };
+        let changes = changes::during(contents, (from, to));
+        let striking_changes =
+            changes.partition_point(|change| change.stands_out(contents, &active, (from, to)));
         Some(Self {
-            incident,
+            changes,
+            striking_changes,
+            occurrence,
             span: (from, to),
             surroundings,
             active,
@@ -147,31 +162,40 @@ impl<'a> Situation<'a> {
         if !self.crashes.iter().any(|crash| crash.has_undone(None)) {
             return Vec::new();
         }
-        let node = if let Incident::Crash(crash) = self.incident { Some(crash.node.as_str()) } else { None };
+        let node =
+            if let Occurrence::Crash(crash) = self.occurrence { Some(crash.node.as_str()) } else { None };
         Rarity::among(contents.faults()).sentences(&self.crashes, node, named_max)
     }
 
     /// The circumstances as clauses: `during partition n3; n1 and n3 both claimed to lead p0`. Empty if neither faults nor
     /// leaders are known.
     pub(crate) fn clauses(&self) -> String {
-        self.with_leaders(self.fault_clause())
+        Vec::from_iter(self.event_clauses().chain(self.detail_clauses())).join("; ")
     }
 
     /// Like `clauses`, capitalized to start a sentence. A node's name keeps its case.
     pub(crate) fn summary(&self) -> String {
-        self.with_leaders(self.fault_clause().as_deref().map(sentence_case))
+        let mut events = self.event_clauses();
+        let first = events.next().as_deref().map(sentence_case);
+        Vec::from_iter(first.into_iter().chain(events).chain(self.detail_clauses())).join("; ")
     }
 
-    fn with_leaders(&self, faults: Option<String>) -> String {
+    /// The faults and the changes. What stands out against the rest of the run comes first.
+    fn event_clauses(&self) -> impl Iterator<Item = String> {
+        let (striking, usual) = self.changes.split_at(self.striking_changes);
+        let clause = |change: &Change| change.clause.clone();
+        striking.iter().map(clause).chain(self.fault_clause()).chain(usual.iter().map(clause))
+    }
+
+    fn detail_clauses(&self) -> impl Iterator<Item = String> {
         let clauses = [
-            faults,
             self.return_clause(),
             crashes::clause(&self.crashes),
             self.scenario_clause(),
             self.leader_clause(),
             self.election_clause(),
         ];
-        Vec::from_iter(clauses.into_iter().flatten()).join("; ")
+        clauses.into_iter().flatten()
     }
 
     fn fault_clause(&self) -> Option<String> {
@@ -181,8 +205,8 @@ impl<'a> Situation<'a> {
             start <= end && fault.overlaps(start, end, u64::MAX)
         };
         let (during, between): (Vec<_>, Vec<_>) =
-            self.active.iter().partition(|fault| match &self.incident {
-                Incident::Operations(steps) => steps.iter().any(|step| meets(fault, step)),
+            self.active.iter().partition(|fault| match &self.occurrence {
+                Occurrence::Operations(steps) => steps.iter().any(|step| meets(fault, step)),
                 _ => true,
             });
         Some(match (during.is_empty(), between.is_empty(), self.healed.first()) {
@@ -339,9 +363,9 @@ fn moment_of(
     anomaly: &Anomaly,
     facts: &Facts,
     details: &Details,
-    incident: &Incident<'_>,
+    occurrence: &Occurrence<'_>,
 ) -> Option<(u64, u64)> {
-    let Incident::Operations(steps) = incident else { return None };
+    let Occurrence::Operations(steps) = occurrence else { return None };
 
     let proof = steps.iter().filter(|step| step.proof).map(|step| &step.op);
     let start = proof.clone().map(Operation::start_ns).min();
@@ -349,14 +373,14 @@ fn moment_of(
     moment::of(contents, anomaly, facts, details).or(start.zip(end))
 }
 
-/// What the anomaly is about, and the period of that incident.
-fn incident<'a>(
+/// What the anomaly is about, and the period of that occurrence.
+fn occurrence<'a>(
     contents: &'a Contents<'a>,
     anomaly: &Anomaly,
     end_ns: u64,
-) -> Option<(Incident<'a>, (u64, u64))> {
+) -> Option<(Occurrence<'a>, (u64, u64))> {
     if let Some(story) = tell(anomaly, contents.operations, None, end_ns) {
-        return Some((Incident::Operations(story.steps), story.span));
+        return Some((Occurrence::Operations(story.steps), story.span));
     }
     // The checks of crashes and of recovery have one anomaly for each entry in test.json, in its order.
     let all = contents.results.as_ref()?.all_worth_telling().into_iter().map(|(_, other)| other);
@@ -367,15 +391,15 @@ fn incident<'a>(
     let end = test.end.as_ref()?;
     match (anomaly.kind.as_str(), end.not_recovered.get(place)) {
         (NODE_CRASHED, _) => {
-            end.crashed.get(place).map(|crash| (Incident::Crash(crash), (crash.at_ns, crash.at_ns)))
+            end.crashed.get(place).map(|crash| (Occurrence::Crash(crash), (crash.at_ns, crash.at_ns)))
         }
         (NOT_RECOVERED, Some(miss)) => {
             let to = miss.recovered_ns.unwrap_or(miss.healed_ns + miss.allowed_ns).min(end_ns);
-            Some((Incident::Recovery(miss), (miss.healed_ns, to)))
+            Some((Occurrence::Recovery(miss), (miss.healed_ns, to)))
         }
         (NOT_RECOVERED, None) => {
             let phase = PhaseKind::FinalReads.find(&test.timings)?;
-            Some((Incident::FinalReads, (phase.start_ns, phase.end_ns)))
+            Some((Occurrence::FinalReads, (phase.start_ns, phase.end_ns)))
         }
         _ => None,
     }

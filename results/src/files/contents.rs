@@ -14,6 +14,7 @@ use serde::de::DeserializeOwned;
 use crate::compat::old_runs;
 use crate::files::exchanges::ExchangesFile;
 use crate::files::leaders::{self, Tenure};
+use crate::files::maintenance::{self, MaintenanceRun};
 use crate::files::node_log::Logs;
 use crate::files::recording::{Reading, Recording, RecordingError};
 use crate::files::run::{RunError, RunFolder, real};
@@ -66,6 +67,7 @@ pub(crate) struct Contents<'h> {
     pub(crate) exchanges: Option<ExchangesFile>,
     /// Ordered by start.
     pub(crate) leaders: Vec<Tenure>,
+    pub(crate) maintenance: Vec<MaintenanceRun>,
     pub(crate) logs: Logs,
     pub(crate) events: &'h [Event],
     pub(crate) operations: &'h [Operation<'h>],
@@ -79,6 +81,8 @@ pub(crate) struct Contents<'h> {
     pub(crate) rechecked: OnceLock<Vec<Finding>>,
     /// The time of the last event. It is cached because every finding needs it.
     pub(crate) last_event_ns: OnceLock<Option<u64>>,
+    /// When the run was adding a global index. It is cached because every finding needs it.
+    pub(crate) backfill: OnceLock<Option<(u64, u64)>>,
 }
 
 /// A whole history, and the excerpt of it that a report shows.
@@ -130,8 +134,15 @@ impl<'h> Contents<'h> {
         let logs = Logs::find(run.path(), &mut notes);
         let mut contents =
             Self { test, plan, results, exchanges, logs, events, operations, notes, ..Self::default() };
-        contents.leaders = leaders::read(run.path(), contents.end_ns(), &mut contents.notes);
+        contents.read_node_records(run);
         Ok(contents)
+    }
+
+    /// Reads the leaders and the runs of maintenance commands. The history must be set, since it gives the run's end.
+    pub(crate) fn read_node_records(&mut self, run: &RunFolder) {
+        let end_ns = self.end_ns();
+        self.leaders = leaders::read(run.path(), end_ns, &mut self.notes);
+        self.maintenance = maintenance::read(run.path(), end_ns, &mut self.notes);
     }
 
     /// The facts of an anomaly: the stored ones, or else those from checking the history again.

@@ -1,6 +1,5 @@
 //! The diagnostics of a run or a history: one for each kind of finding.
 
-use growler_checker::anomaly::NODE_CRASHED;
 use growler_checker::finding::{Facts, Finding, Verification};
 use growler_checker::internal::api::remarks;
 use growler_checker::internal::repeated_write;
@@ -8,7 +7,7 @@ use growler_checker::verdict::Anomaly;
 
 use super::diagnostic::Diagnostic;
 use super::{operations, requests};
-use crate::analysis::finding_context::{Incident, Situation};
+use crate::analysis::finding_context::{Occurrence, Situation};
 use crate::analysis::{common_traits, meaning};
 use crate::files::contents::Contents;
 use crate::text::words::{clip, clipped, grouped, join_and};
@@ -103,17 +102,15 @@ fn add_evidence(diagnostic: &mut Diagnostic, contents: &Contents<'_>, (check, an
         .notes
         .extend(also_fits.map(|names| format!("the history also fits {}", join_and(names, "or"))));
 
-    let has_faults = contents.faults().next().is_some();
-    let is_relevant = has_faults || anomaly.kind == NODE_CRASHED;
-    let Some(situation) = is_relevant.then(|| Situation::of(contents, check, anomaly, true)).flatten() else {
-        return;
-    };
-    if let Incident::Crash(crash) = situation.incident {
+    let Some(situation) = Situation::of(contents, check, anomaly, true) else { return };
+    if let Occurrence::Crash(crash) = situation.occurrence {
         diagnostic.evidence = last_lines(contents, crash);
     }
-    // A run without faults gets no notes about them.
-    if has_faults {
-        diagnostic.notes.extend(Some(situation.clauses()).filter(|clauses| !clauses.is_empty()));
+
+    // Without faults or changes, there is nothing to say about the moment.
+    if contents.faults().next().is_some() || !situation.changes.is_empty() {
+        let clauses = Some(situation.clauses()).filter(|clauses| !clauses.is_empty());
+        diagnostic.notes.extend(clauses.map(|clauses| format!("context: {clauses}")));
         diagnostic.notes.extend(situation.undone(contents));
         diagnostic.follows_fault = situation.follows_fault();
     }

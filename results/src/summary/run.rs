@@ -13,7 +13,6 @@ use super::{checks, lead, next_steps};
 use crate::analysis::{bare_history, meaning};
 use crate::baseline::Digest;
 use crate::files::contents::{Contents, FaultSource, results_of, with_shown};
-use crate::files::leaders;
 use crate::files::phase_kind::PhaseKind;
 use crate::files::recording::Recording;
 use crate::files::run::RunFolder;
@@ -190,7 +189,7 @@ fn checked<'h>(history: &'h History<'_>, run: Option<&RunFolder>, results: &Resu
     contents.events = history.events();
     contents.operations = history.operations();
     if let Some(run) = run {
-        contents.leaders = leaders::read(run.path(), contents.end_ns(), &mut Vec::new());
+        contents.read_node_records(run);
     }
     contents
 }

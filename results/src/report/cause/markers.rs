@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use growler_checker::internal::{CollectTree, IndexSort};
 
-use crate::analysis::finding_context::{Incident, Situation, of_partition, title};
+use crate::analysis::finding_context::{Occurrence, Situation, of_partition, title};
 use crate::files::contents::Contents;
 use crate::narrative::Step;
 use crate::text::words::displayed;
@@ -36,17 +36,17 @@ pub(super) fn markers(
     situation: &Situation<'_>,
     (from, to): (u64, u64),
 ) -> (Vec<Marker>, usize) {
-    let (mut markers, mut omitted) = match &situation.incident {
-        Incident::Operations(steps) => (operations(steps), steps.len().saturating_sub(OPERATIONS_MAX)),
-        Incident::Recovery(miss) => {
+    let (mut markers, mut omitted) = match &situation.occurrence {
+        Occurrence::Operations(steps) => (operations(steps), steps.len().saturating_sub(OPERATIONS_MAX)),
+        Occurrence::Recovery(miss) => {
             let heal = marker(miss.healed_ns, "recovery", "all faults are healed");
             let deadline = marker(miss.healed_ns + miss.allowed_ns, "recovery", "the deadline passes");
             let late =
                 miss.recovered_ns.map(|ns| marker(ns, "recovery", &format!("{} serves again", miss.node)));
             ([heal, deadline].into_iter().chain(late).collect(), 0)
         }
-        Incident::FinalReads => (vec![marker(situation.span.0, "recovery", "the final reads begin")], 0),
-        Incident::Crash(_) => (Vec::new(), 0),
+        Occurrence::FinalReads => (vec![marker(situation.span.0, "recovery", "the final reads begin")], 0),
+        Occurrence::Crash(_) => (Vec::new(), 0),
     };
     markers.retain(|marker| marker.ns <= to);
     let mut events = events(contents, situation);

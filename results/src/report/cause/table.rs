@@ -8,7 +8,7 @@ use serde::Serialize;
 use super::excerpt::{self, Budget, Entry, Excerpt};
 use super::links::size;
 use super::markers::markers;
-use crate::analysis::finding_context::{Incident, Situation};
+use crate::analysis::finding_context::{Occurrence, Situation};
 use crate::files::contents::Contents;
 use crate::files::node_log::Log;
 use crate::text::words::{count, counted, join_and, seconds};
@@ -53,8 +53,8 @@ pub(super) fn table(contents: &Contents<'_>, situation: &Situation<'_>) -> Table
     let mut from = beginning(situation);
     let to = situation.span.1.saturating_add(MARGINS_NS.1);
     // For a crash, start with the end of the crashed node's log.
-    let crashed = match situation.incident {
-        Incident::Crash(crash) => contents.logs.of_node(&crash.node),
+    let crashed = match situation.occurrence {
+        Occurrence::Crash(crash) => contents.logs.of_node(&crash.node),
         _ => None,
     };
     if let Some(log) = crashed {

@@ -1,0 +1,85 @@
+//! The changes other than faults that growler made during a finding's moment: maintenance commands, and a new index.
+
+use growler_checker::history::{INDEX_STATUS, Operation};
+use growler_checker::internal::features::REQUESTED;
+use serde_json::Value;
+
+use crate::files::contents::Contents;
+use crate::files::maintenance::MaintenanceRun;
+use crate::plan::FaultEntry;
+use crate::text::visible::visible;
+use crate::text::words::{grouped, join_and};
+
+/// The start and the end, in nanoseconds since the run began.
+type Span = (u64, u64);
+
+/// One kind of change that overlaps a moment.
+#[derive(Debug)]
+pub(crate) struct Change {
+    /// Such as `the maintenance command move ran on n2`.
+    pub(crate) clause: String,
+    /// See [`coverage`].
+    coverage: u64,
+}
+
+impl Change {
+    /// Whether it would meet a moment by chance less often than each of the moment's faults would.
+    pub(super) fn stands_out(&self, contents: &Contents<'_>, faults: &[&FaultEntry], span: Span) -> bool {
+        let end_ns = contents.end_ns();
+        faults.iter().all(|fault| {
+            let of_kind = contents.faults().filter(|other| other.fault == fault.fault);
+            self.coverage < coverage(of_kind.filter_map(|other| other.window(end_ns)), span)
+        })
+    }
+}
+
+/// The changes that overlap `span`, the rarest first.
+pub(super) fn during(contents: &Contents<'_>, span: Span) -> Vec<Change> {
+    let period = |run: &MaintenanceRun| (run.from_ns, run.to_ns);
+    let overlapping = contents.maintenance.iter().filter(|run| overlaps(period(run), span));
+
+    let mut changes = Vec::new();
+    for (name, runs) in grouped(overlapping.map(|run| (&run.name, run))) {
+        let all_runs = contents.maintenance.iter().filter(|run| run.name == *name);
+        changes
+            .push(Change { clause: describe(name, &runs), coverage: coverage(all_runs.map(period), span) });
+    }
+
+    let backfill = *contents.backfill.get_or_init(|| backfill(contents));
+    changes.extend(backfill.filter(|backfill| overlaps(*backfill, span)).map(|backfill| Change {
+        clause: "an UpdateTable was adding a global index".to_owned(),
+        coverage: coverage([backfill].into_iter(), span),
+    }));
+    changes.sort_by_key(|change| change.coverage);
+    changes
+}
+
+fn overlaps(one: Span, other: Span) -> bool {
+    one.0 <= other.1 && other.0 <= one.1
+}
+
+/// For how long a moment with the length of `span` could begin, and overlap one of the periods. The less it is, the less
+/// likely the overlap is a coincidence.
+fn coverage(periods: impl Iterator<Item = Span>, span: Span) -> u64 {
+    let length = |(from, to): Span| to.saturating_sub(from);
+    periods.map(|period| length(period).saturating_add(length(span))).fold(0, u64::saturating_add)
+}
+
+fn describe(name: &str, runs: &[&MaintenanceRun]) -> String {
+    let nodes = grouped(runs.iter().map(|run| (run.node.as_str(), ())));
+    let nodes = join_and(&Vec::from_iter(nodes.into_iter().map(|(node, _)| node)), "and");
+    let times = if runs.len() > 1 { format!(" {} times", runs.len()) } else { String::new() };
+    visible(&format!("the maintenance command `{name}` ran{times} on {nodes}")).into_owned()
+}
+
+/// From the request for a new index until a response showed it as active, or else until the end of the run.
+fn backfill(contents: &Contents<'_>) -> Option<Span> {
+    let has_status = |op: &Operation<'_>, status: &str| {
+        op.result().and_then(Value::as_str).is_some_and(|found| found.eq_ignore_ascii_case(status))
+    };
+
+    let mut requests = contents.operations.iter().filter(|op| op.f() == INDEX_STATUS);
+    let request = requests.find(|op| has_status(op, REQUESTED))?;
+    let active_ns = requests.find(|op| has_status(op, "ACTIVE")).and_then(Operation::end_ns);
+    Some((request.start_ns(), active_ns.unwrap_or_else(|| contents.end_ns())))
+}
