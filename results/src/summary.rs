@@ -12,7 +12,8 @@
 //! | `note:` | what limits the verdict, such as a blind spot or a feature that was not tested |
 //! | `next, to …:` | a command that follows from the verdict |
 //!
-//! The terminal shows up to three findings in full, and the others by their headings. `-v` shows all of them. It adds why
+//! The terminal shows up to three findings in full, and the others by their headings. It only counts those that share their
+//! incidents with a more severe one. `-v` shows all of them. It adds why
 //! operations failed, latency, contention, sensitivity, the notes that do not limit the verdict, the checks that do not
 //! apply, and a suite's rows that passed. `summary.md` has ten findings and all these details.
 //!
@@ -27,6 +28,7 @@ pub(crate) mod data;
 pub(crate) mod diagnostic;
 pub(crate) mod diagnostics_file;
 mod findings;
+mod incidents;
 mod lead;
 mod markdown;
 mod next_steps;

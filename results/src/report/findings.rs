@@ -6,6 +6,7 @@
 
 use std::collections::BTreeSet;
 
+use growler_checker::finding::Facts;
 use growler_checker::internal::{FINDINGS_KEPT, IndexSort};
 use growler_checker::verdict::{Anomaly, Dropped, Facet, Precedence};
 use serde::Serialize;
@@ -18,6 +19,7 @@ use super::exchanges;
 use super::picture::{Picture, draw};
 use super::replicas::{Replicas, replicas};
 use crate::analysis::finding_context::Situation;
+use crate::analysis::incidents::{Incident, Incidents};
 use crate::analysis::{common_traits, meaning};
 use crate::files::contents::Contents;
 use crate::narrative::api::ApiStory;
@@ -36,6 +38,9 @@ const PICTURED_MAX: usize = 300;
 /// How many findings are on the page at all. With more, it would take many seconds to open.
 const LISTED_MAX: usize = 3_000;
 
+/// With more incidents, a list by name is easier to read.
+const INCIDENTS_MAX: usize = 20;
+
 #[derive(Debug, Serialize)]
 pub(super) struct Findings {
     groups: Vec<Group>,
@@ -44,6 +49,8 @@ pub(super) struct Findings {
     marked_max: u64,
     /// How many findings are only in `results.json`.
     unlisted: usize,
+    /// How many findings the checks counted, but `results.json` does not list.
+    only_counted: u64,
     /// What the findings have in common.
     common_traits: Option<String>,
 }
@@ -75,15 +82,26 @@ pub(super) struct Period {
     pub(super) place: Interval,
 }
 
-/// The findings of one kind.
+/// The findings of one kind, or of one incident.
 #[derive(Debug, Serialize)]
 struct Group {
+    incident: Option<IncidentHeading>,
     /// How many the checks counted.
     count: usize,
     /// How many of them `results.json` lists.
     listed: usize,
     /// The findings on the page, the simplest first. Never empty.
     told: Vec<Finding>,
+}
+
+#[derive(Debug, Serialize)]
+struct IncidentHeading {
+    /// From 1, in the order of time.
+    number: usize,
+    from_ns: u64,
+    to_ns: u64,
+    /// Each name among its findings, with their number.
+    kinds: Vec<(String, usize)>,
 }
 
 #[derive(Debug, Default, Serialize)]
@@ -110,6 +128,7 @@ struct Finding {
     shrink: Option<String>,
     /// For a finding of the check `api`, the headline of its counterexample, which the diagram shows in full.
     headline: Option<String>,
+    is_of_api: bool,
     /// How many wrong responses it explains.
     count: u64,
     /// The other causes that fit.
@@ -191,25 +210,82 @@ pub(super) fn findings(
                 finding.picture = picture(subject, axis);
             }
         }
-        ((anomaly.kind.as_str(), finding.label), finding)
+        finding
     });
-    let parts = grouped(all);
-    let kinds: Vec<&str> = parts.iter().map(|((kind, _), _)| *kind).collect();
 
-    let mut groups = Vec::new();
-    for ((kind, _), told) in parts {
-        // A baseline may divide the findings of one name into new and known ones.
-        let is_divided = kinds.iter().filter(|other| **other == kind).count() > 1;
-        let (count, listed) = if is_divided { (told.len(), told.len()) } else { counts(contents, kind) };
-        groups.push(Group { count, listed, told });
-    }
+    let (in_incidents, others): (Vec<_>, Vec<_>) = all.partition(Finding::belongs_to_incident);
+    let mut groups = match incidents_of(&in_incidents) {
+        Some(incidents) => {
+            Vec::from_iter(by_incident(in_incidents, &incidents).chain(by_kind(contents, others)))
+        }
+        None => by_kind(contents, in_incidents.into_iter().chain(others).collect()),
+    };
+    groups.sort_by_key(|group| group.told[0].number);
+
+    let total = contents
+        .results
+        .iter()
+        .flat_map(Results::totals)
+        .map(|(_, total)| total)
+        .fold(0, u64::saturating_add);
     Findings {
+        only_counted: total.saturating_sub(anomalies(contents).count() as u64),
         groups,
         detailed_max: DETAILED_MAX,
         marked_max: FINDINGS_KEPT,
         unlisted,
         common_traits: common_traits::sentence(contents),
     }
+}
+
+impl Finding {
+    /// Whether it fails the run, and depends on its time, which a finding of `api` does not.
+    fn belongs_to_incident(&self) -> bool {
+        self.period.is_some() && !self.allowed && !self.is_of_api
+    }
+
+    fn incident_index(&self, incidents: &Incidents) -> usize {
+        self.period.map_or(0, |period| incidents.index_at(period.from_ns))
+    }
+}
+
+/// The incidents of these findings, if they make a better list than the names do: they are few, and one has several names.
+fn incidents_of(findings: &[Finding]) -> Option<Incidents> {
+    let periods = findings.iter().filter_map(|finding| finding.period);
+    let incidents = Incidents::of(periods.map(|period| (period.from_ns, period.to_ns)));
+
+    let count = incidents.all().len();
+    let names = BTreeSet::from_iter(
+        findings.iter().map(|finding| (finding.incident_index(&incidents), &finding.kind)),
+    );
+    (count <= INCIDENTS_MAX && names.len() > count).then_some(incidents)
+}
+
+fn by_incident(findings: Vec<Finding>, incidents: &Incidents) -> impl Iterator<Item = Group> {
+    let parts = grouped(findings.into_iter().map(|finding| (finding.incident_index(incidents), finding)));
+    parts.into_iter().map(|(index, told)| {
+        let Incident { from_ns, to_ns } = incidents.all()[index];
+        let kinds = grouped(told.iter().map(|finding| (&finding.kind, ())));
+        let kinds = kinds.into_iter().map(|(kind, all)| (kind.clone(), all.len())).collect();
+
+        let incident = Some(IncidentHeading { number: index + 1, from_ns, to_ns, kinds });
+        Group { incident, count: told.len(), listed: told.len(), told }
+    })
+}
+
+fn by_kind(contents: &Contents<'_>, mut findings: Vec<Finding>) -> Vec<Group> {
+    findings.sort_by_key(|finding| finding.number);
+    let parts = grouped(findings.into_iter().map(|finding| ((finding.kind.clone(), finding.label), finding)));
+    let kinds: Vec<String> = parts.iter().map(|((kind, _), _)| kind.clone()).collect();
+
+    let mut groups = Vec::new();
+    for ((kind, _), told) in parts {
+        // A baseline may divide the findings of one name into new and known ones.
+        let is_divided = kinds.iter().filter(|other| **other == kind).count() > 1;
+        let (count, listed) = if is_divided { (told.len(), told.len()) } else { counts(contents, &kind) };
+        groups.push(Group { incident: None, count, listed, told });
+    }
+    groups
 }
 
 /// How many findings have this name, and how many of them `results.json` lists.
@@ -245,6 +321,7 @@ fn brief(
         kind: anomaly.kind.clone(),
         key: anomaly.key.as_ref().map(|key| visible(&key.to_string()).into_owned()),
         explanation: anomaly.explanation.clone(),
+        is_of_api: matches!(contents.facts(check, anomaly), Facts::Api(_)),
         period: span.filter(|_| contents.has_times()).map(|(from_ns, to_ns)| Period {
             from_ns,
             to_ns,

@@ -34,6 +34,8 @@ pub(crate) struct Diagnostic {
     pub(crate) notes: Vec<String>,
     /// Whether a fault was injected before its wrong response.
     pub(crate) follows_fault: bool,
+    /// Whether findings of its kind share an incident with those of a more severe diagnostic.
+    pub(crate) is_symptom: bool,
     /// The command that replays the finding. It is never deserialized, so that an untrusted file cannot suggest a
     /// command.
     #[serde(skip)]

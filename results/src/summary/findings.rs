@@ -6,7 +6,7 @@ use growler_checker::internal::repeated_write;
 use growler_checker::verdict::Anomaly;
 
 use super::diagnostic::Diagnostic;
-use super::{operations, requests};
+use super::{incidents, operations, requests};
 use crate::analysis::finding_context::{Occurrence, Situation};
 use crate::analysis::{common_traits, meaning};
 use crate::files::contents::Contents;
@@ -47,6 +47,7 @@ pub(super) fn diagnostics(contents: &Contents<'_>) -> Vec<Diagnostic> {
     if let Some(first) = diagnostics.first_mut() {
         first.notes.extend(common_traits::sentence(contents));
     }
+    incidents::mark(&mut diagnostics, contents, results);
     diagnostics
 }
 

@@ -107,8 +107,16 @@ impl Summary {
             return blocks.join(&String::new());
         }
 
-        let failing: Vec<&Diagnostic> = self.failing().collect();
-        short_findings(&failing, width)
+        let (symptoms, main): (Vec<_>, Vec<_>) = self.failing().partition(|finding| finding.is_symptom);
+        let mut lines = short_findings(&main, width);
+        if !symptoms.is_empty() {
+            let text = format!(
+                "at the same time, and probably from the same cause: {} (-v shows them)",
+                totals(&symptoms)
+            );
+            lines.extend(wrapped(&text, "", "    ", width));
+        }
+        lines
     }
 
     fn table_lines(&self, layout: Layout) -> Vec<String> {

@@ -1,0 +1,56 @@
+//! Marks the diagnostics that are probably other symptoms of a more severe one, so that one bug reads like one bug.
+
+use std::collections::BTreeSet;
+
+use growler_checker::finding::Facts;
+
+use super::diagnostic::Diagnostic;
+use crate::analysis::finding_context::Situation;
+use crate::analysis::incidents::Incidents;
+use crate::files::contents::Contents;
+use crate::text::words::{counted, seconds};
+use crate::verdict::Results;
+
+/// How many findings are dated. The others are only counted.
+const DATED_MAX: usize = 3_000;
+
+/// Marks each diagnostic that shares an incident with an earlier one, and tells the first how many incidents there are.
+pub(super) fn mark(diagnostics: &mut [Diagnostic], contents: &Contents<'_>, results: &Results) {
+    let moments = moments(contents, results);
+    let incidents = Incidents::of(moments.iter().map(|(_, moment)| *moment));
+
+    let mut described = BTreeSet::new();
+    for diagnostic in diagnostics.iter_mut().filter(|diagnostic| !diagnostic.is_accepted()) {
+        let of_kind = moments.iter().filter(|(kind, _)| *kind == diagnostic.kind);
+        let own = BTreeSet::from_iter(of_kind.map(|(_, (from_ns, _))| incidents.index_at(*from_ns)));
+        diagnostic.is_symptom = !own.is_disjoint(&described);
+        described.extend(own);
+    }
+
+    // Without faults, a bug that strikes at random has any number of incidents, which says nothing.
+    let has_faults = contents.faults().next().is_some();
+    if let (Some(first), [earliest, _, ..]) =
+        (diagnostics.first_mut().filter(|_| has_faults), incidents.all())
+    {
+        let all = counted(incidents.all().len(), "incident");
+        first.notes.push(format!("the findings fall into {all}, the first at {}", seconds(earliest.from_ns)));
+    }
+}
+
+/// The name and the moment of each finding that fails the run. The findings of `api` do not depend on their time.
+fn moments<'r>(contents: &Contents<'_>, results: &'r Results) -> Vec<(&'r str, (u64, u64))> {
+    if !contents.has_times() {
+        return Vec::new();
+    }
+
+    let mut moments = Vec::new();
+    for (check, anomaly) in results.numbered().take(DATED_MAX) {
+        if results.standing(anomaly).is_accepted() || matches!(contents.facts(check, anomaly), Facts::Api(_))
+        {
+            continue;
+        }
+        let situation = Situation::of(contents, check, anomaly, false);
+        moments.extend(situation.map(|situation| (anomaly.kind.as_str(), situation.span)));
+    }
+    moments
+}
