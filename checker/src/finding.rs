@@ -276,6 +276,17 @@ fn sorted(mut indexes: Vec<u64>) -> Vec<u64> {
     indexes
 }
 
+/// The indexes of the operations that a finding's explanation may name.
+#[doc(hidden)]
+#[must_use]
+pub fn cited_operations(finding: &Finding) -> Vec<u64> {
+    let mut indexes = Vec::new();
+    for mut facts in [finding.facts.clone(), finding.diagnosis.clone()] {
+        facts.each::<Op>(&mut |op| indexes.extend(op.index()));
+    }
+    indexes
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -102,7 +102,7 @@ pub mod internal {
     pub use crate::finding::class::FindingClass;
     pub use crate::finding::register_parts::repeated_write;
     pub use crate::finding::wording::who;
-    pub use crate::finding::{Op, facts};
+    pub use crate::finding::{Op, cited_operations, facts};
     pub use crate::history::json_line::numbers::{as_given, unmarked};
     pub use crate::history::paired::with_write_only_periods;
     pub use crate::history::payload::{CustomCall, is_request};

@@ -58,9 +58,9 @@ fn a_total_that_is_off_by_an_open_transfer_is_torn() {
     assert_eq!(result.anomalies[0].context, [0]);
     assert_eq!(
         result.anomalies[0].explanation,
-        "Process 0 transferred 3 from account a to account b (0.002 s to 0.005 s). Meanwhile, process 1 read a \
-         total of 17 (0.003 s to 0.004 s) instead of 20, as if that amount was debited but not credited. A transaction \
-         must see all of a transfer or none of it."
+        "Process 1 read a total of 17 (0.003 s to 0.004 s) instead of 20, and a later read had the right total, so this one \
+         saw only part of a transfer. The difference fits this concurrent one, if it was debited but not credited, but others \
+         may be the cause: process 0 transferred 3 from account a to account b (0.002 s to 0.005 s)."
     );
 
     let after = HistoryBuilder::new()

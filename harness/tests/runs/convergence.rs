@@ -58,7 +58,7 @@ fn a_divergence_names_the_fault_in_which_a_replica_missed_a_write() {
         let (exit, printed) = check(&steps, &[]);
         assert_eq!(exit, 1, "{printed}");
         assert!(
-            printed.contains("write 2 ok ← missed by a replica") && printed.contains(clause),
+            printed.contains("write 2 ok ← a replica missed this write") && printed.contains(clause),
             "{printed}"
         );
     }

@@ -294,7 +294,7 @@ pub(crate) fn finding_lines<'d>(findings: impl Iterator<Item = &'d Diagnostic>) 
         lines.extend(if at < DETAILED_MAX {
             finding.lines(WIDTH, false)
         } else {
-            finding.heading_lines(WIDTH)
+            finding.brief_lines(WIDTH)
         });
     }
     lines

@@ -25,6 +25,8 @@ pub(crate) struct Diagnostic {
     pub(crate) count: u64,
     /// The operations or requests that show it.
     pub(crate) evidence: Vec<Vec<String>>,
+    /// The evidence in one line, to show below the heading if there is no room for more. Empty if the heading says enough.
+    pub(crate) gist: String,
     pub(crate) explanation: String,
     /// Whether the explanation would only repeat the evidence.
     pub(crate) is_self_evident: bool,
@@ -102,6 +104,15 @@ impl Diagnostic {
 
     pub(crate) fn heading_lines(&self, width: usize) -> Vec<String> {
         wrapped(&self.heading(), "", "    ", width)
+    }
+
+    /// The heading and the gist.
+    pub(crate) fn brief_lines(&self, width: usize) -> Vec<String> {
+        let mut lines = self.heading_lines(width);
+        if !self.gist.is_empty() {
+            lines.extend(wrapped(&self.gist, "  ", "    ", width));
+        }
+        lines
     }
 
     pub(crate) fn lines(&self, width: usize, is_verbose: bool) -> Vec<String> {

@@ -84,6 +84,7 @@ fn add_evidence(diagnostic: &mut Diagnostic, contents: &Contents<'_>, (check, an
     let finding = contents.finding(check, anomaly);
     if let Some(Facts::Api(facts)) = finding.map(|finding| &finding.facts) {
         diagnostic.evidence = requests::rows(facts);
+        diagnostic.gist = requests::gist(facts);
         diagnostic.is_self_evident = true;
         diagnostic.notes = remarks(facts);
     } else if let Some(excerpt) = operations::excerpt(contents, check, anomaly) {

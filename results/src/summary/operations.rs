@@ -4,7 +4,7 @@ use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::finding::Facts;
 use growler_checker::history::{INDEX_READ, Operation, Outcome, POLL, REPLICA_READ, is_transaction};
 use growler_checker::internal::facts::register::RegisterFacts;
-use growler_checker::internal::{CustomCall, IndexSort, who};
+use growler_checker::internal::{CustomCall, IndexSort, cited_operations, who};
 use growler_checker::verdict::Anomaly;
 use serde_json::Value;
 
@@ -32,6 +32,8 @@ struct Roles {
     contradicted: Option<u64>,
     /// The write that one of two diverged replicas missed.
     missed: Option<u64>,
+    /// The operations that the finding's explanation names, such as the delete before a resurrection.
+    cited: Vec<u64>,
 }
 
 impl Roles {
@@ -43,7 +45,8 @@ impl Roles {
             wrong.extend(again.index());
         }
         let missed = missed_write(contents, contents.facts(check, anomaly)).map(|write| write.index);
-        Self { wrong, contradicted: details.contradicts, missed }
+        let cited = contents.with_facts(check, anomaly).map(cited_operations).unwrap_or_default();
+        Self { wrong, contradicted: details.contradicts, missed, cited }
     }
 }
 
@@ -74,7 +77,13 @@ pub(super) fn excerpt(contents: &Contents<'_>, check: &str, anomaly: &Anomaly) -
 
 /// The operations to show, in the order of their invocations. Of a long proof, the latest matter most.
 fn selected<'h>(contents: &Contents<'h>, anomaly: &Anomaly, roles: &Roles) -> Vec<&'h Operation<'h>> {
-    let decisive = roles.wrong.iter().copied().chain(roles.contradicted).chain(roles.missed);
+    let decisive = roles
+        .wrong
+        .iter()
+        .copied()
+        .chain(roles.contradicted)
+        .chain(roles.missed)
+        .chain(roles.cited.iter().copied());
     let decisive = decisive.filter_map(|index| contents.operation(index));
 
     let mut shown: Vec<&Operation<'_>> = Vec::new();
@@ -195,7 +204,7 @@ fn is_read(op: &Operation<'_>) -> bool {
 /// if that is among the rows `shown`.
 fn remark(op: &Operation<'_>, shown: &[&Operation<'_>], roles: &Roles) -> Option<String> {
     if roles.missed == Some(op.index) {
-        return Some("← missed by a replica".to_owned());
+        return Some("← a replica missed this write".to_owned());
     }
     if !roles.wrong.contains(&op.index) {
         return None;
@@ -205,13 +214,16 @@ fn remark(op: &Operation<'_>, shown: &[&Operation<'_>], roles: &Roles) -> Option
     let rival = others.clone().find(|write| has_replaced_what_it_saw(write, op));
     let contradicted = others.find(|write| roles.contradicted == Some(write.index));
     Some(match (rival, contradicted) {
-        (Some(write), _) if is_acknowledged_write(op) => format!("← so did {}", write_name(write)),
-        (Some(write), _) if seen(op).is_some_and(Value::is_null) => {
-            format!("← contradicts {}", write_name(write))
-        }
-        (Some(write), _) => format!("← {} had replaced that", write_name(write)),
-        (None, Some(write)) if seen(op).is_some() => format!("← contradicts {}", write_name(write)),
-        (None, _) => "← here".to_owned(),
+        (Some(write), _) if is_acknowledged_write(op) => match seen(op).filter(|old| !old.is_null()) {
+            Some(old) => format!("← {} also replaced {}", write_name(write), brief(old)),
+            None => format!("← {} also found no item", write_name(write)),
+        },
+        (Some(write), _) => match seen(op).filter(|old| !old.is_null()) {
+            Some(old) => format!("← {} had replaced {}", write_name(write), brief(old)),
+            None => format!("← this contradicts {}", write_name(write)),
+        },
+        (None, Some(write)) if seen(op).is_some() => format!("← this contradicts {}", write_name(write)),
+        (None, _) => "← the anomaly shows here".to_owned(),
     })
 }
 

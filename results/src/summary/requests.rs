@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::narrative::api::subject;
 use crate::text::redaction::known::masked;
-use crate::text::words::counted;
+use crate::text::words::{clip, counted};
 
 /// Of a longer counterexample, only this many of the last requests are shown.
 const REQUESTS_MAX: usize = 8;
@@ -31,7 +31,7 @@ pub(super) fn rows(facts: &ApiFacts) -> Vec<Vec<String>> {
 
     let mut rows = Vec::new();
     for (at, request) in requests.into_iter().enumerate() {
-        let label = if at == 0 { "requests" } else { "" };
+        let label = if at == 0 { "sent" } else { "" };
         rows.push(vec![label.to_owned(), request]);
     }
 
@@ -39,8 +39,20 @@ pub(super) fn rows(facts: &ApiFacts) -> Vec<Vec<String>> {
     let excerpts = Excerpts::of(difference, notation);
     rows.push(vec!["compared".to_owned(), subject(difference)]);
     rows.push(vec!["expected".to_owned(), excerpts.expected]);
-    rows.push(vec!["actual".to_owned(), excerpts.actual]);
+    rows.push(vec!["received".to_owned(), excerpts.actual]);
     rows
+}
+
+/// The last request and its wrong result, in one line: `sent …; expected …; received …`.
+pub(super) fn gist(facts: &ApiFacts) -> String {
+    const PART_CHARS_MAX: usize = 60;
+
+    let ApiFacts::Mismatch { counterexample, .. } = facts;
+    let sent = request_summaries(counterexample).pop().unwrap_or_default();
+    let excerpts = Excerpts::of(&counterexample.difference, notation);
+    let [sent, expected, received] =
+        [sent, excerpts.expected, excerpts.actual].map(|part| clip(&masked(&part), PART_CHARS_MAX));
+    format!("sent {sent}; expected {expected}; received {received}")
 }
 
 /// Formats a result for comparison. Secrets are masked here, because they might not be recognized after the text is

@@ -14,7 +14,7 @@ const WIDTH_MIN: usize = 40;
 /// The most findings that a short summary shows in full.
 const DETAILED_MAX: usize = 3;
 /// The most further findings that it lists by their headings.
-const HEADINGS_MAX: usize = 7;
+const HEADINGS_MAX: usize = 4;
 
 /// A short summary shows fewer findings in full if they would take more lines than this, so that the verdict stays on
 /// the screen.
@@ -151,7 +151,7 @@ fn short_findings(findings: &[&Diagnostic], width: usize) -> Vec<String> {
 /// Lists the findings that are not shown in full by their headings, and only counts those beyond `HEADINGS_MAX`.
 fn headings(findings: &[&Diagnostic], width: usize) -> Vec<String> {
     let (listed, counted) = findings.split_at(findings.len().min(HEADINGS_MAX));
-    let mut lines: Vec<_> = listed.iter().flat_map(|finding| finding.heading_lines(width)).collect();
+    let mut lines: Vec<_> = listed.iter().flat_map(|finding| finding.brief_lines(width)).collect();
     if !counted.is_empty() {
         lines.extend(wrapped(&format!("… and {}", totals(counted)), "", "    ", width));
     }

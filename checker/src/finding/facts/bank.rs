@@ -188,11 +188,11 @@ impl BankFacts {
                 read_total(read, observed)
             ),
             Self::TornTransfer { read, transfer, observed, expected } => format!(
-                "{}. Meanwhile, {} instead of {expected}, as if that amount was {}. A transaction must see all of a \
-                 transfer or none of it.",
-                text.clause(*transfer),
-                read_total(read, observed),
-                if observed < expected { "debited but not credited" } else { "credited but not debited" }
+                "{} instead of {expected}, and a later read had the right total, so this one saw only part of a transfer. \
+                 The difference fits this concurrent one, if it was {}, but others may be the cause: {}.",
+                capitalised(&read_total(read, observed)),
+                if observed < expected { "debited but not credited" } else { "credited but not debited" },
+                text.clause(*transfer)
             ),
             Self::FinalTotal { first, last, observed, expected } => format!(
                 "{}After the last transfer, {} instead of {expected}, and every snapshot agreed until {}. Transfers never \

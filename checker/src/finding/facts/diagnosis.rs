@@ -196,7 +196,8 @@ impl DiagnosisFacts {
         let item = named(anomaly.key.as_ref());
         Some(match self {
             Self::NewItemReturned { write, key, value } => format!(
-                "{} wrote {} to {} with ReturnValues ALL_OLD, and returned the new item instead of the old one.",
+                "{} wrote {} to {} with ReturnValues ALL_OLD, and got that same item as the old one. Either the server \
+                 returned the new item instead of the old one, or the write was applied twice, as by a retry.",
                 text.call(*write),
                 shown(Some(value)),
                 named_value(key)
