@@ -112,6 +112,8 @@ struct Notes {
     warnings: Vec<String>,
     /// Like `warnings`, for notes that have a kind of their own.
     typed: Vec<growler_checker::finding::Note>,
+    /// When all nodes were first down at once.
+    first_full_restart_ns: Option<u64>,
     /// Bugs in growler itself that the run ran into.
     internal: Vec<String>,
     /// The phase in which the user interrupted.

@@ -84,7 +84,7 @@ pub mod internal {
     pub use crate::generator::written_once::keys_written_once;
     pub use crate::probe::single_node::create_canary_at;
     pub use crate::race_source::RaceSource;
-    pub use crate::registry::{DynamoDbWorkload, descriptor, table_kind};
+    pub use crate::registry::{DynamoDbWorkload, descriptor, table_kind, table_kind_of};
     pub use crate::set_up::error::PrepareError;
     pub use crate::workload::shape::with_races;
 }

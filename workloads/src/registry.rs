@@ -37,7 +37,29 @@ pub fn descriptor(name: &str) -> Option<&'static Descriptor> {
 /// The tables of a workload. None if it is not built in.
 #[must_use]
 pub fn table_kind(workload: &Description) -> Option<TableKind> {
-    descriptor(workload.name).map(|workload| workload.tables)
+    table_kind_of(workload.name)
+}
+
+impl TableKind {
+    /// Names what lags behind the writes to such a table, and must catch up during the final reads. `None` if nothing does.
+    #[must_use]
+    pub fn lagging_part(self) -> Option<&'static str> {
+        match self {
+            Self::Streamed => Some("the stream"),
+            Self::Global => Some("the regions"),
+            Self::Indexed => Some("global indexes"),
+            Self::Generated { has_indexes } => has_indexes.then_some("remaining cases, indexes or streams"),
+            Self::Plain { .. } | Self::Expiring | Self::Neighbours | Self::StrongGlobal | Self::Restored => {
+                None
+            }
+        }
+    }
+}
+
+/// The kind of table of the built-in workload with this name.
+#[must_use]
+pub fn table_kind_of(name: &str) -> Option<TableKind> {
+    descriptor(name).map(|workload| workload.tables)
 }
 
 impl Description {

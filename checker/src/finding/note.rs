@@ -35,6 +35,10 @@ pub enum NoteKind {
     PartialSweep,
     /// Some of the races that the workload provokes did not take place.
     MissingRaces,
+    /// A fault or a state that the run did not reach.
+    NotReached,
+    /// How the run worked, which changes neither what to do nor what to trust.
+    Detail,
     /// Anything else.
     #[serde(other)]
     Remark,
@@ -47,7 +51,7 @@ impl NoteKind {
             Self::BlindSpot => "blind spot: ",
             Self::NotTested | Self::PartialSweep | Self::MissingRaces => "not tested: ",
             Self::NotConfirmed => "not confirmed: ",
-            Self::NodesNotWatched | Self::LeftBehind | Self::Remark => "",
+            Self::NodesNotWatched | Self::LeftBehind | Self::NotReached | Self::Detail | Self::Remark => "",
         }
     }
 }

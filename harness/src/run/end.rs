@@ -137,7 +137,7 @@ impl Ending {
         if found.is_empty() && self.context.spec.has_default_workload_on_dynamodb() {
             self.run.test.typed_notes.push(Note::new(NoteKind::NotTested, BEYOND_REGISTERS));
         }
-        if self.may_have_lost_memory(&found) {
+        if self.may_have_lost_memory(&evaluation) {
             self.remark(super::faults::disruptions::IN_MEMORY.to_owned());
         }
 
@@ -150,16 +150,27 @@ impl Ending {
         }
     }
 
-    /// Whether the anomalies `found` may only mean that the cluster keeps its data in memory: all nodes were restarted
-    /// at once, and then data was lost or the cluster did not recover (it may have lost its tables).
-    fn may_have_lost_memory(&self, found: &[&str]) -> bool {
-        let has_restarted = self.run.test.disruptions.as_ref().is_some_and(|all| all.full_restarts > 0);
-        let has_loss =
-            found.iter().any(|name| name.starts_with("lost-")) || !self.run.end.not_recovered.is_empty();
+    /// Whether the findings may only mean that the cluster keeps its data in memory. It would then lose data, or its tables,
+    /// the first time that all nodes are down.
+    fn may_have_lost_memory(&self, evaluation: &Evaluation) -> bool {
+        let Some(restart_ns) = self.load.first_full_restart_ns else { return false };
         // The note advises limiting faults to a minority of the nodes, which a single node does not have.
-        has_restarted
-            && has_loss
-            && self.context.spec.target.cluster().is_some_and(|file| file.nodes.len() > 1)
+        if self.context.spec.target.cluster().is_none_or(|file| file.nodes.len() < 2) {
+            return false;
+        }
+
+        let operations = self.loaded.history.operations();
+        let start_ns = |index: &u64| {
+            let at = operations.binary_search_by_key(index, |op| op.index).ok()?;
+            Some(operations[at].start_ns())
+        };
+        let spans_restart = |finding: &Finding| {
+            let starts = Vec::from_iter(finding.anomaly.ops.iter().filter_map(start_ns));
+            starts.iter().any(|ns| *ns < restart_ns) && starts.iter().any(|ns| *ns > restart_ns)
+        };
+        let mut losses =
+            evaluation.findings().filter(|finding| finding.names().any(|name| name.starts_with("lost-")));
+        losses.any(spans_restart) || !self.run.end.not_recovered.is_empty()
     }
 
     /// Describes a bug in growler if the checks do not confirm the alarm of `--fail-fast`.

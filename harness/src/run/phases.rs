@@ -11,13 +11,14 @@ use std::time::Duration;
 use anyhow::Context;
 use futures_util::future::join_all;
 use growler_checker::convergence::replicas::SETTLE;
+use growler_checker::finding::{Note, NoteKind};
 use growler_checker::history::Event;
 use growler_nemesis::internal::Property;
 use growler_results::internal::PhaseKind;
 use growler_results::internal::nodes::{NodeEvent, Time};
 use growler_results::test_file::{Pacing, StoppedEarly};
 use growler_workloads::internal::{TableKind, table_kind};
-use growler_workloads::workload::{Description, Executor, Mode as ReadMode};
+use growler_workloads::workload::{Executor, Mode as ReadMode};
 use tokio::sync::watch;
 use tokio::task::{JoinHandle, JoinSet};
 
@@ -200,7 +201,7 @@ impl Run {
         alarmed: bool,
     ) {
         self.avoid_lost_nodes(load, scene.probes).await;
-        let lagging = lagging(self.spec.workload);
+        let lagging = table_kind(self.spec.workload).and_then(TableKind::lagging_part);
         let wait = lagging.map_or(Duration::ZERO, |_| self.spec.deadlines.catch_up.wait);
         let detail = lagging
             .map(|what| format!("waiting for {what} to catch up, until {wait:?} after the last write"));
@@ -437,7 +438,9 @@ impl Run {
         let waited = Duration::from_nanos(self.clock.now_ns() - began_ns);
         if let Some(what) = lagging.filter(|_| waited >= NOTABLE_WAIT) {
             let seconds = waited.as_secs();
-            self.notes.warnings.push(format!("waited {seconds} s for {what} to catch up"));
+            self.notes
+                .typed
+                .push(Note::new(NoteKind::Detail, format!("waited {seconds} s for {what} to catch up")));
         }
     }
 
@@ -447,20 +450,6 @@ impl Run {
             () = drain(workers) => (),
             () = self.interrupt.wait_insisted() => workers.abort_all(),
         }
-    }
-}
-
-/// Names what lags behind this workload's writes, and must catch up during the final reads. `None` if nothing does.
-fn lagging(workload: &Description) -> Option<&'static str> {
-    use TableKind::{
-        Expiring, Generated, Global, Indexed, Neighbours, Plain, Restored, Streamed, StrongGlobal,
-    };
-    match table_kind(workload)? {
-        Streamed => Some("the stream"),
-        Global => Some("the regions"),
-        Indexed => Some("global indexes"),
-        Generated { has_indexes } => has_indexes.then_some("remaining cases, indexes or streams"),
-        Plain { .. } | Expiring | Neighbours | StrongGlobal | Restored => None,
     }
 }
 

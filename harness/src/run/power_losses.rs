@@ -1,6 +1,6 @@
 //! The notes on what power losses discarded.
 
-use growler_checker::finding::Note;
+use growler_checker::finding::{Note, NoteKind};
 use growler_nemesis::Plan;
 use growler_nemesis::internal::{FaultFacts, discarded_anything};
 use growler_results::internal::nodes::{NodeEvent, NodeVerdict, Time};
@@ -14,9 +14,12 @@ pub(super) fn note(plan: &Plan) -> Option<Note> {
         (_, 1) => "the power loss".to_owned(),
         (empty, all) => format!("{empty} of {all} power losses"),
     };
-    Some(Note::remark(format!(
-        "{subject} discarded nothing, and so tested no more than a kill; that is expected if the nodes sync every write"
-    )))
+    Some(Note::new(
+        NoteKind::Detail,
+        format!(
+            "{subject} discarded nothing, and so tested no more than a kill; that is expected if the nodes sync every write"
+        ),
+    ))
 }
 
 /// Notes on the data that disk faults discarded before a node first failed to return. That loss may explain why the run

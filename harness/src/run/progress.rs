@@ -9,6 +9,7 @@ use growler_nemesis::ActiveFault;
 use growler_nemesis::internal::ScenarioProgress;
 use growler_nemesis::stage::Capability;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use itertools::Itertools;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
@@ -172,12 +173,11 @@ impl CaseProgress {
     }
 }
 
-/// The active faults, and those that began or were healed since the last line.
+/// The active faults, and those that were healed since the last line.
 #[derive(Debug, Default)]
 struct FaultChanges {
     client_links: bool,
     now: Vec<ActiveFault>,
-    begun: Vec<String>,
     ended: Vec<String>,
 }
 
@@ -187,8 +187,6 @@ impl FaultChanges {
         // A fault's targets may be known only after it began.
         let ended = self.now.iter().filter(|fault| !is_in(now, fault)).map(|fault| self.describe(fault));
         self.ended.extend(ended.collect::<Vec<_>>());
-        self.begun
-            .extend(now.iter().filter(|fault| !is_in(&self.now, fault)).map(|fault| fault.fault.clone()));
         self.now = now.to_vec();
     }
 
@@ -201,13 +199,16 @@ impl FaultChanges {
 
     /// Describes the active faults and the changes, and forgets the changes.
     fn take(&mut self) -> String {
-        let mut told = self.in_force();
-        for (what, names) in [("begun", &mut self.begun), ("ended", &mut self.ended)] {
-            if !names.is_empty() {
-                told += &format!("; {what}: {}", std::mem::take(names).join(", "));
-            }
+        let ended = std::mem::take(&mut self.ended);
+        if ended.is_empty() {
+            return self.in_force();
         }
-        told
+
+        let counted = |fault: &String| match ended.iter().filter(|other| *other == fault).count() {
+            1 => fault.clone(),
+            times => format!("{fault} ({times} times)"),
+        };
+        format!("{}; ended: {}", self.in_force(), ended.iter().unique().map(counted).join(", "))
     }
 
     fn describe(&self, fault: &ActiveFault) -> String {
@@ -247,9 +248,10 @@ mod tests {
         changes.update(&[fault(0, "kill", &[])]);
         changes.update(&[fault(0, "kill", &["n1"])]);
         changes.update(&[]);
-        assert_eq!(changes.take(), "none; begun: kill; ended: kill n1");
+        changes.update(&[fault(2, "kill", &["n1"])]);
+        changes.update(&[]);
+        assert_eq!(changes.take(), "none; ended: kill n1 (2 times)");
         changes.update(&[fault(1, "partition", &["n1", "n2"])]);
-        assert_eq!(changes.take(), "partition n1+n2; begun: partition");
         assert_eq!(changes.take(), "partition n1+n2");
         let mut changes = FaultChanges { client_links: true, ..FaultChanges::default() };
         changes.update(&[fault(0, "partition", &["n1"]), fault(1, "kill", &["n2"])]);

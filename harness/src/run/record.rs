@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use growler_checker::finding::Note;
+use growler_checker::finding::{Note, NoteKind};
 use growler_nemesis::Plan;
 use growler_nemesis::internal::{ScenarioReport, StoredPlan};
 use growler_results::internal::PhaseKind;
@@ -41,6 +41,8 @@ pub(super) struct LoadRecord {
     pub(super) plan: Option<Plan>,
     /// When the workers sent only writes, in nanoseconds.
     pub(super) long_lags: Vec<Range<u64>>,
+    /// When all nodes were first down at once.
+    pub(super) first_full_restart_ns: Option<u64>,
     pub(super) min_ok: u64,
     /// Whether clients contended for keys on purpose.
     pub(super) races: bool,
@@ -110,7 +112,8 @@ impl Run {
                 is_cut_short,
             };
             self.test.disruptions = record.disruptions();
-            self.notes.warnings.extend(record.notes());
+            self.notes.first_full_restart_ns = record.full_restarts().first().copied();
+            self.notes.typed.extend(record.notes());
         });
     }
 
@@ -147,6 +150,7 @@ impl Run {
             faults: spec.faults.kinds.clone(),
             plan: self.notes.plan.clone(),
             long_lags: self.notes.long_lags.clone(),
+            first_full_restart_ns: self.notes.first_full_restart_ns,
             min_ok: spec.min_ok(),
             races: spec.load.concurrency > 1 && self.driver.as_ref().is_some_and(|driver| driver.races()),
             has_rate: spec.load.rate.is_some(),
@@ -175,7 +179,8 @@ fn all_notes(notes: &Notes, of_nodes: Vec<Note>, spec: &TestSpec) -> Vec<Note> {
     let mut all = notes.typed.clone();
     all.extend(notes.warnings.iter().map(Note::remark));
     all.extend(of_nodes);
-    all.extend(untested(spec).into_iter().map(Note::remark));
+    all.extend(untested(spec).into_iter().map(|text| Note::new(NoteKind::NotReached, text)));
+    all.extend(assumptions(spec).into_iter().map(Note::remark));
     all.extend(notes.plan.as_ref().and_then(power_losses::note));
     all.extend(
         notes.plan.iter().filter(|_| spec.target.cluster().is_some()).flat_map(OwnCluster::link_notes),
@@ -194,6 +199,12 @@ fn untested(spec: &TestSpec) -> Vec<String> {
     if let Some(remedy) = spec.faults.kinds.iter().find_map(|kind| reach::lacks_peer_links(spec, kind)) {
         notes.push(format!("network faults affected only client links: {remedy}"));
     }
+    notes
+}
+
+/// Notes on what growler assumed or chose, which may explain a finding.
+fn assumptions(spec: &TestSpec) -> Vec<String> {
+    let mut notes = Vec::new();
     if !spec.faults.kinds.is_empty() && spec.target.cluster().is_some_and(ClusterFile::has_gateways) {
         notes.push(
             "growler assumed that each gateway leads to the process on its node's `listen-port`".to_owned(),

@@ -117,7 +117,7 @@ fn readers_find_the_stale_reads_of_a_node_whose_worker_waits_for_a_write() {
 fn a_node_that_no_read_reached_is_noted() {
     let ran = replicas("no-load-on-n1", Some("harmless"), "");
     assert!(ran.said.contains("no read reached n1 during its fault (custom cut at"), "{}", ran.said);
-    assert!(!ran.said.contains("no read reached n2"), "{}", ran.said);
+    assert!(!ran.said.contains("n2 during its fault"), "{}", ran.said);
 }
 
 #[test]

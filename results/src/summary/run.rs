@@ -143,17 +143,26 @@ pub fn minor_notes(results: &Results) -> Vec<String> {
 
 /// Whether a note is only a detail. These are:
 ///
+/// - what the run left untested, if it found a violation anyway or could not test at all;
 /// - that no verifier confirmed a finding, since it is a violation either way;
 /// - with a baseline, that only part of the `api` sweep ran, since the comparison states its own coverage;
 /// - with a baseline, the warnings of `api`, since the comparison reports those that change.
 fn is_minor(note: &Note, results: &Results) -> bool {
     let tracked = results.checks.get("api").filter(|_| results.baseline.is_some());
     match note.kind {
-        NoteKind::NotConfirmed => true,
-        NoteKind::PartialSweep => results.baseline.is_some(),
+        NoteKind::NotConfirmed | NoteKind::Detail => true,
+        NoteKind::PartialSweep => results.baseline.is_some() || !depends_on_coverage(results.verdict),
+        NoteKind::BlindSpot | NoteKind::NotTested | NoteKind::MissingRaces | NoteKind::NotReached => {
+            !depends_on_coverage(results.verdict)
+        }
         NoteKind::Remark => tracked.is_some_and(|check| check.warnings().any(|warning| warning == note.text)),
         _ => false,
     }
+}
+
+/// Whether a test of more could have changed the verdict.
+fn depends_on_coverage(verdict: Verdict) -> bool {
+    !matches!(verdict, Verdict::Violation | Verdict::Environment)
 }
 
 fn has_same_violation(run: &RunFolder, results: &Results) -> bool {

@@ -261,7 +261,12 @@ impl Plan {
         let times = format!(
             "{origin} {load:?} of load and {check:?} of checking ({runs} in all, {parallel} at a time{extra})"
         );
-        let mut limits: Vec<_> = std::iter::once(times).chain(options.deadlines()).collect();
+        let tables = Vec::from_iter(
+            guarantees
+                .iter()
+                .filter_map(|guarantee| growler_workloads::internal::table_kind_of(guarantee.workload)),
+        );
+        let mut limits: Vec<_> = std::iter::once(times).chain(options.deadlines(&tables)).collect();
         if let Some(longest) = self.longest {
             let long = guarantees.iter().filter(|one| goals::can_pursue(one)).map(|one| one.workload);
             let runs_all_cases = self.cases.is_some() || self.known.baseline.is_some();

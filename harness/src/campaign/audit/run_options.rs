@@ -4,6 +4,7 @@
 
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
+use growler_workloads::internal::TableKind;
 use serde_json::Value;
 
 use crate::spec::{
@@ -80,14 +81,24 @@ impl RunOptions {
         self.get("plan").is_some()
     }
 
-    /// A sentence for each wait, with its deadline.
-    pub(super) fn deadlines(&self) -> impl Iterator<Item = String> {
-        definitions().filter_map(|(name, sharing, argument)| {
+    /// A sentence for each wait that runs on these kinds of table have, with its deadline.
+    pub(super) fn deadlines(&self, tables: &[TableKind]) -> impl Iterator<Item = String> {
+        let waits = definitions().filter(|(name, ..)| tables.iter().any(|table| has_wait(*table, name)));
+        waits.filter_map(|(name, sharing, argument)| {
             let Sharing::Deadline(wait, default) = sharing else { return None };
             let given = self.get(name).and_then(Value::as_str);
             let deadline = given.or(default).or_else(|| argument.get_default_values().first()?.to_str())?;
             Some(format!("waiting for {wait} comes on top, up to --{name}: {deadline}"))
         })
+    }
+}
+
+/// Whether a run on such a table may wait as this option says.
+fn has_wait(table: TableKind, option: &str) -> bool {
+    match option {
+        "catch-up" => table.lagging_part().is_some(),
+        "ttl-wait" => matches!(table, TableKind::Expiring),
+        _ => true,
     }
 }
 
@@ -161,10 +172,12 @@ mod tests {
     #[test]
     fn every_deadline_is_reported() {
         let waits = PASSED.iter().filter(|(_, sharing)| matches!(sharing, Sharing::Deadline(..)));
-        assert_eq!(RunOptions::default().deadlines().count(), waits.count());
+        let tables = [TableKind::Streamed, TableKind::Expiring];
+        assert_eq!(RunOptions::default().deadlines(&tables).count(), waits.count());
+        assert_eq!(RunOptions::default().deadlines(&[TableKind::Restored]).count(), 2);
         let given = RunOptions(vec![("recovery", Sharing::Same, "45s".into())]);
-        assert!(given.deadlines().any(|line| line.ends_with("--recovery: 45s")));
-        let defaults: Vec<_> = RunOptions::default().deadlines().collect();
+        assert!(given.deadlines(&tables).any(|line| line.ends_with("--recovery: 45s")));
+        let defaults: Vec<_> = RunOptions::default().deadlines(&tables).collect();
         assert!(
             defaults[0].ends_with("--recovery: 10s") && defaults[2].ends_with("--catch-up: 2m, or --max-lag")
         );

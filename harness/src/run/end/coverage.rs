@@ -4,6 +4,7 @@
 //! that restarts a node or changes the cluster's shape has a lasting effect, so an operation after it is enough.
 
 use growler_checker::Evaluation;
+use growler_checker::finding::{Note, NoteKind};
 use growler_results::internal::{LoadCoverage, PhaseKind};
 use growler_results::plan::PlanFile;
 use growler_results::verdict::{Coverage, Exposure, OPEN_MIN};
@@ -16,7 +17,7 @@ use crate::run::load::readers;
 const LOSS: &str = "the coverage of the run was not measured";
 
 impl Ending {
-    /// Measures the coverage from the history, and adds a note for each node that no read reached during its fault.
+    /// Measures the coverage from the history, and notes the nodes that no read reached during their faults.
     pub(super) async fn measure_coverage(&mut self) -> Result<(), Gap> {
         let loaded = self.loaded;
         let load = self.load_coverage();
@@ -29,7 +30,7 @@ impl Ending {
 
         let (covered, unread) = self.guard.run(LOSS, step).await?;
         self.run.end.coverage = self.with_requirements(covered);
-        unread.into_iter().for_each(|note| self.remark(note));
+        self.run.test.typed_notes.extend(unread.map(|text| Note::new(NoteKind::NotReached, text)));
         Ok(())
     }
 

@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use growler_nemesis::internal::{Change, FaultFacts, Property, ScenarioOutcome, ScenarioReport, Topology};
+use growler_checker::finding::{Note, NoteKind};
+use growler_nemesis::internal::{
+    Change, FaultFacts, Property, ScenarioOutcome, ScenarioReport, Topology, may_have_one_leader,
+};
 use growler_nemesis::run::Outage;
 use growler_nemesis::{Outcome, Plan, PlannedFault};
 use growler_results::internal::nodes::{FailoverCount, NodeEvent, Time};
@@ -13,7 +16,7 @@ use crate::spec::TestSpec;
 use crate::terminal::counted;
 
 /// For a run that lost data, and in which all nodes were dead at once.
-pub(crate) const IN_MEMORY: &str = "the faults killed all nodes at once; if this system keeps its data only in memory, set \
+pub(crate) const IN_MEMORY: &str = "if this system keeps its data only in memory, killing all nodes erased it; then set \
                                     `max-unavailable` in the cluster file to a minority";
 
 /// The faults of a run that is over.
@@ -33,7 +36,7 @@ impl FaultRecord<'_> {
         let mut disruptions = Disruptions::default();
         disruptions.failovers = self.failovers();
         disruptions.min_failovers = self.spec.options.min_failovers.unwrap_or(0);
-        disruptions.full_restarts = self.full_restarts();
+        disruptions.full_restarts = self.full_restarts().len() as u64;
         disruptions.scenarios = self
             .scenarios
             .scenarios
@@ -60,7 +63,7 @@ impl FaultRecord<'_> {
         .then_some(disruptions)
     }
 
-    pub(crate) fn notes(&self) -> Vec<String> {
+    pub(crate) fn notes(&self) -> Vec<Note> {
         if self.is_cut_short {
             return Vec::new();
         }
@@ -77,7 +80,9 @@ impl FaultRecord<'_> {
                 counted(self.scenarios.unreached, "scenario")
             ));
         }
-        notes
+
+        let gaps = notes.into_iter().map(|text| Note::new(NoteKind::NotReached, text));
+        self.topology_note().into_iter().chain(gaps).collect()
     }
 
     fn failovers(&self) -> Option<u64> {
@@ -90,21 +95,22 @@ impl FaultRecord<'_> {
         installed.filter(|fault| Outage::of(fault).is_some()).filter_map(|fault| Some((fault, fault.actual?)))
     }
 
-    fn full_restarts(&self) -> u64 {
+    /// The times at which the last of all members was killed.
+    pub(crate) fn full_restarts(&self) -> Vec<u64> {
         let mut kills: Vec<_> =
             self.outages().filter(|(fault, _)| Property::Kills.holds_for(&fault.fault)).collect();
         kills.sort_unstable_by_key(|(_, [start, _])| *start);
 
         let mut active = Vec::new();
-        let mut count = 0;
+        let mut times = Vec::new();
         for (fault, [start, end]) in kills {
             let members = self.members(start);
             active.retain(|(_, until)| *until > start);
             let were_dead = are_all_dead(&members, &active);
             active.push((fault, end));
-            count += u64::from(!were_dead && are_all_dead(&members, &active));
+            times.extend((!were_dead && are_all_dead(&members, &active)).then_some(start));
         }
-        count
+        times
     }
 
     fn members(&self, at_ns: u64) -> Vec<String> {
@@ -120,17 +126,24 @@ impl FaultRecord<'_> {
         members
     }
 
+    fn topology_note(&self) -> Option<Note> {
+        self.spec.target.cluster()?;
+        let observed = match self.scenarios.topology? {
+            Topology::SeveralLeaders => "several nodes claimed to lead at once",
+            Topology::NoSingleLeader => "no node's absence stopped the writes at once",
+            Topology::OneLeader => return None,
+        };
+        let text = format!("{observed}, so the scenarios took each node for the leader in turn");
+        Some(Note::new(NoteKind::Detail, text))
+    }
+
     fn failover_note(&self) -> Option<String> {
         let file = self.spec.target.cluster().filter(|file| file.nodes.len() > 1)?;
         self.outages().next()?;
-        let observed = match self.scenarios.topology {
-            Some(Topology::SeveralLeaders) => Some("several nodes claimed to lead at once"),
-            Some(Topology::NoSingleLeader) => Some("no node's absence stopped the writes at once"),
-            Some(Topology::OneLeader) | None => None,
-        };
-        if let Some(observed) = observed {
-            return Some(format!("{observed}, so the scenarios took each node for the leader in turn"));
+        if !may_have_one_leader(self.scenarios.topology) {
+            return None;
         }
+
         let Some(failovers) = self.failovers() else {
             let note = "failovers were not counted: if only one node leads at a time, give the cluster file a `leads` command or URL";
             return self.spec.faults.scenarios.is_some().then(|| note.to_owned());

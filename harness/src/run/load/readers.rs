@@ -144,7 +144,7 @@ fn is_reached(reads: &[(u64, u64)], from: u64, to: u64) -> bool {
 }
 
 /// A note for each node that clients could reach during a fault, and that no read did. `written` is `plan` as stored.
-pub(crate) fn unread_nodes(plan: &Plan, written: &PlanFile, operations: Operations<'_>) -> Vec<String> {
+pub(crate) fn unread_nodes(plan: &Plan, written: &PlanFile, operations: Operations<'_>) -> Option<String> {
     let mut has_reads = false;
     // A fault that was never healed lasts as long as the load.
     let mut end_ns = 0;
@@ -184,14 +184,13 @@ pub(crate) fn unread_nodes(plan: &Plan, written: &PlanFile, operations: Operatio
             }
         }
     }
-    let note = |(node, faults): (&str, Vec<String>)| {
+    let describe = |(node, faults): (&str, Vec<String>)| {
         let more = if faults.len() > 1 { format!(" and {} more", faults.len() - 1) } else { String::new() };
-        format!(
-            "no read reached {node} during its fault ({}{more}), so stale reads there would go unnoticed",
-            faults[0]
-        )
+        format!("{node} during its fault ({}{more})", faults[0])
     };
-    unread.into_iter().map(note).collect()
+    let nodes = Vec::from_iter(unread.into_iter().map(describe));
+    (!nodes.is_empty())
+        .then(|| format!("no read reached {}, so stale reads there would go unnoticed", nodes.join(" or ")))
 }
 
 #[cfg(test)]

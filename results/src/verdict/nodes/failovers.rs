@@ -44,8 +44,11 @@ impl Disruptions {
     #[must_use]
     pub fn describe(&self) -> String {
         let mut parts = Vec::from_iter(self.failovers.map(|count| counted(count, "failover")));
-        parts.push(counted(self.full_restarts, "full restart"));
-        parts.extend(self.describe_crashes());
+        let crashes = self.describe_crashes();
+        if self.full_restarts > 0 || (parts.is_empty() && crashes.is_none()) {
+            parts.push(counted(self.full_restarts, "full restart"));
+        }
+        parts.extend(crashes);
         if self.scenarios > 0 {
             parts.push(format!("in {}", counted(self.scenarios, "scenario")));
         }

@@ -54,7 +54,10 @@ impl DynamoDb {
         }
         if tracker.waited() >= NOTABLE_WAIT {
             let seconds = tracker.waited().as_secs();
-            notes.push(Note::remark(format!("waited {seconds} s for tables (deadline {table_wait:?} each)")));
+            notes.push(Note::new(
+                NoteKind::Detail,
+                format!("waited {seconds} s for tables (deadline {table_wait:?} each)"),
+            ));
         }
         notes
     }

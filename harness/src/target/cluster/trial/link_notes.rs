@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use growler_checker::finding::Note;
+use growler_checker::finding::{Note, NoteKind};
 use growler_nemesis::Plan;
 use growler_nemesis::internal::{LinkDoubts, NodePair};
 
@@ -12,7 +12,7 @@ impl OwnCluster {
     /// Notes on the cuts of an executed plan that may have leaked. Only a cluster file's nodes can have routes unknown
     /// to growler.
     pub(crate) fn link_notes(plan: &Plan) -> Vec<Note> {
-        sentences(plan).into_iter().map(Note::remark).collect()
+        sentences(plan).into_iter().map(|text| Note::new(NoteKind::NotReached, text)).collect()
     }
 }
 
