@@ -16,6 +16,7 @@ struct Run {
     settings: Value,
     plan: Option<PlanFile>,
     end: RunEnd,
+    are_failures_indeterminate: bool,
 }
 
 impl Run {
@@ -27,10 +28,11 @@ impl Run {
                 time: nth * 10 * MS,
                 client: Number::new(0),
                 node: Some(if nth < failed { "n1" } else { "n2" }.into()),
-                ..Event::new(Process::Client(0), EventType::Invoke, "read", Value::Null)
+                ..Event::new(Process::Client(nth), EventType::Invoke, "read", Value::Null)
             };
             let error = (nth < failed).then(|| error.clone().into());
-            let kind = if error.is_some() { EventType::Fail } else { EventType::Ok };
+            let failure = if self.are_failures_indeterminate { EventType::Info } else { EventType::Fail };
+            let kind = if error.is_some() { failure } else { EventType::Ok };
             [invoke.clone(), Event { index: invoke.index + 1, time: invoke.time + MS, kind, error, ..invoke }]
         };
         let events: Vec<_> = (0..200).flat_map(request).collect();
@@ -75,6 +77,13 @@ fn the_cause_is_named_with_advice() {
         let reasons = Run::default().with(150, &error).reasons;
         assert!(reasons[0].contains(text), "{reasons:?}");
     }
+}
+
+#[test]
+fn indeterminate_requests_are_never_called_rejections() {
+    let run = Run { are_failures_indeterminate: true, ..Run::default() };
+    let reasons = run.with(150, &json!("client:TimeoutError")).reasons;
+    assert!(reasons[0].contains("--timeout") && !reasons[0].contains("condition-failed"), "{reasons:?}");
 }
 
 #[test]

@@ -389,8 +389,20 @@ fn decide(
     }
     let is_met = objective.is_met_by(measured.value);
     let needed = objective.samples_needed();
-    if measured.samples < needed && (is_met || !is_conclusive(objective, measured, seen)) {
-        return (Status::Undecided, format!("{found}, and a decision needs {}", count(needed)));
+    if measured.samples < needed {
+        let too_few = format!("a decision needs {}", count(needed));
+        let Beyond { observed, certain } = seen.beyond(objective, measured);
+        if is_met || !is_conclusive(objective, observed) {
+            return (Status::Undecided, format!("{found}, and {too_few}"));
+        }
+        if !is_conclusive(objective, certain) {
+            let doubtful = count(observed.saturating_sub(certain));
+            let why = format!(
+                "a shortage of CPU on growler's machine can explain {doubtful} of the {} that missed it",
+                count(observed)
+            );
+            return (Status::Undecided, format!("{found}, but {why}"));
+        }
     }
     let is_of_noise = figure.operation.as_deref() == Some(QUIET);
     if let Some(why) = performance.weak_noise.as_ref().filter(|_| is_met && is_of_noise) {
@@ -421,16 +433,16 @@ fn low_load(objective: &Objective, performance: &Performance, measured: Measurem
         .then(|| format!("growler's rate asked for only {}", Unit::PerSecond.format(offered)))
 }
 
-/// Whether the objective would be missed even if all the missing samples were good.
-fn is_conclusive(objective: &Objective, measured: Measurement, seen: &Observations<'_, '_>) -> bool {
+/// Whether so many bad requests miss the objective even if all the missing samples were good.
+fn is_conclusive(objective: &Objective, bad: u64) -> bool {
     let (metric, needed) = (objective.figure().metric, objective.samples_needed());
     match (metric, metric.permille()) {
         (Metric::Max | Metric::Recovery, _) => true,
         (Metric::Availability, _) => {
-            let served = needed - seen.beyond(objective, measured).certain;
+            let served = needed - bad;
             !objective.is_met_by(served as f64 / needed as f64)
         }
-        (_, Some(rank)) => seen.beyond(objective, measured).certain > needed - (needed * rank).div_ceil(1000),
+        (_, Some(rank)) => bad > needed - (needed * rank).div_ceil(1000),
         _ => false,
     }
 }

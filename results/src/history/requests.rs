@@ -28,6 +28,7 @@ pub(crate) struct Request {
     pub(crate) end_ns: u64,
     pub(crate) is_served: bool,
     pub(crate) is_throttled: bool,
+    pub(crate) is_indeterminate: bool,
     /// Whether it went to the noisy table of `noisy-neighbour`.
     pub(crate) is_noisy: bool,
     pub(crate) origin: Origin,
@@ -48,7 +49,13 @@ pub(crate) enum Origin {
 
 impl Request {
     fn encode(&self) -> [[u8; 8]; 5] {
-        let flags = [self.is_served, self.is_throttled, self.is_noisy, self.origin == Origin::Extra];
+        let flags = [
+            self.is_served,
+            self.is_throttled,
+            self.is_noisy,
+            self.origin == Origin::Extra,
+            self.is_indeterminate,
+        ];
         let flags = flags.into_iter().rfold(0, |bits, flag| bits << 1 | u64::from(flag));
         let rest = u64::from(self.cause) << 32 | u64::from(self.node) << 16 | flags;
         [self.kind as u64, self.due_ns, self.sent_ns, self.end_ns, rest].map(u64::to_le_bytes)
@@ -64,6 +71,7 @@ impl Request {
             is_served: rest & 1 != 0,
             is_throttled: rest & 2 != 0,
             is_noisy: rest & 4 != 0,
+            is_indeterminate: rest & 16 != 0,
             origin: if rest & 8 == 0 { Origin::Client } else { Origin::Extra },
             cause: (rest >> 32) as u16,
             node: (rest >> 16) as u16,
@@ -214,6 +222,7 @@ impl RequestCollector {
             end_ns: op.end_ns().or(load_end_ns).unwrap_or(0).max(sent_ns),
             is_served,
             is_throttled: is_throttled(op),
+            is_indeterminate: op.outcome() == Outcome::Info,
             is_noisy: self.clients.noisy_prefix.as_ref().is_some_and(|prefix| has_key_prefix(op, prefix)),
             origin: if is_extra { Origin::Extra } else { Origin::Client },
             cause,

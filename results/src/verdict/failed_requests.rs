@@ -28,6 +28,9 @@ pub struct FailedRequests {
     pub error: String,
     /// The requests that ended with it.
     pub with_error: u64,
+    /// Those of them that may have taken effect.
+    #[serde(default)]
+    pub indeterminate: u64,
     /// The requests at which a custom client exited, panicked, was silent or sent an invalid response.
     #[serde(default)]
     pub protocol_errors: u64,
@@ -73,6 +76,10 @@ impl FailedRequests {
             error if ErrorClass::of(error).is_throttling() => "a lower --rate or --concurrency may help",
             "timeout" | "connect-timeout" | "client:timeout" => {
                 "a lower --rate or --concurrency, or a longer --timeout, may help"
+            }
+            // A rejection is definite, so calling these requests rejected would cause false alarms.
+            error if error.starts_with("client:") && self.indeterminate > 0 => {
+                "if they timed out, a lower --rate or --concurrency, or a longer --timeout, may help"
             }
             error if error.starts_with("client:") => {
                 "if that is a normal rejection by the server, the client must report it as `condition-failed` or `conflict`"

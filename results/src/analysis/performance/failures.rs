@@ -59,10 +59,12 @@ pub(crate) fn failed_requests(
 
     let mut requests = 0;
     let mut errors: BTreeMap<&str, u64> = BTreeMap::new();
+    let mut indeterminate: BTreeMap<&str, u64> = BTreeMap::new();
     for request in load.sent.iter().filter(|request| counts(request) && !is_of_corrupted_node(request)) {
         requests += 1;
         if !request.is_served {
             *errors.entry(label(request.cause)).or_default() += 1;
+            *indeterminate.entry(label(request.cause)).or_default() += u64::from(request.is_indeterminate);
         }
     }
     let failed: u64 = errors.values().sum();
@@ -74,7 +76,14 @@ pub(crate) fn failed_requests(
     let protocol_errors =
         errors.iter().filter(|(error, _)| ErrorClass::of(error).is_protocol_error()).map(|(_, n)| n).sum();
     let (error, with_error) = errors.into_iter().min_by_key(|&(_, count)| Reverse(count))?;
-    Some(FailedRequests { requests, failed, error: clipped(error), with_error, protocol_errors })
+    Some(FailedRequests {
+        requests,
+        failed,
+        error: clipped(error),
+        with_error,
+        indeterminate: indeterminate[error],
+        protocol_errors,
+    })
 }
 
 /// When nodes were corrupted, and which.

@@ -116,6 +116,7 @@ impl<'a> Load<'a> {
                 end_ns,
                 is_served: false,
                 is_throttled: false,
+                is_indeterminate: false,
                 is_noisy: false,
                 origin: Origin::Backlog,
                 ..models.peek()?.0
