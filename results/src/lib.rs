@@ -100,6 +100,7 @@ pub mod internal {
     pub use crate::summary::data::Summary;
     pub use crate::summary::run::minor_notes;
     pub use crate::summary::text::Layout;
+    pub use crate::text::encoding::decode_text;
     pub use crate::text::escape::{json_file, json_line};
     pub use crate::text::redaction::known::{SecretSet, masked, masked_field, masked_json, masked_output};
     pub use crate::text::redaction::supplied::redacted_arguments;

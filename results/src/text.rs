@@ -2,6 +2,7 @@
 
 use std::io;
 
+pub(crate) mod encoding;
 pub(crate) mod escape;
 pub(crate) mod proof;
 pub(crate) mod redaction;

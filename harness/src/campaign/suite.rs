@@ -37,6 +37,7 @@ use std::path::Path;
 
 use anyhow::{Context, anyhow};
 use growler_results::Results;
+use growler_results::internal::decode_text;
 use growler_results::suite::{Row, Run, Shard, SuiteFile};
 
 pub(crate) use dry_run::outlook;
@@ -113,10 +114,11 @@ pub fn rows_of_suite(text: &str) -> anyhow::Result<usize> {
 /// Reads a suite's file, and parses it.
 pub(crate) fn read(path: &Path, overrides: Overrides) -> anyhow::Result<Ready> {
     let name = path.display().to_string();
-    let mut text = String::new();
+    let mut bytes = Vec::new();
     let file = File::open(path).with_context(|| name.clone())?;
-    file.take(BYTES_MAX + 1).read_to_string(&mut text).with_context(|| name.clone())?;
-    anyhow::ensure!(text.len() as u64 <= BYTES_MAX, "{name}: a suite file cannot exceed 1 MiB");
+    file.take(BYTES_MAX + 1).read_to_end(&mut bytes).with_context(|| name.clone())?;
+    anyhow::ensure!(bytes.len() as u64 <= BYTES_MAX, "{name}: a suite file cannot exceed 1 MiB");
+    let text = decode_text(bytes).with_context(|| name.clone())?;
     parse_with(&name, &text, overrides)
 }
 

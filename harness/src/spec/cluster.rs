@@ -40,6 +40,7 @@ use agent::AgentKeys;
 use compose::{ComposeFile, starter};
 pub(crate) use compose::{container_name, with_host};
 pub(crate) use condition::{Condition, HttpProbe};
+use growler_results::internal::decode_text;
 pub(crate) use maintenance::Maintenance;
 use membership::MembershipCommands;
 pub(crate) use own_fault::HealCheck;
@@ -275,7 +276,8 @@ impl ClusterFile {
         if starter::is_compose_file(path) && path.is_file() {
             return Err(starter::print_draft(path));
         }
-        let text = std::fs::read_to_string(path).with_context(|| format!("--cluster {}", path.display()))?;
+        let option = || format!("--cluster {}", path.display());
+        let text = decode_text(std::fs::read(path).with_context(option)?).with_context(option)?;
         Self::parse(path, &text, vars)
     }
 

@@ -8,6 +8,7 @@ use growler_nemesis::internal::{
     CRASH_POINT, FaultFacts, Scenario, StoredPlan, check_log_trigger, detail_fields,
 };
 use growler_nemesis::{Capability, Plan, PlannedFault};
+use growler_results::internal::decode_text;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -47,11 +48,10 @@ impl PlanFile {
             What::Recipes.check(name).context("--plan: there is no such file, and")?;
         }
 
-        let text = std::fs::read(path).with_context(|| format!("--plan {}", path.display()))?;
-        // Editors on Windows add a byte order mark.
-        let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&text);
-        let written: Value = serde_json::from_slice(text).unwrap_or_default();
-        let stored: StoredPlan = serde_json::from_slice(text).with_context(|| {
+        let bytes = std::fs::read(path).with_context(|| format!("--plan {}", path.display()))?;
+        let text = &decode_text(bytes).with_context(|| format!("{} is not a fault plan", path.display()))?;
+        let written: Value = serde_json::from_str(text).unwrap_or_default();
+        let stored: StoredPlan = serde_json::from_str(text).with_context(|| {
             let unit = if written.is_object() && written["scenarios"].is_null() {
                 ", with times in whole nanoseconds"
             } else {

@@ -44,6 +44,12 @@ pub struct DrawnScenario {
 }
 
 impl DrawnScenario {
+    /// Whether it needs nodes that say what they lead.
+    #[must_use]
+    pub fn needs_leads(&self) -> bool {
+        self.name == CORRUPTION.name
+    }
+
     /// Whether these kinds of fault allow it.
     #[must_use]
     pub fn applies_to(&self, kinds: &[String]) -> bool {

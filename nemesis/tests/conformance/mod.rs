@@ -344,10 +344,16 @@ pub(crate) async fn flapping_cuts_never_put_a_hole_in_a_stream(rig: &impl Rig) {
 
 /// What a network is worth in counters: all of each direction, from the start.
 pub(crate) async fn every_direction_has_its_counters(rig: &impl Rig) {
-    let zero: BTreeMap<String, u64> =
-        ["bytes_delayed", "bytes_dropped", "connections_reset", "connects_held", "flaws"]
-            .map(|name| (name.to_owned(), 0))
-            .into();
+    let zero: BTreeMap<String, u64> = [
+        "bytes_delayed",
+        "bytes_dropped",
+        "connections_closed",
+        "connections_reset",
+        "connects_held",
+        "flaws",
+    ]
+    .map(|name| (name.to_owned(), 0))
+    .into();
     let counters = rig.network().counters();
     for direction in ["n1->n2", "n3->n1", "clients->n1", "n1->clients"] {
         assert_eq!(counters[direction], zero, "{direction}");

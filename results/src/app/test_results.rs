@@ -8,6 +8,7 @@ use std::time::SystemTime;
 use quick_xml::Reader;
 use quick_xml::events::{BytesStart, Event};
 
+use crate::text::encoding::decode_text;
 use crate::text::words::clip;
 
 const FILE_BYTES_MAX: u64 = 64 << 20;
@@ -101,16 +102,8 @@ fn text_of(path: &Path) -> Result<String, String> {
     if read.map_err(|error| error.to_string())? as u64 > FILE_BYTES_MAX {
         return Err("it is larger than 64 MiB".to_owned());
     }
-    let utf16 = |units: &[u8], decode: fn([u8; 2]) -> u16| {
-        String::from_utf16_lossy(&units.as_chunks().0.iter().copied().map(decode).collect::<Vec<_>>())
-    };
-    Ok(match &bytes[..] {
-        [0xff, 0xfe, units @ ..] => utf16(units, u16::from_le_bytes),
-        [0xfe, 0xff, units @ ..] => utf16(units, u16::from_be_bytes),
-        // Other files are usually Latin-1, whose bytes are code points.
-        _ => String::from_utf8(bytes)
-            .unwrap_or_else(|other| other.as_bytes().iter().copied().map(char::from).collect()),
-    })
+    // Other files are usually Latin-1, whose bytes are code points.
+    Ok(decode_text(bytes).unwrap_or_else(|other| other.as_bytes().iter().copied().map(char::from).collect()))
 }
 
 /// Parses the test cases of a JUnit document. Returns `None` for a complete XML document of another kind.

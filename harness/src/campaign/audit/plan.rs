@@ -9,6 +9,7 @@ use growler_checker::anomaly::dynamodb::ATTRIBUTE_NOT_REMOVED;
 use growler_checker::internal::CollectTree;
 use growler_results::audit::Audit;
 use growler_workloads::audit::{GUARANTEES, Guarantee};
+use growler_workloads::internal::table_kind_of;
 use growler_workloads::internal::{TableKind, table_kind};
 use serde_json::json;
 
@@ -261,11 +262,8 @@ impl Plan {
         let times = format!(
             "{origin} {load:?} of load and {check:?} of checking ({runs} in all, {parallel} at a time{extra})"
         );
-        let tables = Vec::from_iter(
-            guarantees
-                .iter()
-                .filter_map(|guarantee| growler_workloads::internal::table_kind_of(guarantee.workload)),
-        );
+        let tables =
+            Vec::from_iter(guarantees.iter().filter_map(|guarantee| table_kind_of(guarantee.workload)));
         let mut limits: Vec<_> = std::iter::once(times).chain(options.deadlines(&tables)).collect();
         if let Some(longest) = self.longest {
             let long = guarantees.iter().filter(|one| goals::can_pursue(one)).map(|one| one.workload);

@@ -40,6 +40,7 @@ pub(super) fn lines(spec: &TestSpec) -> Vec<String> {
     }
     drawn.extend(DISK_SCENARIOS.iter().filter(|_| has_crash_points));
     drawn.retain(|scenario| scenario.applies_to(&spec.faults.kinds));
+    drawn.retain(|scenario| settings.reports_leaders || !scenario.needs_leads());
     lines.extend(drawn.iter().map(|scenario| format!("  {}: {}", scenario.name, scenario.about)));
 
     lines.extend(missing_crash_points(spec));

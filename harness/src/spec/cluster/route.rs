@@ -29,10 +29,24 @@ use crate::mechanism::Mechanism;
 
 /// What only the leader serves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "kebab-case")]
+#[serde(try_from = "toml::Value")]
 pub(crate) enum LeaderOnly {
     Requests,
     Writes,
+}
+
+impl TryFrom<toml::Value> for LeaderOnly {
+    type Error = &'static str;
+
+    fn try_from(value: toml::Value) -> Result<Self, Self::Error> {
+        match value.as_str() {
+            Some("requests") => Ok(Self::Requests),
+            Some("writes") => Ok(Self::Writes),
+            _ => Err(
+                "`leader-only` is \"writes\" if followers serve reads, and \"requests\" if they serve nothing",
+            ),
+        }
+    }
 }
 
 /// One endpoint for the whole cluster, such as a load balancer. Its responses say nothing about any one node.

@@ -196,6 +196,7 @@ fn a_route_that_cannot_work_is_rejected() {
             .contains("an endpoint for each node")
     );
     assert!(wrong(&format!("leader-only = 'reads'{THREE}")).contains("writes"));
+    assert!(wrong(&format!("leader-only = true{THREE}")).contains("if followers serve reads"));
 
     let unobserved = "endpoint = 'http://b'\nmax-unavailable = 1\n[nodes.a]\nstart = 'x'\nkill = 'y'\n";
     assert!(parse(unobserved).unwrap().lacks("kill").unwrap().contains("a needs `status`"));

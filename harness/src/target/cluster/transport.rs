@@ -1,5 +1,6 @@
 //! How growler reaches a cluster: shell commands with a deadline, and requests to its endpoints. Tests simulate this layer.
 
+use std::convert::Infallible;
 use std::fs::{File, OpenOptions};
 use std::io::{ErrorKind, Read, Seek};
 use std::os::unix::process::CommandExt;
@@ -27,6 +28,7 @@ use crate::target::shortage;
 const RESPONDS_WITHIN: Duration = Duration::from_secs(1);
 /// The most bytes of a command's output that are read.
 const OUTPUT_MAX: u64 = 64 * 1024;
+const TRIM_EVERY: Duration = Duration::from_millis(10);
 /// The most bytes of an HTTP response that are read. Metrics pages are long.
 const PAGE_MAX: usize = 16 * 1024 * 1024;
 /// The most characters of a command's output that an error quotes.
@@ -178,17 +180,23 @@ impl Shell {
         shell.stdout(stdout.try_clone().map_err(not_run)?).stderr(stderr.try_clone().map_err(not_run)?);
 
         let deadline = self.file.deadline;
-        let status = match at_deadline {
-            // A process that it leaves in the background may be the node itself.
-            AtDeadline::Kill => DaemonStarter::spawn(shell).map_err(not_run)?.wait(deadline).await,
-            AtDeadline::Leave => {
-                // Its own process group keeps Ctrl-C from reaching it.
-                shell.process_group(0);
-                let mut child = tokio::process::Command::from(shell).spawn().map_err(not_run)?;
-                timeout(deadline, child.wait()).await.ok().transpose()
-            }
+        let ending = async {
+            Ok(match at_deadline {
+                // A process that it leaves in the background may be the node itself.
+                AtDeadline::Kill => DaemonStarter::spawn(shell).map_err(not_run)?.wait(deadline).await,
+                AtDeadline::Leave => {
+                    // Its own process group keeps Ctrl-C from reaching it.
+                    shell.process_group(0);
+                    let mut child = tokio::process::Command::from(shell).spawn().map_err(not_run)?;
+                    timeout(deadline, child.wait()).await.ok().transpose()
+                }
+            })
         };
-        let Some(status) = status.map_err(lost)? else {
+        let status: Result<_, Failure> = tokio::select! {
+            status = ending => status,
+            never = keep_short([&stdout, &stderr]) => match never {},
+        };
+        let Some(status) = status?.map_err(lost)? else {
             let fate = if at_deadline == AtDeadline::Kill { "stopped" } else { "left running" };
             let reason = format!("`{shown}` timed out after {deadline:?} and was {fate}");
             return Err(Failure::new(FailureKind::Indeterminate, reason));
@@ -271,9 +279,45 @@ impl Transport for Shell {
     }
 }
 
+/// Keeps cutting off what will not be read, so that a command that floods its output cannot fill the disk.
+async fn keep_short(outputs: [&File; 2]) -> Infallible {
+    loop {
+        tokio::time::sleep(TRIM_EVERY).await;
+        for output in
+            outputs.iter().filter(|output| output.metadata().is_ok_and(|file| file.len() > OUTPUT_MAX))
+        {
+            let _ = output.set_len(OUTPUT_MAX);
+        }
+    }
+}
+
 fn read(mut output: File) -> std::io::Result<String> {
     let mut bytes = Vec::new();
     output.rewind()?;
     output.take(OUTPUT_MAX).read_to_end(&mut bytes)?;
     Ok(String::from_utf8_lossy(&bytes).trim().to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_flood_is_cut_to_what_is_read() {
+        let [mut flooded, quiet] = [(); 2].map(|()| tempfile::tempfile().unwrap());
+        flooded.write_all(&vec![b'x'; 3 * OUTPUT_MAX as usize]).unwrap();
+        let is_cut = async {
+            while flooded.metadata().unwrap().len() > OUTPUT_MAX {
+                tokio::time::sleep(TRIM_EVERY).await;
+            }
+        };
+
+        tokio::select! {
+            cut = timeout(Duration::from_secs(60), is_cut) => cut.unwrap(),
+            never = keep_short([&flooded, &quiet]) => match never {},
+        }
+        assert_eq!([flooded, quiet].map(|file| read(file).unwrap().len() as u64), [OUTPUT_MAX, 0]);
+    }
 }

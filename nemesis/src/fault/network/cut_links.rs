@@ -88,11 +88,18 @@ impl CutLinks {
         let is_mutual = self.grudge.get(from).is_some_and(|senders| senders.contains(to));
         let cut = if is_mutual { &both[..] } else { &both[..1] };
 
-        // Nodes that were just restarted or cut off only try to connect. On a link that nothing has ever crossed, that proves nothing.
-        let was_connected =
-            ["bytes_dropped", "bytes_delayed", "packets_forwarded", "packets_lost", "connections_reset"]
-                .iter()
-                .any(|name| sum(&self.before, &both, name) > 0);
+        // Nodes only try to connect if they were just restarted or cut off, or use a connection for each message.
+        // On a link that nothing has ever crossed, that proves nothing.
+        let was_connected = [
+            "bytes_dropped",
+            "bytes_delayed",
+            "packets_forwarded",
+            "packets_lost",
+            "connections_reset",
+            "connections_closed",
+        ]
+        .iter()
+        .any(|name| sum(&self.before, &both, name) > 0);
 
         if self.has_grown(cut, "bypasses") {
             LinkState::Bypassed
@@ -168,6 +175,7 @@ mod tests {
             ("a->b:bytes_dropped", "", Unseen),
             ("b->a:packets_forwarded", "", Unseen),
             ("a->b:connections_reset", "b->a:connects_held", Confirmed),
+            ("a->b:connections_closed", "a->b:connects_held", Confirmed),
             ("c->b:connections_reset", "a->b:connects_held", Unseen),
             ("", "a->b:bytes_dropped a->b:bypasses", Bypassed),
         ] {

@@ -114,6 +114,8 @@ pub(super) async fn serve(
     };
     if broken {
         reset(&[&client, &node], duplex);
+    } else {
+        count(&duplex.up.connections_closed, 1);
     }
 }
 

@@ -21,6 +21,8 @@ pub(super) struct Direction {
     pub(super) bytes_dropped: AtomicU64,
     pub(super) bytes_delayed: AtomicU64,
     pub(super) connects_held: AtomicU64,
+    /// The connections that both sides ended in an orderly way.
+    pub(super) connections_closed: AtomicU64,
     pub(super) connections_reset: AtomicU64,
     pub(super) flaws: AtomicU64,
     /// Messages while there was a flaw.
@@ -111,6 +113,7 @@ impl Direction {
             ("bytes_dropped", &self.bytes_dropped),
             ("bytes_delayed", &self.bytes_delayed),
             ("connects_held", &self.connects_held),
+            ("connections_closed", &self.connections_closed),
             ("connections_reset", &self.connections_reset),
             ("flaws", &self.flaws),
         ]
