@@ -60,6 +60,11 @@ impl Findings {
         self.groups.iter().flat_map(|group| &group.told)
     }
 
+    /// How many findings are on the page.
+    pub(super) fn count(&self) -> usize {
+        self.all().count()
+    }
+
     /// Whether any finding shows the replicas of its key.
     pub(super) fn show_replicas(&self) -> bool {
         self.all().any(|finding| finding.replicas.is_some())

@@ -72,12 +72,9 @@ fn recovery_figure(contents: &Contents<'_>, performance: &Performance) -> Option
 }
 
 fn availability_figure(performance: &Performance) -> Option<Figure> {
-    let during = value(performance, Scope::Faults, Metric::Availability);
-    let during = during
-        .map(|share| format!(" outside faults and recoveries; {share} during them"))
-        .unwrap_or_default();
     let value = value(performance, Scope::Healthy, Metric::Availability)?;
-    Some(Figure { name: "availability", value, note: format!("of requests were served{during}") })
+    let note = "of the requests outside faults and recoveries were served".to_owned();
+    Some(Figure { name: "availability", value, note })
 }
 
 fn value(performance: &Performance, scope: Scope, metric: Metric) -> Option<String> {

@@ -19,7 +19,7 @@ use crate::narrative::fault_sentence;
 use crate::plan::{FaultEntry, FaultOutcome, TOLD};
 use crate::series::Series;
 use crate::text::visible::visible;
-use crate::text::words::{duration, grouped, seconds, share};
+use crate::text::words::{duration, grouped, seconds};
 use crate::verdict::Results;
 
 /// The most rows for one partition's leaders, or one kind of fault. Further concurrent bars share the last row.
@@ -42,7 +42,7 @@ pub(super) fn tracks(
         phases => phases(contents, axis),
         anomalies => anomalies(findings),
         unlisted_anomalies => unlisted_anomalies(contents, findings, axis),
-        bands => windows.iter().map(|&((from, to), _)| Serde(axis.interval(from, to))).collect::<Value>(),
+        bands => windows.iter().map(|&((from, to), fault)| band(from, to, fault, axis)).collect::<Value>(),
         band_labels => band_labels(&windows, axis),
         outages => outages.map(|one| outage(one, axis)).collect::<Value>(),
         faults => fault_tracks(contents, axis),
@@ -52,6 +52,24 @@ pub(super) fn tracks(
         charts => Serde(charts(series, axis)),
         availability => availability.in_order().map(|part| strip(part, axis)).collect::<Value>(),
     }
+}
+
+/// The hue of a kind of fault, in degrees. The usual kinds are far apart, and none is red, which marks findings.
+fn hue(kind: &str) -> u16 {
+    match kind {
+        "partition" => 45,
+        "kill" => 275,
+        "pause" => 205,
+        "clock" => 130,
+        "power-loss" => 320,
+        "delay" => 170,
+        _ => 80,
+    }
+}
+
+/// The shade behind the rows while a fault is active.
+fn band(from_ns: u64, to_ns: u64, fault: &FaultEntry, axis: Axis) -> Value {
+    context! { place => Serde(axis.interval(from_ns, to_ns)), hue => hue(&fault.fault) }
 }
 
 fn phases(contents: &Contents<'_>, axis: Axis) -> Value {
@@ -77,7 +95,7 @@ fn anomalies(findings: &Findings) -> Value {
 fn unlisted_anomalies(contents: &Contents<'_>, findings: &Findings, axis: Axis) -> Value {
     const PARTS: u64 = 500;
 
-    let listed = findings.periods().len();
+    let listed = findings.count();
     let mut marks = BTreeMap::new();
     for (at, (check, anomaly)) in contents.results.iter().flat_map(Results::numbered).enumerate() {
         let details = contents.details(check, anomaly, false);
@@ -110,7 +128,7 @@ fn band_labels(windows: &[((u64, u64), &FaultEntry)], axis: Axis) -> Value {
         let kinds: Vec<_> = kinds.into_iter().map(|(kind, _)| kind).collect();
         let label = if let [fault] = faults[..] { title(fault) } else { kinds.join(", ") };
         let about = format!("{}: {} to {}", titles(&faults), seconds(from), seconds(to));
-        context! { place => Serde(axis.interval(from, to)), label, about }
+        context! { place => Serde(axis.interval(from, to)), label, about, hue => hue(&faults[0].fault) }
     };
     stretches.into_iter().map(label).collect()
 }
@@ -146,7 +164,11 @@ fn fault_tracks(contents: &Contents<'_>, axis: Axis) -> Value {
 
     let mut tracks = Vec::new();
     for (kind, bars) in grouped(windows) {
-        tracks.extend(rows(bars).into_iter().map(|windows| context! { kind => kind.clone(), windows }));
+        tracks.extend(
+            rows(bars)
+                .into_iter()
+                .map(|windows| context! { kind => kind.clone(), hue => hue(&kind), windows }),
+        );
     }
     tracks.into()
 }
@@ -258,5 +280,5 @@ fn strip((what, name, part): (&str, &String, &Part), axis: Axis) -> Value {
         }
         from = to;
     }
-    context! { what, name => visible(name), share => share(part.overall.served, part.overall.asked), runs }
+    context! { what, name => visible(name), runs }
 }
