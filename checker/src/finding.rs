@@ -282,7 +282,7 @@ fn sorted(mut indexes: Vec<u64>) -> Vec<u64> {
 pub fn cited_operations(finding: &Finding) -> Vec<u64> {
     let mut indexes = Vec::new();
     for mut facts in [finding.facts.clone(), finding.diagnosis.clone()] {
-        facts.each::<Op>(&mut |op| indexes.extend(op.index()));
+        facts.each::<Op>(&mut |op: &mut Op| indexes.extend(op.index()));
     }
     indexes
 }

@@ -145,7 +145,7 @@ impl DoctorCommand {
 
     async fn try_out(&self, file: &Arc<ClusterFile>, possible: &[String]) -> Result<Verdict, CommandError> {
         let interrupt = Interrupt::install().environment()?;
-        let logs = tempfile::Builder::new().prefix("growler-doctor-").tempdir().environment()?.keep();
+        let logs = nix::unistd::mkdtemp(&std::env::temp_dir().join("growler-doctor-XXXXXX")).environment()?;
         let cluster = tokio::select! {
             cluster = OwnCluster::start(file, &logs, possible, 0) => cluster.environment()?,
             () = interrupt.wait(), if file.can_abandon_start() => return Ok(Verdict::Interrupted),

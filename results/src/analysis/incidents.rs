@@ -25,7 +25,7 @@ impl Incidents {
         for (from_ns, to_ns) in moments {
             match incidents.last_mut() {
                 Some(last) if from_ns < last.to_ns.saturating_add(GAP_NS) => {
-                    last.to_ns = last.to_ns.max(to_ns)
+                    last.to_ns = last.to_ns.max(to_ns);
                 }
                 _ => incidents.push(Incident { from_ns, to_ns }),
             }

@@ -19,7 +19,7 @@ use growler_checker::history::Operation;
 use growler_checker::internal::facts::run::RunFacts;
 
 use self::goodput::add_goodput;
-use self::observations::Observations;
+use self::observations::{Beyond, Observations};
 use crate::analysis::performance::{
     Interference, SurgeOutcome, failed_requests, measure_all, surge_outcomes,
 };

@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use growler_checker::history::{Event, EventType, Key, Number, Operation};
+use growler_checker::history::{Event, EventType, Key, Number, Operation, Outcome};
 use growler_checker::internal::{ErrorClass, Histogram};
 use rustc_hash::FxHashMap;
 use serde_json::Value;

@@ -163,7 +163,7 @@ pub(crate) fn unread_nodes(plan: &Plan, written: &PlanFile, operations: Operatio
         }
     });
     if !has_reads {
-        return Vec::new();
+        return None;
     }
 
     // List the other pairs, except for faults that are too short, or during which clients could not reach the node anyway.

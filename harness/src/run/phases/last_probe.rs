@@ -1,6 +1,7 @@
 //! Probes the system between the load and the final reads, and decides whether to make those reads.
 
 use growler_results::internal::nodes::{NodeEvent, Readability, Time, judge_nodes};
+use growler_workloads::internal::{TableKind, table_kind};
 use growler_workloads::workload::Mode;
 
 use crate::run::Run;
@@ -27,6 +28,7 @@ impl Run {
 
     /// Whether the final reads are right even if replicas, streams and indexes have not caught up.
     pub(super) fn has_strong_final_reads(&self) -> bool {
-        Mode::of(&self.spec.promise) == Mode::Strong && super::lagging(self.spec.workload).is_none()
+        let lagging = table_kind(self.spec.workload).and_then(TableKind::lagging_part);
+        Mode::of(&self.spec.promise) == Mode::Strong && lagging.is_none()
     }
 }
