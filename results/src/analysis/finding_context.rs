@@ -346,10 +346,12 @@ fn is_shared(contents: &Contents<'_>, partition: &str) -> bool {
     let Some(main) = main else { return false };
     let first_fault_ns =
         contents.faults().filter_map(|fault| fault.window(u64::MAX)).map(|(start, _)| start).min();
-    let calm_ns = first_fault_ns.unwrap_or(main.start_ns);
 
     let tenures = contents.leaders.iter().filter(|tenure| tenure.partition == partition);
-    tenures.filter(|tenure| (tenure.from_ns..tenure.to_ns).contains(&calm_ns)).count() > 1
+    let claims_at =
+        |ns: u64| tenures.clone().filter(|tenure| (tenure.from_ns..tenure.to_ns).contains(&ns)).count();
+    // A kill is dated when it is complete, and its nodes' claims have ended by then.
+    [main.start_ns].into_iter().chain(first_fault_ns).any(|ns| claims_at(ns) > 1)
 }
 
 /// Whether the partition had an earlier tenure. The first one shows no election, because that node may have led long before
