@@ -170,7 +170,9 @@ impl Ending {
         };
         let mut losses =
             evaluation.findings().filter(|finding| finding.names().any(|name| name.starts_with("lost-")));
-        losses.any(spans_restart) || !self.run.end.not_recovered.is_empty()
+        let has_served_since = operations.iter().any(|op| op.start_ns() > restart_ns && op.is_served());
+        let has_stayed_down = !self.run.end.not_recovered.is_empty() && !has_served_since;
+        losses.any(spans_restart) || has_stayed_down
     }
 
     /// Describes a bug in growler if the checks do not confirm the alarm of `--fail-fast`.

@@ -15,7 +15,7 @@ pub(super) fn note(plan: &Plan) -> Option<Note> {
         (empty, all) => format!("{empty} of {all} power losses"),
     };
     Some(Note::new(
-        NoteKind::Detail,
+        NoteKind::NotReached,
         format!(
             "{subject} discarded nothing, and so tested no more than a kill; that is expected if the nodes sync every write"
         ),

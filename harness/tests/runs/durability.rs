@@ -71,8 +71,8 @@ fn a_first_power_loss_keeps_exactly_what_was_synced() {
         );
         fs::write(path("cluster.toml"), cluster).unwrap();
         fs::write(path("plan.json"), plan.to_string()).unwrap();
-        let (_, said) = run_plan(directory.path(), "cluster.toml", "plan.json", &[]);
-        assert!(!said.contains("discarded nothing"), "{said}");
+        let (results, said) = run_plan(directory.path(), "cluster.toml", "plan.json", &[]);
+        assert!(!results["notes"].to_string().contains("discarded nothing"), "{said}");
 
         let written: u64 = fs::read_to_string(path("written")).unwrap().trim().parse().unwrap();
         let survived: BTreeMap<String, u64> = serde_json::from_value(json(&path("survived.json"))).unwrap();
@@ -100,7 +100,7 @@ fn the_mmap_example_loses_writes_unless_it_calls_msync() {
     let (directory, cluster) = (tempfile::tempdir().unwrap(), format!("{ROOT}/examples/clusters/mmap.toml"));
     let (results, said) = run_plan(directory.path(), &cluster, ONE_POWER_LOSS, &[]);
     assert!(results["verdict"] == "violation" && said.contains("lost-element"), "{said}");
-    assert!(!said.contains("discarded nothing"), "{said}");
+    assert!(!results["notes"].to_string().contains("discarded nothing"), "{said}");
 
     let (results, said) = run_plan(directory.path(), &cluster, ONE_POWER_LOSS, &["--var", "sync=msync"]);
     assert_eq!(results["verdict"], "pass", "{said}");

@@ -82,5 +82,8 @@ fn the_commands_of_the_guide_to_convergence_do_what_it_says() {
     let script = script("docs/guides/convergence.md");
     let bundled: Vec<&str> = script.lines().filter(|line| !line.contains("--cluster")).collect();
     let (_, printed) = run(&bundled.join("\n"), "--seed 1 --recovery 20s");
-    assert!(printed.contains("converged within") && printed.contains("missed by a replica"), "{printed}");
+    assert!(
+        printed.contains("converged within") && printed.contains("a replica missed this write"),
+        "{printed}"
+    );
 }

@@ -61,6 +61,8 @@ impl Tripwire {
 #[derive(Debug)]
 pub(crate) struct ExitWatch {
     pid: Pid,
+    /// Tells the process from a later one with the same id.
+    started: u64,
     pidfd: OwnedFd,
 }
 
@@ -79,7 +81,8 @@ impl ExitWatch {
         // SAFETY: the call takes two integers.
         let file = Errno::result(unsafe { libc::syscall(libc::SYS_pidfd_open, pid.as_raw(), 0) }).ok()?;
         // SAFETY: the descriptor is new, so nothing else owns it.
-        Some(Self { pid, pidfd: unsafe { OwnedFd::from_raw_fd(file.try_into().ok()?) } })
+        let pidfd = unsafe { OwnedFd::from_raw_fd(file.try_into().ok()?) };
+        Some(Self { pid, started: Stat::read(pid)?.started, pidfd })
     }
 
     /// The status of the process, which must have ended. An older kernel knows it only until the parent reaps the process.
@@ -90,7 +93,8 @@ impl ExitWatch {
     fn status_of_zombie(&self) -> Option<ExitStatus> {
         let line = fs::read(format!("/proc/{}/stat", self.pid)).ok()?;
         let stat = ProcStat::parse(&line)?;
-        (stat.is_zombie && stat.wait_status != 0).then(|| ExitStatus::from_raw(stat.wait_status))
+        (stat.started_ticks == self.started && stat.is_zombie && stat.wait_status != 0)
+            .then(|| ExitStatus::from_raw(stat.wait_status))
     }
 
     fn status_after_reaping(&self) -> Option<ExitStatus> {

@@ -25,6 +25,11 @@ impl Outcome {
         self.scenarios.iter().filter(move |one| one.name == name && one.outcome == Some(Completed))
     }
 
+    fn after_opening(&self) -> &[Scenario] {
+        let has_opening = self.scenarios[0].name == "early-restart";
+        &self.scenarios[usize::from(has_opening)..]
+    }
+
     fn leader_at(&self, at_ns: u64) -> &String {
         self.leaders.range(..=at_ns).next_back().unwrap().1
     }
@@ -110,7 +115,7 @@ fn a_slow_failover_is_learned_unless_the_file_bounds_it() {
     let mut simulation = Simulation { election: Some(30 * SECOND), ..Simulation::new(3, 1) };
     let learned = simulation.run();
     assert!(
-        learned.scenarios[..3].iter().all(|one| one.outcome == Some(Completed)),
+        learned.after_opening()[..3].iter().all(|one| one.outcome == Some(Completed)),
         "{:?}",
         learned.scenarios
     );
@@ -118,7 +123,7 @@ fn a_slow_failover_is_learned_unless_the_file_bounds_it() {
 
     simulation.settings.learns_failover = false;
     let bounded = simulation.run();
-    let [began, ended] = bounded.scenarios[0].steps[0].actual.unwrap();
+    let [began, ended] = bounded.after_opening()[0].steps[0].actual.unwrap();
     assert!((4_500..4_600).contains(&((ended - began) / 1_000_000)));
     assert!(matches!(bounded.obstacle("isolate-leader"), Some(Obstacle::Deadline(_))));
 }
@@ -127,7 +132,7 @@ fn a_slow_failover_is_learned_unless_the_file_bounds_it() {
 fn without_a_failover_in_a_minute_only_the_rest_runs() {
     let outcome = Simulation { election: None, ..Simulation::new(3, 1) }.run();
 
-    assert_eq!((outcome.scenarios[0].outcome, outcome.longest_fault().as_secs()), (Some(Deadline), 60));
+    assert_eq!((outcome.after_opening()[0].outcome, outcome.longest_fault().as_secs()), (Some(Deadline), 60));
     assert_eq!(outcome.obstacle("kill-leader"), Some(&Obstacle::NoFailover));
     assert!(outcome.completed("full-restart").count() >= 2);
     assert!(outcome.count("pause") > 0 && outcome.end < 170 * SECOND, "{:?}", outcome.end);
@@ -188,7 +193,7 @@ fn a_limited_cluster_has_no_crash_beside_an_isolation() {
 #[test]
 fn a_fault_without_effect_is_drawn_again_twice() {
     let outcome = Simulation { void_kind: "delay", ..Simulation::new(3, 1) }.with_kinds("kill,delay").run();
-    let names: Vec<_> = outcome.scenarios[..4].iter().map(|one| one.name.as_str()).collect();
+    let names: Vec<_> = outcome.after_opening()[..4].iter().map(|one| one.name.as_str()).collect();
     assert_eq!(names, ["random-delay", "uneven-links", "random-delay", "full-restart"]);
     assert_eq!(outcome.obstacle("delay"), Some(&Obstacle::NoEffect));
 }

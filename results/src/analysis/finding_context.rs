@@ -142,6 +142,14 @@ impl<'a> Situation<'a> {
         })
     }
 
+    /// Whether the moment says when something went wrong, so that the finding can be part of an incident. A finding of `api`
+    /// does not depend on its time, and a divergence lasts until the final reads.
+    pub(crate) fn is_dated_closely(&self, facts: &Facts) -> bool {
+        let lacks_proof =
+            matches!(&self.occurrence, Occurrence::Operations(steps) if !steps.iter().any(|step| step.proof));
+        !lacks_proof && !matches!(facts, Facts::Api(_) | Facts::Eventual(_))
+    }
+
     /// Whether a fault was active or had ended before the finding, and so may have contributed. Notes from `growler mark` do not
     /// count.
     pub(crate) fn follows_fault(&self) -> bool {

@@ -276,7 +276,13 @@ impl CauseGroup {
     fn marked(&self, finding: &FindingCount, diagnostic: Diagnostic) -> Diagnostic {
         // An expect-file of an early release marks only whole causes.
         let baseline = finding.status.or(self.known.then_some(BaselineStatus::Known));
-        Diagnostic { standing: Standing::of(baseline, false), count: finding.count, ..diagnostic }
+        // An audit groups findings by their causes, and not by the incidents of one run.
+        Diagnostic {
+            standing: Standing::of(baseline, false),
+            count: finding.count,
+            is_symptom: false,
+            ..diagnostic
+        }
     }
 }
 

@@ -6,7 +6,6 @@
 
 use std::collections::BTreeSet;
 
-use growler_checker::finding::Facts;
 use growler_checker::internal::{FINDINGS_KEPT, IndexSort};
 use growler_checker::verdict::{Anomaly, Dropped, Facet, Precedence};
 use serde::Serialize;
@@ -133,7 +132,7 @@ struct Finding {
     shrink: Option<String>,
     /// For a finding of the check `api`, the headline of its counterexample, which the diagram shows in full.
     headline: Option<String>,
-    is_of_api: bool,
+    is_dated_closely: bool,
     /// How many wrong responses it explains.
     count: u64,
     /// The other causes that fit.
@@ -221,9 +220,10 @@ pub(super) fn findings(
     let (in_incidents, others): (Vec<_>, Vec<_>) = all.partition(Finding::belongs_to_incident);
     let mut groups = match incidents_of(&in_incidents) {
         Some(incidents) => {
-            Vec::from_iter(by_incident(in_incidents, &incidents).chain(by_kind(contents, others)))
+            let names = in_incidents.iter().map(|finding| finding.kind.clone()).collect();
+            Vec::from_iter(by_incident(in_incidents, &incidents).chain(by_kind(contents, others, names)))
         }
-        None => by_kind(contents, in_incidents.into_iter().chain(others).collect()),
+        None => by_kind(contents, in_incidents.into_iter().chain(others).collect(), BTreeSet::new()),
     };
     groups.sort_by_key(|group| group.told[0].number);
 
@@ -244,9 +244,8 @@ pub(super) fn findings(
 }
 
 impl Finding {
-    /// Whether it fails the run, and depends on its time, which a finding of `api` does not.
     fn belongs_to_incident(&self) -> bool {
-        self.period.is_some() && !self.allowed && !self.is_of_api
+        self.period.is_some() && !self.allowed && self.is_dated_closely
     }
 
     fn incident_index(&self, incidents: &Incidents) -> usize {
@@ -278,14 +277,19 @@ fn by_incident(findings: Vec<Finding>, incidents: &Incidents) -> impl Iterator<I
     })
 }
 
-fn by_kind(contents: &Contents<'_>, mut findings: Vec<Finding>) -> Vec<Group> {
+/// Groups the findings by name. `in_incidents` has the names of the findings that are listed under an incident instead.
+fn by_kind(
+    contents: &Contents<'_>,
+    mut findings: Vec<Finding>,
+    in_incidents: BTreeSet<String>,
+) -> Vec<Group> {
     findings.sort_by_key(|finding| finding.number);
     let parts = grouped(findings.into_iter().map(|finding| ((finding.kind.clone(), finding.label), finding)));
-    let kinds: Vec<String> = parts.iter().map(|((kind, _), _)| kind.clone()).collect();
+    let kinds: Vec<String> = parts.iter().map(|((kind, _), _)| kind.clone()).chain(in_incidents).collect();
 
     let mut groups = Vec::new();
     for ((kind, _), told) in parts {
-        // A baseline may divide the findings of one name into new and known ones.
+        // Incidents, or a baseline's new and known findings, may divide one name.
         let is_divided = kinds.iter().filter(|other| **other == kind).count() > 1;
         let (count, listed) = if is_divided { (told.len(), told.len()) } else { counts(contents, &kind) };
         groups.push(Group { incident: None, count, listed, told });
@@ -326,7 +330,8 @@ fn brief(
         kind: anomaly.kind.clone(),
         key: anomaly.key.as_ref().map(|key| visible(&key.to_string()).into_owned()),
         explanation: anomaly.explanation.clone(),
-        is_of_api: matches!(contents.facts(check, anomaly), Facts::Api(_)),
+        is_dated_closely: situation
+            .is_some_and(|situation| situation.is_dated_closely(contents.facts(check, anomaly))),
         period: span.filter(|_| contents.has_times()).map(|(from_ns, to_ns)| Period {
             from_ns,
             to_ns,

@@ -58,6 +58,7 @@ fn findings(suite: &SuiteFile, runs: &SuiteRuns) -> Vec<Diagnostic> {
         for finding in runs.failing(row, run) {
             if let Some(earlier) = merged.iter_mut().find(|earlier| earlier.is_like(finding)) {
                 earlier.count = earlier.count.saturating_add(finding.count);
+                earlier.is_symptom &= finding.is_symptom;
             } else if merged.len() < KINDS_MAX {
                 let mut first = finding.clone();
                 first.notes.push(format!("in {}, seed {}", row.name, run.seed));

@@ -43,12 +43,12 @@ impl DiagnosticsFile {
 /// Whether a diagnostic from an untrusted file is safe to print. It must be small, and its heading must begin with an
 /// anomaly's name, so that it cannot forge a line such as `verdict: pass`.
 fn is_plausible(diagnostic: &Diagnostic) -> bool {
-    let Diagnostic { kind, subject, title, evidence, explanation, notes, .. } = diagnostic;
+    let Diagnostic { kind, subject, title, evidence, gist, explanation, notes, .. } = diagnostic;
     let is_named = anomaly::find(kind).is_some() && subject.split(' ').next() == Some(kind);
 
     let is_short =
         evidence.len() + notes.len() <= LINES_MAX && evidence.iter().all(|row| row.len() <= CELLS_MAX);
-    let texts = [subject, title, explanation].into_iter().chain(evidence.iter().flatten()).chain(notes);
+    let texts = [subject, title, gist, explanation].into_iter().chain(evidence.iter().flatten()).chain(notes);
     is_named && is_short && texts.map(String::len).sum::<usize>() <= BYTES_MAX
 }
 

@@ -2,8 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use growler_checker::finding::Facts;
-
 use super::diagnostic::Diagnostic;
 use crate::analysis::finding_context::Situation;
 use crate::analysis::incidents::Incidents;
@@ -14,8 +12,13 @@ use crate::verdict::Results;
 /// How many findings are dated. The others are only counted.
 const DATED_MAX: usize = 3_000;
 
-/// Marks each diagnostic that shares an incident with an earlier one, and tells the first how many incidents there are.
+/// Marks each diagnostic whose incidents all have an earlier diagnostic, and tells the first how many incidents there are.
 pub(super) fn mark(diagnostics: &mut [Diagnostic], contents: &Contents<'_>, results: &Results) {
+    // Without faults, a bug that strikes at random has any number of incidents, which says nothing.
+    if contents.faults().next().is_none() {
+        return;
+    }
+
     let moments = moments(contents, results);
     let incidents = Incidents::of(moments.iter().map(|(_, moment)| *moment));
 
@@ -23,21 +26,17 @@ pub(super) fn mark(diagnostics: &mut [Diagnostic], contents: &Contents<'_>, resu
     for diagnostic in diagnostics.iter_mut().filter(|diagnostic| !diagnostic.is_accepted()) {
         let of_kind = moments.iter().filter(|(kind, _)| *kind == diagnostic.kind);
         let own = BTreeSet::from_iter(of_kind.map(|(_, (from_ns, _))| incidents.index_at(*from_ns)));
-        diagnostic.is_symptom = !own.is_disjoint(&described);
+        diagnostic.is_symptom = !own.is_empty() && own.is_subset(&described);
         described.extend(own);
     }
 
-    // Without faults, a bug that strikes at random has any number of incidents, which says nothing.
-    let has_faults = contents.faults().next().is_some();
-    if let (Some(first), [earliest, _, ..]) =
-        (diagnostics.first_mut().filter(|_| has_faults), incidents.all())
-    {
+    if let (Some(first), [earliest, _, ..]) = (diagnostics.first_mut(), incidents.all()) {
         let all = counted(incidents.all().len(), "incident");
         first.notes.push(format!("the findings fall into {all}, the first at {}", seconds(earliest.from_ns)));
     }
 }
 
-/// The name and the moment of each finding that fails the run. The findings of `api` do not depend on their time.
+/// The name and the moment of each finding that fails the run, and is dated closely.
 fn moments<'r>(contents: &Contents<'_>, results: &'r Results) -> Vec<(&'r str, (u64, u64))> {
     if !contents.has_times() {
         return Vec::new();
@@ -45,11 +44,12 @@ fn moments<'r>(contents: &Contents<'_>, results: &'r Results) -> Vec<(&'r str, (
 
     let mut moments = Vec::new();
     for (check, anomaly) in results.numbered().take(DATED_MAX) {
-        if results.standing(anomaly).is_accepted() || matches!(contents.facts(check, anomaly), Facts::Api(_))
-        {
+        if results.standing(anomaly).is_accepted() {
             continue;
         }
+        let facts = contents.facts(check, anomaly);
         let situation = Situation::of(contents, check, anomaly, false);
+        let situation = situation.filter(|situation| situation.is_dated_closely(facts));
         moments.extend(situation.map(|situation| (anomaly.kind.as_str(), situation.span)));
     }
     moments

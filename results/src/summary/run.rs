@@ -151,9 +151,9 @@ fn is_minor(note: &Note, results: &Results) -> bool {
     let tracked = results.checks.get("api").filter(|_| results.baseline.is_some());
     match note.kind {
         NoteKind::NotConfirmed | NoteKind::Detail => true,
-        NoteKind::PartialSweep => results.baseline.is_some() || !depends_on_coverage(results.verdict),
+        NoteKind::PartialSweep => results.baseline.is_some() || !depends_on_coverage(results),
         NoteKind::BlindSpot | NoteKind::NotTested | NoteKind::MissingRaces | NoteKind::NotReached => {
-            !depends_on_coverage(results.verdict)
+            !depends_on_coverage(results)
         }
         NoteKind::Remark => tracked.is_some_and(|check| check.warnings().any(|warning| warning == note.text)),
         _ => false,
@@ -161,8 +161,13 @@ fn is_minor(note: &Note, results: &Results) -> bool {
 }
 
 /// Whether a test of more could have changed the verdict.
-fn depends_on_coverage(verdict: Verdict) -> bool {
-    !matches!(verdict, Verdict::Violation | Verdict::Environment)
+fn depends_on_coverage(results: &Results) -> bool {
+    match results.verdict {
+        Verdict::Environment => false,
+        // A run also fails if it does not find an anomaly that it expects.
+        Verdict::Violation => results.numbered().all(|(_, anomaly)| results.standing(anomaly).is_accepted()),
+        _ => true,
+    }
 }
 
 fn has_same_violation(run: &RunFolder, results: &Results) -> bool {

@@ -111,7 +111,7 @@ test("a bare history has the faults of its nemesis, and times since 1970 are tim
   const page = await openReport(t, buildPage(bare(ns => 2 ** 60 + Math.round(ns / 256) * 256)));
   await shows(page, "#finding-1 .when", /^0\.000 s to 0\.400 s +2006-07-14 23:58:24\.606 /);
   await shows(page, "#finding-1 .situation", "During partition.");
-  await shows(page, "#overview .bands span", "partition");
+  await shows(page, "#overview .bands > span", "partition");
   await page.click("#finding-1 [data-show-from]");
   await shows(page, "#matches", "2 of 3 operations match");
   await page.click("text=Only this key");

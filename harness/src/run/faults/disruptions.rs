@@ -73,7 +73,6 @@ impl FaultRecord<'_> {
         if self.spec.faults.script().is_some() {
             notes.extend(omissions::site_notes(&self.scenarios.sites));
         }
-        notes.extend(maintenance::notes(self.spec, self.log));
         if self.scenarios.unreached > 0 {
             notes.push(format!(
                 "the run ended before the last {} of the plan; give it more --time",
@@ -82,7 +81,8 @@ impl FaultRecord<'_> {
         }
 
         let gaps = notes.into_iter().map(|text| Note::new(NoteKind::NotReached, text));
-        self.topology_note().into_iter().chain(gaps).collect()
+        let failed_commands = maintenance::notes(self.spec, self.log).into_iter().map(Note::remark);
+        self.topology_note().into_iter().chain(gaps).chain(failed_commands).collect()
     }
 
     fn failovers(&self) -> Option<u64> {

@@ -1,5 +1,7 @@
 //! The changes other than faults that growler made during a finding's moment: maintenance commands, and a new index.
 
+use std::collections::BTreeSet;
+
 use growler_checker::history::{INDEX_STATUS, Operation};
 use growler_checker::internal::features::REQUESTED;
 use serde_json::Value;
@@ -26,8 +28,9 @@ impl Change {
     /// Whether it would meet a moment by chance less often than each of the moment's faults would.
     pub(super) fn stands_out(&self, contents: &Contents<'_>, faults: &[&FaultEntry], span: Span) -> bool {
         let end_ns = contents.end_ns();
-        faults.iter().all(|fault| {
-            let of_kind = contents.faults().filter(|other| other.fault == fault.fault);
+        let kinds = BTreeSet::from_iter(faults.iter().map(|fault| &fault.fault));
+        kinds.into_iter().all(|kind| {
+            let of_kind = contents.faults().filter(|other| other.fault == *kind);
             self.coverage < coverage(of_kind.filter_map(|other| other.window(end_ns)), span)
         })
     }

@@ -33,6 +33,8 @@ use crate::verdict::node_events::{
     Action, Controller, EndCause, Exit, ExitKind, Intervention, NodeEvent, Period, ProcessEnd, Time,
 };
 
+const MAY_HAVE_CRASHED: &str = "a node may have crashed unseen";
+
 /// How long after a command its new process may be found.
 const RETURN_LAG: Duration = Duration::from_secs(5);
 
@@ -109,7 +111,8 @@ pub(super) fn judge<'a>(
                 }
                 Judgement::StillDown(what) => add_possible_crash(verdict, node, &what),
                 Judgement::Unchecked(what) => {
-                    verdict.add_note(Note::new(NoteKind::NodesNotWatched, format!("{node} {what}")));
+                    verdict.add_note(Note::new(NoteKind::NodesNotWatched, MAY_HAVE_CRASHED));
+                    verdict.add_note(Note::remark(format!("{node} {what}")));
                 }
                 Judgement::Note(what) => verdict.add_note(Note::remark(format!("{node} {what}"))),
                 Judgement::Restart => restarts += 1,
@@ -375,7 +378,7 @@ fn has_returned(exit: &Exit, ended: Time, limit: Duration) -> bool {
 }
 
 fn add_possible_crash(verdict: &mut NodeVerdict, node: &str, what: &str) {
-    verdict.add_note(Note::new(NoteKind::NodesNotWatched, "a node may have crashed unseen"));
+    verdict.add_note(Note::new(NoteKind::NodesNotWatched, MAY_HAVE_CRASHED));
     verdict.add_environment(format!("{node} {what}, so growler cannot tell whether it crashed"));
 }
 

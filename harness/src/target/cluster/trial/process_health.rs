@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use growler_checker::finding::{Note, NoteKind};
+use growler_checker::finding::Note;
 
 use crate::target::cluster::OwnCluster;
 
@@ -24,7 +24,7 @@ impl OwnCluster {
             let text = format!(
                 "{node} lost a process `{program}` that only its `cgroup` names; unless that was a job, add it to `pid`"
             );
-            notes.push(Note::new(NoteKind::BlindSpot, text));
+            notes.push(Note::remark(text));
         }
         notes
     }
