@@ -98,6 +98,7 @@ for request in map(json.loads, sys.stdin):
     except (OSError, HTTPException) as error:
         signal.alarm(0)
         etcd.close()
-        watches.pop(key, None)
+        if f == "poll":  # A watch has its own connection, and outlives a failed put.
+            watches.pop(key, None)
         response = {"type": "info" if may_apply else "fail", "error": f"{type(error).__name__} {error}"}
     print(json.dumps({"id": request["id"], **response}), flush=True)
