@@ -17,6 +17,7 @@
 pub(crate) mod absence;
 pub(crate) mod api_parts;
 pub(crate) mod cause;
+pub(crate) mod citations;
 pub(crate) mod class;
 pub(crate) mod details;
 #[doc(hidden)]
@@ -273,17 +274,6 @@ const NOT_MINIMAL: &str = " The budget ran out before each of these operations w
 fn sorted(mut indexes: Vec<u64>) -> Vec<u64> {
     indexes.sort_unstable();
     indexes.dedup();
-    indexes
-}
-
-/// The indexes of the operations that a finding's explanation may name.
-#[doc(hidden)]
-#[must_use]
-pub fn cited_operations(finding: &Finding) -> Vec<u64> {
-    let mut indexes = Vec::new();
-    for mut facts in [finding.facts.clone(), finding.diagnosis.clone()] {
-        facts.each::<Op>(&mut |op: &mut Op| indexes.extend(op.index()));
-    }
     indexes
 }
 

@@ -99,10 +99,11 @@ pub mod internal {
         DISCARDED_RESULT, Finished, Obstacle, Plan, Progress, is_violation, obstacles,
         obstacles_with_baseline, with_run,
     };
+    pub use crate::finding::citations::cited_operations;
     pub use crate::finding::class::FindingClass;
     pub use crate::finding::register_parts::repeated_write;
     pub use crate::finding::wording::who;
-    pub use crate::finding::{Op, cited_operations, facts};
+    pub use crate::finding::{Op, facts};
     pub use crate::history::json_line::numbers::{as_given, unmarked};
     pub use crate::history::paired::with_write_only_periods;
     pub use crate::history::payload::{CustomCall, is_request};

@@ -184,7 +184,7 @@ fn length(list: &Value) -> usize {
 }
 
 /// The sum of a map from accounts to balances.
-fn total(value: &Value) -> Option<i128> {
+pub(crate) fn total(value: &Value) -> Option<i128> {
     let balances = value.as_object().filter(|balances| !balances.is_empty())?;
     balances.values().map(|balance| balance.as_i64().map(i128::from)).sum()
 }

@@ -131,7 +131,7 @@ fn overlapping_claims_differ_from_a_change_of_leader() {
     leaders(&run, &[(0, &[old]), (5_650, &[new])]);
     assert_in_order(&cause(&run), &["the leader of p0 changed from n3 to n1"]);
     leaders(&run, &[(0, &[old]), (1_000, &[old, new]), (2_000, &[new])]);
-    assert_in_order(&cause(&run), &["n1 was the leader of p0 (n1 from 1.000 s"]);
+    assert_in_order(&cause(&run), &["n1 reported itself as the leader of p0 (n1 from 1.000 s"]);
     leaders(&run, &[(0, &[("", "n1")]), (1_000, &[])]);
     assert_in_order(&page(&run), &["; no node was known to lead."]);
 }
@@ -141,12 +141,12 @@ fn an_election_that_polls_notice_after_the_wrong_response_is_told() {
     let (_out, run) = stale_read();
     let (old, new) = (("p0", "n3"), ("p0", "n1"));
     leaders(&run, &[(0, &[old]), (5_900, &[new])]);
-    assert_in_order(&page(&run), &["n1 was first seen to lead 181 ms after its response"]);
+    assert_in_order(&page(&run), &["n1 was a new leader, first seen 181 ms after its response"]);
 
     leaders(&run, &[(0, &[old]), (7_000, &[new])]);
-    assert!(!page(&run).contains("first seen to lead"));
+    assert!(!page(&run).contains("a new leader"));
     leaders(&run, &[(5_500, &[new])]);
-    assert!(!page(&run).contains("first seen to lead"));
+    assert!(!page(&run).contains("a new leader"));
 }
 
 #[test]
@@ -167,7 +167,7 @@ fn damaged_lines_of_leaders_are_skipped_with_a_note() {
     let lines =
         "\u{feff}{\"time\":9,\"leaders\":[{\"node\":\"n2\"}]}\r\n\r\n{\"time\":8,\"leaders\":[]}\r\n{\"ti";
     fs::write(run.path().join("leaders.jsonl"), lines).unwrap();
-    assert_in_order(&cause(&run), &["n2 was the leader ("]);
+    assert_in_order(&cause(&run), &["n2 reported itself as the leader ("]);
     assert_in_order(&page(&run), &["which were skipped: 2, from line 3 on"]);
 }
 

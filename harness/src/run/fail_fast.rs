@@ -108,10 +108,14 @@ impl Alarm {
 
     /// Says when and on which key the violation became certain, as the beginning of a sentence.
     pub(crate) fn describe(&self) -> String {
-        let Self { kind, index, time, .. } = self;
-        let (key, seconds) = (self.key(), *time as f64 / 1e9);
-        let name = kind.as_ref().map(|kind| format!(" (so far `{kind}`)")).unwrap_or_default();
-        format!("by event {index} at {seconds:.3} s a violation on {key}{name} was certain")
+        let seconds = self.time as f64 / 1e9;
+        format!("by event {} at {seconds:.3} s {}", self.index, self.reason())
+    }
+
+    /// Why the run stops.
+    pub(crate) fn reason(&self) -> String {
+        let name = self.kind.as_ref().map(|kind| format!(" (so far `{kind}`)")).unwrap_or_default();
+        format!("a first violation on {}{name} was certain", self.key())
     }
 
     fn key(&self) -> String {
@@ -324,7 +328,7 @@ mod tests {
         tokio::time::timeout(Duration::from_secs(60), signal.raised()).await.unwrap();
 
         let alarm = watcher.finish().await.alarm.unwrap();
-        assert_eq!(alarm.describe(), "by event 5 at 0.005 s a violation on key a was certain");
+        assert_eq!(alarm.describe(), "by event 5 at 0.005 s a first violation on key a was certain");
         assert_eq!(alarm.kind(), "nonlinearizable");
         assert!(AlarmSignal::never().alarm().is_none());
     }

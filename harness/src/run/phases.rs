@@ -281,7 +281,7 @@ impl Run {
     fn heed(&mut self, control: &Control) -> bool {
         let Some(alarm) = control.alarm() else { return false };
         if self.notes.alarm.is_none() {
-            let reason = alarm.describe();
+            let reason = alarm.reason();
             self.progress
                 .say(&format!("{reason}: the run is stopped early, and the whole history will be checked"));
             self.test.timings.stopped_early = Some(StoppedEarly { at_ns: self.clock.now_ns(), reason });

@@ -67,13 +67,14 @@ fn a_crash_before_a_sync_shows_an_early_acknowledgement() {
         " bytes of journal-1 on n1",
         " crashes at 2 of ",
         "crashes: valid",
-        "no node used the disk site `unlink owner`",
         "maintenance: broken × 0, touch × ",
         "a maintenance command never succeeded: broken: ",
         "no such table",
     ] {
         assert!(summary.contains(text), "{text}: {summary}");
     }
+    let notes = read(&latest(directory.path()).join("results.json"))["notes"].to_string();
+    assert!(notes.contains("no node used the disk site `unlink owner`"), "{notes}");
     assert!(directory.path().join("n1.touched").exists() && !directory.path().join("harmed").exists());
 
     let plan = read(&latest(directory.path()).join("plan.json"));

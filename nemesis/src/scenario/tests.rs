@@ -113,6 +113,7 @@ fn assert_finds_leaders(mut simulation: Simulation) {
 #[test]
 fn a_slow_failover_is_learned_unless_the_file_bounds_it() {
     let mut simulation = Simulation { election: Some(30 * SECOND), ..Simulation::new(3, 1) };
+    simulation.settings.recovery = 40 * SECOND;
     let learned = simulation.run();
     assert!(
         learned.after_opening()[..3].iter().all(|one| one.outcome == Some(Completed)),
@@ -209,10 +210,10 @@ fn a_cluster_that_does_not_recover_ends_the_run() {
 fn a_stop_heals_at_once_and_a_replay_waits_no_longer() {
     let mut simulation = Simulation { election: None, stopped_at: 5 * SECOND, ..Simulation::new(3, 1) };
     let outcome = simulation.run();
-    assert_eq!(outcome.obstacle(&outcome.scenarios[0].name), Some(&Obstacle::CutShort));
+    assert_eq!(outcome.obstacle(&outcome.after_opening()[0].name), Some(&Obstacle::CutShort));
 
     let Outcome { scenarios, faults, end, .. } = outcome;
-    assert_eq!((scenarios[0].outcome, end.as_secs()), (Some(OutOfTime), 5));
+    assert_eq!((scenarios.last().unwrap().outcome, end.as_secs()), (Some(OutOfTime), 5));
 
     simulation.stopped_at = 400 * SECOND;
     simulation.settings.script =

@@ -39,7 +39,7 @@ enum Trait<'a> {
 
 type Traits<'a> = BTreeSet<Trait<'a>>;
 
-/// Such as `10 of 11 wrong responses were served by n1, just after it resumed, against 2 % of all responses`.
+/// Such as `10 of 11 wrong responses were served by n1, just after it resumed, but only 2 % of all responses`.
 pub(crate) fn sentence(contents: &Contents<'_>) -> Option<String> {
     // An excerpt is a biased sample, because it has mostly the operations near the findings.
     if contents.abridged.is_some() {
@@ -130,7 +130,7 @@ fn describe<'a>(wrong: &[Traits<'a>], usual: &[Traits<'a>]) -> Option<String> {
     };
     let percent = 100.0 * share(&shared, usual);
     let percent = if percent < 1.0 { "under 1".to_owned() } else { format!("{percent:.0}") };
-    Some(format!("{findings} wrong responses were served {words}, against {percent} % of all responses"))
+    Some(format!("{findings} wrong responses were served {words}, but only {percent} % of all responses"))
 }
 
 /// The most significant trait among the nodes if `is_node` is set, and otherwise among the timings.
@@ -204,7 +204,7 @@ mod tests {
             (
                 responses(&[(10, &[n1, resumed]), (1, &[n2])]),
                 &three_nodes,
-                Some("10 of 11 wrong responses were served by n1, just after it resumed, against 2 %"),
+                Some("10 of 11 wrong responses were served by n1, just after it resumed, but only 2 %"),
             ),
             (
                 responses(&[(2, &[n1, resumed]), (2, &[n2, resumed])]),
@@ -214,7 +214,7 @@ mod tests {
             (
                 responses(&[(9, &[n2])]),
                 &three_nodes,
-                Some("all 9 wrong responses were served by n2, against 33 %"),
+                Some("all 9 wrong responses were served by n2, but only 33 %"),
             ),
             (responses(&[(3, &[n2])]), &three_nodes, None),
             (responses(&[(50, &[n1]), (50, &[n2])]), &three_nodes, None),

@@ -5,6 +5,7 @@
 mod changes;
 mod crashes;
 mod moment;
+mod times;
 mod undone;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -121,7 +122,9 @@ impl<'a> Situation<'a> {
                 crashes::before_outage(contents.faults(), from)
             }
         };
-        let changes = changes::during(contents, (from, to));
+        // A change that began after an outage did not cause it.
+        let is_outage = matches!(occurrence, Occurrence::Recovery(_) | Occurrence::FinalReads);
+        let changes = changes::during(contents, (from, if is_outage { from } else { to }));
         let striking_changes =
             changes.partition_point(|change| change.stands_out(contents, &active, (from, to)));
         Some(Self {
@@ -273,7 +276,7 @@ impl<'a> Situation<'a> {
         })
     }
 
-    /// A clause for a wrong response from a newly elected leader: `n2 was first seen to lead 122 ms after its response`.
+    /// A clause for a wrong response from a newly elected leader: `n2 was a new leader, first seen 122 ms after its response`.
     fn election_clause(&self) -> Option<String> {
         let tenure = self.new_tenure?;
         let responded_ns = self.wrong?.end_ns()?;
@@ -281,12 +284,13 @@ impl<'a> Situation<'a> {
         let node = displayed(&tenure.node, TITLE_CHARS_MAX);
         let gap = duration(tenure.from_ns.abs_diff(responded_ns));
         let side = if tenure.from_ns < responded_ns { "before" } else { "after" };
-        Some(format!("{node} was first seen to lead {gap} {side} its response"))
+        Some(format!("{node} was a new leader, first seen {gap} {side} its response"))
     }
 
     fn leader_clause(&self) -> Option<String> {
         match self.leadership.as_slice() {
             [first, _, ..] if first.is_steady() => Some("no leader changed".to_owned()),
+            [only] if self.new_tenure.is_some() && only.tenures.len() == 1 => None,
             all => all.first().map(Leadership::summary),
         }
     }
@@ -462,7 +466,7 @@ impl<'a> Leadership<'a> {
                 format!("{a} and {b} both claimed to lead{object}")
             }
             (None, []) => format!("no node was known to lead{object}"),
-            (None, [node]) if self.is_steady() => format!("{node} was the leader{of}"),
+            (None, [node]) if self.is_steady() => format!("{node} reported itself as the leader{of}"),
             (None, [node]) => format!("{node} was the leader{of} for part of the time"),
             (None, [old, new]) => format!("the leader{of} changed from {old} to {new}"),
             (None, all) => format!("the leader{of} changed {} times", all.len() - 1),

@@ -57,7 +57,7 @@ impl Diagnostic {
         self.kind == other.kind && self.title == other.title && self.standing == other.standing
     }
 
-    /// `lost-write on k6 (new): an acknowledged write disappeared (4 like it)`.
+    /// `lost-write on k6 (new): an acknowledged write disappeared (4 more like it)`.
     pub(crate) fn heading(&self) -> String {
         let mut heading = self.subject.clone();
         if let Some(label) = self.standing.label() {
@@ -67,7 +67,7 @@ impl Diagnostic {
             heading += &format!(": {}", self.title);
         }
         if self.count > 1 {
-            heading += &format!(" ({} like it)", count(self.count - 1));
+            heading += &format!(" ({} more like it)", count(self.count - 1));
         }
         heading
     }

@@ -100,9 +100,7 @@ fn add_evidence(diagnostic: &mut Diagnostic, contents: &Contents<'_>, (check, an
     }
 
     let also_fits = finding.map(|finding| &finding.also_fits).filter(|names| !names.is_empty());
-    diagnostic
-        .notes
-        .extend(also_fits.map(|names| format!("the history also fits {}", join_and(names, "or"))));
+    diagnostic.notes.extend(also_fits.map(|names| other_causes(names)));
 
     let Some(situation) = Situation::of(contents, check, anomaly, true) else { return };
     if let Occurrence::Crash(crash) = situation.occurrence {
@@ -113,8 +111,17 @@ fn add_evidence(diagnostic: &mut Diagnostic, contents: &Contents<'_>, (check, an
     if contents.faults().next().is_some() || !situation.changes.is_empty() {
         let clauses = Some(situation.clauses()).filter(|clauses| !clauses.is_empty());
         diagnostic.notes.extend(clauses.map(|clauses| format!("context: {clauses}")));
+        let times = situation.times().filter(|_| contents.has_times());
+        diagnostic.notes.extend(times.map(|times| format!("times: {times}")));
         diagnostic.notes.extend(situation.undone(contents));
         diagnostic.follows_fault = situation.follows_fault();
+    }
+}
+
+fn other_causes(names: &[String]) -> String {
+    match names {
+        [only] => format!("the history also fits {only}: {}", meaning::title(only)),
+        _ => format!("the history also fits {}", join_and(names, "or")),
     }
 }
 

@@ -4,13 +4,13 @@ use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::finding::Facts;
 use growler_checker::history::{INDEX_READ, Operation, Outcome, POLL, REPLICA_READ, is_transaction};
 use growler_checker::internal::facts::register::RegisterFacts;
-use growler_checker::internal::{CustomCall, IndexSort, cited_operations, who};
+use growler_checker::internal::{CustomCall, cited_operations, who};
 use growler_checker::verdict::Anomaly;
 use serde_json::Value;
 
 use crate::analysis::finding_context::missed_write;
 use crate::files::contents::Contents;
-use crate::narrative::{brief, found, label, returned};
+use crate::narrative::{brief, label, returned, total};
 use crate::text::words::{LABEL_CHARS_MAX, clip, clipped, counted, seconds, unquoted};
 
 /// The most operations shown. The wrong response, and the operation that it contradicts, are always among them.
@@ -58,9 +58,11 @@ pub(super) fn excerpt(contents: &Contents<'_>, check: &str, anomaly: &Anomaly) -
     let roles = Roles::of(contents, check, anomaly);
     let shown = selected(contents, anomaly, &roles);
 
+    let is_of_bank = matches!(contents.facts(check, anomaly), Facts::Bank(_));
     let mut rows = Vec::new();
     for op in &shown {
-        let mut cells = vec![start(op, contents.has_times()), who(op), place(op), call(op, anomaly)];
+        let call = snapshot(op).filter(|_| is_of_bank).unwrap_or_else(|| call(op, anomaly));
+        let mut cells = vec![start(op, contents.has_times()), who(op), place(op), call];
         let notes: Vec<_> = outcome(op).into_iter().chain(remark(op, &shown, &roles)).collect();
         cells.push(notes.join("  "));
         rows.push(cells);
@@ -92,8 +94,23 @@ fn selected<'h>(contents: &Contents<'h>, anomaly: &Anomaly, roles: &Roles) -> Ve
             shown.push(op);
         }
     }
-    shown.index_sort_by_key(|op| op.call);
+
+    let reads = Vec::from_iter(shown.iter().copied().filter(|op| is_read(op)));
+    for write in reads.into_iter().filter_map(|read| only_writer(contents, read)) {
+        if shown.len() < ROWS_MAX && shown.iter().all(|other| other.index != write.index) {
+            shown.push(write);
+        }
+    }
+    shown.sort_by_key(|op| op.call);
     shown
+}
+
+/// The write of the value that a read returned, if only one operation wrote that value to its key.
+fn only_writer<'h>(contents: &Contents<'h>, read: &Operation<'h>) -> Option<&'h Operation<'h>> {
+    let value = returned(read).filter(|value| !value.is_null())?;
+    let mut writers =
+        contents.operations.iter().filter(|op| op.key() == read.key() && written(op) == Some(value));
+    writers.next().filter(|_| writers.next().is_none())
 }
 
 fn start(op: &Operation<'_>, has_times: bool) -> String {
@@ -126,6 +143,12 @@ fn call(op: &Operation<'_>, anomaly: &Anomaly) -> String {
     clip(text.trim_end(), CALL_CHARS_MAX)
 }
 
+/// Formats a read of balances that do not fit in a row by their total: `TransactGetItems → a total of 2495`.
+fn snapshot(op: &Operation<'_>) -> Option<String> {
+    let balances = returned(op).filter(|value| is_read(op) && value.to_string().len() > LABEL_CHARS_MAX)?;
+    Some(format!("{} → a total of {}", op.api().unwrap_or(op.f()), total(balances)?))
+}
+
 /// What follows the name of a read, a write or a transaction. None for other operations.
 fn arguments(op: &Operation<'_>) -> Option<String> {
     if CustomCall::of_operation(op).is_some() {
@@ -135,7 +158,7 @@ fn arguments(op: &Operation<'_>) -> Option<String> {
     match (op.f(), op.argument()) {
         (INDEX_READ | POLL, _) if op.api().is_some() => Some(String::new()),
         ("read" | FINAL_READ | REPLICA_READ, _) => {
-            Some(returned(op).map(|value| format!("→ {}", result(op, value))).unwrap_or_default())
+            Some(returned(op).map(|value| format!("→ {}", brief(value))).unwrap_or_default())
         }
         ("write", Value::Null) if is_delete_call => Some(String::new()),
         ("write", value) => Some(brief(value)),
@@ -147,11 +170,6 @@ fn arguments(op: &Operation<'_>) -> Option<String> {
         (_, argument) if is_transaction(argument) => steps(returned(op).unwrap_or(argument), op.outcome()),
         _ => None,
     }
-}
-
-/// What a read returned. Balances that do not fit are shown by their total.
-fn result(read: &Operation<'_>, value: &Value) -> String {
-    if value.to_string().len() > LABEL_CHARS_MAX { found(read) } else { brief(value) }
 }
 
 /// Formats a transaction's steps: `r(1) = [4, 5], append(2, 7)`. `None` unless the value is a list of steps.
@@ -223,8 +241,18 @@ fn remark(op: &Operation<'_>, shown: &[&Operation<'_>], roles: &Roles) -> Option
             None => format!("← this contradicts {}", write_name(write)),
         },
         (None, Some(write)) if seen(op).is_some() => format!("← this contradicts {}", write_name(write)),
-        (None, _) => "← the anomaly shows here".to_owned(),
+        (None, _) => match contradicted_read(op, shown, roles) {
+            Some(value) => format!("← this contradicts the read of {}", brief(value)),
+            None => "← the anomaly shows here".to_owned(),
+        },
     })
+}
+
+/// The value of the read among those `shown` that the read `op` contradicts.
+fn contradicted_read<'h>(op: &Operation<'_>, shown: &[&Operation<'h>], roles: &Roles) -> Option<&'h Value> {
+    let other =
+        shown.iter().find(|other| roles.contradicted == Some(other.index) && other.index != op.index)?;
+    returned(other).filter(|value| is_read(op) && is_read(other) && value.is_number())
 }
 
 fn is_acknowledged_write(op: &Operation<'_>) -> bool {

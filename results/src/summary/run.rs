@@ -88,7 +88,7 @@ impl Summary {
     fn add_results(&mut self, results: &Results, test: Option<&TestFile>) {
         self.verdict = Some(results.verdict);
         self.seed = results.seed.or(self.seed);
-        self.reasons = self.unexplained_reasons(results);
+        self.add_reasons(results);
         // A workload that could not run cannot be compared with its baseline.
         self.baseline = Digest::of(results.baseline.as_slice()).filter(|_| results.verdict != Verdict::Usage);
 
@@ -108,6 +108,18 @@ impl Summary {
 
         self.details.extend(checks::contention(results));
         self.details.extend(checks::sensitivity(results));
+    }
+
+    /// Beside a violation, it is only a detail that another check is undecided.
+    fn add_reasons(&mut self, results: &Results) {
+        let undecided = results.typed_reasons.iter().filter(|reason| reason.verdict == Verdict::Unknown);
+        let is_minor = |text: &String| {
+            results.verdict == Verdict::Violation && undecided.clone().any(|reason| reason.text == *text)
+        };
+
+        let (minor, reasons) = self.unexplained_reasons(results).into_iter().partition(is_minor);
+        self.reasons = reasons;
+        self.add_detailed_notes(minor);
     }
 
     /// The reasons that no diagnostic shows. A case of `api` may fail under another name than the finding that counts it.
@@ -217,7 +229,7 @@ fn scope(contents: &Contents<'_>) -> Vec<Fact> {
         facts.push(Fact::new("maintenance", disruptions.describe_maintenance()));
     }
     if let Some(stopped) = &test.timings.stopped_early {
-        let text = format!("after {}: {}", duration(stopped.at_ns), stopped.reason);
+        let text = format!("at {}: {}", duration(stopped.at_ns), stopped.reason);
         facts.push(Fact::new("stopped early", text));
     }
     facts.retain(|fact| !fact.text.is_empty());

@@ -16,9 +16,10 @@ const DETAILED_MAX: usize = 3;
 /// The most further findings that it lists by their headings.
 const HEADINGS_MAX: usize = 4;
 
-/// A short summary shows fewer findings in full if they would take more lines than this, so that the verdict stays on
-/// the screen.
-const FINDING_LINES_MAX: usize = 25;
+/// A short summary shows fewer findings in full if it would take more lines than this, so that the verdict stays on the screen.
+const LINES_MAX: usize = 30;
+/// The lines around a summary and its findings: the verdict, two empty ones, the report and the directory.
+const FRAME_LINES: usize = 5;
 
 /// How to lay a summary out.
 #[derive(Debug, Clone, Copy, Default)]
@@ -58,29 +59,18 @@ impl Summary {
     /// The lines that follow the verdict, redacted and escaped.
     #[must_use]
     pub fn lines(&self, layout: Layout) -> Vec<String> {
-        let mut lines = Vec::new();
-        lines.extend(self.reasons.iter().flat_map(|reason| layout.paragraph(reason, "  ")));
-        lines.extend(layout.facts(&self.scope));
-        if let Some(digest) = &self.baseline {
-            lines.extend(layout.paragraph(&digest.headline, ""));
-            let details = if layout.is_verbose { digest.details() } else { digest.essentials() };
-            lines.extend(details.iter().flat_map(|line| layout.paragraph(line, "  ")));
-        }
+        let mut lines = self.opening_lines(layout);
+        let closing = self.closing_lines(layout);
 
-        let findings = self.finding_lines(layout);
+        let room = LINES_MAX.saturating_sub(FRAME_LINES + lines.len() + closing.len() + self.next.len());
+        let findings = self.finding_lines(layout, room);
         if !findings.is_empty() {
             lines.push(String::new());
             lines.extend(findings);
             lines.push(String::new());
         }
 
-        lines.extend(self.table_lines(layout));
-        lines.extend(layout.facts(&self.outcomes));
-        if layout.is_verbose {
-            lines.extend(layout.facts(&self.details));
-        }
-        lines.extend(self.seed.map(|seed| format!("seed: {seed}")));
-        lines.extend(self.notes.iter().flat_map(|note| layout.paragraph(&format!("note: {note}"), "")));
+        lines.extend(closing);
         if lines.iter().any(|line| names_a_version(line)) {
             lines.push("versions: n1/18:75 is write 75 of node n1 in its epoch 18".to_owned());
         }
@@ -91,16 +81,40 @@ impl Summary {
         lines
     }
 
+    fn opening_lines(&self, layout: Layout) -> Vec<String> {
+        let mut lines = Vec::new();
+        lines.extend(self.reasons.iter().flat_map(|reason| layout.paragraph(reason, "  ")));
+        lines.extend(layout.facts(&self.scope));
+        if let Some(digest) = &self.baseline {
+            lines.extend(layout.paragraph(&digest.headline, ""));
+            let details = if layout.is_verbose { digest.details() } else { digest.essentials() };
+            lines.extend(details.iter().flat_map(|line| layout.paragraph(line, "  ")));
+        }
+        lines
+    }
+
+    fn closing_lines(&self, layout: Layout) -> Vec<String> {
+        let mut lines = self.table_lines(layout);
+        lines.extend(layout.facts(&self.outcomes));
+        if layout.is_verbose {
+            lines.extend(layout.facts(&self.details));
+        }
+        lines.extend(self.seed.map(|seed| format!("seed: {seed}")));
+        lines.extend(self.notes.iter().flat_map(|note| layout.paragraph(&format!("note: {note}"), "")));
+        lines
+    }
+
     /// Only the findings, indented to appear below another line.
     #[must_use]
     pub fn indented_findings(&self, layout: Layout) -> Vec<String> {
         let narrower = Layout { columns: Some(layout.width() - 2), ..layout };
-        self.finding_lines(narrower).iter().map(|line| format!("  {line}").trim_end().to_owned()).collect()
+        let lines = self.finding_lines(narrower, LINES_MAX - FRAME_LINES);
+        lines.iter().map(|line| format!("  {line}").trim_end().to_owned()).collect()
     }
 
     /// The lines of the findings: all of them in full if the layout is verbose, and otherwise only those that fail the
-    /// command.
-    fn finding_lines(&self, layout: Layout) -> Vec<String> {
+    /// command, in about `room` lines.
+    fn finding_lines(&self, layout: Layout, room: usize) -> Vec<String> {
         let width = layout.width();
         if layout.is_verbose {
             let blocks: Vec<_> = self.findings.iter().map(|finding| finding.lines(width, true)).collect();
@@ -108,7 +122,7 @@ impl Summary {
         }
 
         let (symptoms, main): (Vec<_>, Vec<_>) = self.failing().partition(|finding| finding.is_symptom);
-        let mut lines = short_findings(&main, width);
+        let mut lines = short_findings(&main, width, room.saturating_sub(symptoms.len().min(1)));
         if !symptoms.is_empty() {
             let text = format!(
                 "at the same time, and probably from the same cause: {} (-v shows them)",
@@ -131,7 +145,7 @@ impl Summary {
 }
 
 /// Shows as many findings in full as fit, but at least the first, and the others by their headings.
-fn short_findings(findings: &[&Diagnostic], width: usize) -> Vec<String> {
+fn short_findings(findings: &[&Diagnostic], width: usize, room: usize) -> Vec<String> {
     let mut detailed = findings.len().min(DETAILED_MAX);
     loop {
         let (first, others) = findings.split_at(detailed);
@@ -141,7 +155,7 @@ fn short_findings(findings: &[&Diagnostic], width: usize) -> Vec<String> {
         }
 
         let lines = blocks.join(&String::new());
-        if lines.len() <= FINDING_LINES_MAX || detailed <= 1 {
+        if lines.len() <= room || detailed <= 1 {
             return lines;
         }
         detailed -= 1;
@@ -183,7 +197,7 @@ mod tests {
                 is_self_evident: true,
                 ..Diagnostic::default()
             };
-            let lines = short_findings(&[&finding; 4], WIDTH);
+            let lines = short_findings(&[&finding; 4], WIDTH, 25);
 
             let count = |text: &str| lines.iter().filter(|line| line.trim() == text).count();
             assert_eq!((count("stale-read"), count("read")), (4, in_full * rows), "{lines:#?}");

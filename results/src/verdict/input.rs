@@ -144,10 +144,10 @@ impl VerdictInput {
         }
         let run = self.run.as_ref();
         let cut = run.and_then(|run| run.coverage.untested_by_cut());
-        let remarks = cut.into_iter().chain(reports.values().filter_map(violation_notes::facets));
-        notes.extend(
-            remarks.chain(reports.values().filter_map(violation_notes::ignores_conditions)).map(Note::remark),
-        );
+        notes.extend(cut.map(Note::remark));
+        let facets = reports.values().filter_map(violation_notes::facets);
+        notes.extend(facets.map(|text| Note::new(NoteKind::Detail, text)));
+        notes.extend(reports.values().filter_map(violation_notes::ignores_conditions).map(Note::remark));
         notes
     }
 }

@@ -1,4 +1,4 @@
-//! Findings are grouped by kind.
+//! Findings are grouped by kind, or by incident.
 
 use growler_checker::verdict::{Anomaly, CheckResult, Validity};
 use growler_results::Results;
@@ -6,8 +6,8 @@ use serde_json::json;
 
 use super::{built, section, support};
 
-#[test]
-fn a_kind_is_counted_and_its_simplest_finding_comes_first() {
+/// Asserts that the page has these texts in this order, given three stale reads, and a lost write at operation `lost`.
+fn assert_lists(lost: u64, order: &[&str]) {
     let out = tempfile::tempdir().unwrap();
     let run = support::run(out.path(), 3_000, true);
     let mut results: Results = run.read_json(&run.results_json()).unwrap().unwrap();
@@ -16,13 +16,24 @@ fn a_kind_is_counted_and_its_simplest_finding_comes_first() {
         ..Anomaly::claim(kind, ops)
     };
     let check = results.checks.get_mut("linearizable").unwrap();
-    check.anomalies = vec![found("stale-read", &[0, 2, 4, 6]), found("lost-write", &[0])];
+    check.anomalies = vec![found("stale-read", &[0, 2, 4, 6]), found("lost-write", &[lost])];
     check.anomalies.extend([found("stale-read", &[0, 2]), found("stale-read", &[0, 2, 4])]);
     check.stats.insert("lost-write".to_owned(), json!(300));
     run.write_json(&run.results_json(), &results).unwrap();
 
     let page = built(&run);
     let findings = section(&page, "findings");
+    let places = order.iter().map(|text| findings.find(text).unwrap_or_else(|| panic!("no {text}")));
+    assert!(places.is_sorted(), "{findings}");
+}
+
+#[test]
+fn findings_of_one_moment_are_one_incident() {
+    assert_lists(0, &["Incident 1", "stale-read of 2 operations", "stale-read of 4 operations"]);
+}
+
+#[test]
+fn a_kind_is_counted_and_its_simplest_finding_comes_first() {
     let order = [
         "stale-read <span class=\"count\">× 3<",
         "lost-write <span class=\"count\">× 300<",
@@ -32,7 +43,7 @@ fn a_kind_is_counted_and_its_simplest_finding_comes_first() {
         "stale-read of 4 operations",
         "lost-write of 1 operations",
     ];
-    assert!(order.map(|text| findings.find(text).unwrap_or_else(|| panic!("no {text}"))).is_sorted());
+    assert_lists(5_000, &order);
 }
 
 #[test]

@@ -81,7 +81,7 @@ impl FaultRecord<'_> {
         }
 
         let gaps = notes.into_iter().map(|text| Note::new(NoteKind::NotReached, text));
-        let failed_commands = maintenance::notes(self.spec, self.log).into_iter().map(Note::remark);
+        let failed_commands = maintenance::notes(self.spec, self.log);
         self.topology_note().into_iter().chain(gaps).chain(failed_commands).collect()
     }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use growler_checker::finding::{Note, NoteKind};
 use growler_nemesis::Roster;
 use growler_nemesis::cluster::{Cluster, NodeName, ProcessState};
 use growler_results::internal::nodes::{NodeEvent, Period};
@@ -117,13 +118,23 @@ pub(super) fn successes(spec: &TestSpec, log: &[NodeEvent]) -> BTreeMap<String, 
     counts
 }
 
+/// A longer error would crowd out the summary.
+const ERROR_SHOWN_MAX: usize = 250;
+
 /// Names the commands that never succeeded. A single failure says nothing, since a fault may have been active.
-pub(super) fn notes(spec: &TestSpec, log: &[NodeEvent]) -> Vec<String> {
+pub(super) fn notes(spec: &TestSpec, log: &[NodeEvent]) -> Vec<Note> {
     let mut notes = Vec::new();
     for (name, _) in successes(spec, log).iter().filter(|(_, count)| **count == 0) {
         let error = errors(name, log).flatten().next().cloned();
         let why = error.unwrap_or_else(|| format!("{name}: it did not finish"));
-        notes.push(format!("a maintenance command never succeeded: {why}"));
+        if why.len() <= ERROR_SHOWN_MAX {
+            notes.push(Note::remark(format!("a maintenance command never succeeded: {why}")));
+        } else {
+            notes.push(Note::remark(format!(
+                "a maintenance command never succeeded: {name}; -v shows its error"
+            )));
+            notes.push(Note::new(NoteKind::Detail, why));
+        }
     }
     notes
 }

@@ -43,6 +43,9 @@ fn points(outcome: &Outcome) -> Vec<String> {
 #[test]
 fn the_least_tried_site_is_struck_first_and_then_at_its_other_moment() {
     let outcome = with_disks(1, "kill,power-loss").run();
+    for c in crashes(&outcome).iter().take(12) {
+        eprintln!("{}", c.detail);
+    } // DEBUG
     assert_eq!(
         points(&outcome)[..6],
         [

@@ -12,6 +12,9 @@ use crate::plan::FaultEntry;
 use crate::text::visible::visible;
 use crate::text::words::{grouped, join_and};
 
+/// A change stands out only if it would meet at most one moment in so many by chance.
+const RARITY_MIN: u64 = 4;
+
 /// The start and the end, in nanoseconds since the run began.
 type Span = (u64, u64);
 
@@ -20,14 +23,22 @@ type Span = (u64, u64);
 pub(crate) struct Change {
     /// Such as `the maintenance command move ran on n2`.
     pub(crate) clause: String,
+    /// Such as `move`.
+    pub(super) name: String,
+    /// The first of its periods that overlaps the moment.
+    pub(super) period: Span,
     /// See [`coverage`].
     coverage: u64,
 }
 
 impl Change {
-    /// Whether it would meet a moment by chance less often than each of the moment's faults would.
+    /// Whether it would seldom meet a moment by chance, and less often than each of the moment's faults would.
     pub(super) fn stands_out(&self, contents: &Contents<'_>, faults: &[&FaultEntry], span: Span) -> bool {
         let end_ns = contents.end_ns();
+        if self.coverage > end_ns / RARITY_MIN {
+            return false;
+        }
+
         let kinds = BTreeSet::from_iter(faults.iter().map(|fault| &fault.fault));
         kinds.into_iter().all(|kind| {
             let of_kind = contents.faults().filter(|other| other.fault == *kind);
@@ -44,13 +55,19 @@ pub(super) fn during(contents: &Contents<'_>, span: Span) -> Vec<Change> {
     let mut changes = Vec::new();
     for (name, runs) in grouped(overlapping.map(|run| (&run.name, run))) {
         let all_runs = contents.maintenance.iter().filter(|run| run.name == *name);
-        changes
-            .push(Change { clause: describe(name, &runs), coverage: coverage(all_runs.map(period), span) });
+        changes.push(Change {
+            clause: describe(name, &runs),
+            name: visible(name).into_owned(),
+            period: period(runs[0]),
+            coverage: coverage(all_runs.map(period), span),
+        });
     }
 
     let backfill = *contents.backfill.get_or_init(|| backfill(contents));
     changes.extend(backfill.filter(|backfill| overlaps(*backfill, span)).map(|backfill| Change {
         clause: "an UpdateTable was adding a global index".to_owned(),
+        name: "UpdateTable".to_owned(),
+        period: backfill,
         coverage: coverage([backfill].into_iter(), span),
     }));
     changes.sort_by_key(|change| change.coverage);

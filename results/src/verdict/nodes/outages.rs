@@ -106,7 +106,9 @@ pub(super) fn judge(
             match cause {
                 Cause::Excused(excuse) => verdict.add_excused(excuse, &outage.describe()),
                 Cause::Fault | Cause::Itself => {
-                    pasts.entry(outage.node).or_default().is_reported |= add_misses(&outage, log, verdict);
+                    let has_crashed = downtimes.iter().any(|downtime| outage.is_during(downtime));
+                    let is_certain = add_misses(&outage, has_crashed, log, verdict);
+                    pasts.entry(outage.node).or_default().is_reported |= is_certain;
                 }
                 Cause::Crash => crashed.push(outage.describe()),
                 Cause::Outside => outside.extend(outage.probes),
@@ -243,7 +245,8 @@ fn readability(outage: &Outage<'_>, cause: Cause<'_>) -> Readability {
 }
 
 /// Adds the outage's probes to the verdict as misses. Returns whether any is definite, that is, not explained by a busy machine.
-fn add_misses(outage: &Outage<'_>, log: &Log<'_>, verdict: &mut NodeVerdict) -> bool {
+/// That never explains the outage of a node that has crashed.
+fn add_misses(outage: &Outage<'_>, has_crashed: bool, log: &Log<'_>, verdict: &mut NodeVerdict) -> bool {
     let round = outage.round;
     if round.occasion == Occasion::EndOfLoad && outage.past.is_reported {
         return true;
@@ -256,7 +259,8 @@ fn add_misses(outage: &Outage<'_>, log: &Log<'_>, verdict: &mut NodeVerdict) -> 
     let mut is_certain = false;
     for probe in &outage.probes {
         let served_ns = probe.served.map(Time::ns);
-        let doubt = log.busy.explains(&allowed, served_ns).then(|| Doubt::of(probe.errors.are_retryable()));
+        let is_explained = !has_crashed && log.busy.explains(&allowed, served_ns);
+        let doubt = is_explained.then(|| Doubt::of(probe.errors.are_retryable()));
         is_certain |= doubt.is_none();
 
         verdict.service.add_miss(Miss {

@@ -289,6 +289,18 @@ fn a_busy_machine_excuses_only_retryable_errors_in_its_own_period() {
 }
 
 #[test]
+fn a_busy_machine_does_not_excuse_the_outage_of_a_crashed_node() {
+    let idle = Story::new(Local).fault(40, Reach::Cluster).fails("n1", Rejects);
+    let idle = idle.with(exit("n1", ExitKind::OfStartedNode, 45, None));
+
+    for story in [idle.clone(), idle.with(busy(0, 110))] {
+        let results = story.results();
+        assert_eq!(results.checks["recovery"].valid, growler_checker::verdict::Validity::Invalid);
+        assert!(!results.reasons.concat().contains("busy"), "{:?}", results.reasons);
+    }
+}
+
+#[test]
 fn only_a_remote_exit_that_nothing_else_explains_is_a_crash() {
     use ExitKind::{AfterFailedStop, OfForeignNode, OfStartedNode, Unconfirmed, WithAgent};
     let fault = || Action::CustomFault("reboot".to_owned());
