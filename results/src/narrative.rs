@@ -144,7 +144,7 @@ fn source(argument: &Value) -> String {
 }
 
 /// A short form of what a read returned: balances become their total.
-pub(crate) fn found(op: &Operation<'_>) -> String {
+fn found(op: &Operation<'_>) -> String {
     let Some(value) = returned(op) else { return "?".to_owned() };
     let total = op.completion.and_then(|end| total_read(op, end));
     total.map_or_else(|| brief(value), |total| format!("a total of {total}"))
