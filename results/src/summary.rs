@@ -17,6 +17,8 @@
 //! operations failed, latency, contention, sensitivity, the notes that do not limit the verdict, the checks that do not
 //! apply, and a suite's rows that passed. `summary.md` has ten findings and all these details.
 //!
+//! A run's findings are ranked in `verdict/findings.rs`. An audit orders causes instead, by what must be fixed first.
+//!
 //! Text wraps at the width of the terminal, or at `COLUMNS` if that is set. In a pipe, findings wrap at 100 columns, and
 //! other lines stay whole so that you can search them. A command is never wrapped.
 

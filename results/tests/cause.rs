@@ -141,12 +141,12 @@ fn an_election_that_polls_notice_after_the_wrong_response_is_told() {
     let (_out, run) = stale_read();
     let (old, new) = (("p0", "n3"), ("p0", "n1"));
     leaders(&run, &[(0, &[old]), (5_900, &[new])]);
-    assert_in_order(&page(&run), &["n1 was a new leader, first seen 181 ms after its response"]);
+    assert_in_order(&page(&run), &["n1 was first seen to lead 181 ms after its response"]);
 
     leaders(&run, &[(0, &[old]), (7_000, &[new])]);
-    assert!(!page(&run).contains("a new leader"));
+    assert!(!page(&run).contains("first seen to lead"));
     leaders(&run, &[(5_500, &[new])]);
-    assert!(!page(&run).contains("a new leader"));
+    assert!(!page(&run).contains("first seen to lead"));
 }
 
 #[test]

@@ -122,11 +122,11 @@ impl<'a> Situation<'a> {
                 crashes::before_outage(contents.faults(), from)
             }
         };
-        // A change that began after an outage did not cause it.
+        let changes = changes::during(contents, (from, to));
+        // An outage may have begun before any change that overlaps it, so its faults come first.
         let is_outage = matches!(occurrence, Occurrence::Recovery(_) | Occurrence::FinalReads);
-        let changes = changes::during(contents, (from, if is_outage { from } else { to }));
         let striking_changes =
-            changes.partition_point(|change| change.stands_out(contents, &active, (from, to)));
+            changes.partition_point(|change| !is_outage && change.stands_out(contents, &active, (from, to)));
         Some(Self {
             changes,
             striking_changes,
@@ -276,7 +276,7 @@ impl<'a> Situation<'a> {
         })
     }
 
-    /// A clause for a wrong response from a newly elected leader: `n2 was a new leader, first seen 122 ms after its response`.
+    /// A clause for a wrong response from a newly elected leader: `n2 was first seen to lead 122 ms after its response`.
     fn election_clause(&self) -> Option<String> {
         let tenure = self.new_tenure?;
         let responded_ns = self.wrong?.end_ns()?;
@@ -284,13 +284,14 @@ impl<'a> Situation<'a> {
         let node = displayed(&tenure.node, TITLE_CHARS_MAX);
         let gap = duration(tenure.from_ns.abs_diff(responded_ns));
         let side = if tenure.from_ns < responded_ns { "before" } else { "after" };
-        Some(format!("{node} was a new leader, first seen {gap} {side} its response"))
+        Some(format!("{node} was first seen to lead {gap} {side} its response"))
     }
 
     fn leader_clause(&self) -> Option<String> {
         match self.leadership.as_slice() {
             [first, _, ..] if first.is_steady() => Some("no leader changed".to_owned()),
-            [only] if self.new_tenure.is_some() && only.tenures.len() == 1 => None,
+            // `election_clause` describes this tenure.
+            [only] if self.new_tenure.is_some_and(|new| only.has_only(new)) => None,
             all => all.first().map(Leadership::summary),
         }
     }
@@ -449,6 +450,10 @@ impl<'a> Leadership<'a> {
         let mut all: Vec<_> = by_partition.into_iter().map(of).collect();
         all.index_sort_by_key(|one| (one.overlap.is_none(), one.is_steady()));
         all
+    }
+
+    fn has_only(&self, tenure: &Tenure) -> bool {
+        matches!(self.tenures[..], [only] if std::ptr::eq(only, tenure))
     }
 
     /// Whether one node led throughout.

@@ -1,8 +1,17 @@
 //! Groups findings into *incidents*. Findings whose moments overlap, or follow each other closely, probably have one cause,
 //! whatever their names are.
 
+use crate::files::contents::Contents;
+use crate::plan::TOLD;
+
 /// Moments that are less than this far apart belong to one incident.
 const GAP_NS: u64 = 1_000_000_000;
+
+/// Whether grouping a run's findings by time means anything. Without faults or maintenance, a bug that strikes at random has any
+/// number of incidents.
+pub(crate) fn has_incidents(contents: &Contents<'_>) -> bool {
+    contents.faults().any(|fault| fault.fault != TOLD) || !contents.maintenance.is_empty()
+}
 
 /// A period with findings, in nanoseconds since the run began.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

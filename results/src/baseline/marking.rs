@@ -50,7 +50,7 @@ pub(super) fn mark(
         report.valid = Validity::Invalid;
     }
 
-    // The new finding with the most cases comes first. The others keep their order.
+    // Among findings of one rank, the new one with the most cases comes first.
     let new_cases =
         |finding: &Finding| if finding.baseline == Some(BaselineStatus::New) { finding.count } else { 0 };
     if !cases.is_empty() {

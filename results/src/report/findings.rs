@@ -18,7 +18,7 @@ use super::exchanges;
 use super::picture::{Picture, draw};
 use super::replicas::{Replicas, replicas};
 use crate::analysis::finding_context::Situation;
-use crate::analysis::incidents::{Incident, Incidents};
+use crate::analysis::incidents::{Incident, Incidents, has_incidents};
 use crate::analysis::{common_traits, meaning};
 use crate::files::contents::Contents;
 use crate::narrative::api::ApiStory;
@@ -218,7 +218,7 @@ pub(super) fn findings(
     });
 
     let (in_incidents, others): (Vec<_>, Vec<_>) = all.partition(Finding::belongs_to_incident);
-    let mut groups = match incidents_of(&in_incidents) {
+    let mut groups = match incidents_of(&in_incidents).filter(|_| has_incidents(contents)) {
         Some(incidents) => {
             let names = in_incidents.iter().map(|finding| finding.kind.clone()).collect();
             Vec::from_iter(by_incident(in_incidents, &incidents).chain(by_kind(contents, others, names)))

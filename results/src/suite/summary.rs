@@ -1,7 +1,9 @@
 //! The summary of a suite, and its Markdown for pull requests.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
+use growler_checker::finding::Severity;
 use growler_checker::internal::CollectTree;
 
 use super::file::{Row, Run, SuiteFile, reason};
@@ -51,7 +53,7 @@ impl Summary {
     }
 }
 
-/// The findings of all failing runs by kind, each shown by the first run that has it.
+/// The findings of all failing runs by kind, the most severe first. Each is shown by the first run that has it.
 fn findings(suite: &SuiteFile, runs: &SuiteRuns) -> Vec<Diagnostic> {
     let mut merged: Vec<Diagnostic> = Vec::new();
     for (row, run) in suite.runs_with_rows() {
@@ -67,6 +69,7 @@ fn findings(suite: &SuiteFile, runs: &SuiteRuns) -> Vec<Diagnostic> {
             }
         }
     }
+    merged.sort_by_key(|finding| Reverse(Severity::of(&finding.kind)));
     merged
 }
 

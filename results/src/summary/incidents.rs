@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::diagnostic::Diagnostic;
 use crate::analysis::finding_context::Situation;
-use crate::analysis::incidents::Incidents;
+use crate::analysis::incidents::{Incidents, has_incidents};
 use crate::files::contents::Contents;
 use crate::text::words::{counted, seconds};
 use crate::verdict::Results;
@@ -14,8 +14,7 @@ const DATED_MAX: usize = 3_000;
 
 /// Marks each diagnostic whose incidents all have an earlier diagnostic, and tells the first how many incidents there are.
 pub(super) fn mark(diagnostics: &mut [Diagnostic], contents: &Contents<'_>, results: &Results) {
-    // Without faults, a bug that strikes at random has any number of incidents, which says nothing.
-    if contents.faults().next().is_none() {
+    if !has_incidents(contents) {
         return;
     }
 
@@ -30,7 +29,8 @@ pub(super) fn mark(diagnostics: &mut [Diagnostic], contents: &Contents<'_>, resu
         described.extend(own);
     }
 
-    if let (Some(first), [earliest, _, ..]) = (diagnostics.first_mut(), incidents.all()) {
+    let first = diagnostics.first_mut().filter(|first| moments.iter().any(|(kind, _)| *kind == first.kind));
+    if let (Some(first), [earliest, _, ..]) = (first, incidents.all()) {
         let all = counted(incidents.all().len(), "incident");
         first.notes.push(format!("the findings fall into {all}, the first at {}", seconds(earliest.from_ns)));
     }

@@ -95,7 +95,11 @@ fn selected<'h>(contents: &Contents<'h>, anomaly: &Anomaly, roles: &Roles) -> Ve
         }
     }
 
-    let reads = Vec::from_iter(shown.iter().copied().filter(|op| is_read(op)));
+    // An excerpt of a long history may lack the write that a read saw, and have another of the same value.
+    let has_all_writers = |read: &Operation<'_>| {
+        contents.abridged.is_none() || (contents.has_all_of(anomaly) && read.key() == anomaly.key.as_ref())
+    };
+    let reads = Vec::from_iter(shown.iter().copied().filter(|op| is_read(op) && has_all_writers(op)));
     for write in reads.into_iter().filter_map(|read| only_writer(contents, read)) {
         if shown.len() < ROWS_MAX && shown.iter().all(|other| other.index != write.index) {
             shown.push(write);

@@ -16,7 +16,7 @@ use crate::text::words::{grouped, join_and};
 const RARITY_MIN: u64 = 4;
 
 /// The start and the end, in nanoseconds since the run began.
-type Span = (u64, u64);
+pub(super) type Span = (u64, u64);
 
 /// One kind of change that overlaps a moment.
 #[derive(Debug)]
@@ -25,8 +25,8 @@ pub(crate) struct Change {
     pub(crate) clause: String,
     /// Such as `move`.
     pub(super) name: String,
-    /// The first of its periods that overlaps the moment.
-    pub(super) period: Span,
+    /// Its periods that overlap the moment.
+    pub(super) periods: Vec<Span>,
     /// See [`coverage`].
     coverage: u64,
 }
@@ -58,7 +58,7 @@ pub(super) fn during(contents: &Contents<'_>, span: Span) -> Vec<Change> {
         changes.push(Change {
             clause: describe(name, &runs),
             name: visible(name).into_owned(),
-            period: period(runs[0]),
+            periods: runs.iter().copied().map(period).collect(),
             coverage: coverage(all_runs.map(period), span),
         });
     }
@@ -67,7 +67,7 @@ pub(super) fn during(contents: &Contents<'_>, span: Span) -> Vec<Change> {
     changes.extend(backfill.filter(|backfill| overlaps(*backfill, span)).map(|backfill| Change {
         clause: "an UpdateTable was adding a global index".to_owned(),
         name: "UpdateTable".to_owned(),
-        period: backfill,
+        periods: vec![backfill],
         coverage: coverage([backfill].into_iter(), span),
     }));
     changes.sort_by_key(|change| change.coverage);

@@ -1,6 +1,7 @@
 //! Lists when the faults and changes of a finding's moment began and ended, so that a reader can place them among its operations.
 
-use super::{Situation, title};
+use super::changes::Span;
+use super::{RECENT_NS, Situation, qualified_title};
 use crate::text::words::seconds;
 
 /// The most periods that are listed.
@@ -9,19 +10,45 @@ const PERIODS_MAX: usize = 3;
 impl Situation<'_> {
     /// Such as `partition n1 9.100 to 12.045 s, move 9.870 to 9.921 s`. `None` if the moment has no fault and no change.
     pub(crate) fn times(&self) -> Option<String> {
-        let last_healed = self.healed.first().filter(|_| self.active.is_empty()).map(|(fault, _)| fault);
-        let faults = self.active.iter().chain(last_healed);
-        let faults = faults.filter_map(|fault| Some((fault.window(self.end_ns)?, title(fault))));
-        let (striking, usual) = self.changes.split_at(self.striking_changes);
-        let dated = |change: &super::Change| (change.period, change.name.clone());
+        let just_healed = self.healed.first().filter(|(_, ns)| self.active.is_empty() && *ns <= RECENT_NS);
+        let faults = self.active.iter().chain(just_healed.map(|(fault, _)| fault));
+        let faults = faults.filter_map(|fault| Some((fault.window(self.end_ns)?, qualified_title(fault))));
+        let changes = self
+            .changes
+            .iter()
+            .flat_map(|change| change.periods.iter().map(|period| (*period, change.name.clone())));
+        describe(faults.chain(changes).collect())
+    }
+}
 
-        let all = striking.iter().map(dated).chain(faults).chain(usual.iter().map(dated));
-        let mut periods = Vec::from_iter(all.take(PERIODS_MAX));
-        periods.sort();
+/// Lists the periods in order. Of too many, it keeps the first and the latest, since a moment runs from a write to a wrong response.
+fn describe(mut periods: Vec<(Span, String)>) -> Option<String> {
+    periods.sort();
+    let mut parts = Vec::from_iter(periods.iter().map(|((from_ns, to_ns), name)| {
+        format!("{name} {} to {}", seconds(*from_ns).trim_end_matches(" s"), seconds(*to_ns))
+    }));
 
-        let describe = |((from_ns, to_ns), name): ((u64, u64), String)| {
-            format!("{name} {} to {}", seconds(from_ns).trim_end_matches(" s"), seconds(to_ns))
-        };
-        (!periods.is_empty()).then(|| Vec::from_iter(periods.into_iter().map(describe)).join(", "))
+    let omitted = parts.len().saturating_sub(PERIODS_MAX);
+    if omitted > 0 {
+        parts.drain(1..=omitted);
+        parts.insert(1, format!("{omitted} more"));
+    }
+    (!parts.is_empty()).then(|| parts.join(", "))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::describe;
+
+    #[test]
+    fn of_many_periods_the_first_and_the_latest_are_listed() {
+        let second = 1_000_000_000;
+        let periods = [5, 1, 2, 3, 4].map(|at| ((at * second, (at + 1) * second), format!("kill n{at}")));
+
+        assert_eq!(
+            describe(periods.into()).unwrap(),
+            "kill n1 1.000 to 2.000 s, 2 more, kill n4 4.000 to 5.000 s, kill n5 5.000 to 6.000 s"
+        );
+        assert_eq!(describe(Vec::new()), None);
     }
 }
