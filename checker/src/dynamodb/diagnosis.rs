@@ -26,7 +26,7 @@ use crate::verdict::{Anomaly, CheckResult, Facet, Report};
 type Diagnosis = Option<DiagnosisFacts>;
 
 /// A finding with its operations.
-struct Case<'a, 'h> {
+struct FindingToDiagnose<'a, 'h> {
     anomaly: &'a Anomaly,
     /// The operation at fault, if the check knows it and no other cause fits.
     culprit: Option<&'a Operation<'h>>,
@@ -38,7 +38,7 @@ struct Case<'a, 'h> {
     cited: Cell<Option<u64>>,
 }
 
-impl Case<'_, '_> {
+impl FindingToDiagnose<'_, '_> {
     /// Adds an operation to the finding's context, so that reports show it and its requests.
     fn cite(&self, operation: &Operation<'_>) -> Op {
         self.cited.set(Some(operation.index));
@@ -169,7 +169,7 @@ impl<'a, 'h> Diagnoser<'a, 'h> {
         if names::is_specific(&anomaly.kind) || finding.undiagnosed {
             return;
         }
-        let case = Case {
+        let case = FindingToDiagnose {
             anomaly,
             culprit: finding.cause.filter(|_| finding.also_fits.is_empty()).and_then(|op| find(&op.index()?)),
             related: by_key.get(&first.key()).map_or(&[], Vec::as_slice),

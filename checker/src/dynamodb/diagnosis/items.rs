@@ -5,7 +5,7 @@
 
 use serde_json::Value;
 
-use super::{Case, Diagnosis, is_bulk, omission};
+use super::{Diagnosis, FindingToDiagnose, is_bulk, omission};
 use crate::anomaly::{
     ABORTED_READ, LOST_UPDATE, LOST_WRITE, NIL_BALANCE, NONLINEARIZABLE, PHANTOM_VALUE, STALE_IMAGE,
 };
@@ -15,7 +15,7 @@ use crate::dynamodb::ttl::Expiry;
 use crate::finding::facts::diagnosis::{DiagnosisFacts, Rejection, Shortfall};
 use crate::history::{Event, Operation, Outcome, TRANSACTION};
 
-pub(super) fn diagnose(case: &Case<'_, '_>) -> Diagnosis {
+pub(super) fn diagnose(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     let causes = [
         new_image,
         malformed_read,
@@ -42,7 +42,7 @@ fn saw_absence(operation: &Operation<'_>) -> bool {
 }
 
 /// A write that returned its own new value as the old image.
-fn new_image(case: &Case<'_, '_>) -> Diagnosis {
+fn new_image(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     let returns_itself =
         |op: &&&Operation<'_>| op.written().is_some_and(|new| !new.is_null() && op.observed() == Some(new));
     let write = case.proof.iter().filter(|op| op.outcome() == Outcome::Ok).find(returns_itself)?;
@@ -54,7 +54,7 @@ fn new_image(case: &Case<'_, '_>) -> Diagnosis {
 }
 
 /// A read of a torn item, whose attributes disagree, or a paged read that returned an item more than once.
-fn malformed_read(case: &Case<'_, '_>) -> Diagnosis {
+fn malformed_read(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     let is_register = case.is(PHANTOM_VALUE) && case.related.iter().any(|op| op.f() == "write");
     // A finding covers every response with its value, and only pages can repeat an item.
     let only_pages_show = |read| case.related.iter().all(|op| is_paged(op) || seen(op) != seen(read));
@@ -83,7 +83,7 @@ fn rejection(write: &Operation<'_>) -> Option<Rejection> {
 }
 
 /// A write that took effect although it was throttled, cancelled or reported as unprocessed.
-fn failed_write(case: &Case<'_, '_>) -> Diagnosis {
+fn failed_write(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     if !case.is(ABORTED_READ) {
         return None;
     }
@@ -118,7 +118,7 @@ fn alike<'a, 'h>(writes: impl Iterator<Item = &'a Operation<'h>>) -> Option<&'a 
 }
 
 /// An acknowledged write of a BatchWriteItem that a later read misses, and that no response shows.
-fn lost_batch_write(case: &Case<'_, '_>) -> Diagnosis {
+fn lost_batch_write(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     let is_batched = |op: &&&Operation<'_>| op.api() == Some("BatchWriteItem") && op.outcome() == Outcome::Ok;
     let write = case.proof.iter().rfind(is_batched)?;
     let value = write.written()?;
@@ -151,7 +151,7 @@ fn lost_batch_write(case: &Case<'_, '_>) -> Diagnosis {
 }
 
 /// A write that a later old image misses, and that no response shows. The write may be lost, and the old image correct.
-fn unapplied_write(case: &Case<'_, '_>) -> Diagnosis {
+fn unapplied_write(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     let writes = case.proof.iter().copied().filter(|op| case.is(STALE_IMAGE) && op.outcome() == Outcome::Ok);
     writes.clone().find_map(|write| {
         let value = write.written().filter(|value| !value.is_null() && write.observed().is_some())?;
@@ -169,7 +169,7 @@ fn unapplied_write(case: &Case<'_, '_>) -> Diagnosis {
 }
 
 /// An account that the pages of a Query lack, while the next transactional read has it.
-fn omitted_account(case: &Case<'_, '_>) -> Diagnosis {
+fn omitted_account(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     let read = case.proof.first().filter(|read| case.is(NIL_BALANCE) && is_paged(read))?;
     let all =
         case.related.iter().filter(|op| op.call > read.call && !is_paged(op)).find_map(seen)?.as_object()?;
@@ -179,7 +179,7 @@ fn omitted_account(case: &Case<'_, '_>) -> Diagnosis {
 }
 
 /// A Query, Scan or BatchGetItem that left out an item which exists.
-fn omitted(case: &Case<'_, '_>) -> Diagnosis {
+fn omitted(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     let read = case.proof.iter().rfind(|op| is_bulk(op) && saw_absence(op))?;
     // The write that created the item was right to find it absent.
     if case
@@ -199,7 +199,7 @@ fn omitted(case: &Case<'_, '_>) -> Diagnosis {
 }
 
 /// An item with an expiry time that was wrongly absent, and was not seen again.
-fn early_expiry(case: &Case<'_, '_>) -> Diagnosis {
+fn early_expiry(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     let read = case.proof.iter().rfind(|op| saw_absence(op))?;
     case.proof.iter().find_map(|op| Expiry::of(op)).or_else(|| Expiry::of(case.related.first()?))?;
     let before =
@@ -218,7 +218,7 @@ fn early_expiry(case: &Case<'_, '_>) -> Diagnosis {
     Some(DiagnosisFacts::EarlyExpiry { write: case.cite(write), expiry, read: (*read).into(), was_observed })
 }
 
-fn lost_increment(case: &Case<'_, '_>) -> Diagnosis {
+fn lost_increment(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     case.related.iter().find_map(increment)?;
 
     let shortfall = final_shortfall(case);
@@ -238,13 +238,13 @@ fn increment(operation: &Operation<'_>) -> Option<i64> {
     operation.argument().as_i64().filter(|_| operation.f() == "add" && operation.api() == Some("UpdateItem"))
 }
 
-fn sum_of_increments(case: &Case<'_, '_>, counts: impl Fn(&Operation<'_>) -> bool) -> i64 {
+fn sum_of_increments(case: &FindingToDiagnose<'_, '_>, counts: impl Fn(&Operation<'_>) -> bool) -> i64 {
     case.related.iter().filter(|add| counts(add)).filter_map(increment).fold(0, i64::saturating_add)
 }
 
 /// The counter's last strongly consistent value, if it is below the sum of the increments acknowledged before it. None
 /// also if an increment is not positive, because the sum is then no lower bound.
-fn final_shortfall(case: &Case<'_, '_>) -> Option<Shortfall> {
+fn final_shortfall(case: &FindingToDiagnose<'_, '_>) -> Option<Shortfall> {
     if case.related.iter().filter_map(increment).any(|amount| amount <= 0) {
         return None;
     }
@@ -256,13 +256,13 @@ fn final_shortfall(case: &Case<'_, '_>) -> Option<Shortfall> {
 }
 
 /// Whether a response exceeds all increments that it can include. No loss explains that.
-fn is_too_high(case: &Case<'_, '_>, read: &Operation<'_>) -> bool {
+fn is_too_high(case: &FindingToDiagnose<'_, '_>, read: &Operation<'_>) -> bool {
     let Some(observed) = seen(read).and_then(Value::as_i64) else { return false };
     observed > sum_of_increments(case, |add| add.outcome() != Outcome::Fail && Some(add.call) < read.ret)
 }
 
 /// A lock that was granted again, although no release can have freed the previous grant.
-fn two_holders(case: &Case<'_, '_>) -> Diagnosis {
+fn two_holders(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     for second in case.proof.iter().copied().filter(|op| is_grant(op)) {
         let earlier = case.related.iter().filter(|op| is_grant(op) && is_granted_before(op, second));
         let Some(first) = earlier.max_by_key(|first| token(first)) else { continue };

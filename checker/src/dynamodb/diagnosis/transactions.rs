@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{Case, Diagnosis, is_bulk, omission};
+use super::{Diagnosis, FindingToDiagnose, is_bulk, omission};
 use crate::anomaly::{DOUBLE_APPLY, DUPLICATE_ELEMENT, DependencyKind, LOST_WRITE};
 use crate::dynamodb::call::Calls;
 use crate::dynamodb::pagination::is_paged;
@@ -14,7 +14,7 @@ const WRITE: Option<&str> = Some("TransactWriteItems");
 /// The number of transactions after a write that are searched for reads that miss it. Each may cost a pass over the history.
 const LATER: usize = 2000;
 
-pub(super) fn diagnose(case: &Case<'_, '_>) -> Diagnosis {
+pub(super) fn diagnose(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     let causes = [single_item, applied_twice, used_token, unapplied_write, ignored_check];
     causes
         .into_iter()
@@ -38,7 +38,7 @@ fn write_of<'h>(transaction: &Operation<'h>, key: &Value) -> Option<&'h Value> {
 }
 
 /// A wrong response about one item, which this model records as a transaction of its own.
-fn single_item(case: &Case<'_, '_>) -> Diagnosis {
+fn single_item(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     case.proof.iter().copied().filter(|op| op.outcome() == Outcome::Ok).find_map(|op| match steps(op) {
         [read, write] if op.api() == Some("PutItem") && read[2] == write[2] => {
             Some(DiagnosisFacts::NewItemReturned {
@@ -62,7 +62,7 @@ fn single_item(case: &Case<'_, '_>) -> Diagnosis {
 }
 
 /// A TransactWriteItems that took effect twice: reads show an element that it appended at two positions of a list.
-fn applied_twice(case: &Case<'_, '_>) -> Diagnosis {
+fn applied_twice(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     // Each element that the proof read, with its list and position. A read of a ring shows only the end of its list.
     let mut found = Vec::new();
     for read in case.proof.iter().filter(|_| case.is(DUPLICATE_ELEMENT) || case.is(DOUBLE_APPLY)) {
@@ -99,13 +99,13 @@ fn applied_twice(case: &Case<'_, '_>) -> Diagnosis {
     })
 }
 
-fn used_token(case: &Case<'_, '_>) -> Diagnosis {
+fn used_token(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     let write = case.proof.iter().find(|op| op.via() == Some("used-token") && op.outcome() == Outcome::Ok)?;
     Some(DiagnosisFacts::TokenReused { write: (*write).into() })
 }
 
 /// An acknowledged write that a later transaction of the proof missed, and that no other transaction ever read.
-fn unapplied_write(case: &Case<'_, '_>) -> Diagnosis {
+fn unapplied_write(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     let committed = || case.proof.iter().copied().filter(|op| op.outcome() == Outcome::Ok);
     committed().find_map(|write| {
         let is_seen = |step: &&Value| {
@@ -136,7 +136,12 @@ fn unapplied_write(case: &Case<'_, '_>) -> Diagnosis {
 
 /// Whether `read` began after `write` completed, and still returned the state from before `step`. The caller must pass
 /// a step of `write` whose value no response shows.
-fn misses(case: &Case<'_, '_>, read: &Operation<'_>, write: &Operation<'_>, step: &Value) -> bool {
+fn misses(
+    case: &FindingToDiagnose<'_, '_>,
+    read: &Operation<'_>,
+    write: &Operation<'_>,
+    step: &Value,
+) -> bool {
     let key = &step[1];
     let Some(value) = read_of(read, key).filter(|_| write.ret < Some(read.call)) else { return false };
     let is_in_proof = case.anomaly.dependencies.iter().any(|edge| {
@@ -158,7 +163,7 @@ fn misses(case: &Case<'_, '_>, read: &Operation<'_>, write: &Operation<'_>, step
 
 /// Whether a stale read cannot explain why a step is never observed: a later write built on the older value, or two reads
 /// missed the step and nothing overwrote it.
-fn is_permanent(case: &Case<'_, '_>, write: &Operation<'_>, step: &Value) -> bool {
+fn is_permanent(case: &FindingToDiagnose<'_, '_>, write: &Operation<'_>, step: &Value) -> bool {
     let later = &case.related[case.related.partition_point(|op| op.call <= write.call)..];
     let missed: Vec<_> =
         later.iter().take(LATER).filter(|read| misses(case, read, write, step)).take(2).collect();
@@ -169,7 +174,7 @@ fn is_permanent(case: &Case<'_, '_>, write: &Operation<'_>, step: &Value) -> boo
 }
 
 /// A cycle in which every missed write was missed by a ConditionCheck: a writing transaction's read of a key that it does not write.
-fn ignored_check(case: &Case<'_, '_>) -> Diagnosis {
+fn ignored_check(case: &FindingToDiagnose<'_, '_>) -> Diagnosis {
     // A ConditionCheck is right to miss a write that was lost.
     if case.is(LOST_WRITE) {
         return None;
