@@ -5,17 +5,17 @@
 
 mod accounts;
 mod bank;
-mod case;
 mod counter;
 mod culprit;
 mod elements;
+mod finding_in_history;
 mod replicas;
 mod series;
 
 use std::collections::BTreeMap;
 
-pub use case::{Setting, may_affect, precedes};
 pub use elements::{asked, returned};
+pub use finding_in_history::{Setting, may_affect, precedes};
 pub use replicas::is_write;
 pub use series::{Observation, Series};
 
@@ -24,7 +24,7 @@ use crate::finding::details::{Details, Expected};
 use crate::finding::{Facts, Finding};
 use crate::verdict::Report;
 use crate::verdict::collector::KEPT;
-use case::Case;
+use finding_in_history::FindingInHistory;
 
 /// How many findings of each name get their full details up front. Each takes a pass over the history.
 const COMPLETED: usize = 3;
@@ -101,7 +101,7 @@ pub fn details_of(
     let mut details = finding.map(|finding| Details::clone(&finding.details)).unwrap_or_default();
     let facts = finding.map_or(&Facts::Unstated, |finding| &finding.facts);
     let diagnosis = finding.map_or(&Facts::Unstated, |finding| &finding.diagnosis);
-    let case = Case { check, anomaly, facts, diagnosis, setting };
+    let case = FindingInHistory { check, anomaly, facts, diagnosis, setting };
 
     if details.wrong.is_none() {
         (details.wrong, details.contradicts) = culprit::find(case);
@@ -126,7 +126,7 @@ pub fn forget_expectation(finding: &mut Finding) {
     finding.details.replicas = None;
 }
 
-fn expected(case: Case<'_, '_>, details: &Details) -> Option<Expected> {
+fn expected(case: FindingInHistory<'_, '_>, details: &Details) -> Option<Expected> {
     let wrong = case.operation(details.wrong?)?;
     match case.setting.model {
         "bank" => bank::expected(case, &wrong, details),

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::accounts::Comparison;
-use super::case::{Case, Setting, precedes};
+use super::finding_in_history::{FindingInHistory, Setting, precedes};
 use super::series::{Base, Observation, Series, Sum};
 use crate::finding::Facts;
 use crate::finding::details::{Accounts, Bounds, Details, Expected, Range, Totals};
@@ -15,14 +15,18 @@ use crate::invariants::transfers::serial::follows_real_time;
 
 #[derive(Clone, Copy)]
 struct Bank<'a, 'h> {
-    case: Case<'a, 'h>,
+    case: FindingInHistory<'a, 'h>,
     details: &'a Details,
 }
 
-pub(super) fn expected<'h>(case: Case<'_, 'h>, read: &Operation<'h>, details: &Details) -> Option<Expected> {
+pub(super) fn expected<'h>(
+    case: FindingInHistory<'_, 'h>,
+    read: &Operation<'h>,
+    details: &Details,
+) -> Option<Expected> {
     let operations: Vec<_> =
         case.setting.operations.iter().filter(|op| op.key() == read.key()).copied().collect();
-    let case = Case { setting: Setting { operations: &operations, ..case.setting }, ..case };
+    let case = FindingInHistory { setting: Setting { operations: &operations, ..case.setting }, ..case };
     let bank = Bank { case, details };
     let facts = match case.facts {
         Facts::Bank(facts) => facts,

@@ -1,7 +1,7 @@
 //! The details of a finding on a counter: the range that a response should have been in, and any *collision*, which is
 //! two increments that observed the same old value.
 
-use super::case::Case;
+use super::finding_in_history::FindingInHistory;
 use super::series::{Base, Observation, Series, Sum, integer};
 use crate::collections::index_sort::IndexSort;
 use crate::finding::Facts;
@@ -10,7 +10,7 @@ use crate::finding::facts::diagnosis::DiagnosisFacts;
 use crate::finding::facts::object::ObjectFacts;
 use crate::history::Operation;
 
-pub(super) fn expected<'h>(case: Case<'_, 'h>, wrong: &Operation<'h>) -> Option<Expected> {
+pub(super) fn expected<'h>(case: FindingInHistory<'_, 'h>, wrong: &Operation<'h>) -> Option<Expected> {
     let series = Series::of_counter(case.setting.operations, case.anomaly.key.as_ref())?;
     let collision = collision(case, &series);
 
@@ -27,11 +27,11 @@ pub(super) fn expected<'h>(case: Case<'_, 'h>, wrong: &Operation<'h>) -> Option<
 }
 
 /// Only linearizability orders one response after another.
-fn is_ordered(case: Case<'_, '_>) -> bool {
+fn is_ordered(case: FindingInHistory<'_, '_>) -> bool {
     case.check == "linearizable"
 }
 
-fn initial<'h>(case: Case<'_, 'h>) -> Option<Base<'h>> {
+fn initial<'h>(case: FindingInHistory<'_, 'h>) -> Option<Base<'h>> {
     let key = case.anomaly.key.as_ref().map(ToString::to_string).unwrap_or_default();
     let value = integer(case.initial(&key))?;
     Some(match case.check {
@@ -40,7 +40,11 @@ fn initial<'h>(case: Case<'_, 'h>) -> Option<Base<'h>> {
     })
 }
 
-fn bounds<'h>(case: Case<'_, 'h>, series: &Series<'h>, seen: &Observation<'h>) -> Option<Box<Bounds>> {
+fn bounds<'h>(
+    case: FindingInHistory<'_, 'h>,
+    series: &Series<'h>,
+    seen: &Observation<'h>,
+) -> Option<Box<Bounds>> {
     match case.facts {
         Facts::Object(ObjectFacts::CounterOutOfBounds { bound, is_minimum, earlier_read, .. }) => {
             let base = match earlier_read.and_then(|read| case.cited(read)) {
@@ -74,7 +78,7 @@ fn bounds<'h>(case: Case<'_, 'h>, series: &Series<'h>, seen: &Observation<'h>) -
 
 /// The indexes of two increments in the proof that observed the same value. Only looked for where that is a violation:
 /// under linearizability, on a counter that moves in one direction.
-fn collision(case: Case<'_, '_>, series: &Series<'_>) -> Option<[u64; 2]> {
+fn collision(case: FindingInHistory<'_, '_>, series: &Series<'_>) -> Option<[u64; 2]> {
     let is_monotonic = series.grows() || series.changes.iter().all(|change| change.delta <= 0);
     if !is_ordered(case) || !is_monotonic {
         return None;

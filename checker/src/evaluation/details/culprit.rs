@@ -1,6 +1,6 @@
 //! Which response of a finding is wrong, and which operation it is at odds with. Each rule's facts name them.
 
-use super::case::{Case, precedes};
+use super::finding_in_history::{FindingInHistory, precedes};
 use crate::anomaly::{ABORTED_READ, Facet, LOST_UPDATE, LOST_WRITE, admits};
 use crate::finding::facts::bank::BankFacts;
 use crate::finding::facts::copies::CopyFacts;
@@ -22,7 +22,7 @@ use crate::history::{Operation, Outcome};
 type Culprit = (Op, Option<Op>);
 
 /// The indexes of the wrong response and of the operation that it contradicts, as far as they are known.
-pub(super) fn find(case: Case<'_, '_>) -> (Option<u64>, Option<u64>) {
+pub(super) fn find(case: FindingInHistory<'_, '_>) -> (Option<u64>, Option<u64>) {
     let stated = of_facts(case.diagnosis, case).or_else(|| of_facts(case.facts, case));
     match stated.filter(|(wrong, _)| *wrong != Op::Initial).or_else(|| of_proof(case)) {
         Some((wrong, other)) => (wrong.index(), other.and_then(Op::index)),
@@ -31,7 +31,7 @@ pub(super) fn find(case: Case<'_, '_>) -> (Option<u64>, Option<u64>) {
 }
 
 /// None if the rule singles out no response.
-fn of_facts(facts: &Facts, case: Case<'_, '_>) -> Option<Culprit> {
+fn of_facts(facts: &Facts, case: FindingInHistory<'_, '_>) -> Option<Culprit> {
     match facts {
         Facts::Bank(facts) => Some(of_bank(facts)),
         Facts::Copies(facts) => of_copies(facts),
@@ -62,7 +62,7 @@ fn of_facts(facts: &Facts, case: Case<'_, '_>) -> Option<Culprit> {
 
 /// The fallback if the facts name no response. Blames the response that the check excluded, or else the proof's last
 /// operation to complete, since nothing was wrong until then.
-fn of_proof(case: Case<'_, '_>) -> Option<Culprit> {
+fn of_proof(case: FindingInHistory<'_, '_>) -> Option<Culprit> {
     let proof = case.proof();
     let last = proof.iter().max_by_key(|op| (op.is_served(), op.ret));
     let wrong = excluded(case, &proof).or(last)?;
@@ -77,7 +77,7 @@ fn of_proof(case: Case<'_, '_>) -> Option<Culprit> {
     Some((wrong.into(), earlier.max_by_key(|op| op.ret).map(Op::from)))
 }
 
-fn excluded<'o, 'h>(case: Case<'_, '_>, among: &'o [Operation<'h>]) -> Option<&'o Operation<'h>> {
+fn excluded<'o, 'h>(case: FindingInHistory<'_, '_>, among: &'o [Operation<'h>]) -> Option<&'o Operation<'h>> {
     // The acknowledgement of a lost write is excluded too, but a later response shows the loss.
     let is_loss = admits(LOST_WRITE, &case.anomaly.kind);
     let mut observations =
@@ -220,7 +220,7 @@ fn of_log(facts: &LogFacts) -> Option<Culprit> {
     })
 }
 
-fn of_object(facts: &ObjectFacts, case: Case<'_, '_>) -> Option<Culprit> {
+fn of_object(facts: &ObjectFacts, case: FindingInHistory<'_, '_>) -> Option<Culprit> {
     use ObjectFacts as F;
     Some(match facts {
         F::StaleRead { miss, .. }
@@ -258,7 +258,7 @@ fn of_object(facts: &ObjectFacts, case: Case<'_, '_>) -> Option<Culprit> {
     })
 }
 
-fn acknowledged<'h>(case: Case<'_, 'h>, f: &str) -> Vec<Operation<'h>> {
+fn acknowledged<'h>(case: FindingInHistory<'_, 'h>, f: &str) -> Vec<Operation<'h>> {
     case.story().into_iter().filter(|op| op.f() == f && op.outcome() == Outcome::Ok).collect()
 }
 
@@ -275,7 +275,7 @@ fn of_provenance(facts: &ProvenanceFacts) -> Culprit {
     }
 }
 
-fn of_register(facts: &RegisterFacts, case: Case<'_, '_>) -> Option<Culprit> {
+fn of_register(facts: &RegisterFacts, case: FindingInHistory<'_, '_>) -> Option<Culprit> {
     use RegisterFacts as F;
     Some(match facts {
         F::RejectedOnExpectedValue { write: op, .. }

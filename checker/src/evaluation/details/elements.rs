@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 
 use serde_json::Value;
 
-use super::case::{Case, may_affect, precedes};
+use super::finding_in_history::{FindingInHistory, may_affect, precedes};
 use crate::anomaly::{DIVERGED, DUPLICATE_ELEMENT, SIBLING_LOST, UNEXPECTED_ELEMENT};
 use crate::finding::Facts;
 use crate::finding::details::{Element, ElementRow, Elements, Mismatch, Presence};
@@ -47,7 +47,7 @@ impl<'h> Entry<'h> {
         self.effective(opposite, read).all(|other| precedes(other, last)).then_some(last.index)
     }
 
-    fn presence(&self, case: Case<'_, '_>, read: &Operation<'_>) -> Presence {
+    fn presence(&self, case: FindingInHistory<'_, '_>, read: &Operation<'_>) -> Presence {
         if let Some(add) = self.covered_add(case).or_else(|| self.settled_by("add", "remove", read)) {
             Presence::Present(add)
         } else if case.setting.initial.is_none() && self.effective("add", read).next().is_none() {
@@ -58,7 +58,7 @@ impl<'h> Entry<'h> {
     }
 
     /// The add that the read's version vector covers, even where the two overlap in time.
-    fn covered_add(&self, case: Case<'_, '_>) -> Option<u64> {
+    fn covered_add(&self, case: FindingInHistory<'_, '_>) -> Option<u64> {
         if case.anomaly.kind != SIBLING_LOST || self.writes.iter().any(|op| op.f() != "add") {
             return None;
         }
@@ -92,7 +92,7 @@ pub fn asked<'h>(read: &Operation<'h>) -> Option<&'h Vec<Value>> {
     read.invocation.value.as_array().filter(|_| read.is_replica_read())
 }
 
-pub(super) fn compare<'h>(case: Case<'_, 'h>, read: &Operation<'h>) -> Option<Elements> {
+pub(super) fn compare<'h>(case: FindingInHistory<'_, 'h>, read: &Operation<'h>) -> Option<Elements> {
     // Replicas that disagree are compared with each other.
     if case.check == "convergence" && case.anomaly.kind == DIVERGED {
         return None;
@@ -115,7 +115,7 @@ pub(super) fn compare<'h>(case: Case<'_, 'h>, read: &Operation<'h>) -> Option<El
 }
 
 /// The elements that the read returned or could have, in the order of their first writes.
-fn entries<'h>(case: Case<'_, 'h>, read: &Operation<'h>) -> Option<Vec<Entry<'h>>> {
+fn entries<'h>(case: FindingInHistory<'_, 'h>, read: &Operation<'h>) -> Option<Vec<Entry<'h>>> {
     let writes = case.of_key().filter(|op| matches!(op.f(), "add" | "remove"));
     let mentions =
         writes.map(|op| (op.argument(), Some(*op))).chain(returned(read)?.iter().map(|one| (one, None)));
@@ -175,7 +175,7 @@ fn stated_element(facts: &Facts) -> Option<&Value> {
 }
 
 /// The position of the element that the finding is about.
-fn subject(case: Case<'_, '_>, entries: &[Entry<'_>]) -> Option<usize> {
+fn subject(case: FindingInHistory<'_, '_>, entries: &[Entry<'_>]) -> Option<usize> {
     let first = |wanted: &dyn Fn(&Entry<'_>) -> bool| {
         entries.iter().position(|entry| entry.mismatch().is_some() && wanted(entry))
     };
@@ -199,7 +199,11 @@ fn subject(case: Case<'_, '_>, entries: &[Entry<'_>]) -> Option<usize> {
 
 /// A weaker expectation for an element other than the finding's subject, if its mismatch may be legitimate. `None` if
 /// there is no such mismatch.
-fn excuse(case: Case<'_, '_>, other: Option<Mismatch>, subject: Option<Mismatch>) -> Option<Presence> {
+fn excuse(
+    case: FindingInHistory<'_, '_>,
+    other: Option<Mismatch>,
+    subject: Option<Mismatch>,
+) -> Option<Presence> {
     match other? {
         Mismatch::Missing | Mismatch::Removed if case.check != "linearizable" && other != subject => {
             Some(Presence::Lagging)

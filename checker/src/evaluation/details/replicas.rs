@@ -12,8 +12,8 @@ use std::collections::{BTreeMap, HashSet};
 
 use serde_json::Value;
 
-use super::case::Case;
 use super::elements::returned;
+use super::finding_in_history::FindingInHistory;
 use crate::collections::collect_tree::CollectTree;
 use crate::collections::index_sort::IndexSort;
 use crate::finding::Facts;
@@ -34,7 +34,7 @@ pub fn is_write(op: &Operation<'_>) -> bool {
 }
 
 /// None if the finding is not about the final state, or the key has no final reads.
-pub(super) fn compare(case: Case<'_, '_>) -> Option<Replicas> {
+pub(super) fn compare(case: FindingInHistory<'_, '_>) -> Option<Replicas> {
     if !CHECKS.contains(&case.check) {
         return None;
     }
@@ -72,7 +72,7 @@ pub(super) fn compare(case: Case<'_, '_>) -> Option<Replicas> {
 }
 
 /// Whether the response that is marked as wrong is more credible than the one that it disagrees with.
-pub(super) fn is_more_credible(case: Case<'_, '_>, details: &Details) -> bool {
+pub(super) fn is_more_credible(case: FindingInHistory<'_, '_>, details: &Details) -> bool {
     let [own, other] =
         [details.wrong, details.contradicts].map(|read| credibility(case, details.replicas.as_ref()?, read?));
     other.is_some() && own > other
@@ -80,7 +80,11 @@ pub(super) fn is_more_credible(case: Case<'_, '_>, details: &Details) -> bool {
 
 /// Ranks a final read, where greater is more credible: first by how many final reads agree with it, then by how few
 /// writes it lacks.
-fn credibility(case: Case<'_, '_>, replicas: &Replicas, read: u64) -> Option<(usize, Reverse<usize>)> {
+fn credibility(
+    case: FindingInHistory<'_, '_>,
+    replicas: &Replicas,
+    read: u64,
+) -> Option<(usize, Reverse<usize>)> {
     let at = replicas.reads.iter().position(|&other| other == read)?;
     let result = |read: u64| case.operation(read)?.result();
 
@@ -91,7 +95,7 @@ fn credibility(case: Case<'_, '_>, replicas: &Replicas, read: u64) -> Option<(us
 
 /// The final reads, and the nodes that are no replicas. If the facts name no reads, as for some findings of earlier releases,
 /// these are each node's last replica read, or else the reads that the anomaly names.
-fn final_reads<'h>(case: Case<'_, 'h>) -> Option<(Vec<Operation<'h>>, Vec<String>)> {
+fn final_reads<'h>(case: FindingInHistory<'_, 'h>) -> Option<(Vec<Operation<'h>>, Vec<String>)> {
     let replica_reads = case.of_key().filter(|op| op.is_replica_read());
     let last: BTreeMap<&str, Operation<'h>> =
         replica_reads.map(|op| (op.node().unwrap_or("?"), *op)).collect_tree();

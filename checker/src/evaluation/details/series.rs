@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::case::{may_affect, precedes};
+use super::finding_in_history::{may_affect, precedes};
 use crate::finding::details::{Bounds, Changes, Range};
 use crate::finding::facts::bank::Amount;
 use crate::history::{Key, Operation, Outcome};

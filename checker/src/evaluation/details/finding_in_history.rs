@@ -20,7 +20,7 @@ pub struct Setting<'a, 'h> {
 }
 
 #[derive(Clone, Copy)]
-pub(super) struct Case<'a, 'h> {
+pub(super) struct FindingInHistory<'a, 'h> {
     pub(super) check: &'a str,
     pub(super) anomaly: &'a Anomaly,
     pub(super) facts: &'a Facts,
@@ -28,7 +28,7 @@ pub(super) struct Case<'a, 'h> {
     pub(super) setting: Setting<'a, 'h>,
 }
 
-impl<'a, 'h> Case<'a, 'h> {
+impl<'a, 'h> FindingInHistory<'a, 'h> {
     pub(super) fn operation(self, index: u64) -> Option<Operation<'h>> {
         let operations = self.setting.operations;
         operations.binary_search_by_key(&index, |op| op.index).ok().map(|at| operations[at])
