@@ -186,7 +186,7 @@ pub(crate) fn finding(
     lags: bool,
 ) -> Classified {
     let (object, members) = (history.object, &certificate.members);
-    let case = Case { recorded, object, writers: &history.writers, members };
+    let case = Classifier { recorded, object, writers: &history.writers, members };
     let of_sort: Vec<_> = all_cures.iter().copied().filter(|&(_, facet)| facet == sort).collect();
     let cures = if of_sort.is_empty() { all_cures } else { &of_sort };
     // Choose the shape and the observation to deny.
@@ -242,7 +242,7 @@ pub(crate) fn finding(
 const COMPARED: usize = 24;
 
 /// A certificate, with the history in which it is classified.
-struct Case<'c, 'h> {
+struct Classifier<'c, 'h> {
     /// The object with all its observations.
     recorded: &'c Object<'h>,
     /// The object without what earlier findings excluded.
@@ -253,7 +253,7 @@ struct Case<'c, 'h> {
     members: &'c [usize],
 }
 
-impl Case<'_, '_> {
+impl Classifier<'_, '_> {
     fn entry(&self, at: usize) -> &Entry {
         &self.object.entries[at]
     }

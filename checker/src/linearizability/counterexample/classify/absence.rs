@@ -2,7 +2,7 @@
 
 use rustc_hash::FxHashMap;
 
-use super::{Case, Reappearance, Shape};
+use super::{Classifier, Reappearance, Shape};
 use crate::finding::absence::{Absence, Course};
 use crate::linearizability::register::object::{Action, Entry, Object};
 use crate::specification::register::{ABSENT, Symbol};
@@ -10,7 +10,7 @@ use crate::specification::register::{ABSENT, Symbol};
 /// How many of the writes that follow a read's value are searched for a write that the read misses.
 const SUCCESSORS: usize = 16;
 
-impl Case<'_, '_> {
+impl Classifier<'_, '_> {
     /// How the missed write was absent from the responses. `None` if the shape is neither a pure stale read nor a
     /// reversion.
     pub(super) fn absence(&self, shape: &Shape) -> Option<Absence> {

@@ -1,14 +1,14 @@
 //! Finds the operation at fault in a finding, the responses that it explains, and the other causes that fit.
 
 use super::missed_write::undone;
-use super::{Case, CompetingWrites, Denied, Origin, Reappearance, Reversion, Shape, Unwritten};
+use super::{Classifier, CompetingWrites, Denied, Origin, Reappearance, Reversion, Shape, Unwritten};
 use crate::anomaly::CONDITION_ACCEPTED;
 use crate::finding::cause::{Cause, causes};
 use crate::linearizability::register::object::{Action, Entry};
 use crate::specification::register::ABSENT;
 use crate::verdict::Facet;
 
-impl Case<'_, '_> {
+impl Classifier<'_, '_> {
     /// The operation (not entry) at fault, if several responses can show the same fault.
     pub(super) fn cause(&self, shape: &Shape, denied: Denied) -> Option<usize> {
         let write = |back: &Reappearance| {

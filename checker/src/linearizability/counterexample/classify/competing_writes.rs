@@ -11,7 +11,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Case, Shape};
+use super::{Classifier, Shape};
 use crate::history::Moment;
 use crate::linearizability::general::END;
 use crate::linearizability::register::object::Action;
@@ -41,7 +41,7 @@ type Successors = BTreeMap<Symbol, BTreeMap<usize, Moment>>;
 /// For each heir, the indexes of the lifetimes that it can have ended.
 type Open = BTreeMap<usize, BTreeSet<usize>>;
 
-impl Case<'_, '_> {
+impl Classifier<'_, '_> {
     pub(super) fn rivals(&self) -> Option<Shape> {
         self.heirs().into_iter().find_map(|(value, heirs)| {
             let rivals = match self.only_writer(value) {

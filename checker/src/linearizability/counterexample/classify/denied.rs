@@ -11,7 +11,7 @@
 //! Two facets may conflict, such as a read that found nothing and an old image that has the earlier value. One key cannot
 //! settle which is wrong, so the facet that is wrong on other keys is denied ([`crate::linearizability::register_check`]).
 
-use super::{Case, CompetingWrites, Origin, Reversion, Shape, Stale, Unwritten};
+use super::{Classifier, CompetingWrites, Origin, Reversion, Shape, Stale, Unwritten};
 use crate::linearizability::register::object::{Action, Entry};
 use crate::verdict::Facet;
 
@@ -36,7 +36,7 @@ fn sight(entry: &Entry) -> Option<Facet> {
     }
 }
 
-impl Case<'_, '_> {
+impl Classifier<'_, '_> {
     /// Chooses the observation to deny. `cures` are the observations whose removal makes the certificate linearizable.
     ///
     /// The observation that the shape blames is chosen if it is a cure, and otherwise the cure that ended last.

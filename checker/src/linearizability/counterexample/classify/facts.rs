@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{Case, CompetingWrites, Denied, Origin, Reappearance, Shape, Supersession, Unwritten};
+use super::{Classifier, CompetingWrites, Denied, Origin, Reappearance, Shape, Supersession, Unwritten};
 use crate::finding::Op;
 use crate::finding::facts::register::{Missed, Order, RegisterFacts, Response, Source};
 use crate::linearizability::register::object::Action;
@@ -18,7 +18,7 @@ fn response(facet: Facet) -> Response {
     }
 }
 
-impl Case<'_, '_> {
+impl Classifier<'_, '_> {
     fn op(&self, at: usize) -> Op {
         self.object.operation(at).into()
     }

@@ -1,12 +1,12 @@
 //! Decides whether a failed write whose value was observed was applied, or was only read before being rolled back.
 
 use super::missed_write::DOUBTFUL;
-use super::{Case, Reappearance};
+use super::{Classifier, Reappearance};
 use crate::history::Moment;
 use crate::linearizability::register::object::{Action, Entry};
 use crate::specification::register::{ABSENT, Symbol};
 
-impl Case<'_, '_> {
+impl Classifier<'_, '_> {
     /// Finds a failed write (operation, not entry) of the old value that would explain why the entry `first` saw that
     /// value again, had the write been applied before it completed. A write whose condition was rejected does not
     /// count, since a lost write explains the rejection too.

@@ -9,7 +9,7 @@
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::{Case, Reappearance, Shape, Supersession};
+use super::{Classifier, Reappearance, Shape, Supersession};
 use crate::collections::index_sort::IndexSort;
 use crate::finding::cause::{Cause, Causes, Evidence, MissedWrite, Persistence, Repetition, causes};
 use crate::history::Moment;
@@ -79,7 +79,7 @@ pub(super) struct Aftermath<'c> {
     overwritten: Option<usize>,
 }
 
-impl<'c> Case<'c, '_> {
+impl<'c> Classifier<'c, '_> {
     pub(super) fn is_read(&self, at: usize) -> bool {
         matches!(self.entry(at).action, Action::Read(_))
     }

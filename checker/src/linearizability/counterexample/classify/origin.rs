@@ -15,7 +15,7 @@ use std::collections::HashMap;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::Case;
+use super::Classifier;
 use crate::history::Moment;
 use crate::linearizability::register::object::{Action, Entry};
 use crate::specification::register::{ABSENT, Symbol};
@@ -87,7 +87,7 @@ fn reach(from: impl IntoIterator<Item = Symbol>, steps: impl Iterator<Item = (Sy
     reached
 }
 
-impl Case<'_, '_> {
+impl Classifier<'_, '_> {
     /// The first member that observed an impossible value.
     pub(super) fn unwritten(&self) -> Option<Unwritten> {
         self.members.iter().find_map(|&seer| self.origin_of_what_was_seen_by(seer))

@@ -19,7 +19,7 @@
 use rustc_hash::FxHashSet;
 
 use super::super::cycle::Blocks;
-use super::{COMPARED, Case, CompetingWrites, Shape};
+use super::{COMPARED, Classifier, CompetingWrites, Shape};
 use crate::specification::register::{ABSENT, Symbol};
 
 /// Why the old value was gone when the newer one was current.
@@ -58,7 +58,7 @@ pub(super) struct AppliedWrite {
     pub(super) shown: usize,
 }
 
-impl Case<'_, '_> {
+impl Classifier<'_, '_> {
     pub(super) fn came_back(&self) -> Option<Shape> {
         self.return_of_the_old().map(|back| self.shape_of_return(back))
     }

@@ -8,13 +8,13 @@
 use rustc_hash::FxHashSet;
 
 use super::missed_write::Stale;
-use super::{Case, Reappearance, Supersession};
+use super::{Classifier, Reappearance, Supersession};
 use crate::linearizability::general::END;
 use crate::linearizability::register::object::Action;
 use crate::specification::register::{ABSENT, Symbol};
 use crate::verdict::Facet;
 
-impl Case<'_, '_> {
+impl Classifier<'_, '_> {
     /// An alternative explanation when only reads saw the newer value: they were stale, and the old value never went away.
     /// The newer value must also have been possible before the old one, as absence always is.
     pub(super) fn missed_write(&self, back: &Reappearance, also: Vec<&'static str>) -> Option<Stale> {
