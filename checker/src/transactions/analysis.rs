@@ -14,7 +14,7 @@ use super::inference::{Inferred, Refutation};
 use super::losses::stale_reads;
 use super::observations::{self, ParsedHistory};
 use super::phenomena::{LEVELS, Level, Phenomenon, Strength, Within};
-use super::subhistory::Case;
+use super::subhistory::CycleCase;
 use super::versions::Versions;
 use super::versions::registers::Registers;
 use super::{inference, witness};
@@ -29,7 +29,7 @@ const ROUNDS: (u64, u64) = (12, 2_000);
 pub(crate) struct Cycles {
     pub(crate) name: &'static str,
     /// A cycle for each version order.
-    pub(crate) cases: Vec<Case>,
+    pub(crate) cases: Vec<CycleCase>,
     /// Whether each of their transactions was shown to be necessary.
     pub(crate) is_minimal: bool,
     /// More cycles of this kind, which exist in every version order.
@@ -186,7 +186,7 @@ impl Analyzer<'_> {
             if wanted.includes(kind.strength) {
                 let name = kind.strength.name();
                 let blamed = kind.cycles.iter().filter_map(|steps| blame(steps).next()).collect();
-                let cases = vec![Case::of(kind.cycles.remove(0))];
+                let cases = vec![CycleCase::of(kind.cycles.remove(0))];
                 self.cycles.push(Cycles { name, cases, is_minimal: true, others: kind.cycles, blamed });
             }
         }

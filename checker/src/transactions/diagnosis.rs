@@ -30,7 +30,7 @@ use super::losses::completions;
 use super::observations::step::Objects;
 use super::observations::{NONE, ParsedHistory, Selection};
 use super::phenomena::{Level, Within};
-use super::subhistory::Case;
+use super::subhistory::CycleCase;
 use super::versions::Versions;
 use crate::dynamodb::diagnosis::Diagnoser;
 use crate::verdict::collector::{Findings, KEPT};
@@ -213,7 +213,7 @@ impl Reporter {
         let mut parts = BTreeMap::<String, Cycles>::new();
         let mut undiagnosed = 0;
         for steps in &found.others {
-            let other = part(vec![Case::of(steps.clone())], Vec::new());
+            let other = part(vec![CycleCase::of(steps.clone())], Vec::new());
             match name_of(&other) {
                 None => undiagnosed += 1,
                 name if name == first => {}
@@ -299,7 +299,7 @@ fn unreported(parsed: &ParsedHistory<'_>, cycles: Vec<Cycles>, reported: &[Cycle
         found.blamed.retain(|&culprit| is_new(culprit));
         found.others.retain(|steps| blame(steps).all(is_new));
         if !found.cases.iter().flat_map(|case| blame(&case.steps)).all(is_new) {
-            found.cases = vec![Case::of(found.others.pop()?)];
+            found.cases = vec![CycleCase::of(found.others.pop()?)];
         }
         Some(found)
     };

@@ -19,7 +19,7 @@ use super::cycles::exclusion::Excluded;
 use super::graph::Relation;
 use super::observations::ParsedHistory;
 use super::phenomena::{Phenomenon, Strength, Within};
-use super::subhistory::{Case, Decision, Subhistory};
+use super::subhistory::{CycleCase, Decision, Subhistory};
 use super::versions::Versions;
 use crate::collections::index_sort::IndexSort;
 use crate::verdict::Budget;
@@ -48,7 +48,7 @@ const MINIMIZED: usize = 200;
 pub(crate) struct Refutation {
     pub(crate) strength: Strength,
     /// The most plausible case comes first.
-    pub(crate) cases: Vec<Case>,
+    pub(crate) cases: Vec<CycleCase>,
     /// Whether each transaction was shown to be necessary.
     pub(crate) is_minimal: bool,
 }
@@ -117,7 +117,7 @@ fn brief_budget(budget: &Budget, members: usize) -> Budget {
 
 /// A sort key that puts the most plausible case first. A plausible case has an anti-dependency, keeps writes in order
 /// of invocation, and is short.
-fn implausibility(case: &Case) -> (bool, usize, usize) {
+fn implausibility(case: &CycleCase) -> (bool, usize, usize) {
     // Writes are numbered in order of invocation.
     let inversions = case.assumptions.iter().filter(|(earlier, later)| earlier > later).count();
     (anti_dependencies(case) == 0, inversions, case.steps.len())
@@ -131,7 +131,7 @@ fn decide(history: &Subhistory<'_>, Strength(forbids, within): Strength, budget:
     }
 }
 
-fn anti_dependencies(case: &Case) -> usize {
+fn anti_dependencies(case: &CycleCase) -> usize {
     case.steps.iter().filter(|step| step.label.relation() == Relation::Anti).count()
 }
 

@@ -32,13 +32,13 @@ pub(crate) struct Observation {
 
 /// A cycle that exists if some writes are in a certain order.
 #[derive(Debug, Clone)]
-pub(crate) struct Case {
+pub(crate) struct CycleCase {
     /// Pairs of an earlier and a later write to one key, as indexes into [`ParsedHistory::writes`].
     pub(crate) assumptions: Vec<(u32, u32)>,
     pub(crate) steps: Vec<Step>,
 }
 
-impl Case {
+impl CycleCase {
     /// A cycle that exists in every order.
     pub(crate) fn of(steps: Vec<Step>) -> Self {
         Self { assumptions: Vec::new(), steps }
@@ -56,7 +56,7 @@ impl Case {
 pub(crate) enum Decision {
     Satisfied,
     /// Every version order satisfies the assumptions of one of these cases.
-    Refuted(Vec<Case>),
+    Refuted(Vec<CycleCase>),
     /// The budget ran out.
     Unknown,
 }
@@ -143,12 +143,12 @@ impl<'s> Subhistory<'s> {
 
     /// Converts a cycle of edges to a case, given pairs of an earlier and a later version. Node `n` and node
     /// `n + members.len()` both belong to member `n`.
-    pub(crate) fn case(&self, cycle: &[Edge], order: impl IntoIterator<Item = (u32, u32)>) -> Case {
+    pub(crate) fn case(&self, cycle: &[Edge], order: impl IntoIterator<Item = (u32, u32)>) -> CycleCase {
         let edges = cycle.iter().filter(|edge| edge.label.relation() != Relation::On);
         let source = |edge: &Edge| self.members[edge.from as usize % self.members.len()];
         let step = |(edge, next)| Step { from: source(edge), to: source(next), label: edge.label };
         let write = |version: u32| self.versions[version as usize].write;
-        Case {
+        CycleCase {
             assumptions: order.into_iter().map(|(earlier, later)| (write(earlier), write(later))).collect(),
             steps: edges.clone().zip(edges.cycle().skip(1)).map(step).collect(),
         }

@@ -17,12 +17,12 @@ use crate::transactions::observations::atom::Atom;
 use crate::transactions::observations::step::Objects;
 use crate::transactions::observations::{ParsedHistory, Write};
 use crate::transactions::phenomena::{Level, Phenomenon, Strength, Within};
-use crate::transactions::subhistory::Case;
+use crate::transactions::subhistory::CycleCase;
 
 /// A violation that follows from a lost write.
 pub(crate) enum Symptom<'a> {
     DirectAnomaly(DirectAnomaly),
-    Cycle(&'a Cycles, Cow<'a, [Case]>),
+    Cycle(&'a Cycles, Cow<'a, [CycleCase]>),
 }
 
 /// The reads and writes to remove before the history is analyzed again.
@@ -186,7 +186,7 @@ fn symptoms<'a>(
             for write in victims(parsed, losses, steps) {
                 symptoms
                     .entry(write)
-                    .or_insert_with(|| Symptom::Cycle(found, vec![Case::of(steps.clone())].into()));
+                    .or_insert_with(|| Symptom::Cycle(found, vec![CycleCase::of(steps.clone())].into()));
             }
         }
     }

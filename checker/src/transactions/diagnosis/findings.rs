@@ -14,7 +14,7 @@ use crate::transactions::direct_anomalies::DirectAnomaly;
 use crate::transactions::graph::Relation;
 use crate::transactions::losses::Missing;
 use crate::transactions::phenomena::Level;
-use crate::transactions::subhistory::Case;
+use crate::transactions::subhistory::CycleCase;
 
 /// The evidence about a violation in which a read misses some writes. `is_gone` says that one of those writes
 /// disappeared for good.
@@ -98,7 +98,7 @@ fn is_one_late_read(steps: &[Step]) -> bool {
 fn cycle(
     prover: Prover<'_>,
     found: &Cycles,
-    cases: &[Case],
+    cases: &[CycleCase],
     unseen: Option<u32>,
 ) -> (Anomaly, IsolationFacts) {
     let (anomaly, cycle) = prover.cycle(found.name, cases);

@@ -12,7 +12,7 @@ use crate::transactions::direct_anomalies::DirectAnomaly;
 use crate::transactions::graph::Relation;
 use crate::transactions::observations::step::Objects;
 use crate::transactions::observations::{NONE, ParsedHistory, Read};
-use crate::transactions::subhistory::Case;
+use crate::transactions::subhistory::CycleCase;
 use crate::transactions::versions::Versions;
 use crate::transactions::versions::lists::Lists;
 
@@ -140,7 +140,7 @@ impl Prover<'_> {
 
     /// The proof and the facts of transactions that have a cycle in every version order. The dependencies are those of the
     /// first case.
-    pub(crate) fn cycle(&self, name: &str, cases: &[Case]) -> (Anomaly, Cycle) {
+    pub(crate) fn cycle(&self, name: &str, cases: &[CycleCase]) -> (Anomaly, Cycle) {
         let mut anomaly = Anomaly::claim(name, &[]);
         let mut cycle = Cycle { transactions: Vec::new(), cases: Vec::new(), case_count: cases.len() };
         let mut seen = FxHashSet::default();
@@ -170,7 +170,7 @@ impl Prover<'_> {
         (anomaly, cycle)
     }
 
-    fn edge(&self, step: Step, case: &Case) -> Option<Edge> {
+    fn edge(&self, step: Step, case: &CycleCase) -> Option<Edge> {
         let (before, after) = (self.op(step.from), self.op(step.to));
         Some(match step.label.relation() {
             Relation::Write => match (self.assumed(step, case), self.versions) {
@@ -197,7 +197,7 @@ impl Prover<'_> {
     }
 
     /// The assumed pairs of writes to a step's key in which the step's target wrote the later one.
-    fn overwritten(&self, step: Step, case: &Case) -> impl Iterator<Item = (u32, u32)> {
+    fn overwritten(&self, step: Step, case: &CycleCase) -> impl Iterator<Item = (u32, u32)> {
         case.assumptions.iter().copied().filter(move |&(_, later)| {
             let later = self.parsed.writes[later as usize];
             later.by == step.to && later.key == step.label.key()
@@ -205,7 +205,7 @@ impl Prover<'_> {
     }
 
     /// A write-write dependency that a case assumes.
-    fn assumed(&self, step: Step, case: &Case) -> Option<Edge> {
+    fn assumed(&self, step: Step, case: &CycleCase) -> Option<Edge> {
         let mut pairs = self.overwritten(step, case);
         let (earlier, later) =
             pairs.find(|&(earlier, _)| self.parsed.writes[earlier as usize].by == step.from)?;
@@ -239,7 +239,7 @@ impl Prover<'_> {
     }
 
     /// The read and the write of an anti-dependency.
-    fn missed(&self, step: Step, case: &Case) -> Option<(&Read, u32)> {
+    fn missed(&self, step: Step, case: &CycleCase) -> Option<(&Read, u32)> {
         let assumed = self.overwritten(step, case).find_map(|(earlier, later)| {
             let (earlier, mut reads) =
                 (self.parsed.writes[earlier as usize], self.parsed.reads_of(step.from).iter());

@@ -20,7 +20,7 @@ use crate::transactions::cycles::search::{Exhausted, Step};
 use crate::transactions::graph::{Edge, Edges, Label, Relation};
 use crate::transactions::observations::NONE;
 use crate::transactions::phenomena::Within;
-use crate::transactions::subhistory::{Case, Decision, Observation, Subhistory};
+use crate::transactions::subhistory::{CycleCase, Decision, Observation, Subhistory};
 use crate::verdict::Budget;
 
 /// A read, and another version of its key whose writer is visible to the reader.
@@ -111,13 +111,13 @@ pub(crate) fn decide(history: &Subhistory<'_>, is_causal: bool, budget: &Budget)
     let used = || cycle.iter().filter_map(|&id| Some(inferences[(id as usize).checked_sub(known)?]));
     let edges: Vec<Edge> = cycle.iter().map(|&id| dag.edges[id as usize]).collect();
     dag.truncate(known);
-    let mut cases: Vec<Case> = used().map(|inference| missed(history, &mut dag, inference)).collect();
+    let mut cases: Vec<CycleCase> = used().map(|inference| missed(history, &mut dag, inference)).collect();
     cases.push(history.case(&edges, used().map(|(read, earlier)| (earlier, read.version))));
     Decision::Refuted(cases)
 }
 
 /// The cycle that exists if an inference is false: the read missed a visible write.
-fn missed(history: &Subhistory<'_>, dag: &mut Dag, (read, visible): Inference) -> Case {
+fn missed(history: &Subhistory<'_>, dag: &mut Dag, (read, visible): Inference) -> CycleCase {
     let writer = history.writer(visible);
     let path = dag.path(writer, read.reader, |_| 1);
     let mut cycle: Vec<Edge> = path.iter().map(|&id| dag.edges[id as usize]).collect();
