@@ -7,7 +7,7 @@ use growler_results::run::RunError;
 use growler_workloads::internal::Kind;
 
 use super::finding::Finding;
-use super::gate::{Case, Gate};
+use super::gate::{DeviationCase, Gate};
 use super::search::{Experiment, Search};
 use super::test_report::Test;
 use crate::terminal::counted;
@@ -15,7 +15,7 @@ use crate::terminal::counted;
 pub(super) fn notes(search: &Search<'_>) -> Vec<String> {
     let gate = search.experiment.gate;
     let mut notes = vec![format!("the baseline has {}", counted(gate.known.len(), "known finding"))];
-    for Case { kind, shape } in gate.known.keys().filter(|case| is_fixed(search, case)) {
+    for DeviationCase { kind, shape } in gate.known.keys().filter(|case| is_fixed(search, case)) {
         notes.push(format!("{kind} no longer fails {shape}; --baseline-update removes it"));
     }
     for (number, finding) in (1..).zip(&search.findings) {
@@ -27,7 +27,7 @@ pub(super) fn notes(search: &Search<'_>) -> Vec<String> {
 }
 
 /// A test that is set aside no longer shows whether its finding is fixed.
-fn is_fixed(search: &Search<'_>, case: &Case) -> bool {
+fn is_fixed(search: &Search<'_>, case: &DeviationCase) -> bool {
     let Experiment { schedule, roster, gate, .. } = &search.experiment;
     let mut set_aside = roster.failed_tests().filter(|test| roster.is_set_aside(test)).filter_map(Test::name);
     let is_hidden =
@@ -41,7 +41,7 @@ pub(super) fn absent(search: &Search<'_>, kinds: &[&Kind]) -> Option<String> {
     let selected =
         search.experiment.gate.known.keys().filter(|case| kinds.iter().any(|kind| kind.name == case.kind));
     let absent: Vec<_> = selected.filter(|case| !shapes.contains_key(&case.shape)).collect();
-    let Case { kind, shape } = absent.first()?;
+    let DeviationCase { kind, shape } = absent.first()?;
 
     let findings = counted(absent.len(), "known finding");
     Some(format!(
@@ -112,7 +112,7 @@ pub(super) fn update(path: &Path, search: &Search<'_>, kinds: &[&Kind]) -> Resul
     let mut changes = String::new();
     BaselineFile::update(path, |file| {
         let before = file.app.len();
-        file.app.retain(|known| !Case::read(known).is_some_and(|case| is_fixed(search, &case)));
+        file.app.retain(|known| !DeviationCase::read(known).is_some_and(|case| is_fixed(search, &case)));
         let kept = file.app.len();
 
         for finding in search.findings.iter().filter(|finding| finding.is_recorded(gate)) {
@@ -140,14 +140,14 @@ fn has_latest_kinds(kinds: &[&Kind]) -> bool {
 }
 
 fn add(baseline: &mut Vec<KnownFinding>, finding: &Finding, gate: &Gate) {
-    let Some(Case { kind, shape }) = &finding.case else { return };
+    let Some(DeviationCase { kind, shape }) = &finding.case else { return };
 
     // A crash names no test, and hides which of them fail.
     let has_crashed = finding.tests.contains(&Test::Command);
     let names: Vec<_> = finding.tests.iter().filter_map(Test::name).filter(|_| !has_crashed).collect();
     let full_names = names.iter().map(|name| name.full.clone());
 
-    match baseline.iter_mut().find(|known| Case::read(known) == finding.case) {
+    match baseline.iter_mut().find(|known| DeviationCase::read(known) == finding.case) {
         Some(known) if gate.has_junit && has_crashed => known.tests.clear(),
         Some(known) => {
             // A name without its suites would also accept another test.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use growler_results::internal::{FindingStatus, Tally};
 
-use super::gate::{Case, Gate, Standing};
+use super::gate::{DeviationCase, Gate, Standing};
 use super::run::Run;
 use super::test_report::Test;
 
@@ -16,7 +16,7 @@ pub(super) struct Finding {
     pub(super) with: Tally,
     pub(super) without: Tally,
     /// The case that is blamed.
-    pub(super) case: Option<Case>,
+    pub(super) case: Option<DeviationCase>,
     /// The tests that it fails. The run has their failures.
     pub(super) tests: BTreeSet<Test>,
 }

@@ -12,12 +12,12 @@ use super::test_report::{Test, TestName, TestReport};
 
 /// A kind of deviation on a shape. It has at most one finding.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub(super) struct Case {
+pub(super) struct DeviationCase {
     pub(super) kind: &'static str,
     pub(super) shape: Arc<Shape>,
 }
 
-impl Case {
+impl DeviationCase {
     pub(super) fn of(rule: &Rule) -> Self {
         Self { kind: rule.effect.kind().name, shape: Arc::clone(&rule.shape) }
     }
@@ -35,7 +35,8 @@ impl Case {
 
 /// Whether a rule has an effect of the other's kind, on the same calls.
 pub(super) fn is_variant(rule: &Rule, other: &Rule) -> bool {
-    Case::of(rule) == Case::of(other) && (other.filter.is_none() || rule.filter == other.filter)
+    DeviationCase::of(rule) == DeviationCase::of(other)
+        && (other.filter.is_none() || rule.filter == other.filter)
 }
 
 /// What a rule's failure would mean. Rules are tried in this order.
@@ -53,7 +54,7 @@ pub(super) enum Standing {
 pub(crate) struct Gate {
     pub(super) allowed: Vec<Allowance>,
     /// The tests that each known case fails. If there is none, any may.
-    pub(super) known: BTreeMap<Case, BTreeSet<String>>,
+    pub(super) known: BTreeMap<DeviationCase, BTreeSet<String>>,
     /// The tests that the baseline sets aside.
     pub(super) set_aside: BTreeSet<String>,
     /// The exit codes that those gave their commands.
@@ -79,7 +80,7 @@ impl Gate {
         gate.exit_codes.clone_from(&baseline.app_exit_codes);
         gate.not_run.clone_from(&baseline.app_not_run);
         for finding in &baseline.app {
-            let Some(case) = Case::read(finding) else { continue };
+            let Some(case) = DeviationCase::read(finding) else { continue };
             gate.known.entry(case).or_default().extend(finding.tests.iter().filter(|_| has_junit).cloned());
         }
         gate
@@ -91,7 +92,7 @@ impl Gate {
         let mut gate = Self { full_names, ..self.clone() };
         for (case, tests) in self.known.iter().filter(|(case, _)| !survey.calls.contains_key(&case.shape)) {
             for shape in survey.calls.keys().filter(|shape| shape.resembles(&case.shape)) {
-                let alike = Case { kind: case.kind, shape: Arc::clone(shape) };
+                let alike = DeviationCase { kind: case.kind, shape: Arc::clone(shape) };
                 gate.known.remove(case);
                 gate.known.entry(alike).or_default().extend(tests.iter().cloned());
             }
@@ -112,7 +113,7 @@ impl Gate {
     }
 
     pub(super) fn standing(&self, rule: &Rule) -> Standing {
-        match self.known.get(&Case::of(rule)) {
+        match self.known.get(&DeviationCase::of(rule)) {
             _ if self.allows(rule) => Standing::Accepted,
             None => Standing::New,
             Some(_) if self.is_update => Standing::Accepted,
@@ -123,7 +124,7 @@ impl Gate {
 
     /// Whether the baseline lets this rule fail this test. Where it lists tests, a failure that names none is new.
     pub(super) fn lists(&self, rule: &Rule, test: &Test) -> bool {
-        let Some(tests) = self.known.get(&Case::of(rule)) else { return false };
+        let Some(tests) = self.known.get(&DeviationCase::of(rule)) else { return false };
         tests.is_empty() || test.name().is_some_and(|name| self.is_listed(name, tests))
     }
 

@@ -20,7 +20,7 @@ pub(super) use self::entry::{Outcome, SAMPLING_ROUNDS};
 
 use self::entry::{Entry, RETRIES_MAX};
 use super::batch::{Batch, RETRIES_TOLERATED};
-use super::gate::{Case, Gate, Standing, is_variant};
+use super::gate::{DeviationCase, Gate, Standing, is_variant};
 use super::run::Run;
 
 /// A rule is given up after so many runs that did not reach it. Others may have changed the program's path.
@@ -37,7 +37,7 @@ pub(super) struct Schedule<'s> {
     pub(super) survey: &'s Survey,
     entries: Vec<Entry>,
     /// The cases that have a finding.
-    set_aside: HashSet<Case>,
+    set_aside: HashSet<DeviationCase>,
     /// The most retries in a run.
     budget: usize,
     /// Whether a run has had too many.
@@ -61,9 +61,9 @@ impl<'s> Schedule<'s> {
         for target in targets {
             let rule = &target.rule;
             let standing = gate.standing(rule);
-            let is_new_case = cases.insert(Case::of(rule));
-            let is_new_call = calls.insert((Case::of(rule), rule.filter.clone()));
-            let is_new_effect = effects.insert((Case::of(rule), rule.effect));
+            let is_new_case = cases.insert(DeviationCase::of(rule));
+            let is_new_call = calls.insert((DeviationCase::of(rule), rule.filter.clone()));
+            let is_new_effect = effects.insert((DeviationCase::of(rule), rule.effect));
 
             let rank = (standing, !is_new_case, !is_new_call && !is_new_effect, rule.effect.is_transient());
             ranked.push((rank, Entry::new(target, standing)));
@@ -248,25 +248,25 @@ impl<'s> Schedule<'s> {
     }
 
     /// The fewest complete rounds of any calls that are sampled, and their case.
-    pub(super) fn least_sampled(&self) -> Option<(usize, &Case)> {
+    pub(super) fn least_sampled(&self) -> Option<(usize, &DeviationCase)> {
         let sampled =
             self.entries.iter().filter(|entry| entry.rounds > 0 && !self.set_aside.contains(&entry.case));
         sampled.map(|entry| (entry.rounds + usize::from(entry.left.is_empty()), &entry.case)).min()
     }
 
     /// Tries no further rule of this case.
-    pub(super) fn set_aside(&mut self, case: Case) {
+    pub(super) fn set_aside(&mut self, case: DeviationCase) {
         self.set_aside.insert(case);
     }
 
-    pub(super) fn restore(&mut self, case: &Case) {
+    pub(super) fn restore(&mut self, case: &DeviationCase) {
         self.set_aside.remove(case);
     }
 
     /// Makes the other rules of a finding's case a gap until they are tried. Its variants will fail too, so they go last,
     /// where they hide no other failure.
     pub(super) fn require_rest(&mut self, blamed: &Rule) {
-        let case = Case::of(blamed);
+        let case = DeviationCase::of(blamed);
         for entry in self.entries.iter_mut().filter(|entry| entry.case == case) {
             entry.is_required = true;
             if is_variant(&entry.target.rule, blamed) {
@@ -276,7 +276,7 @@ impl<'s> Schedule<'s> {
     }
 
     /// Whether all of its rules have been tried, and none has failed.
-    pub(super) fn has_passed(&self, case: &Case) -> bool {
+    pub(super) fn has_passed(&self, case: &DeviationCase) -> bool {
         let mut entries = self.entries.iter().filter(|entry| entry.case == *case).peekable();
         entries.peek().is_some()
             && !self.set_aside.contains(case)
@@ -292,7 +292,7 @@ impl<'s> Schedule<'s> {
 
     /// The untested cases that could have a new finding.
     pub(super) fn gaps(&self) -> Gaps {
-        let mut cases: BTreeMap<&Case, Vec<&Entry>> = BTreeMap::new();
+        let mut cases: BTreeMap<&DeviationCase, Vec<&Entry>> = BTreeMap::new();
         let untested = self.untested().filter(|entry| entry.standing <= Standing::KnownByTests);
         let unfinished = self.waiting().filter(|entry| entry.may_fail_unlisted_test());
         for entry in untested.chain(unfinished) {
@@ -371,11 +371,11 @@ impl<'s> Schedule<'s> {
 /// The cases without a result.
 #[derive(Debug, Default)]
 pub(super) struct Gaps {
-    pub(super) untried: Vec<Case>,
+    pub(super) untried: Vec<DeviationCase>,
     /// About how many more runs would try those.
     pub(super) runs: usize,
     /// Their requests did not come again.
-    pub(super) unreached: Vec<Case>,
+    pub(super) unreached: Vec<DeviationCase>,
     /// They depend on timing or on random data: both clean runs had the shape, but only one allowed the kind.
-    pub(super) irregular: Vec<Case>,
+    pub(super) irregular: Vec<DeviationCase>,
 }

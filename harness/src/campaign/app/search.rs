@@ -29,7 +29,7 @@ use self::flakiness::{add_controls, recheck_if_flaky};
 use self::isolation::Isolation;
 use self::trial::Source;
 use super::finding::Finding;
-use super::gate::{Case, Standing};
+use super::gate::{DeviationCase, Standing};
 use super::run::{Run, suspicion};
 use super::runner::Stop;
 use super::schedule::Outcome;
@@ -107,7 +107,7 @@ impl<'s> Search<'s> {
 
         for name in names.into_iter().cloned().collect::<Vec<_>>() {
             let test = Test::Named(name.clone());
-            let Some(case) = self.experiment.crash_behind(&test).map(Case::of) else { continue };
+            let Some(case) = self.experiment.crash_behind(&test).map(DeviationCase::of) else { continue };
 
             let mut crashes = self.findings.iter_mut().filter(|found| found.tests.contains(&Test::Command));
             if let Some(finding) = crashes.find(|found| found.case.as_ref() == Some(&case)) {
@@ -255,7 +255,7 @@ impl<'s> Search<'s> {
         Ok(())
     }
 
-    fn confirmed_cases(&self) -> Vec<Case> {
+    fn confirmed_cases(&self) -> Vec<DeviationCase> {
         let confirmed = self.findings.iter().filter(|finding| finding.status == FindingStatus::Confirmed);
         confirmed.filter_map(|finding| finding.case.clone()).collect()
     }
@@ -263,7 +263,9 @@ impl<'s> Search<'s> {
     fn questions(&self, inquiry: &Inquiry) -> Vec<Question> {
         let gate = self.experiment.gate;
         let needs_proof = |rule: &Rule, test: &Test| {
-            !gate.allows(rule) && !gate.lists(rule, test) && !inquiry.proven.contains(&Case::of(rule))
+            !gate.allows(rule)
+                && !gate.lists(rule, test)
+                && !inquiry.proven.contains(&DeviationCase::of(rule))
         };
 
         let mut questions = inquiry.evidence.questions(&needs_proof);
@@ -370,7 +372,8 @@ impl<'s> Search<'s> {
         let cases: Vec<_> = violations.filter_map(|finding| finding.case.as_ref()).collect();
 
         let mut suspects = failure.journal.applied.iter().filter(|applied| suspicion(applied) > 0).peekable();
-        suspects.peek().is_some() && suspects.all(|applied| cases.contains(&&Case::of(&applied.hit.rule)))
+        suspects.peek().is_some()
+            && suspects.all(|applied| cases.contains(&&DeviationCase::of(&applied.hit.rule)))
     }
 
     /// Adds a finding that has a cause, or its tests to the confirmed one of its case.
@@ -391,7 +394,7 @@ impl<'s> Search<'s> {
 struct Inquiry {
     evidence: Evidence,
     /// The cases that had a finding before. Their further tests need no repeats.
-    proven: Vec<Case>,
+    proven: Vec<DeviationCase>,
 }
 
 fn only_rule(lead: &Lead) -> Option<usize> {

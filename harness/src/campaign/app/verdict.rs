@@ -5,7 +5,7 @@ use std::time::Duration;
 use growler_results::internal::{AppFile, FindingStatus};
 use growler_results::verdict::Verdict;
 
-use super::gate::Case;
+use super::gate::DeviationCase;
 use super::runner::Stop;
 use super::schedule::Gaps;
 use crate::terminal::counted;
@@ -103,8 +103,8 @@ fn has(file: &AppFile, status: FindingStatus) -> bool {
     file.findings.iter().any(|finding| finding.status == status && !finding.allowed)
 }
 
-fn untested(cases: &[Case]) -> String {
-    let example = cases.first().map(|Case { kind, shape }| format!(", such as {kind} for {shape}"));
+fn untested(cases: &[DeviationCase]) -> String {
+    let example = cases.first().map(|DeviationCase { kind, shape }| format!(", such as {kind} for {shape}"));
     format!("{} of kind and shape{}", counted(cases.len(), "untested pair"), example.unwrap_or_default())
 }
 

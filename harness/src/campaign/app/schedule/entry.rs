@@ -2,7 +2,7 @@
 
 use growler_workloads::internal::{Effect, Rule, Survey, Target};
 
-use super::super::gate::{Case, Standing};
+use super::super::gate::{DeviationCase, Standing};
 use super::super::run::Run;
 
 /// The most retries in any run.
@@ -40,7 +40,7 @@ enum Reach {
 
 pub(super) struct Entry {
     pub(super) target: Target,
-    pub(super) case: Case,
+    pub(super) case: DeviationCase,
     pub(super) standing: Standing,
     /// The twins that have not had the effect.
     pub(super) left: Vec<u32>,
@@ -61,7 +61,7 @@ pub(super) struct Entry {
 impl Entry {
     pub(super) fn new(target: Target, standing: Standing) -> Self {
         Self {
-            case: Case::of(&target.rule),
+            case: DeviationCase::of(&target.rule),
             left: target.possible.clone(),
             target,
             standing,

@@ -13,7 +13,7 @@ use growler_workloads::internal::{Applied, Rule, load};
 
 use super::super::batch::{RETRIES_TOLERATED, Retries, causes_retry};
 use super::super::finding::Finding;
-use super::super::gate::{Case, is_variant};
+use super::super::gate::{DeviationCase, is_variant};
 use super::super::run::{Run, suspicion};
 use super::super::test_report::Test;
 use super::experiment::Experiment;
@@ -425,7 +425,7 @@ impl Evidence {
             run: simplest.run.with_only(std::slice::from_ref(blamed)),
             with: Tally { runs: count, failed: count },
             without: Tally { runs: u32::try_from(self.controls()).unwrap_or(u32::MAX), failed: 0 },
-            case: Some(Case::of(blamed)),
+            case: Some(DeviationCase::of(blamed)),
             tests: BTreeSet::from([test.clone()]),
         };
         let variants = (0..self.rules.len()).filter(|&other| is_variant(&self.rules[other], blamed));

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use growler_workloads::internal::{Effect, Rule};
 
 use super::super::finding::Finding;
-use super::super::gate::{Case, Gate, Standing, is_variant};
+use super::super::gate::{DeviationCase, Gate, Standing, is_variant};
 use super::super::roster::Roster;
 use super::super::run::Run;
 use super::super::runner::Stop;
@@ -76,11 +76,12 @@ impl<'s> Experiment<'s> {
     /// Decides what is left to try of a confirmed finding's case.
     pub(super) fn note_finding(&mut self, finding: &Finding) {
         let rules = finding.run.rules();
-        let blamed = rules.iter().find(|rule| Some(Case::of(rule)) == finding.case).or(rules.first());
+        let blamed =
+            rules.iter().find(|rule| Some(DeviationCase::of(rule)) == finding.case).or(rules.first());
         let Some(blamed) = blamed else { return };
         self.causes.extend(finding.tests.iter().map(|test| (blamed.clone(), test.clone())));
 
-        let case = Case::of(blamed);
+        let case = DeviationCase::of(blamed);
         let is_allowed = finding.is_allowed(self.gate);
         // The other calls of a known shape may still fail a new test.
         let may_fail_new_test = is_allowed && self.gate.standing(blamed) == Standing::KnownByTests;
@@ -94,7 +95,8 @@ impl<'s> Experiment<'s> {
 
         // The same handler gets both cancellations, so it is reported once.
         if blamed.effect == Effect::Conflict && !is_allowed {
-            self.schedule.set_aside(Case { kind: Effect::CancelledForThrottling.kind().name, ..case });
+            self.schedule
+                .set_aside(DeviationCase { kind: Effect::CancelledForThrottling.kind().name, ..case });
         }
     }
 
@@ -122,9 +124,9 @@ impl<'s> Experiment<'s> {
             return self.gate.standing(rule) == Standing::KnownByTests;
         }
 
-        let case = Case::of(rule);
+        let case = DeviationCase::of(rule);
         let mut causes = self.causes.iter().filter(|(_, test)| test.name().is_some());
-        !self.gate.allows(rule) && causes.any(|(cause, _)| Case::of(cause) == case)
+        !self.gate.allows(rule) && causes.any(|(cause, _)| DeviationCase::of(cause) == case)
     }
 
     /// Whether a run shows all that is needed of its rules. A test that one rule is known to fail says nothing of the others.

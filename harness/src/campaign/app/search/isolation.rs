@@ -11,7 +11,7 @@ use growler_workloads::internal::{Effect, Rule, load};
 
 use super::super::batch::{RETRIES_TOLERATED, causes_retry};
 use super::super::finding::Finding;
-use super::super::gate::{Case, Standing};
+use super::super::gate::{DeviationCase, Standing};
 use super::super::run::{Run, suspicion};
 use super::super::runner::Stop;
 use super::super::schedule::SAMPLING_ROUNDS;
@@ -277,7 +277,7 @@ impl<'i, 's> Isolation<'i, 's> {
         }
 
         self.finding.status = if is_confirmed { FindingStatus::Confirmed } else { FindingStatus::Flaky };
-        self.finding.case = (self.finding.without.failed == 0).then(|| Case::of(blamed));
+        self.finding.case = (self.finding.without.failed == 0).then(|| DeviationCase::of(blamed));
         Ok(())
     }
 

@@ -9,7 +9,7 @@ use growler_results::internal::{FindingStatus, Tally};
 use growler_workloads::internal::Rule;
 
 use super::super::finding::Finding;
-use super::super::gate::Case;
+use super::super::gate::DeviationCase;
 use super::super::run::Run;
 use super::super::runner::Stop;
 use super::super::test_report::Test;
@@ -31,7 +31,7 @@ pub(super) fn suspects(experiment: &Experiment<'_>, test: &Test, failure: &Run) 
 }
 
 fn tally(experiment: &Experiment<'_>, rule: &Rule, test: &Test) -> Tally {
-    experiment.log.with_empty_page(&Case::of(rule), test)
+    experiment.log.with_empty_page(&DeviationCase::of(rule), test)
 }
 
 /// A test that fails without the page is flaky, unless it has another cause.
@@ -66,7 +66,7 @@ pub(super) fn pursue(
         run: failure.with_only(&rules),
         with: tally(experiment, first, test),
         without: Tally { runs: experiment.roster.controls(), failed: 0 },
-        case: (rules.len() == 1).then(|| Case::of(first)),
+        case: (rules.len() == 1).then(|| DeviationCase::of(first)),
         tests: BTreeSet::from([test.clone()]),
     }))
 }

@@ -9,7 +9,7 @@ use std::rc::Rc;
 use growler_results::internal::Tally;
 use growler_workloads::internal::Rule;
 
-use super::super::gate::{Case, is_variant};
+use super::super::gate::{DeviationCase, is_variant};
 use super::super::roster::Roster;
 use super::super::run::Run;
 use super::super::test_report::Test;
@@ -25,7 +25,7 @@ struct LoggedRun {
     /// Kept only if a test failed.
     rules: Vec<Rule>,
     /// The cases of the empty pages at which the application stopped.
-    empty_pages: BTreeSet<Case>,
+    empty_pages: BTreeSet<DeviationCase>,
     /// With those that are set aside.
     failed: BTreeSet<Test>,
     not_run: BTreeSet<Test>,
@@ -50,14 +50,14 @@ impl RunLog {
 
         self.entries.push(LoggedRun {
             rules: if failed.is_empty() { Vec::new() } else { run.rules() },
-            empty_pages: pages.iter().map(Case::of).collect(),
+            empty_pages: pages.iter().map(DeviationCase::of).collect(),
             failed,
             not_run: roster.not_run(run),
         });
     }
 
     /// How a test fared in the runs in which the application stopped at an empty page of this case.
-    pub(super) fn with_empty_page(&self, case: &Case, test: &Test) -> Tally {
+    pub(super) fn with_empty_page(&self, case: &DeviationCase, test: &Test) -> Tally {
         let mut tally = Tally::default();
         for entry in self.entries.iter().filter(|entry| entry.empty_pages.contains(case)) {
             tally.runs += u32::from(!entry.not_run.contains(test));
