@@ -29,7 +29,7 @@ struct View {
 }
 
 /// The item of a finding, and the read of the index that contradicts the table.
-struct Case<'h> {
+struct IndexFinding<'h> {
     key: String,
     read: &'h Operation<'h>,
     /// The values of the item's entries in that read.
@@ -51,7 +51,7 @@ pub(super) fn draw(subject: Subject<'_>, facts: &IndexFacts) -> Option<Diagram> 
         facts.rule.states().iter().map(|state| find(subject, state.operation)).collect::<Option<_>>()?;
     let on_item: Vec<_> = operations.iter().filter(|op| op.key() == subject.anomaly.key.as_ref()).collect();
     let writes = on_item.iter().copied().filter(|op| is_write(op) && op.outcome() != Outcome::Fail).collect();
-    let case = Case { entries: entries(read, &key), key, read, cited, writes };
+    let case = IndexFinding { entries: entries(read, &key), key, read, cited, writes };
     let (predicate, expected, decisive) = case.violation(&facts.rule)?;
 
     let table = case.table_lane(&on_item);
@@ -94,7 +94,7 @@ fn value<'h>(operation: &Operation<'h>) -> &'h Value {
     if is_write(operation) { operation.argument() } else { operation.result().unwrap_or(&Value::Null) }
 }
 
-impl<'h> Case<'h> {
+impl<'h> IndexFinding<'h> {
     fn index_key(&self, value: &Value) -> Option<&'static str> {
         index_key(&self.key, value.as_i64()?)
     }
