@@ -51,11 +51,11 @@ pub(super) type Located<'a> = (&'a Operation<'a>, Pages, Violation);
 fn marked<'a>(
     subject: Subject<'a>,
     read: Op,
-    violation: &dyn Fn(Case<'_>) -> Option<Violation>,
+    violation: &dyn Fn(PageFinding<'_>) -> Option<Violation>,
 ) -> Option<Located<'a>> {
     let read = find(subject, read).filter(|read| is_paged(read))?;
     let pages = Pages::of(read, subject.contents.operations)?;
-    let violation = violation(Case { subject, read, pages: &pages })?;
+    let violation = violation(PageFinding { subject, read, pages: &pages })?;
     Some((read, pages, violation))
 }
 
@@ -83,13 +83,13 @@ pub(super) fn of_diagnosis(subject: Subject<'_>) -> Option<Located<'_>> {
 
 /// A finding and its read.
 #[derive(Clone, Copy)]
-struct Case<'a> {
+struct PageFinding<'a> {
     subject: Subject<'a>,
     read: &'a Operation<'a>,
     pages: &'a Pages,
 }
 
-impl Case<'_> {
+impl PageFinding<'_> {
     /// Describes the violation of `rule` by the call at index `call` of the operation's calls.
     fn broken(&self, rule: &PageRule, call: usize) -> Option<Violation> {
         let (at, page) = self.pages.of_call(call)?;
