@@ -33,7 +33,7 @@ pub(super) struct Contradiction {
 }
 
 /// A finding and the operations of its picture.
-struct Case<'a, 'h> {
+struct PicturedFinding<'a, 'h> {
     anomaly: &'a Anomaly,
     kind: &'a str,
     /// The finding's key for use in a sentence: `k7`, or `the item` if it has none.
@@ -52,7 +52,7 @@ pub(super) fn describe(
     story: &Story<'_>,
 ) -> Option<Contradiction> {
     let all = || story.steps.iter().map(|step| step.op);
-    let case = Case {
+    let case = PicturedFinding {
         anomaly,
         kind: &anomaly.kind,
         key: anomaly.key.as_ref().map_or_else(|| "the item".to_owned(), |key| short(&key.to_string())),
@@ -107,7 +107,7 @@ impl Contradiction {
     }
 }
 
-impl<'h> Case<'_, 'h> {
+impl<'h> PicturedFinding<'_, 'h> {
     fn get(&self, index: u64) -> Option<&Operation<'h>> {
         self.all.iter().find(|op| op.index == index)
     }
