@@ -23,7 +23,7 @@ use growler_checker::finding::Facts;
 use growler_checker::verdict::Anomaly;
 
 use self::bug_report::BugReport;
-use self::case::Case;
+use self::case::ReproCase;
 use crate::files::contents::{ReportError, results_of};
 use crate::files::exchanges::{ExchangesFile, FindingExchanges, of_finding};
 use crate::files::run::{RunError, RunFolder, io_error, replace_file};
@@ -117,9 +117,9 @@ impl<'r> Source<'r> {
         of_finding(self.exchanges.as_ref(), &self.results, number, anomaly)
     }
 
-    fn case(&self, number: usize, anomaly: &Anomaly) -> Result<Case, &'static str> {
+    fn case(&self, number: usize, anomaly: &Anomaly) -> Result<ReproCase, &'static str> {
         let set_up = self.exchanges.as_ref().map_or(&[][..], |file| &file.set_up);
-        Case::derive(anomaly, self.exchanges_of(number, anomaly)?, set_up, &self.test)
+        ReproCase::derive(anomaly, self.exchanges_of(number, anomaly)?, set_up, &self.test)
     }
 
     fn facts(&self, anomaly: &Anomaly) -> &Facts {

@@ -7,7 +7,7 @@ use growler_checker::internal::{CollectTree, IndexSort};
 use growler_checker::promise;
 use growler_checker::verdict::Anomaly;
 
-use super::case::{Case, Oracle};
+use super::case::{Oracle, ReproCase};
 use crate::analysis::finding_context::Situation;
 use crate::files::contents::Contents;
 use crate::files::exchanges::body::layout;
@@ -31,7 +31,7 @@ pub(super) struct BugReport<'a> {
     pub(super) anomaly: &'a Anomaly,
     pub(super) test: &'a TestFile,
     pub(super) exchanges: Result<&'a FindingExchanges, &'static str>,
-    pub(super) case: Option<Case>,
+    pub(super) case: Option<ReproCase>,
     /// The counterexample of a finding of the check `api`.
     pub(super) story: Option<ApiStory>,
 }

@@ -30,7 +30,7 @@ pub(super) enum Oracle {
 }
 
 #[derive(Debug)]
-pub(super) struct Case {
+pub(super) struct ReproCase {
     pub(super) oracle: Oracle,
     /// The parameters of `CreateTable`.
     pub(super) table: Value,
@@ -45,7 +45,7 @@ pub(super) struct Case {
     pub(super) exact_cursor: bool,
 }
 
-impl Case {
+impl ReproCase {
     /// Derives the case from a finding's exchanges and those of the run's `set_up`. The error says why there can be no
     /// script.
     pub(super) fn derive(

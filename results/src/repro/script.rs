@@ -53,7 +53,7 @@ use std::fmt::Write as _;
 use growler_checker::verdict::Anomaly;
 use serde_json::{Value, json};
 
-use super::case::{Case, Oracle};
+use super::case::{Oracle, ReproCase};
 use crate::files::exchanges::body::split_padding;
 use crate::text::redaction::known::masked;
 use crate::text::words::clip;
@@ -78,7 +78,7 @@ const LOCAL_MODULES: [&str; 9] =
     ["__future__", "runtime", "rounds", "model", "ordering", "items", "pages", "aspects", "records"];
 const LINE_CHARS_MAX: usize = 160;
 
-pub(super) fn render(case: &Case, anomaly: &Anomaly, number: usize) -> String {
+pub(super) fn render(case: &ReproCase, anomaly: &Anomaly, number: usize) -> String {
     let (check, modules): (_, &[&str]) = match case.oracle {
         Oracle::Items => ("check_items", &[ORDERING, ITEMS]),
         Oracle::Pages => ("check_pages", &[ORDERING, ITEMS, PAGES]),

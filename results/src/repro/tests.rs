@@ -5,7 +5,7 @@ use growler_checker::anomaly::{self, dynamodb};
 use growler_checker::verdict::Anomaly;
 use serde_json::{Value, json};
 
-use super::case::{Case, Oracle};
+use super::case::{Oracle, ReproCase};
 use super::script;
 use crate::files::exchanges::{Exchange, FindingExchanges};
 use crate::files::test_file::TestFile;
@@ -15,11 +15,11 @@ fn exchange(api: &str, [sent_ns, received_ns]: [u64; 2], request: &Value, respon
     Exchange { api: api.to_owned(), sent_ns, received_ns, request, response, ..Exchange::default() }
 }
 
-fn derive(kind: &str, exchanges: Vec<Exchange>) -> Result<Case, &'static str> {
+fn derive(kind: &str, exchanges: Vec<Exchange>) -> Result<ReproCase, &'static str> {
     let table = json!({"TableName": "ours", "LocalSecondaryIndexes": [{"IndexName": "lsi"}]});
     let set_up = [exchange("CreateTable", [0, 0], &table, &json!({}))];
     let finding = FindingExchanges { exchanges, ..FindingExchanges::default() };
-    Case::derive(&Anomaly::claim(kind, &[1]), &finding, &set_up, &TestFile::default())
+    ReproCase::derive(&Anomaly::claim(kind, &[1]), &finding, &set_up, &TestFile::default())
 }
 
 fn item(value: &str) -> Value {
