@@ -3,7 +3,7 @@
 use growler_checker::internal::api::{Call, Request};
 
 #[derive(Debug, Clone)]
-pub(super) struct Case {
+pub(super) struct ApiCase {
     /// Its area and its further dimensions, joined by `/`.
     pub(super) id: String,
     pub(super) scope: Scope,
@@ -20,7 +20,7 @@ pub(super) enum Scope {
     Table,
 }
 
-impl Case {
+impl ApiCase {
     /// Whether it is known to crash some server.
     pub(super) fn is_hazard(&self) -> bool {
         is_hazard(&self.id)

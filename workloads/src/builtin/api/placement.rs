@@ -12,7 +12,7 @@ use growler_checker::internal::api::{
     AttributeValue, Call, Condition, Get, Item, Operand, Request, Syntax, Text, Write,
 };
 
-use super::case::{Case, Scope, reads_across_partitions};
+use super::case::{ApiCase, Scope, reads_across_partitions};
 
 const PARTITION_KEY: &str = "pk";
 /// Prefixes have nine digits, which are also whole characters in base64.
@@ -34,19 +34,19 @@ impl Prefixes {
 }
 
 /// Deleting an item does not delete its stream records, so a case that polls takes a prefix wherever it can.
-pub(super) fn takes_prefix(case: &Case) -> bool {
+pub(super) fn takes_prefix(case: &ApiCase) -> bool {
     let mut partitions =
         case.steps.iter().flat_map(Request::writes).filter_map(|write| write.key.get(PARTITION_KEY));
     case.scope == Scope::Items || (case.polls() && partitions.all(admits_prefix))
 }
 
 /// Whether it names keys or reads items outside the partitions of a prefix.
-pub(super) fn uses_whole_tables(case: &Case) -> bool {
+pub(super) fn uses_whole_tables(case: &ApiCase) -> bool {
     !takes_prefix(case) || case.steps.iter().any(reads_across_partitions)
 }
 
 /// moto applies the WHERE of a PartiQL query to every item, so those of earlier cases would change the outcome.
-pub(super) fn needs_empty_tables(case: &Case) -> bool {
+pub(super) fn needs_empty_tables(case: &ApiCase) -> bool {
     uses_whole_tables(case) || case.steps.iter().any(is_partiql_query)
 }
 

@@ -6,7 +6,7 @@ use growler_checker::internal::api::{
     Call, Change, Condition, Database, Get, Poll, RANDOM, Request, Search, Table, Type, Write,
 };
 
-use super::case::{Case, Scope, reads_across_partitions};
+use super::case::{ApiCase, Scope, reads_across_partitions};
 use super::grammar::Round;
 use super::tables::{BINARIES, HASH, NUMBERS, PLAIN, STRINGS};
 use super::{hazard, placement, tables};
@@ -18,7 +18,7 @@ pub(super) fn number_of(id: &str) -> Option<u32> {
     id.strip_prefix(RANDOM)?.parse().ok().filter(|number| id == format!("{RANDOM}{number}"))
 }
 
-pub(super) fn case(number: u32) -> Case {
+pub(super) fn case(number: u32) -> ApiCase {
     let mut draft = Draft::new(number);
     draft.fill_tables();
 
@@ -38,7 +38,7 @@ pub(super) fn case(number: u32) -> Case {
     let has_string_keys = draft.database.tables().all(|table| table.schema.key.partition.kind == Type::S);
     let is_confined = has_string_keys && !draft.steps.iter().any(reads_across_partitions);
     let scope = if is_confined { Scope::Items } else { Scope::Table };
-    let mut case = Case { id: format!("{RANDOM}{number}"), scope, steps: draft.steps };
+    let mut case = ApiCase { id: format!("{RANDOM}{number}"), scope, steps: draft.steps };
 
     // With keys that were used before, a stream would need a new table.
     if !placement::takes_prefix(&case) {

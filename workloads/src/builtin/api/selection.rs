@@ -9,7 +9,7 @@ use growler_checker::internal::api::{
     Call, Change, Database, Failure, FailureRecord, Kind, Manifest, RANDOM, Request, Schema, Text, Write,
 };
 
-use super::case::Case;
+use super::case::ApiCase;
 use super::{REMOTE_SESSIONS, random, sweep, tables};
 use crate::case_plan::{CasePlan, Extent};
 
@@ -33,7 +33,7 @@ pub(super) struct Selection {
 }
 
 /// The case with this id, in the sweep or random.
-pub(super) fn find(id: &str) -> Option<Cow<'static, Case>> {
+pub(super) fn find(id: &str) -> Option<Cow<'static, ApiCase>> {
     match random::number_of(id) {
         Some(number) => Some(Cow::Owned(random::case(number))),
         None => sweep::cases().iter().find(|case| case.id == id).map(Cow::Borrowed),
@@ -115,7 +115,7 @@ impl Selection {
     }
 
     /// The cases of the sweep that the user has asked for.
-    fn selected(&self) -> impl Iterator<Item = &'static Case> {
+    fn selected(&self) -> impl Iterator<Item = &'static ApiCase> {
         let CasePlan { only, selected, .. } = &self.plan;
         sweep::cases().iter().filter(move |case| {
             only.as_ref().is_none_or(|only| *only == case.id)
@@ -124,7 +124,7 @@ impl Selection {
     }
 
     /// The cases before the random ones, in running order.
-    pub(super) fn cases(&self, seed: u64) -> Vec<Cow<'static, Case>> {
+    pub(super) fn cases(&self, seed: u64) -> Vec<Cow<'static, ApiCase>> {
         let mut cases = match self.plan.only.as_deref() {
             Some(id) => Vec::from_iter(self.find(id)),
             None if self.plan.extent == Extent::Whole => self.selected().map(Cow::Borrowed).collect(),
@@ -141,27 +141,27 @@ impl Selection {
         cases
     }
 
-    pub(super) fn find(&self, id: &str) -> Option<Cow<'static, Case>> {
+    pub(super) fn find(&self, id: &str) -> Option<Cow<'static, ApiCase>> {
         random::number_of(id).map(|number| Cow::Owned(self.random(number))).or_else(|| find(id))
     }
 
     /// A random case, without the requests that the server cannot serve.
-    pub(super) fn random(&self, number: u32) -> Case {
+    pub(super) fn random(&self, number: u32) -> ApiCase {
         let mut case = random::case(number);
         case.steps.retain(|step| self.can_serve(step) && self.is_offered(step));
         case
     }
 
-    fn is_skipped(&self, case: &Case) -> bool {
+    fn is_skipped(&self, case: &ApiCase) -> bool {
         (self.plan.only.is_none() && self.plan.skipped.contains(&case.id)) || self.is_withheld(case)
     }
 
     /// Others may depend on a remote server, so nobody should crash it unawares.
-    fn is_withheld(&self, case: &Case) -> bool {
+    fn is_withheld(&self, case: &ApiCase) -> bool {
         self.server.is_remote && case.is_hazard() && !self.plan.requests_hazards && !self.is_owed(case)
     }
 
-    fn is_supported(&self, case: &Case) -> bool {
+    fn is_supported(&self, case: &ApiCase) -> bool {
         let is_sent =
             |step: &Request| self.is_offered(step) || self.was_recorded_without(case, step.operation());
         case.steps.iter().all(|step| self.can_serve(step) && is_sent(step))
@@ -173,14 +173,14 @@ impl Selection {
     }
 
     /// Earlier releases recorded the responses of a missing operation, and not whether it worked. A gate compares those.
-    fn was_recorded_without(&self, case: &Case, operation: &str) -> bool {
+    fn was_recorded_without(&self, case: &ApiCase, operation: &str) -> bool {
         !self.plan.is_update
             && self.plan.recorded.contains(&case.id)
             && !self.plan.features.contains(operation)
     }
 
     /// Without its index a key accepts any value, so such a case would test nothing.
-    fn tests_key_of_missing_index(&self, case: &Case) -> bool {
+    fn tests_key_of_missing_index(&self, case: &ApiCase) -> bool {
         let mut writes = case.steps.iter().flat_map(Request::writes);
         case.tests_key_values() && writes.any(|write| self.has_key_of_missing_index(write))
     }
@@ -214,17 +214,17 @@ impl Selection {
     }
 
     /// Whether it must run even after the load has ended.
-    pub(super) fn is_owed(&self, case: &Case) -> bool {
+    pub(super) fn is_owed(&self, case: &ApiCase) -> bool {
         let is_open_suspect = self.plan.is_recording && self.plan.suspects.contains(&case.id);
         self.plan.only.is_some() || self.plan.recorded.contains(&case.id) || is_open_suspect
     }
 
-    pub(super) fn may_crash(&self, case: &Case) -> bool {
+    pub(super) fn may_crash(&self, case: &ApiCase) -> bool {
         case.is_hazard() || self.plan.suspects.contains(&case.id)
     }
 
     /// A gate must not crash an unchanged server, so it sends only the hazards that its baseline records.
-    fn is_worth_risk(&self, case: &Case) -> bool {
+    fn is_worth_risk(&self, case: &ApiCase) -> bool {
         !self.may_crash(case) || self.is_owed(case) || self.plan.is_recording || self.plan.requests_hazards
     }
 
@@ -234,7 +234,7 @@ impl Selection {
     }
 
     /// Whether the full wait for its index or stream would tell nothing new.
-    pub(super) fn expects_loss(&self, case: &Case) -> bool {
+    pub(super) fn expects_loss(&self, case: &ApiCase) -> bool {
         match self.plan.known.get(&case.id) {
             Some(known) => known.warning && may_be_loss(known),
             None if case.id.starts_with(RANDOM) && self.knows_violation => true,

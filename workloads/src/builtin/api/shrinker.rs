@@ -19,7 +19,7 @@ use growler_checker::internal::api::{
     Call, Database, Ending, Failure, Feature, Features, Get, Kind, Purpose, Request, Search, Write,
 };
 
-use super::case::{Case, Scope, reads_across_partitions};
+use super::case::{ApiCase, Scope, reads_across_partitions};
 use super::{hazard, placement, simplify};
 
 type Sequence = Vec<Arc<Request>>;
@@ -66,7 +66,7 @@ pub(super) struct Shrinker {
 
 impl Shrinker {
     /// Warnings and known failures are only confirmed. So are those whose trials would be slow, costly or dangerous.
-    pub(super) fn new(case: &Case, failure: &Failure, distinguishing: Features, freedom: Freedom) -> Self {
+    pub(super) fn new(case: &ApiCase, failure: &Failure, distinguishing: Features, freedom: Freedom) -> Self {
         let best: Sequence = case.steps.iter().take(failure.step + 1).cloned().map(Arc::new).collect();
         let is_unsuitable = failure.is_at_deadline()
             || failure.has_repeated_page
@@ -102,9 +102,9 @@ impl Shrinker {
     }
 
     /// What to send next.
-    pub(super) fn case(&self) -> Case {
+    pub(super) fn case(&self) -> ApiCase {
         let steps = self.current.iter().map(|request| Request::clone(request)).collect();
-        Case { id: self.id.clone(), scope: self.scope, steps }
+        ApiCase { id: self.id.clone(), scope: self.scope, steps }
     }
 
     /// Takes the result of the last attempt. Returns whether another is due. `tables` are the logical ones.

@@ -37,7 +37,7 @@ use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
 use rand::seq::SliceRandom;
 
-use super::case::{Case, Scope};
+use super::case::{ApiCase, Scope};
 use super::tables::{BINARIES, COMPOSITE, NUMBERS};
 
 const AREAS: &[fn(&mut Sweep)] = &[
@@ -62,8 +62,8 @@ const AREAS: &[fn(&mut Sweep)] = &[
 ];
 
 /// All cases, in the order in which a whole sweep runs them.
-pub(super) fn cases() -> &'static [Case] {
-    static CASES: LazyLock<Vec<Case>> = LazyLock::new(|| {
+pub(super) fn cases() -> &'static [ApiCase] {
+    static CASES: LazyLock<Vec<ApiCase>> = LazyLock::new(|| {
         let mut sweep = Sweep::default();
         AREAS.iter().for_each(|add| add(&mut sweep));
         interleaved(shuffled_topics(sweep.cases, 0))
@@ -73,7 +73,7 @@ pub(super) fn cases() -> &'static [Case] {
 
 #[derive(Default)]
 struct Sweep {
-    cases: Vec<Case>,
+    cases: Vec<ApiCase>,
 }
 
 impl Sweep {
@@ -84,7 +84,7 @@ impl Sweep {
 
     fn add_with_scope(&mut self, id: String, scope: Scope, steps: Vec<Request>) {
         if steps.iter().all(syntax::is_expressible) {
-            self.cases.push(Case { id, scope, steps });
+            self.cases.push(ApiCase { id, scope, steps });
         }
     }
 
@@ -115,7 +115,7 @@ fn needs_whole_table(request: &Request) -> bool {
 type Topic<C> = Vec<(usize, C)>;
 
 /// The order for a run that may not reach all cases. Each topic begins with the form of request that most applications use.
-pub(super) fn sampled(cases: Vec<&Case>, seed: u64) -> Vec<&Case> {
+pub(super) fn sampled(cases: Vec<&ApiCase>, seed: u64) -> Vec<&ApiCase> {
     let mut topics = shuffled_topics(cases, seed);
     for topic in &mut topics {
         let plainest = (0..topic.len()).min_by_key(|&at| Reverse(plainness(topic[at].1)));
@@ -125,11 +125,11 @@ pub(super) fn sampled(cases: Vec<&Case>, seed: u64) -> Vec<&Case> {
 }
 
 /// Highest for a call on a single item, with expressions.
-fn plainness(case: &Case) -> usize {
+fn plainness(case: &ApiCase) -> usize {
     case.id.split('/').skip(2).filter(|part| ["single", "expression"].contains(part)).count()
 }
 
-fn shuffled_topics<C: Borrow<Case>>(mut cases: Vec<C>, seed: u64) -> Vec<Topic<C>> {
+fn shuffled_topics<C: Borrow<ApiCase>>(mut cases: Vec<C>, seed: u64) -> Vec<Topic<C>> {
     cases.shuffle(&mut ChaCha8Rng::seed_from_u64(seed));
 
     let mut topics: BTreeMap<String, Topic<C>> = BTreeMap::new();
@@ -142,7 +142,7 @@ fn shuffled_topics<C: Borrow<Case>>(mut cases: Vec<C>, seed: u64) -> Vec<Topic<C
 
 /// Orders the cases so that a short run samples every topic. A topic's share grows with the square root of its size, so that
 /// the large products do not crowd out the others.
-fn interleaved<C: Borrow<Case>>(topics: Vec<Topic<C>>) -> Vec<C> {
+fn interleaved<C: Borrow<ApiCase>>(topics: Vec<Topic<C>>) -> Vec<C> {
     let mut ordered = BTreeMap::new();
     for topic in topics {
         let share = topic.len().isqrt();

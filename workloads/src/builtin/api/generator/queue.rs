@@ -7,7 +7,7 @@ use growler_checker::internal::api::{Database, Purpose, Request};
 
 use super::pool::{Demand, Pool};
 use super::slot::Slot;
-use crate::builtin::api::case::Case;
+use crate::builtin::api::case::ApiCase;
 use crate::builtin::api::placement::needs_empty_tables;
 use crate::builtin::api::shrinker::Shrinker;
 
@@ -26,7 +26,7 @@ pub(super) enum Rank {
 
 /// One attempt to make.
 pub(super) struct Task {
-    pub(super) case: Cow<'static, Case>,
+    pub(super) case: Cow<'static, ApiCase>,
     pub(super) rank: Rank,
     /// Its place within its rank. Unique.
     pub(super) place: u64,

@@ -19,7 +19,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
 use super::queue::{Queue, Rank, Task};
-use crate::builtin::api::case::Case;
+use crate::builtin::api::case::ApiCase;
 use crate::builtin::api::placement::takes_prefix;
 use crate::builtin::api::selection::Selection;
 use crate::builtin::api::shrinker::{Freedom, Shrinker};
@@ -101,7 +101,7 @@ impl Schedule {
         self.places
     }
 
-    fn task(&mut self, case: Cow<'static, Case>, rank: Rank) -> Task {
+    fn task(&mut self, case: Cow<'static, ApiCase>, rank: Rank) -> Task {
         let is_alone = self.selection.may_crash(&case) || self.has_one_case();
         let expects_loss = self.selection.expects_loss(&case);
         let may_share_stream =

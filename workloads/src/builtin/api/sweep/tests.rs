@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use growler_checker::internal::api::Schema;
 use serde_json::json;
 
-use super::{Case, cases, hazards, sampled};
+use super::{ApiCase, cases, hazards, sampled};
 use crate::builtin::api::tables;
 
 #[test]
@@ -43,7 +43,7 @@ fn a_sample_begins_each_topic_with_a_plain_request_that_depends_on_the_seed() {
 }
 
 /// A checksum of what a case sends, and of the tables that it sends it to.
-fn checksum(case: &Case, schemas: &[Schema]) -> u32 {
+fn checksum(case: &ApiCase, schemas: &[Schema]) -> u32 {
     let mut hasher = crc32fast::Hasher::new();
     for step in &case.steps {
         let used = schemas.iter().filter(|schema| step.tables().any(|table| *table == schema.name));
