@@ -64,7 +64,7 @@ pub struct Journal {
     /// In the order of their requests.
     pub applied: Vec<Applied>,
     /// How many calls passed each rule's filter.
-    pub twins: HashMap<Arc<Rule>, u32>,
+    pub equivalent_calls: HashMap<Arc<Rule>, u32>,
     /// The last different requests of the set-up or a clean run that the store rejected, each with the reason.
     pub rejections: Vec<String>,
     /// Why the store could not be reached, if that happened.

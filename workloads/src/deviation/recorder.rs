@@ -337,7 +337,7 @@ impl Recorder {
             self.journal.applied.insert(0, applied);
         }
 
-        self.journal.twins = self.matcher.twins();
+        self.journal.equivalent_calls = self.matcher.equivalent_calls();
         self.journal
     }
 

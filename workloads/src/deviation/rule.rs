@@ -1,7 +1,7 @@
 //! Rules, and the calls that they select.
 //!
 //! A rule picks calls by their values, which do not depend on the order of the tests. Calls that those cannot tell apart
-//! are *twins*. Only twins are numbered, so a rule for all of them hits the same calls in any order.
+//! are *equivalent*. Only equivalent calls are numbered, so a rule for all of them hits the same calls in any order.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -23,7 +23,7 @@ pub struct Rule {
     pub numbers: Vec<u32>,
 }
 
-/// Selects a call and its twins.
+/// Selects a call and the calls that are equivalent to it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Filter {
     /// The fields that count.
@@ -72,11 +72,11 @@ impl Repeats {
 pub struct Hit {
     /// The rule.
     pub rule: Arc<Rule>,
-    /// The call's number among its twins, from 1.
+    /// The call's number among its equivalent calls, from 1.
     pub number: u32,
     /// Identifies its table.
     pub table: u64,
-    /// Whether an earlier twin may have been mistaken for a retry, which would make the number too low.
+    /// Whether an earlier equivalent call may have been mistaken for a retry, which would make the number too low.
     pub is_doubtful: bool,
 }
 
@@ -162,7 +162,7 @@ impl Matcher {
 
     /// How many calls passed each rule's filter.
     #[must_use]
-    pub fn twins(&self) -> HashMap<Arc<Rule>, u32> {
+    pub fn equivalent_calls(&self) -> HashMap<Arc<Rule>, u32> {
         self.counters.iter().map(|counter| (Arc::clone(&counter.rule), counter.calls)).collect()
     }
 }

@@ -16,13 +16,13 @@ const ROLLOVERS: usize = 2;
 /// A rule that is worth trying.
 #[derive(Debug, Clone)]
 pub struct Target {
-    /// The rule, for all twins.
+    /// The rule, for all equivalent calls.
     pub rule: Rule,
-    /// The numbers of the twins that allowed its effect.
+    /// The numbers of the equivalent calls that allowed its effect.
     pub possible: Vec<u32>,
-    /// The number of twins.
-    pub twins: u32,
-    /// The most twins on one table.
+    /// The number of equivalent calls.
+    pub equivalent_calls: u32,
+    /// The most equivalent calls on one table.
     pub load: usize,
     /// The items that must have no other ambiguous write in the same run.
     pub written: Vec<u64>,
@@ -83,7 +83,7 @@ impl Survey {
         survey
     }
 
-    /// Whether a rule for all its twins may still hit another test in each run, because tests repeat its write on one item.
+    /// Whether a rule for all its equivalent calls may still hit another test in each run, because tests repeat its write on one item.
     #[must_use]
     pub fn is_shared_write(&self, rule: &Rule) -> bool {
         rule.filter
@@ -99,8 +99,8 @@ impl Survey {
 
         let mut fields = fixed_fields(calls, self.is_ordered);
         fields.names.retain(|name| name == TABLE_FIELD || self.names.attributes.contains(name));
-        let twins = twins(calls, &Arc::new(fields));
-        for (filter, [first, _]) in &twins {
+        let equivalent_calls = equivalent_calls(calls, &Arc::new(fields));
+        for (filter, [first, _]) in &equivalent_calls {
             if filter.repeats > 0 && first.iter().any(|call| shuffled.contains(&call.table)) {
                 self.shared_writes.insert((Arc::clone(shape), filter.digest));
             }
@@ -119,7 +119,7 @@ impl Survey {
                 self.targets.push(Target {
                     rule,
                     possible: vec![1],
-                    twins: 1,
+                    equivalent_calls: 1,
                     load: 0,
                     written: Vec::new(),
                     is_regular,
@@ -127,8 +127,8 @@ impl Survey {
                 continue;
             }
 
-            let targets = twins.iter().filter_map(|(filter, twins)| {
-                target(Rule { filter: Some(filter.clone()), ..rule.clone() }, twins)
+            let targets = equivalent_calls.iter().filter_map(|(filter, equivalent_calls)| {
+                target(Rule { filter: Some(filter.clone()), ..rule.clone() }, equivalent_calls)
             });
             self.targets.extend(targets.take(if effect == Effect::Rollover {
                 ROLLOVERS
@@ -207,17 +207,18 @@ fn fixed_fields(calls: &Calls<'_>, digits: bool) -> Fields {
     fields
 }
 
-fn twins<'c>(calls: &Calls<'c>, fields: &Arc<Fields>) -> BTreeMap<Filter, Calls<'c>> {
-    let mut twins: BTreeMap<Filter, Calls<'c>> = BTreeMap::new();
+fn equivalent_calls<'c>(calls: &Calls<'c>, fields: &Arc<Fields>) -> BTreeMap<Filter, Calls<'c>> {
+    let mut equivalent_calls: BTreeMap<Filter, Calls<'c>> = BTreeMap::new();
     for (run, calls) in calls.iter().enumerate() {
         let mut writes: HashMap<u16, Repeats> = HashMap::new();
         for call in calls {
             let digest = call.values.digest(fields);
             let repeats = writes.entry(digest).or_default().count(call);
-            twins.entry(Filter { fields: Arc::clone(fields), digest, repeats }).or_default()[run].push(call);
+            equivalent_calls.entry(Filter { fields: Arc::clone(fields), digest, repeats }).or_default()[run]
+                .push(call);
         }
     }
-    twins
+    equivalent_calls
 }
 
 /// The numbers of the calls that allow an effect.
@@ -226,18 +227,19 @@ fn allowing(effect: Effect, calls: &[&CallRecord]) -> Vec<u32> {
 }
 
 /// Whether they only create items with random keys, which no other client can know.
-fn has_only_random_keys(twins: &Calls<'_>) -> bool {
-    let [first, second] =
-        twins.each_ref().map(|run| run.iter().flat_map(|call| &call.fresh_keys).collect::<HashSet<_>>());
-    first.is_disjoint(&second) && twins.iter().flatten().all(|call| !call.fresh_keys.is_empty())
+fn has_only_random_keys(equivalent_calls: &Calls<'_>) -> bool {
+    let [first, second] = equivalent_calls
+        .each_ref()
+        .map(|run| run.iter().flat_map(|call| &call.fresh_keys).collect::<HashSet<_>>());
+    first.is_disjoint(&second) && equivalent_calls.iter().flatten().all(|call| !call.fresh_keys.is_empty())
 }
 
-fn target(mut rule: Rule, twins: &Calls<'_>) -> Option<Target> {
-    if rule.effect == Effect::Conflict && has_only_random_keys(twins) {
+fn target(mut rule: Rule, equivalent_calls: &Calls<'_>) -> Option<Target> {
+    if rule.effect == Effect::Conflict && has_only_random_keys(equivalent_calls) {
         return None;
     }
 
-    let allowed = twins.each_ref().map(|run| allowing(rule.effect, run));
+    let allowed = equivalent_calls.each_ref().map(|run| allowing(rule.effect, run));
     let run = (0..2).filter(|&run| !allowed[run].is_empty()).min_by_key(|&run| allowed[run].len())?;
     let mut possible = allowed[run].clone();
     rule.numbers = match rule.effect {
@@ -245,12 +247,12 @@ fn target(mut rule: Rule, twins: &Calls<'_>) -> Option<Target> {
             possible.truncate(1);
             possible.clone()
         }
-        // The proxy cannot foresee whether a transaction will use the item of another twin.
+        // The proxy cannot foresee whether a transaction will use the item of another equivalent call.
         Effect::Conflict if allowed[0] == allowed[1] => possible.clone(),
-        _ => (1..=count(twins)).collect(),
+        _ => (1..=count(equivalent_calls)).collect(),
     };
 
-    let calls = &twins[run];
+    let calls = &equivalent_calls[run];
     let mut written: Vec<_> = calls.iter().flat_map(|call| &call.written).copied().collect();
     // Both halves of a transfer could cancel out, so one of the two effects keeps them apart.
     if rule.effect == Effect::NoResponse {
@@ -260,7 +262,7 @@ fn target(mut rule: Rule, twins: &Calls<'_>) -> Option<Target> {
     Some(Target {
         rule,
         possible,
-        twins: u32::try_from(calls.len()).unwrap_or(u32::MAX),
+        equivalent_calls: u32::try_from(calls.len()).unwrap_or(u32::MAX),
         load: load(calls.iter().map(|call| call.table)),
         written,
         is_regular: allowed.iter().all(|numbers| !numbers.is_empty()),

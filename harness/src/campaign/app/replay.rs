@@ -128,7 +128,7 @@ impl Replay {
             if run.rules().len() < self.plan.len() {
                 let has_come = run
                     .journal
-                    .twins
+                    .equivalent_calls
                     .iter()
                     .all(|(rule, &calls)| calls >= rule.numbers.first().copied().unwrap_or(1));
                 let what = if has_come {

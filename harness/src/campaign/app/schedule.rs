@@ -44,7 +44,7 @@ pub(super) struct Schedule<'s> {
     is_cautious: bool,
     /// Whether the baseline is being updated, so that known findings must be found again.
     is_update: bool,
-    /// The most twins in a run, for the shapes whose retries were too many.
+    /// The most equivalent calls in a run, for the shapes whose retries were too many.
     limits: HashMap<Arc<Shape>, usize>,
 }
 
@@ -120,9 +120,10 @@ impl<'s> Schedule<'s> {
     }
 
     fn offer(&self, batch: &mut Batch, rule: Rule, entry: &Entry) {
-        // Until an overload shows otherwise, twins on different tables belong to different tests.
-        let twins = rule.numbers.len();
-        let weight = if self.is_cautious { twins } else { twins.min(entry.target.load) };
+        // Until an overload shows otherwise, equivalent calls on different tables belong to different tests.
+        let equivalent_calls = rule.numbers.len();
+        let weight =
+            if self.is_cautious { equivalent_calls } else { equivalent_calls.min(entry.target.load) };
         batch.offer(rule, &entry.target, weight, self.budget);
     }
 
@@ -145,10 +146,10 @@ impl<'s> Schedule<'s> {
         has_others && self.entry(rule).is_some_and(|entry| entry.has_spared(rule, run))
     }
 
-    /// Notes which rules a run had for all their twins. Call it for every run, whatever its result.
+    /// Notes which rules a run had for all their equivalent calls. Call it for every run, whatever its result.
     pub(super) fn observe(&mut self, run: &Run) {
         for entry in &mut self.entries {
-            if run.journal.twins.contains_key(&entry.target.rule) {
+            if run.journal.equivalent_calls.contains_key(&entry.target.rule) {
                 entry.observe(run);
             }
         }
@@ -201,7 +202,7 @@ impl<'s> Schedule<'s> {
 
         let target = Target {
             possible: rule.numbers.clone(),
-            twins: rule.numbers.last().copied().unwrap_or(0),
+            equivalent_calls: rule.numbers.last().copied().unwrap_or(0),
             load: rule.numbers.len(),
             written: Vec::new(),
             is_regular: false,
@@ -210,15 +211,15 @@ impl<'s> Schedule<'s> {
         self.entries.push(Entry::new(target, standing));
     }
 
-    /// The rule for all twins of this one's calls.
-    pub(super) fn for_twins(&self, rule: &Rule) -> Rule {
+    /// The rule for all calls that are equivalent to this one's.
+    pub(super) fn for_equivalent_calls(&self, rule: &Rule) -> Rule {
         self.entry(rule).map_or(rule, |entry| &entry.target.rule).clone()
     }
 
     /// The rule for all calls of its shape, if any of them may have its effect.
     pub(super) fn for_shape(&self, rule: &Rule) -> Rule {
         if rule.effect.is_blanket() || matches!(rule.effect, Effect::Rollover | Effect::Conflict) {
-            return self.for_twins(rule);
+            return self.for_equivalent_calls(rule);
         }
 
         let calls = self.survey.calls.get(&rule.shape).copied().unwrap_or(1);
@@ -239,11 +240,11 @@ impl<'s> Schedule<'s> {
         std::mem::replace(&mut self.budget, lower) > lower
     }
 
-    /// Lets at most so many twins of a shape deviate in a run. Returns whether that is fewer than before.
-    pub(super) fn lower_limit(&mut self, shape: &Arc<Shape>, twins: usize) -> bool {
+    /// Lets at most so many equivalent calls of a shape deviate in a run. Returns whether that is fewer than before.
+    pub(super) fn lower_limit(&mut self, shape: &Arc<Shape>, equivalent_calls: usize) -> bool {
         let limit = self.limits.entry(Arc::clone(shape)).or_insert(usize::MAX);
         let before = *limit;
-        *limit = before.min(twins.max(RETRIES_TOLERATED));
+        *limit = before.min(equivalent_calls.max(RETRIES_TOLERATED));
         *limit < before
     }
 

@@ -1,4 +1,4 @@
-//! One effect on a group of twins, and which of them have had it.
+//! One effect on a group of equivalent calls, and which of them have had it.
 
 use growler_workloads::internal::{Effect, Rule, Survey, Target};
 
@@ -28,13 +28,13 @@ impl Outcome {
     }
 }
 
-/// What the runs with all twins of an entry have shown.
+/// What the runs with all equivalent calls of an entry have shown.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Reach {
     Unknown,
-    /// Each twin that came had the effect, so their numbers do not matter.
+    /// Each call that came had the effect, so their numbers do not matter.
     Complete,
-    /// A twin came, and was spared.
+    /// A call came, and was spared.
     Partial,
 }
 
@@ -42,16 +42,16 @@ pub(super) struct Entry {
     pub(super) target: Target,
     pub(super) case: DeviationCase,
     pub(super) standing: Standing,
-    /// The twins that have not had the effect.
+    /// The equivalent calls that have not had the effect.
     pub(super) left: Vec<u32>,
-    /// The twins that may not have had it. A test that fails skips its further calls, which shifts the later numbers.
+    /// The equivalent calls that may not have had it. A test that fails skips its further calls, which shifts the later numbers.
     uncertain: Vec<u32>,
     reach: Reach,
     pub(super) passed: usize,
     pub(super) misses: u8,
-    /// Whether its twins had the effect in different runs.
+    /// Whether its equivalent calls had the effect in different runs.
     is_split: bool,
-    /// How often all twins have had the effect before those that are `left` now.
+    /// How often all equivalent calls have had the effect before those that are `left` now.
     pub(super) rounds: usize,
     pub(super) has_failed: bool,
     /// Whether an update needs it, to list all the tests of a finding.
@@ -110,7 +110,7 @@ impl Entry {
         (self.rounds > 0, self.standing)
     }
 
-    /// All twins go together if they can, since their numbers depend on the order of the tests.
+    /// All equivalent calls go together if they can, since their numbers depend on the order of the tests.
     pub(super) fn next_rule(&self, limit: Option<usize>) -> Rule {
         let mut rule = self.target.rule.clone();
         let size = if limit.is_some() { rule.numbers.len() } else { self.target.load };
@@ -124,11 +124,12 @@ impl Entry {
     /// Whether a call came that the rule selects, and did not get the effect.
     pub(super) fn has_spared(&self, rule: &Rule, run: &Run) -> bool {
         let possible = rule.numbers.iter().filter(|number| self.target.possible.contains(number)).count();
-        let calls = run.journal.twins.get(rule).map_or(0, |&twins| twins as usize);
+        let calls =
+            run.journal.equivalent_calls.get(rule).map_or(0, |&equivalent_calls| equivalent_calls as usize);
         run.hits(rule).count() < possible.min(calls)
     }
 
-    /// Once a twin has been spared, only its number can bring the effect to it, so the uncertain ones are tried again.
+    /// Once a call has been spared, only its number can bring the effect to it, so the uncertain ones are tried again.
     pub(super) fn observe(&mut self, run: &Run) {
         if !self.has_spared(&self.target.rule, run) {
             if self.reach == Reach::Unknown {
@@ -146,9 +147,13 @@ impl Entry {
         }
     }
 
-    /// Strikes the twins that a run hit, and returns their number.
+    /// Strikes the equivalent calls that a run hit, and returns their number.
     pub(super) fn strike(&mut self, rule: &Rule, run: &Run, outcome: Outcome) -> usize {
-        let is_aligned = run.journal.twins.get(rule).is_some_and(|&twins| twins >= self.target.twins);
+        let is_aligned = run
+            .journal
+            .equivalent_calls
+            .get(rule)
+            .is_some_and(|&equivalent_calls| equivalent_calls >= self.target.equivalent_calls);
         let hits = run.hits(rule).filter(|applied| is_aligned || !applied.hit.is_doubtful);
         let mut numbers: Vec<_> = hits.map(|applied| applied.hit.number).collect();
 

@@ -23,7 +23,7 @@ use super::rare_pages;
 const REPEATS: u32 = 2;
 const DOUBTFUL_REPEATS: u32 = 5;
 
-/// How often each twin deviates before their failure counts as an overload, if the order is fixed.
+/// How often each equivalent call deviates before their failure counts as an overload, if the order is fixed.
 const ORDERED_ROUNDS: usize = 2;
 
 /// Why a run failed.
@@ -221,7 +221,7 @@ impl<'i, 's> Isolation<'i, 's> {
     }
 
     /// Whether the retries of a rule are spread over tables, and pass if throttling causes them. That takes one run, while
-    /// finding a faulty twin in random order takes many.
+    /// finding the faulty one in random order takes many.
     fn tolerates_retries(&mut self, rule: &Rule) -> Result<bool, Stop> {
         let tables = self.finding.run.hits(rule).map(|applied| applied.hit.table);
         if rule.effect.is_transient() || load(tables) > RETRIES_TOLERATED {
@@ -232,28 +232,28 @@ impl<'i, 's> Isolation<'i, 's> {
         Ok(!self.has_failed(&control))
     }
 
-    /// Halves the twins of a rule until a few of them fail the test.
+    /// Halves the equivalent calls of a rule until a few of them fail the test.
     fn thin_out(&mut self, whole: &Rule) -> Result<Cause, Stop> {
         let is_ordered = self.experiment.schedule.survey.is_ordered;
         let rounds = if is_ordered { ORDERED_ROUNDS } else { SAMPLING_ROUNDS };
-        // In random order, the faulty call may be any twin next time.
-        let mut twins = if is_ordered {
+        // In random order, the faulty call may be any equivalent call next time.
+        let mut equivalent_calls = if is_ordered {
             whole.numbers.clone()
         } else {
-            self.experiment.schedule.for_twins(whole).numbers
+            self.experiment.schedule.for_equivalent_calls(whole).numbers
         };
         let mut rule = whole.clone();
 
         while self.is_heavy() {
             let size = RETRIES_TOLERATED.max(rule.numbers.len() / 2);
-            let mut tries = rounds * twins.len().div_ceil(size);
+            let mut tries = rounds * equivalent_calls.len().div_ceil(size);
             loop {
-                rule.numbers = twins[..size].to_vec();
+                rule.numbers = equivalent_calls[..size].to_vec();
                 if self.fails(std::slice::from_ref(&rule))? {
                     break;
                 }
 
-                twins.rotate_left(size);
+                equivalent_calls.rotate_left(size);
                 tries -= 1;
                 if tries == 0 {
                     self.experiment.schedule.lower_limit(&rule.shape, size);
@@ -281,12 +281,12 @@ impl<'i, 's> Isolation<'i, 's> {
         Ok(())
     }
 
-    /// If the rules do not fail each time, the faulty call may have moved. They are then widened to its twins and its shape.
+    /// If the rules do not fail each time, the faulty call may have moved. They are then widened to its equivalent calls and its shape.
     fn confirm(&mut self, rules: &[Rule]) -> Result<bool, Stop> {
         let schedule = &self.experiment.schedule;
-        let for_twins = rules.iter().map(|rule| schedule.for_twins(rule)).collect();
+        let for_equivalent_calls = rules.iter().map(|rule| schedule.for_equivalent_calls(rule)).collect();
         let for_shapes = rules.iter().map(|rule| schedule.for_shape(rule)).collect();
-        let mut plans: Vec<Vec<Rule>> = vec![rules.to_vec(), for_twins, for_shapes];
+        let mut plans: Vec<Vec<Rule>> = vec![rules.to_vec(), for_equivalent_calls, for_shapes];
         plans.dedup();
 
         // If the application seems to have coped, only the runs speak against it.

@@ -121,10 +121,10 @@ fn a_bug_stays_confirmed_if_the_command_later_proves_flaky() {
 fn a_faulty_call_does_not_slip_between_runs_in_random_order() {
     let shuffled =
         Suite { order: Order::Shuffled, calls: 2, shapes: 2, is_broken: |lines| lines.contains(&3), ..SUITE };
-    let many_twins = Suite { tests: 200, keys: Keys::Random, ..shuffled };
+    let many_equivalent_calls = Suite { tests: 200, keys: Keys::Random, ..shuffled };
     let one_item = Suite { tests: 8, keys: Keys::Shared, ..shuffled };
 
-    for (suite, seeds) in [(many_twins, 0..20), (one_item, 0..40)] {
+    for (suite, seeds) in [(many_equivalent_calls, 0..20), (one_item, 0..40)] {
         for seed in seeds {
             let outcome = suite.search_with(&Gate::default(), seed, 200);
             assert!(!outcome.findings.is_empty() || !outcome.set_aside.is_empty(), "{suite:?}, seed {seed}");
@@ -404,7 +404,7 @@ fn a_listed_test_that_another_known_case_now_fails_is_new() {
     }
 }
 
-/// The oracle is the suite's own rule. Twins change their numbers when a test stops early, and one call can be spared.
+/// The oracle is the suite's own rule. Equivalent calls change their numbers when a test stops early, and one call can be spared.
 #[test]
 fn an_update_lists_every_failing_test_and_its_gate_passes() {
     for seed in 0..1_000 {

@@ -232,7 +232,7 @@ impl Suite {
             });
         }
 
-        run.journal.twins = matcher.twins();
+        run.journal.equivalent_calls = matcher.equivalent_calls();
         self.judge(&mut run, &hits, &stopped, random);
         run
     }
