@@ -15,7 +15,7 @@
 //! `general/witness/depth_first.rs`, `general/sweep.rs`.
 
 use super::sweep::{Mode, Sweep};
-use super::witness::{Progress, Ranking, Witness, depth_first};
+use super::witness::{Progress, Ranking, WitnessSearch, depth_first};
 use super::{Answer, Exhausted, Guide, Input, JobId, Limits, Moment, Outcome};
 use crate::collections::index_sort::IndexSort;
 use crate::specification::Model;
@@ -65,9 +65,9 @@ pub(super) fn solve<M: Model>(
     if !input.timeline.classes.is_empty() {
         sweeps.extend([Mode::Greedy, Mode::Relaxed].map(|mode| Sweep::new(mode, input, guide)));
     }
-    let witnesses = vec![Witness::new(input, guide, Ranking::JustInTime)];
+    let witness_searches = vec![WitnessSearch::new(input, guide, Ranking::JustInTime)];
     let mut reserve = suits_timing(input).then_some(Ranking::Timing);
-    let mut portfolio = Portfolio { witnesses, sweeps, limits, steps, from, to };
+    let mut portfolio = Portfolio { witness_searches, sweeps, limits, steps, from, to };
     let mut turn = GRACE.min(GRACE_PER_JOB * input.jobs.len() as u64).min(limits.steps / 8).max(1);
     loop {
         if let Some(outcome) = portfolio.take_turns(turn) {
@@ -75,7 +75,7 @@ pub(super) fn solve<M: Model>(
         }
         turn = turn.saturating_add(turn.div_ceil(2));
         if let Some(ranking) = reserve.take_if(|_| turn > GRACE) {
-            portfolio.witnesses.push(Witness::new(input, guide, ranking));
+            portfolio.witness_searches.push(WitnessSearch::new(input, guide, ranking));
         }
     }
 }
@@ -87,7 +87,7 @@ fn suits_timing<M: Model>(input: &Input<'_, M>) -> bool {
 /// The searches that can still answer.
 struct Portfolio<'a, M: Model> {
     /// The witness searches. The one with the fewest steps per return is first.
-    witnesses: Vec<Witness<'a, M>>,
+    witness_searches: Vec<WitnessSearch<'a, M>>,
     sweeps: Vec<Sweep<'a, M>>,
     limits: Limits,
     steps: u64,
@@ -99,7 +99,7 @@ struct Portfolio<'a, M: Model> {
 impl<M: Model> Portfolio<'_, M> {
     /// Lets each search run. Returns the outcome if there is an answer, or a limit is reached.
     fn take_turns(&mut self, turn: u64) -> Option<Outcome<M::State>> {
-        if let Some(order) = self.run_witnesses(turn) {
+        if let Some(order) = self.run_witness_searches(turn) {
             return Some(Outcome {
                 answer: Answer::Linearizable,
                 steps: self.steps,
@@ -112,7 +112,7 @@ impl<M: Model> Portfolio<'_, M> {
         {
             return Some(outcome);
         }
-        let is_empty = self.witnesses.is_empty() && self.sweeps.is_empty();
+        let is_empty = self.witness_searches.is_empty() && self.sweeps.is_empty();
         let why = self.limits.exceeded_by(self.steps, 0).or(is_empty.then_some(Exhausted::Bytes))?;
         let answer = Answer::Unknown { from: self.from, to: self.to, why };
         Some(Outcome { answer, steps: self.steps, stuck: None, order: None })
@@ -120,16 +120,16 @@ impl<M: Model> Portfolio<'_, M> {
 
     /// Gives the slower witness search one turn, and then runs the faster one until it is stuck. Which is faster is
     /// decided again every `GRACE` steps. Returns the order, if either finds one.
-    fn run_witnesses(&mut self, turn: u64) -> Option<Vec<JobId>> {
-        if let Some(order) = self.run_witness(1, turn, turn) {
+    fn run_witness_searches(&mut self, turn: u64) -> Option<Vec<JobId>> {
+        if let Some(order) = self.run_witness_search(1, turn, turn) {
             return Some(order);
         }
 
         loop {
-            self.witnesses.index_sort_by_key(Witness::pace);
+            self.witness_searches.index_sort_by_key(WitnessSearch::pace);
             let before = self.steps;
-            let most = self.witnesses.first()?.steps.saturating_add(GRACE);
-            let order = self.run_witness(0, turn, most);
+            let most = self.witness_searches.first()?.steps.saturating_add(GRACE);
+            let order = self.run_witness_search(0, turn, most);
             if order.is_some() || self.steps - before <= GRACE || self.steps > self.limits.steps {
                 return order;
             }
@@ -138,10 +138,11 @@ impl<M: Model> Portfolio<'_, M> {
 
     /// Runs the witness search at index `at` until it has been stuck for `patience` steps, or has taken `most` steps
     /// since it was created. Returns the order, if it finds one.
-    fn run_witness(&mut self, at: usize, patience: u64, most: u64) -> Option<Vec<JobId>> {
-        let (before, bytes) = self.witnesses.get(at).map(|witness| (witness.steps, witness.bytes()))?;
+    fn run_witness_search(&mut self, at: usize, patience: u64, most: u64) -> Option<Vec<JobId>> {
+        let (before, bytes) =
+            self.witness_searches.get(at).map(|witness| (witness.steps, witness.bytes()))?;
         let limits = self.share(before, bytes);
-        let witness = &mut self.witnesses[at];
+        let witness = &mut self.witness_searches[at];
         let progress = witness.run(patience, Limits { steps: limits.steps.min(most), ..limits });
         self.steps += witness.steps - before;
         self.to = self.to.max(witness.furthest());
@@ -149,7 +150,7 @@ impl<M: Model> Portfolio<'_, M> {
             Progress::Found(order) => return Some(order),
             Progress::Paused => {}
             Progress::OutOfMemory => self.free_memory(),
-            Progress::GaveUp => drop(self.witnesses.remove(at)),
+            Progress::GaveUp => drop(self.witness_searches.remove(at)),
         }
         None
     }
@@ -187,23 +188,23 @@ impl<M: Model> Portfolio<'_, M> {
     /// Whether a sweep's turn is shortened to make room for the second witness search. It is if, at the sweep's pace,
     /// the budget would run out before it reaches the furthest moment that any search has reached.
     fn should_yield(&self, sweep: &Sweep<'_, M>) -> bool {
-        self.witnesses.len() > 1 && sweep.projected_steps(self.to) > self.limits.steps
+        self.witness_searches.len() > 1 && sweep.projected_steps(self.to) > self.limits.steps
     }
 
     /// Drops a search. A second witness search goes first. The exact sweep goes last, unless it is much larger than the
     /// witness search.
     fn free_memory(&mut self) {
-        if self.witnesses.len() > 1 {
-            self.witnesses.pop();
+        if self.witness_searches.len() > 1 {
+            self.witness_searches.pop();
             return;
         }
 
         let exact = self.sweeps.first().filter(|sweep| sweep.mode == Mode::Exact).map(Sweep::bytes);
-        let is_witness_next = |witness: &mut Witness<'_, M>| match exact {
+        let is_witness_next = |witness: &mut WitnessSearch<'_, M>| match exact {
             Some(bytes) => self.sweeps.len() == 1 && witness.bytes() > bytes / 8,
             None => self.sweeps.is_empty(),
         };
-        if self.witnesses.pop_if(is_witness_next).is_none() {
+        if self.witness_searches.pop_if(is_witness_next).is_none() {
             self.sweeps.pop();
         }
     }
@@ -211,7 +212,11 @@ impl<M: Model> Portfolio<'_, M> {
     /// The limits for a search that has taken `steps` and holds `bytes`: what it has used, plus all that no search has
     /// used.
     fn share(&self, steps: u64, bytes: u64) -> Limits {
-        let held = self.sweeps.iter().map(Sweep::bytes).chain(self.witnesses.iter().map(Witness::bytes));
+        let held = self
+            .sweeps
+            .iter()
+            .map(Sweep::bytes)
+            .chain(self.witness_searches.iter().map(WitnessSearch::bytes));
         Limits {
             steps: steps.saturating_add(self.limits.steps.saturating_sub(self.steps)),
             bytes: self.limits.bytes.saturating_sub(held.sum::<u64>() - bytes),

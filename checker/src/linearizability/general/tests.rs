@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use rand::{Rng, RngExt, SeedableRng};
 
-use super::witness::{Progress, Ranking, Witness, depth_first};
+use super::witness::{Progress, Ranking, WitnessSearch, depth_first};
 use super::*;
 use crate::collections::ids::Id;
 use crate::linearizability::register::problem::Problem;
@@ -184,7 +184,7 @@ fn random_job(random: &mut impl Rng, values: u32) -> Job<RegisterOp> {
 
 /// The order that the witness search finds alone.
 fn witness<M: Model>(input: &Input<'_, M>, guide: &dyn Guide<M>, ranking: Ranking) -> Option<Vec<JobId>> {
-    match Witness::new(input, guide, ranking).run(u64::MAX, PLENTY) {
+    match WitnessSearch::new(input, guide, ranking).run(u64::MAX, PLENTY) {
         Progress::Found(order) => Some(order),
         Progress::Paused | Progress::OutOfMemory | Progress::GaveUp => None,
     }
@@ -413,7 +413,7 @@ fn states_are_collected_while_candidates_refer_to_them() {
 
     // Timing keeps more candidates at each level.
     let limits = Limits { bytes: 8 << 20, ..PLENTY };
-    let progress = Witness::new(&input, &Unguided, Ranking::Timing).run(u64::MAX, limits);
+    let progress = WitnessSearch::new(&input, &Unguided, Ranking::Timing).run(u64::MAX, limits);
     let Progress::Found(order) = progress else { panic!("{progress:?}") };
     assert!(replays(&Register, &jobs, &order));
 }

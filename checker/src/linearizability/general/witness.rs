@@ -60,7 +60,7 @@ struct Round {
     taken: [u64; 2],
 }
 
-pub(super) struct Witness<'a, M: Model> {
+pub(super) struct WitnessSearch<'a, M: Model> {
     input: &'a Input<'a, M>,
     guide: &'a dyn Guide<M>,
     ranking: Ranking,
@@ -78,7 +78,7 @@ pub(super) struct Witness<'a, M: Model> {
     pub(super) steps: u64,
 }
 
-impl<'a, M: Model> Witness<'a, M> {
+impl<'a, M: Model> WitnessSearch<'a, M> {
     pub(super) fn new(input: &'a Input<'a, M>, guide: &'a dyn Guide<M>, ranking: Ranking) -> Self {
         Self {
             input,
