@@ -1,6 +1,6 @@
 //! Measures how many injected single faults the check detects in a history of registers.
 //!
-//! Faults are injected into a simulated store. It replays the witness (the order that makes the history valid) up to some
+//! Faults are injected into a simulated store. It replays the linearization (the order that makes the history valid) up to some
 //! position, makes one mistake, and then responds correctly for its state until that converges with the recorded one
 //! ([`mutations`]). For example, losing the write in write 1, read 1 makes the read return null, which is detected. Losing
 //! the first write in write 1, write 2 changes no response.
@@ -17,20 +17,20 @@
 //!
 //! Linearizability is local, so only the affected key is checked again, in O(n log n). [`verdict`] gives the result, and the
 //! reason for a miss. Positions are sampled from the whole history, one at random in each of as many strata as faults. Keys
-//! without a witness (an allowed anomaly, or an undecided check) are skipped.
+//! without a linearization (an allowed anomaly, or an undecided check) are skipped.
 //!
 //! Operations in a period of only writes get no faults. Such a period exists to let a follower fall behind. Its writes overwrite
 //! each other unread, and they are so many that they would hide how sensitive the rest of the run was.
 
+mod linearization;
 mod mutations;
 mod verdict;
-mod witness;
 
 #[cfg(test)]
 mod tests;
 
+use linearization::{Linearization, Position};
 use mutations::{FaultKind, Images};
-use witness::{Position, Witness};
 
 use super::register::object::Object;
 use super::register::problem::Problem;
@@ -42,13 +42,13 @@ use crate::history::History;
 use crate::sensitivity::{self as sampling, Reason, Rng, Sensitivity, SensitivityPlan, tallies};
 use crate::verdict::Budget;
 
-/// One key: its history, its witness, and the positions where faults can be injected.
+/// One key: its history, its linearization, and the positions where faults can be injected.
 struct Subject<'o, 'h> {
     object: &'o Object<'h>,
     whole: Problem,
     engine: Engine,
-    witness: Witness,
-    /// Positions in the witness, by kind of fault.
+    linearization: Linearization,
+    /// Positions in the linearization, by kind of fault.
     places: [Vec<Position>; FaultKind::COUNT],
 }
 
@@ -56,7 +56,7 @@ struct Subject<'o, 'h> {
 struct SelectedFault {
     subject: usize,
     kind: FaultKind,
-    /// Its position in the witness.
+    /// Its position in the linearization.
     place: Position,
     /// Its index among all candidates of its kind, which selects its random stream.
     number: u64,
@@ -86,7 +86,7 @@ pub(crate) fn measure(
         sampling::Sampled { name: kind.name(), places, picked: Vec::new() }
     });
     let mut picks = affordable(&subjects, plan);
-    picks.index_sort_by_key(|pick| subjects[pick.subject].witness.moments[pick.place.index()]);
+    picks.index_sort_by_key(|pick| subjects[pick.subject].linearization.moments[pick.place.index()]);
     for pick in picks {
         kinds[pick.kind.number()].picked.push(pick);
     }
@@ -129,15 +129,16 @@ impl<'o, 'h> Subject<'o, 'h> {
     /// `None` if the engine finds no linearization of the key.
     fn new(object: &'o Object<'h>, engine: Engine, limits: Limits) -> Option<Self> {
         let whole = Problem::whole(object);
-        let witness = Witness::new(&object.entries, whole.solve(engine, limits).order?);
+        let linearization = Linearization::new(&object.entries, whole.solve(engine, limits).order?);
         let writes = mutations::writes(&object.entries);
-        let places = FaultKind::all().map(|kind| mutations::places(&object.entries, &writes, &witness, kind));
-        Some(Self { object, whole, engine, witness, places })
+        let places =
+            FaultKind::all().map(|kind| mutations::places(&object.entries, &writes, &linearization, kind));
+        Some(Self { object, whole, engine, linearization, places })
     }
 
     fn skip_write_only_periods(&mut self, history: &History<'_>) {
         let operation_at =
-            |place: &Position| self.object.operation(self.witness.order[place.index()].index());
+            |place: &Position| self.object.operation(self.linearization.order[place.index()].index());
         for places in &mut self.places {
             places.retain(|place| !history.is_in_write_only_period(operation_at(place)));
         }
@@ -147,7 +148,7 @@ impl<'o, 'h> Subject<'o, 'h> {
         let mut rng = Rng::new(seed, (pick.number << 8) | (pick.kind.number() as u64 + 1));
         let mutation = mutations::inject(
             self.object,
-            &self.witness,
+            &self.linearization,
             images,
             pick.kind.fault,
             pick.place.index(),

@@ -8,7 +8,7 @@
 use std::collections::HashSet;
 
 use super::super::general::JobId;
-use super::witness::{Position, Witness};
+use super::linearization::{Linearization, Position};
 use crate::collections::ids::Id;
 use crate::history::{Operation, Outcome, Overlaps};
 use crate::linearizability::register::object::{Action, Entry, Object};
@@ -146,50 +146,50 @@ fn write_kind<'h>(operation: &Operation<'h>, new: Symbol) -> WriteKind<'h> {
 pub(super) fn places(
     entries: &[Entry],
     writes: &Overlaps,
-    witness: &Witness,
+    linearization: &Linearization,
     kind: FaultKind,
 ) -> Vec<Position> {
     let suits = |turn: &Position| {
         let place = turn.index();
-        let entry = &entries[witness.order[place].index()];
-        let changed = witness.changed(place);
+        let entry = &entries[linearization.order[place].index()];
+        let changed = linearization.changed(place);
         let suits = match (kind.fault, entry.action) {
             _ if entry.ret.is_none() => false,
-            (Fault::StaleRead, _) => stale(entry, witness, 1).is_some(),
+            (Fault::StaleRead, _) => stale(entry, linearization, 1).is_some(),
             (Fault::LostWrite, action) => changed && action.wrote() != Some(ABSENT),
-            (Fault::LostUpdate, _) => on_older(entry, witness, place).is_some(),
+            (Fault::LostUpdate, _) => on_older(entry, linearization, place).is_some(),
             (Fault::DeleteUndone, action) => changed && action.wrote() == Some(ABSENT),
         };
         suits && is_amid(writes, entry) == kind.amid
     };
-    (0..witness.order.len()).map(Position::new).filter(suits).collect()
+    (0..linearization.order.len()).map(Position::new).filter(suits).collect()
 }
 
 /// Injects a fault at one of [`places`].
 pub(super) fn inject(
     object: &Object<'_>,
-    witness: &Witness,
+    linearization: &Linearization,
     images: &Images<'_>,
     fault: Fault,
     place: usize,
     rng: &mut Rng,
 ) -> Mutation {
-    let at = witness.order[place];
+    let at = linearization.order[place];
     let entry = &object.entries[at.index()];
-    let store = Store { object, witness, images };
+    let store = Store { object, linearization, images };
     let mut mutation = Mutation::default();
     match fault {
         Fault::StaleRead => {
             // A replica is usually one version behind, and sometimes up to four.
             let behind = if rng.below(4) > 0 { 1 } else { 2 + rng.place(3) };
-            let answer = stale(entry, witness, behind).or_else(|| stale(entry, witness, 1));
+            let answer = stale(entry, linearization, behind).or_else(|| stale(entry, linearization, 1));
             mutation.changes.extend(answer.map(|answer| (at, answer)));
             mutation.until = Some(place);
             mutation.looked = true;
         }
-        Fault::LostWrite => store.run(place + 1, witness.before[place], &mut mutation),
+        Fault::LostWrite => store.run(place + 1, linearization.before[place], &mut mutation),
         Fault::LostUpdate => {
-            if let Some(older) = on_older(entry, witness, place) {
+            if let Some(older) = on_older(entry, linearization, place) {
                 let (answer, after) = store.answer(entry, older);
                 mutation.changes.push((at, answer));
                 mutation.looked = true;
@@ -198,12 +198,13 @@ pub(super) fn inject(
         }
         Fault::DeleteUndone => {
             let writes = |&next: &usize| {
-                next == witness.order.len()
-                    || object.entries[witness.order[next].index()].action.wrote().is_some()
+                next == linearization.order.len()
+                    || object.entries[linearization.order[next].index()].action.wrote().is_some()
             };
-            let next_write = (place + 1..=witness.order.len()).find(writes).unwrap_or(witness.order.len());
+            let next_write =
+                (place + 1..=linearization.order.len()).find(writes).unwrap_or(linearization.order.len());
             let back = place + 1 + rng.place(next_write - place);
-            store.run(back, witness.before[place], &mut mutation);
+            store.run(back, linearization.before[place], &mut mutation);
         }
     }
     mutation
@@ -211,8 +212,8 @@ pub(super) fn inject(
 
 /// The response of a replica that is `behind` versions behind. None if it is unchanged, if there is no such version, or if
 /// the condition would hold there, which is a different fault.
-fn stale(entry: &Entry, witness: &Witness, behind: usize) -> Option<Action> {
-    let value = witness.behind(entry.call, behind)?;
+fn stale(entry: &Entry, linearization: &Linearization, behind: usize) -> Option<Action> {
+    let value = linearization.behind(entry.call, behind)?;
     match entry.action {
         Action::Read(recorded) => (recorded != value).then_some(Action::Read(value)),
         Action::Met(recorded) => (recorded != value).then_some(Action::Met(value)),
@@ -225,8 +226,8 @@ fn stale(entry: &Entry, witness: &Witness, behind: usize) -> Option<Action> {
 
 /// The value before the preceding write, if evaluating the operation against it gives a visible lost update: a
 /// different old image, or a rejected condition that now holds.
-fn on_older(entry: &Entry, witness: &Witness, place: usize) -> Option<Symbol> {
-    let older = witness.before_last_write(place)?;
+fn on_older(entry: &Entry, linearization: &Linearization, place: usize) -> Option<Symbol> {
+    let older = linearization.before_last_write(place)?;
     match entry.action {
         Action::Write { replaced: Some(replaced), .. } => (replaced != older).then_some(older),
         Action::Refused { old, .. } => (old == older).then_some(older),
@@ -237,14 +238,14 @@ fn on_older(entry: &Entry, witness: &Witness, place: usize) -> Option<Symbol> {
 /// A correct store that continues from a given state.
 struct Store<'s, 'h> {
     object: &'s Object<'h>,
-    witness: &'s Witness,
+    linearization: &'s Linearization,
     images: &'s Images<'h>,
 }
 
 impl Store<'_, '_> {
     /// Replays from position `from` in `state`, until the state equals the recorded one.
     fn run(&self, from: usize, mut state: Symbol, mutation: &mut Mutation) {
-        let Witness { order, before, .. } = self.witness;
+        let Linearization { order, before, .. } = self.linearization;
         for place in from..order.len() {
             if state == before[place] {
                 mutation.until = Some(place - 1);

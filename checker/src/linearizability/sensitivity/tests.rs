@@ -200,7 +200,7 @@ fn a_delete_undone_shows_to_whoever_looks_before_the_next_write() {
 }
 
 #[test]
-fn keys_without_a_witness_are_left_out() {
+fn keys_without_a_linearization_are_left_out() {
     let good = history().write(0, 1).read(1, 1);
     let bad = good.on("b").write(0, 1).read(1, 2).events();
     let sensitivity =
@@ -285,7 +285,7 @@ fn in_copies(events: &[Event], mut look: impl FnMut(&Subject<'_, '_>, Fault, &Mu
                 look(
                     &subject,
                     kind.fault,
-                    &inject(object, &subject.witness, &images, kind.fault, place.index(), &mut rng),
+                    &inject(object, &subject.linearization, &images, kind.fault, place.index(), &mut rng),
                 );
             }
         }
@@ -350,7 +350,7 @@ fn copies_are_what_a_store_with_that_one_fault_would_have_led_to() {
     for seed in 0..60 {
         in_copies(&random(seed, 40, seed % 2 == 0), |subject, kind, mutation| {
             let jobs = verdict::changed(subject, mutation);
-            let mut order = subject.witness.order.clone();
+            let mut order = subject.linearization.order.clone();
             assert!(is_explained(&subject.whole.jobs, &order, None), "the witness explains the history");
             order.retain(|at| !mutation.unapplied.contains(at));
             assert!(is_explained(&jobs, &order, Some(kind)), "seed {seed}: {kind:?} {mutation:?}");

@@ -1,4 +1,4 @@
-//! The witness: a linearization of a valid history, with a linearization point (a *moment*) for each operation.
+//! A linearization of a valid history, with a linearization point (a *moment*) for each operation.
 //!
 //! Each operation is placed midway between the latest call so far and the earliest return from there on. Both bounds grow
 //! along the order, so the midpoints do too. For example, operations in `[2, 10]` and `[4, 8]`, in that order, get the
@@ -12,12 +12,12 @@ use crate::linearizability::register::object::Entry;
 use crate::specification::register::{ABSENT, Symbol};
 
 ids! {
-    /// A position in a witness's order.
+    /// A position in a linearization's order.
     pub(super) Position;
 }
 
 #[derive(Debug)]
-pub(super) struct Witness {
+pub(super) struct Linearization {
     /// Jobs, one for each entry, in order of their effects.
     pub(super) order: Vec<JobId>,
     /// The value before each position, and after the last.
@@ -36,7 +36,7 @@ struct Version {
     turn: Position,
 }
 
-impl Witness {
+impl Linearization {
     /// Replays an order of entries that explains their responses.
     pub(super) fn new(entries: &[Entry], order: Vec<JobId>) -> Self {
         let last = entries.iter().map(|entry| entry.ret.unwrap_or(entry.call)).max().unwrap_or_default();
