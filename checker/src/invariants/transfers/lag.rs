@@ -4,14 +4,14 @@
 //! the end, the *current* read, must be up to date, or a lost transfer would look like lag. If an order exists only
 //! without that requirement, an [`Absence`] records the transfer that the last reads miss.
 //!
-//! An *origin* is a vector of initial balances, and a *witness* is an order of the transfers that explains the reads.
+//! An *origin* is a vector of initial balances, and a [`TransferOrder`] leads from an origin through the reads.
 
 use std::collections::BTreeSet;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::problem::{BalanceVector, Move, Problem, Sides, gained};
-use super::serial_search::{Witness, search_with_lag};
+use super::serial_search::{TransferOrder, search_with_lag};
 use crate::collections::index_sort::IndexSort;
 use crate::finding::absence::{Absence, Course};
 use crate::finding::cause::Persistence;
@@ -40,11 +40,11 @@ pub(super) fn lagging_reads(
     let known = known_origin(problem);
     let is_guess = known.is_none() && optional_moves(problem, current).next().is_some();
     let origin = known.unwrap_or_else(|| implied_origin(problem, current));
-    let mut witness = search_with_lag(problem, Some(origin), Some(current), budget);
-    if witness.is_none() && is_guess {
-        witness = search_with_lag(problem, None, Some(current), budget);
+    let mut transfer_order = search_with_lag(problem, Some(origin), Some(current), budget);
+    if transfer_order.is_none() && is_guess {
+        transfer_order = search_with_lag(problem, None, Some(current), budget);
     }
-    Some(place_reads(problem, witness?))
+    Some(place_reads(problem, transfer_order?))
 }
 
 /// Describes an acknowledged transfer that the last reads of the history miss. `None` unless lag explains every read
@@ -54,9 +54,9 @@ pub(super) fn lasting_absence(
     transfers: &[Transfer<'_>],
     budget: &mut Budget,
 ) -> Option<Absence> {
-    let witness = search_with_lag(problem, known_origin(problem), None, budget)?;
+    let transfer_order = search_with_lag(problem, known_origin(problem), None, budget)?;
     let mut missed_by: Vec<Option<Move>> = vec![None; problem.reads.len()];
-    for lagging in place_reads(problem, with_unread_transfers(problem, witness)) {
+    for lagging in place_reads(problem, with_unread_transfers(problem, transfer_order)) {
         missed_by[lagging.read] = lagging.missed;
     }
 
@@ -106,13 +106,13 @@ pub(super) fn operation_of<'t, 'h>(
 }
 
 /// Appends the acknowledged transfers that the order does not contain yet, in order of completion.
-fn with_unread_transfers(problem: &Problem<'_>, mut witness: Witness) -> Witness {
-    let ordered: FxHashSet<u64> = witness.order.iter().map(|transfer| transfer.index).collect();
+fn with_unread_transfers(problem: &Problem<'_>, mut transfer_order: TransferOrder) -> TransferOrder {
+    let ordered: FxHashSet<u64> = transfer_order.order.iter().map(|transfer| transfer.index).collect();
     let mut unread = problem.moves.clone();
     unread.retain(|transfer| transfer.doubt.is_none() && !ordered.contains(&transfer.index));
     unread.index_sort_by_key(|transfer| transfer.ret);
-    witness.order.extend(unread);
-    witness
+    transfer_order.order.extend(unread);
+    transfer_order
 }
 
 /// The initial balances, if they were given, or read before any transfer began.
@@ -176,8 +176,8 @@ impl Reach {
 ///
 /// A *place* in the order is the number of transfers before it. Each read gets the earliest place that has its balances
 /// and that real time allows. A read lags if it has no such place, but its balances occur at an earlier one.
-fn place_reads(problem: &Problem<'_>, witness: Witness) -> Vec<LaggingRead> {
-    let Witness { origin, order } = witness;
+fn place_reads(problem: &Problem<'_>, transfer_order: TransferOrder) -> Vec<LaggingRead> {
+    let TransferOrder { origin, order } = transfer_order;
     let places = places_by_balances(origin, &order);
     let mut latest_calls: Vec<usize> = order.iter().map(|transfer| transfer.call).collect();
     for at in 1..latest_calls.len() {

@@ -90,7 +90,7 @@ pub(super) fn search_with_funds(
 }
 
 /// An order of transfers that leads from `origin` through the balances of every snapshot.
-pub(super) struct Witness {
+pub(super) struct TransferOrder {
     pub(super) origin: BalanceVector,
     pub(super) order: Vec<Move>,
 }
@@ -101,7 +101,7 @@ pub(super) fn search_with_lag(
     origin: Option<BalanceVector>,
     current: Option<usize>,
     budget: &mut Budget,
-) -> Option<Witness> {
+) -> Option<TransferOrder> {
     budget.steps = budget.steps.saturating_sub(SET_UP * (problem.moves.len() + problem.reads.len()) as u64);
     let current = current.map(|current| problem.reads[current].operation.call);
     let search = Search { origin, current, ..Search::new(problem, &[], Respects::Nothing) };
@@ -109,7 +109,7 @@ pub(super) fn search_with_lag(
     for &width in &WIDTHS[..LAG_ATTEMPTS] {
         let mut trail = Trail::default();
         match search.attempt(true, width, Some(&mut trail), budget) {
-            Answer::Ordered => return search.witness(trail),
+            Answer::Ordered => return search.transfer_order(trail),
             Answer::Impossible => break,
             Answer::Unknown => {}
         }
@@ -258,7 +258,7 @@ impl<'p> Search<'p> {
         }
     }
 
-    fn witness(&self, trail: Trail) -> Option<Witness> {
+    fn transfer_order(&self, trail: Trail) -> Option<TransferOrder> {
         let (end, mut position) = trail.end?;
         let mut order = Vec::new();
         for steps in trail.steps.iter().rev() {
@@ -271,7 +271,7 @@ impl<'p> Search<'p> {
 
         let unread = (0..self.certain).filter(|&at| !end.done[0].has(at));
         order.extend(unread.filter_map(|at| self.jobs[at].transfer));
-        Some(Witness { origin, order })
+        Some(TransferOrder { origin, order })
     }
 
     /// Runs one beam search that keeps `width` states at each depth. With `is_timed`, the transfers must follow real
