@@ -5,7 +5,7 @@
 //! | `add` d | d was added, to `observed` if that is there | d may be added | nothing |
 //! | `read` | the sum was the value; null is 0 | nothing | nothing |
 //!
-//! Two shortcuts come before the general search: [`violation`] finds responses that are out of bounds, and [`witness`]
+//! Two shortcuts come before the general search: [`violation`] finds responses that are out of bounds, and [`linearization`]
 //! looks for a linearization of a counter that only grows.
 //!
 //! # Tightening
@@ -15,8 +15,8 @@
 
 mod checks;
 mod gaps;
+mod linearization;
 mod mutations;
-mod witness;
 
 use serde_json::Value;
 
@@ -123,7 +123,7 @@ impl Vocabulary for Counter {
     }
 
     fn decide(&self, jobs: &[Job<CounterOp>], limits: Limits) -> (Option<Answer>, u64) {
-        let (is_found, steps) = witness::find(jobs, limits.steps / 2);
+        let (is_found, steps) = linearization::find(jobs, limits.steps / 2);
         (is_found.then_some(Answer::Linearizable), steps)
     }
 

@@ -1,4 +1,4 @@
-//! Looks for a *witness*, a valid linearization, of a counter that only grows.
+//! Looks for a valid linearization of a counter that only grows.
 //!
 //! Sorting the responses by their sums fixes their order, so it remains to fill each difference with increments. For
 //! example, if reads of 2 and 3 overlap a +1 and a +2, the order is +2, read 2, +1, read 3. A depth-first search tries the
