@@ -47,9 +47,9 @@ pub mod online;
 mod phenomena;
 mod sensitivity;
 pub(crate) mod sequential;
+mod serial_order;
 mod subhistory;
 mod versions;
-mod witness;
 
 use observations::ParsedHistory;
 pub use observations::step::Objects;

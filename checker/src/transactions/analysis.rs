@@ -17,7 +17,7 @@ use super::phenomena::{LEVELS, Level, Phenomenon, Strength, Within};
 use super::subhistory::CycleCase;
 use super::versions::Versions;
 use super::versions::registers::Registers;
-use super::{inference, witness};
+use super::{inference, serial_order};
 use crate::history::Outcome;
 use crate::verdict::Budget;
 
@@ -412,7 +412,7 @@ impl Analyzer<'_> {
             |edge: &&Edge| edge.from < data && edge.to < data && is_member(&edge.from) && is_member(&edge.to);
         let edges: Vec<Edge> = edges.all.iter().filter(among).copied().collect();
         let whole = Component::new(parsed, versions, &nodes, &edges);
-        witness::explained(parsed, &whole.graph(self.level.within), whole.members())
+        serial_order::explained(parsed, &whole.graph(self.level.within), whole.members())
     }
 
     fn refute(&mut self, phenomenon: Phenomenon, within: Within) {
