@@ -109,15 +109,15 @@ fn judge(
         let (_, is_refuted, ..) = order[0];
         stages = usize::from(!is_refuted)..FACETS.len();
     }
-    // Each stage adds one kind and ignores the `untold` ones after it. It reports and excludes anomalies until the rest
+    // Each stage adds one kind and ignores the `ignored` ones after it. It reports and excludes anomalies until the rest
     // has an order or is undecided.
     'stages: for stage in stages {
-        let untold = &sorts[stage + 1..];
+        let ignored = &sorts[stage + 1..];
         loop {
             // The last stage can reuse the result for the whole history, if nothing has been excluded yet.
-            let known = whole.take_if(|_| untold.is_empty() && remainder.is_whole());
+            let known = whole.take_if(|_| ignored.is_empty() && remainder.is_whole());
             let solution = known.unwrap_or_else(|| {
-                progress.solve(&remainder.left, untold, engine, progress.budget.for_search())
+                progress.solve(&remainder.left, ignored, engine, progress.budget.for_search())
             });
             rest = solution.answer;
             let Answer::Not { at } = rest else { break };
@@ -207,9 +207,9 @@ impl CheckProgress {
         }
     }
 
-    /// Searches for an order, ignoring the kinds of observation in `untold`.
-    fn solve(&mut self, object: &Object<'_>, untold: &[Facet], engine: Engine, limits: Limits) -> Solution {
-        let (problem, places) = Problem::without(object, untold);
+    /// Searches for an order, ignoring the kinds of observation in `ignored`.
+    fn solve(&mut self, object: &Object<'_>, ignored: &[Facet], engine: Engine, limits: Limits) -> Solution {
+        let (problem, places) = Problem::without(object, ignored);
         let mut solution = problem.solve(engine, limits);
         self.budget.searched(solution.steps);
         solution.suspects.iter_mut().for_each(|job| *job = places[*job]);
@@ -242,16 +242,16 @@ impl CheckProgress {
         &mut self,
         object: &Object<'_>,
         engine: Engine,
-        is_untold: impl Fn(Facet, Facet) -> bool + Sync,
+        is_ignored: impl Fn(Facet, Facet) -> bool + Sync,
     ) -> [Validity; 3] {
         let part = self.budget.for_trial();
         let judged = in_parallel(FACETS.iter(), |&sort| {
-            let (untold, told): (Vec<Facet>, Vec<Facet>) =
-                FACETS.iter().partition(|&&other| is_untold(sort, other));
-            if !object.entries.iter().any(|entry| told.iter().any(|&sort| entry.says(sort))) {
+            let (ignored, kept): (Vec<Facet>, Vec<Facet>) =
+                FACETS.iter().partition(|&&other| is_ignored(sort, other));
+            if !object.entries.iter().any(|entry| kept.iter().any(|&sort| entry.says(sort))) {
                 return (Validity::Valid, 0);
             }
-            let Solution { answer, steps, .. } = Problem::without(object, &untold).0.solve(engine, part);
+            let Solution { answer, steps, .. } = Problem::without(object, &ignored).0.solve(engine, part);
             (validity(answer), steps)
         });
         judged.iter().for_each(|&(_, steps)| self.budget.searched(steps));

@@ -2,7 +2,7 @@
 //! the members can be ordered when all other operations are weakened.
 //!
 //! A *strong* operation counts as it was recorded, and a *weak* one is weakened. The second argument of `read`,
-//! `untold`, lists the values that earlier findings excluded from the response.
+//! `excluded`, lists the values that earlier findings excluded from the response.
 //!
 //! [`generic`] tries every order for any model, which is too slow for thousands of weak operations. So each model drops
 //! those that cannot affect the members, and [`counter`] and [`queue`] do not enumerate states at all. Each module's header

@@ -104,7 +104,7 @@ pub(super) fn strengths<'h, O: Clone + Eq>(
         Outcome::Ok | Outcome::Info => operation.f() != "replica-read",
     };
     let mut said = |operation: &'_ Operation<'h>| {
-        let said = read(operation, aside.untold(operation.index), &mut symbols)?;
+        let said = read(operation, aside.excluded_values(operation.index), &mut symbols)?;
         Some((*operation, said))
     };
     let said: Vec<(Operation<'h>, Interpretation<O>)> =
@@ -185,7 +185,7 @@ impl<'d> ExclusionIndex<'d> {
     }
 
     /// The values that are excluded from this operation's response.
-    fn untold(&self, index: u64) -> &[&'d Value] {
+    fn excluded_values(&self, index: u64) -> &[&'d Value] {
         self.parts.get(&index).map_or(&[], Vec::as_slice)
     }
 }

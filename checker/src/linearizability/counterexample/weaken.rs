@@ -66,7 +66,7 @@ pub(crate) struct Weakening<'o, 'h> {
     /// The steps spent on this problem.
     work: u64,
     /// An observation to omit: its entry and facet.
-    untold: Option<(usize, Facet)>,
+    ignored: Option<(usize, Facet)>,
 }
 
 /// The state of a value, valid only in `round`.
@@ -96,17 +96,17 @@ impl<'o, 'h> Weakening<'o, 'h> {
             wanted: Vec::new(),
             window: Vec::new(),
             work: 0,
-            untold: None,
+            ignored: None,
         }
     }
 
     /// Like [`Weakening::problem`], but without one facet of one member.
     pub(crate) fn problem_without(&mut self, members: &[usize], (at, facet): (usize, Facet)) -> Problem {
-        self.untold = Some((at, facet));
+        self.ignored = Some((at, facet));
         let says_nothing = without(self.object.entries[at], facet).is_none();
         let members = members.iter().copied().filter(|&member| member != at || !says_nothing);
         let problem = self.problem(&members.collect::<Vec<_>>());
-        self.untold = None;
+        self.ignored = None;
         problem
     }
 
@@ -165,8 +165,8 @@ impl<'o, 'h> Weakening<'o, 'h> {
     /// The job of a member, which is not weakened.
     fn member(&self, at: usize) -> Job<RegisterOp> {
         let entry = self.object.entries[at];
-        let untold = self.untold.filter(|&(member, _)| member == at);
-        as_recorded(&untold.and_then(|(_, facet)| without(entry, facet)).unwrap_or(entry))
+        let ignored = self.ignored.filter(|&(member, _)| member == at);
+        as_recorded(&ignored.and_then(|(_, facet)| without(entry, facet)).unwrap_or(entry))
     }
 
     /// Fills `self.window` with the weakened timed writes that overlap `window`. Of equal indeterminate writes that

@@ -115,13 +115,13 @@ impl<V: Vocabulary> Modelled<V> {
             return None;
         }
         let mut trial = object.clone();
-        // Minimise over the parts: `told` are the parts of the result that are kept, and the others are dropped.
-        let prove = |told: &[usize], limits: Limits| {
-            let mut is_told = vec![false; parts.len()];
-            told.iter().for_each(|&at| is_told[at] = true);
-            let untold = (0..parts.len()).filter(|&at| !is_told[at]).map(|at| parts[at]);
-            let untold: Vec<Symbol> = untold.collect();
-            trial.entries[denied].said.op = self.vocabulary.without(calls[denied], &untold);
+        // Minimise over the parts: `kept` are the parts of the result that are kept, and the others are dropped.
+        let prove = |kept: &[usize], limits: Limits| {
+            let mut is_kept = vec![false; parts.len()];
+            kept.iter().for_each(|&at| is_kept[at] = true);
+            let ignored = (0..parts.len()).filter(|&at| !is_kept[at]).map(|at| parts[at]);
+            let ignored: Vec<Symbol> = ignored.collect();
+            trial.entries[denied].said.op = self.vocabulary.without(calls[denied], &ignored);
             self.prove(&trial.entries, &certificate.members, limits)
         };
         let mut search = Minimiser::new(budget.for_next_proof(), prove);

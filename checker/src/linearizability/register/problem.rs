@@ -31,8 +31,8 @@ impl Problem {
     }
 
     /// The history of an object without these kinds of observation, and the index of each job in the whole history.
-    pub(crate) fn without(object: &Object<'_>, untold: &[Facet]) -> (Self, IdVec<JobId, JobId>) {
-        let left = |&entry: &Entry| untold.iter().try_fold(entry, |entry, &facet| without(entry, facet));
+    pub(crate) fn without(object: &Object<'_>, ignored: &[Facet]) -> (Self, IdVec<JobId, JobId>) {
+        let left = |&entry: &Entry| ignored.iter().try_fold(entry, |entry, &facet| without(entry, facet));
         let entries = numbered::<JobId, _>(&object.entries);
         let left = entries.filter_map(|(place, entry)| Some((as_recorded(&left(entry)?), place)));
         let (jobs, places): (_, Vec<JobId>) = left.unzip();

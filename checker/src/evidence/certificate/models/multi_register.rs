@@ -26,7 +26,7 @@ use crate::specification::register::ABSENT;
 
 pub(in super::super) fn read<'h>(
     operation: &Operation<'h>,
-    untold: &[&'h Value],
+    excluded: &[&'h Value],
     symbols: &mut Symbols<'h>,
 ) -> Option<Interpretation<Txn>> {
     let is_write = |step: &&'h Value| step.get(0).and_then(Value::as_str) == Some("w");
@@ -40,9 +40,9 @@ pub(in super::super) fn read<'h>(
     let full = answered.map_or_else(
         || writes.clone(),
         |steps| {
-            let is_told =
-                |step: &&'h Value| is_write(step) || step.get(1).is_none_or(|k| !untold.contains(&k));
-            steps.iter().filter(is_told).filter_map(&mut named).collect()
+            let is_included =
+                |step: &&'h Value| is_write(step) || step.get(1).is_none_or(|k| !excluded.contains(&k));
+            steps.iter().filter(is_included).filter_map(&mut named).collect()
         },
     );
     if full.is_empty() {

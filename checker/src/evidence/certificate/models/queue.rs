@@ -55,7 +55,7 @@ fn one(op: QueueOp) -> QueueEffect {
 
 pub(in super::super) fn read<'h>(
     operation: &Operation<'h>,
-    untold: &[&'h Value],
+    excluded: &[&'h Value],
     symbols: &mut Symbols<'h>,
 ) -> Option<Interpretation<QueueEffect>> {
     let full = match (operation.f(), operation.outcome(), operation.result()) {
@@ -64,7 +64,7 @@ pub(in super::super) fn read<'h>(
             return Some(Interpretation::free(one(QueueOp::Enqueue(element)), (element, 0)));
         }
         ("drain", Outcome::Ok, Some(Value::Array(all))) if !all.is_empty() => {
-            return Some(drain(all, untold, symbols));
+            return Some(drain(all, excluded, symbols));
         }
         ("dequeue", Outcome::Ok, Some(Value::Null)) | ("drain", Outcome::Ok, _) => {
             return Some(Interpretation::look(one(QueueOp::Empty)));
@@ -81,17 +81,17 @@ pub(in super::super) fn read<'h>(
 
 fn drain<'h>(
     elements: &'h [Value],
-    untold: &[&'h Value],
+    excluded: &[&'h Value],
     symbols: &mut Symbols<'h>,
 ) -> Interpretation<QueueEffect> {
-    let untold: HashSet<&Value> = untold.iter().copied().collect();
+    let excluded: HashSet<&Value> = excluded.iter().copied().collect();
     let (mut steps, mut loose, mut all) = (Vec::new(), Vec::new(), Vec::new());
     for element in elements {
         let symbol = symbols.of(element);
         all.push(symbol);
-        if untold.contains(element) { loose.push(symbol) } else { steps.push(QueueOp::Dequeue(symbol)) }
+        if excluded.contains(element) { loose.push(symbol) } else { steps.push(QueueOp::Dequeue(symbol)) }
     }
-    steps.extend((!untold.contains(&Value::Null)).then_some(QueueOp::Empty));
+    steps.extend((!excluded.contains(&Value::Null)).then_some(QueueOp::Empty));
     let weak = Weak { op: QueueEffect::Steps(Vec::new(), all), is_free: true, brings: Vec::new() };
     Interpretation { full: QueueEffect::Steps(steps, loose), weak: Some(weak) }
 }
@@ -99,10 +99,10 @@ fn drain<'h>(
 /// Like `read`, but a weakened dequeue removes its own element, at any moment.
 pub(in super::super) fn read_unique<'h>(
     operation: &Operation<'h>,
-    untold: &[&'h Value],
+    excluded: &[&'h Value],
     symbols: &mut Symbols<'h>,
 ) -> Option<Interpretation<QueueEffect>> {
-    let mut said = read(operation, untold, symbols)?;
+    let mut said = read(operation, excluded, symbols)?;
     if operation.f() == "dequeue" && operation.outcome() == Outcome::Ok && said.weak.is_some() {
         said.weak = Some(Weak { op: said.full.clone(), is_free: true, brings: Vec::new() });
     }

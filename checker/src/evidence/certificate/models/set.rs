@@ -35,7 +35,7 @@ pub(in super::super) enum SetOp {
     Read {
         shown: Vec<Symbol>,
         /// Excluded elements, which may or may not have been present.
-        untold: Vec<Symbol>,
+        excluded: Vec<Symbol>,
     },
     /// It returned a duplicate element, which no set has.
     Never,
@@ -43,7 +43,7 @@ pub(in super::super) enum SetOp {
 
 pub(in super::super) fn read<'h>(
     operation: &Operation<'h>,
-    untold: &[&'h Value],
+    excluded: &[&'h Value],
     symbols: &mut Symbols<'h>,
 ) -> Option<Interpretation<SetOp>> {
     match operation.f() {
@@ -62,13 +62,13 @@ pub(in super::super) fn read<'h>(
             };
             let mut shown: Vec<Symbol> = elements.iter().map(|element| symbols.of(element)).collect();
             shown.sort_unstable();
-            let mut untold: Vec<Symbol> = untold.iter().map(|element| symbols.of(element)).collect();
-            untold.sort_unstable();
-            shown.retain(|element| untold.binary_search(element).is_err());
+            let mut excluded: Vec<Symbol> = excluded.iter().map(|element| symbols.of(element)).collect();
+            excluded.sort_unstable();
+            shown.retain(|element| excluded.binary_search(element).is_err());
             if shown.windows(2).any(|pair| pair[0] == pair[1]) {
                 return Some(Interpretation::look(SetOp::Never));
             }
-            Some(Interpretation::look(SetOp::Read { shown, untold }))
+            Some(Interpretation::look(SetOp::Read { shown, excluded }))
         }
         _ => None,
     }
@@ -105,7 +105,7 @@ fn can_be_ordered_as_to(
         let left =
             |all: &[Symbol]| all.iter().copied().filter(|element| elements.contains(element)).collect();
         let op = match &job.op {
-            SetOp::Read { shown, untold } => SetOp::Read { shown: left(shown), untold: left(untold) },
+            SetOp::Read { shown, excluded } => SetOp::Read { shown: left(shown), excluded: left(excluded) },
             SetOp::Put(element, _) if !elements.contains(element) => return None,
             other => other.clone(),
         };
@@ -121,9 +121,9 @@ fn can_be_ordered_as_to(
 struct Element {
     /// The weak operations on it, each as whether it adds, its call and its return.
     weak: Vec<(bool, Moment, Moment)>,
-    /// The reads that return it. `untold` has the reads from which it is excluded.
+    /// The reads that return it. `excluded` has the reads from which it is excluded.
     shown: Vec<usize>,
-    untold: Vec<usize>,
+    excluded: Vec<usize>,
 }
 
 /// Whether an element can be added before every read, and no read lacks it. It then fits any order.
@@ -131,7 +131,8 @@ fn can_stay(element: &Element, strong: &[&Job<SetOp>]) -> bool {
     let adds = element.weak.iter().filter(|(is_in, ..)| *is_in);
     let Some(earliest) = adds.map(|&(_, call, _)| call).min() else { return false };
     let reads = || strong.iter().filter(|job| matches!(job.op, SetOp::Read { .. }));
-    reads().count() == element.shown.len() + element.untold.len() && reads().all(|read| earliest < read.call)
+    reads().count() == element.shown.len() + element.excluded.len()
+        && reads().all(|read| earliest < read.call)
 }
 
 /// The elements that are needed to decide whether there is an order.
@@ -141,9 +142,9 @@ fn telling(strong: &[&Job<SetOp>], weak: &[&Job<SetOp>]) -> BTreeSet<Symbol> {
     for (at, job) in strong.iter().enumerate() {
         match &job.op {
             SetOp::Put(element, _) => drop(telling.insert(*element)),
-            SetOp::Read { shown, untold } => {
+            SetOp::Read { shown, excluded } => {
                 shown.iter().for_each(|&element| others.entry(element).or_default().shown.push(at));
-                untold.iter().for_each(|&element| others.entry(element).or_default().untold.push(at));
+                excluded.iter().for_each(|&element| others.entry(element).or_default().excluded.push(at));
             }
             SetOp::Never => {}
         }
@@ -186,9 +187,9 @@ impl Model for Set {
                 };
                 Some(next)
             }
-            SetOp::Read { shown, untold } => {
-                let told = state.iter().filter(|element| untold.binary_search(element).is_err());
-                told.eq(shown).then(|| state.clone())
+            SetOp::Read { shown, excluded } => {
+                let included = state.iter().filter(|element| excluded.binary_search(element).is_err());
+                included.eq(shown).then(|| state.clone())
             }
             SetOp::Never => None,
         };

@@ -38,7 +38,7 @@ use crate::specification::{END, Job};
 
 pub(in super::super) fn read<'h>(
     operation: &Operation<'h>,
-    untold: &[&'h Value],
+    excluded: &[&'h Value],
     symbols: &mut Symbols<'h>,
 ) -> Option<Interpretation<UnorderedQueueOp>> {
     let f = operation.f();
@@ -59,17 +59,17 @@ pub(in super::super) fn read<'h>(
     let found_nothing = f == "drain" || taken.is_empty();
     let all: Vec<Symbol> = taken.iter().map(|element| symbols.of(element)).collect();
     // Each exclusion removes one occurrence.
-    let mut untold = untold.to_vec();
-    let mut is_told = |value: &Value| match untold.iter().position(|untold| *untold == value) {
+    let mut excluded = excluded.to_vec();
+    let mut is_included = |value: &Value| match excluded.iter().position(|excluded| *excluded == value) {
         Some(at) => {
-            untold.swap_remove(at);
+            excluded.swap_remove(at);
             false
         }
         None => true,
     };
-    let emptied = found_nothing && is_told(&Value::Null);
-    let told = taken.iter().zip(&all).filter(|(value, _)| is_told(value));
-    let full = UnorderedQueueOp::Take { taken: told.map(|(_, &element)| element).collect(), emptied };
+    let emptied = found_nothing && is_included(&Value::Null);
+    let included = taken.iter().zip(&all).filter(|(value, _)| is_included(value));
+    let full = UnorderedQueueOp::Take { taken: included.map(|(_, &element)| element).collect(), emptied };
     let weak = (!all.is_empty()).then(|| {
         let op = UnorderedQueueOp::Take { taken: all.into(), emptied: false };
         Weak { op, is_free: true, brings: Vec::new() }
