@@ -30,34 +30,36 @@ pub fn verify_all(events: &[Event], model: &str, anomalies: &[Anomaly]) -> Vec<R
         Ok(operations) => operations,
         Err(error) => return anomalies.iter().map(|_| Err(error.clone().into())).collect(),
     };
-    let told = TransactionIndex::new(&operations);
+    let history = TransactionIndex::new(&operations);
     let verify = |found: &Anomaly| {
-        let members = found.ops.iter().map(|&index| told.find(index)).collect::<Result<Vec<_>, _>>()?;
+        let members = found.ops.iter().map(|&index| history.find(index)).collect::<Result<Vec<_>, _>>()?;
         let proven = match members.as_slice() {
             [] => return Err(CertificateFault::Empty),
             // An indeterminate transaction proves nothing unless it is known to have committed.
-            members if members.iter().any(|op| op.outcome() == Outcome::Info && !told.happened(op)) => false,
+            members if members.iter().any(|op| op.outcome() == Outcome::Info && !history.happened(op)) => {
+                false
+            }
             // In a register, a repeated write shows as the loss of the write that had replaced it.
             members
                 if found.kind == anomaly::LOST_WRITE
                     || (found.kind == anomaly::DOUBLE_APPLY && model == "rw-register") =>
             {
-                loss::is_shown(&told, members)
+                loss::is_shown(&history, members)
                     && (found.dependencies.is_empty()
-                        || told.is_circle(found, false)?
-                        || told.is_cyclic_in_every_order(found, anomaly::G2_ITEM[3], members)?)
+                        || history.is_circle(found, false)?
+                        || history.is_cyclic_in_every_order(found, anomaly::G2_ITEM[3], members)?)
             }
             // A register's value counts as a whole, even if it is an array.
             [reader] if found.kind == anomaly::PHANTOM_VALUE && model == "rw-register" => {
                 steps(reader).into_iter().any(|(_, key, _)| {
                     reads(reader, key)
                         .into_iter()
-                        .any(|seen| !seen.is_null() && told.writers(key, seen).is_empty())
+                        .any(|seen| !seen.is_null() && history.writers(key, seen).is_empty())
                 })
             }
-            members if found.dependencies.is_empty() => told.shows(&found.kind, members),
-            _ if told.is_circle(found, false)? && is_called(&found.kind, &found.dependencies) => true,
-            members => told.is_cyclic_in_every_order(found, &found.kind, members)?,
+            members if found.dependencies.is_empty() => history.shows(&found.kind, members),
+            _ if history.is_circle(found, false)? && is_called(&found.kind, &found.dependencies) => true,
+            members => history.is_cyclic_in_every_order(found, &found.kind, members)?,
         };
         proven.then_some(()).ok_or(CertificateFault::ProvesNothing)
     };
@@ -118,8 +120,8 @@ impl<'h> TransactionIndex<'_, 'h> {
                     Value::Null => self.writers(key, &Value::Null).is_empty(),
                     seen => reads(after, key).contains(&seen),
                 });
-                let is_told = step.kind == DependencyKind::Anti || !writes(before, key).is_empty();
-                wrote(after, value) && missed && is_told && self.happened(after)
+                let fits_kind = step.kind == DependencyKind::Anti || !writes(before, key).is_empty();
+                wrote(after, value) && missed && fits_kind && self.happened(after)
             }
             (DependencyKind::Session, _) => before.session() == after.session() && precedes(before, after),
             (DependencyKind::Item, _) => {

@@ -37,7 +37,7 @@ fn level(kind: &str) -> Option<(Model, usize)> {
 
 /// Whether no execution of these transactions satisfies the level that the anomaly `kind` rules out.
 pub(super) fn is_violated<'h>(
-    told: &TransactionIndex<'_, 'h>,
+    history: &TransactionIndex<'_, 'h>,
     kind: &str,
     members: &[&Operation<'h>],
 ) -> Result<bool, CertificateFault> {
@@ -49,7 +49,7 @@ pub(super) fn is_violated<'h>(
     // Only snapshot isolation has separate start events. In the other models a transaction is a single event.
     let start = if model == Model::Snapshots { count } else { 0 };
     let mut execution =
-        Execution { told, members, start, order: Closure::new(count + start), choices: Vec::new() };
+        Execution { history, members, start, order: Closure::new(count + start), choices: Vec::new() };
     (0..start).for_each(|member| execution.order.add((start + member, member)));
     let pairs = || {
         (0..count)
@@ -96,7 +96,7 @@ pub(super) fn is_violated<'h>(
 
 /// Member `n` commits at event `n` and starts at event `start + n`.
 struct Execution<'t, 'a, 'h> {
-    told: &'t TransactionIndex<'a, 'h>,
+    history: &'t TransactionIndex<'a, 'h>,
     members: &'t [&'t Operation<'h>],
     start: usize,
     order: Closure,
@@ -126,16 +126,16 @@ impl Execution<'_, '_, '_> {
         let others = || {
             appends
                 .iter()
-                .filter(|&&(writer, element)| writer != reader && is_unique(self.told, key, element))
+                .filter(|&&(writer, element)| writer != reader && is_unique(self.history, key, element))
         };
         for &(writer, element) in others() {
-            match self.told.includes(key, seen, element) {
+            match self.history.includes(key, seen, element) {
                 Some(true) => self.order.add((writer, self.start + reader)),
                 Some(false) => self.order.add((self.start + reader, writer)),
                 None => {}
             }
             for &(next, _) in others()
-                .filter(|&&(next, later)| next != writer && self.told.stand_so(key, seen, element, later))
+                .filter(|&&(next, later)| next != writer && self.history.stand_so(key, seen, element, later))
             {
                 self.order.add((writer, next));
             }
@@ -145,17 +145,22 @@ impl Execution<'_, '_, '_> {
     /// The member whose write a register read returned, or `Some(None)` for the initial state. None if that is not certain.
     fn source(&mut self, reader: usize, key: &Value, seen: &Value) -> Option<Option<usize>> {
         if seen.is_null() {
-            return self.told.writers(key, seen).is_empty().then_some(None);
+            return self.history.writers(key, seen).is_empty().then_some(None);
         }
         let writer = self.members.iter().position(|member| writes(member, key).contains(&seen));
-        let writer = writer.filter(|&writer| writer != reader && is_unique(self.told, key, seen))?;
+        let writer = writer.filter(|&writer| writer != reader && is_unique(self.history, key, seen))?;
         self.order.add((writer, self.start + reader));
         Some(Some(writer))
     }
 }
 
-fn is_unique(told: &TransactionIndex<'_, '_>, key: &Value, value: &Value) -> bool {
-    told.writers(key, value).iter().filter(|&&at| told.operations[at].outcome() != Outcome::Fail).count() == 1
+fn is_unique(history: &TransactionIndex<'_, '_>, key: &Value, value: &Value) -> bool {
+    history
+        .writers(key, value)
+        .iter()
+        .filter(|&&at| history.operations[at].outcome() != Outcome::Fail)
+        .count()
+        == 1
 }
 
 /// Whether a dependency would hold in some version order.

@@ -6,18 +6,18 @@ use super::transactions::{TransactionIndex, is_read, part, precedes, reads, step
 use crate::history::{Operation, Outcome};
 
 /// Whether a write of one of these transactions was lost, and the others prove it.
-pub(super) fn is_shown<'h>(told: &TransactionIndex<'_, 'h>, members: &[&Operation<'h>]) -> bool {
+pub(super) fn is_shown<'h>(history: &TransactionIndex<'_, 'h>, members: &[&Operation<'h>]) -> bool {
     let committed = || members.iter().copied().filter(|member| member.outcome() != Outcome::Fail);
     committed().any(|writer| {
         steps(writer).into_iter().filter(|(f, ..)| !is_read(f)).any(|(f, key, value)| {
-            let write = Write { told, members, writer, key, value, is_append: f == "append" };
+            let write = Write { history, members, writer, key, value, is_append: f == "append" };
             committed().any(|reader| write.is_missed_by(reader) && write.is_gone_before(reader))
         })
     })
 }
 
 struct Write<'w, 'a, 'h> {
-    told: &'w TransactionIndex<'a, 'h>,
+    history: &'w TransactionIndex<'a, 'h>,
     members: &'w [&'w Operation<'h>],
     writer: &'w Operation<'h>,
     key: &'h Value,
@@ -51,7 +51,7 @@ impl<'h> Write<'_, '_, 'h> {
             _ if self.position(seen).is_some() => false,
             _ if !self.is_append => self.is_newer_than(seen),
             Some((skipped, _)) => {
-                position.is_some_and(|at| skipped <= at) || self.told.lacks(self.key, seen, self.value)
+                position.is_some_and(|at| skipped <= at) || self.history.lacks(self.key, seen, self.value)
             }
             None => seen.is_null(),
         };
@@ -67,13 +67,13 @@ impl<'h> Write<'_, '_, 'h> {
             precedes(member, self.writer) && (has_read || writes(member, self.key).contains(&seen))
         };
         if seen.is_null() {
-            return self.told.writers(self.key, seen).is_empty();
+            return self.history.writers(self.key, seen).is_empty();
         }
         reads(self.writer, self.key).contains(&seen) || self.members.iter().any(had_before)
     }
 
     /// Whether every other transaction that read the written value had completed before `reader` began.
     fn is_gone_before(&self, reader: &Operation<'h>) -> bool {
-        self.told.operations.iter().all(|other| precedes(other, reader) || self.seen_by(other).is_none())
+        self.history.operations.iter().all(|other| precedes(other, reader) || self.seen_by(other).is_none())
     }
 }

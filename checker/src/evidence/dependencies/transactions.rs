@@ -116,7 +116,7 @@ type ObservedRead<'h> = (&'h Value, &'h Value, Vec<&'h Value>);
 /// A transaction's reads. For an indeterminate one, these are the values that its conditions required, valid if it
 /// committed.
 pub(super) fn answers<'h>(operation: &Operation<'h>) -> Vec<ObservedRead<'h>> {
-    let is_told = |seen: &Value| match operation.outcome() {
+    let is_observed = |seen: &Value| match operation.outcome() {
         Outcome::Ok => !operation.is_eventual(),
         Outcome::Info => !seen.is_null(),
         Outcome::Fail => false,
@@ -125,7 +125,7 @@ pub(super) fn answers<'h>(operation: &Operation<'h>) -> Vec<ObservedRead<'h>> {
     for (f, key, value) in steps(operation) {
         if !is_read(f) {
             written.push((key, value));
-        } else if is_told(value) {
+        } else if is_observed(value) {
             let own = written.iter().filter(|(of, _)| *of == key).map(|(_, own)| *own).collect();
             answers.push((key, value, own));
         }
