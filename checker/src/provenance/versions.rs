@@ -135,7 +135,7 @@ pub(super) struct WrongVersion<'h> {
 /// The versions that the responses of a history report, with the writes and reads to check them against.
 pub(super) struct Versions<'h> {
     /// The version in each response.
-    told: IdVec<OpId, ReportedVersion<'h>>,
+    reported: IdVec<OpId, ReportedVersion<'h>>,
     /// Each value that was or may have been written, with its write.
     writes: Vec<(Item<'h>, OpId)>,
     /// The reads that remain to be checked.
@@ -145,13 +145,13 @@ pub(super) struct Versions<'h> {
 impl<'h> Versions<'h> {
     /// An empty collection, sized for this many operations.
     pub(super) fn new(operations: usize) -> Self {
-        let (told, writes) = (Vec::with_capacity(operations), Vec::with_capacity(operations));
-        Self { told: told.into(), writes, claims: Vec::new() }
+        let (reported, writes) = (Vec::with_capacity(operations), Vec::with_capacity(operations));
+        Self { reported: reported.into(), writes, claims: Vec::new() }
     }
 
     /// Records the versions in the responses of the next operations.
     pub(super) fn take_answers(&mut self, operations: &[Operation<'h>]) {
-        operations.iter().for_each(|operation| _ = self.told.push(ReportedVersion::by(operation)));
+        operations.iter().for_each(|operation| _ = self.reported.push(ReportedVersion::by(operation)));
     }
 
     /// Records a write to a register, unless it failed.
@@ -166,8 +166,8 @@ impl<'h> Versions<'h> {
     /// Queues a read for checking, unless it reports no version or, like nearly all reads, the version of `source`, the
     /// value's first write.
     pub(super) fn look(&mut self, item: Item<'h>, place: OpId, source: Option<OpId>) {
-        let beside = &self.told[place];
-        let own = source.map_or(&ReportedVersion::Nothing, |source| &self.told[source]);
+        let beside = &self.reported[place];
+        let own = source.map_or(&ReportedVersion::Nothing, |source| &self.reported[source]);
         let among = |own: &str| beside.text().is_some_and(|text| text.split('|').any(|dot| dot == own));
         let is_own = beside == own || own.text().is_some_and(among);
         if *beside != ReportedVersion::Nothing && !is_own {
@@ -177,16 +177,16 @@ impl<'h> Versions<'h> {
 
     /// Checks the queued reads. Takes linear time, apart from sorting them.
     pub(super) fn judge(self, operations: &[Operation<'h>]) -> Vec<WrongVersion<'h>> {
-        let Self { told, writes, mut claims } = self;
+        let Self { reported, writes, mut claims } = self;
         if claims.is_empty() {
             return Vec::new();
         }
-        let known = Known::new(&told, &writes, &claims, operations);
+        let known = Known::new(&reported, &writes, &claims, operations);
         let end = |claim: &VersionedRead<'h>| Moment::or_end(operations[claim.place.index()].ret);
         claims.index_sort_by_key(end);
         let mut seen = Seen::default();
         let judged = claims.into_iter().filter_map(|claim| {
-            let marks = told[claim.place].marks()?;
+            let marks = reported[claim.place].marks()?;
             if !known.fits(&claim, &marks, end(&claim)) {
                 return Some(WrongVersion { claim, against: None });
             }
@@ -226,7 +226,7 @@ struct Known<'h> {
 
 impl<'h> Known<'h> {
     fn new(
-        told: &'h IdVec<OpId, ReportedVersion<'h>>,
+        reported: &'h IdVec<OpId, ReportedVersion<'h>>,
         writes: &[(Item<'h>, OpId)],
         claims: &[VersionedRead<'h>],
         operations: &[Operation<'h>],
@@ -235,25 +235,25 @@ impl<'h> Known<'h> {
         for &VersionedRead { place, item } in claims {
             let nobody = Writers { nameless: [Moment::END; SORTS], count: 0 };
             known.writers.insert(item, nobody);
-            let marks = told[place].marks().into_iter().flatten();
+            let marks = reported[place].marks().into_iter().flatten();
             known.owners.extend(marks.map(|mark| ((item.object(), mark), Owner::default())));
         }
         for &(item, place) in writes {
-            known.write(item, &told[place], &operations[place.index()]);
+            known.write(item, &reported[place], &operations[place.index()]);
         }
         known
     }
 
-    fn write(&mut self, item: Item<'h>, told: &'h ReportedVersion<'h>, operation: &Operation<'h>) {
+    fn write(&mut self, item: Item<'h>, reported: &'h ReportedVersion<'h>, operation: &Operation<'h>) {
         if item.is_null() {
             self.deleted.insert(item.object());
         }
-        if let Some(owner) = told.name().and_then(|own| self.owners.get_mut(&(item.object(), own))) {
+        if let Some(owner) = reported.name().and_then(|own| self.owners.get_mut(&(item.object(), own))) {
             owner.delete |= item.is_null();
             owner.value |= !item.is_null();
         }
         let Some(writers) = self.writers.get_mut(&item) else { return };
-        let (own, call) = (told.mark(), Moment::of(operation.call));
+        let (own, call) = (reported.mark(), Moment::of(operation.call));
         writers.count += 1;
         for (sort, first) in writers.nameless.iter_mut().enumerate() {
             if own.map(VersionId::sort) != Some(sort) {
