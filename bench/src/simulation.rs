@@ -213,7 +213,7 @@ struct Store<'s> {
     /// Per key, the last value that any client saw.
     known: Vec<Symbol>,
     history: History,
-    told: u32,
+    recorded: u32,
 }
 
 impl Simulation {
@@ -234,7 +234,7 @@ impl Simulation {
                 values: vec![1; self.keys as usize],
                 events: 0,
             },
-            told: 0,
+            recorded: 0,
         };
         for client in 0..self.clients as usize {
             store.invoke_later(0, client);
@@ -267,13 +267,13 @@ impl Store<'_> {
     }
 
     fn invoke(&mut self, now: u64, client: usize) {
-        if self.told >= self.plan.operations {
+        if self.recorded >= self.plan.operations {
             return;
         }
         let key = if self.plan.keys == 1 { 0 } else { self.rng.random_range(0..self.plan.keys) };
         let ask = self.ask(key, client);
         let answered = !self.rng.random_bool(self.loss(now, ask));
-        self.told += u32::from(answered || ask != Ask::Read);
+        self.recorded += u32::from(answered || ask != Ask::Read);
         let call = self.position();
         let operation = self.history.operations.len();
         self.history.operations.push(Operation {

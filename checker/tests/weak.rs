@@ -5,8 +5,8 @@
 mod agreement;
 mod causal;
 mod honest;
+mod reported_versions;
 mod rules;
 mod sessions;
 mod staleness;
 mod statement;
-mod told;

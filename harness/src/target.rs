@@ -211,7 +211,7 @@ impl System {
             Self::Bundled(bundled) => {
                 events.extend(bundled.cluster.processes.shortage.event(clock));
                 events.extend(
-                    bundled.logs().into_iter().filter_map(|(node, log)| shortage::told_in(&log, &node)),
+                    bundled.logs().into_iter().filter_map(|(node, log)| shortage::found_in_log(&log, &node)),
                 );
             }
             Self::Cluster(cluster) => events.extend(cluster.start_shortage(clock)),

@@ -39,13 +39,13 @@ pub(crate) fn seconds(nanoseconds: u64) -> String {
 }
 
 /// The most operations that an explanation lists.
-const TOLD: usize = 8;
+const LISTED_MAX: usize = 8;
 
 /// Joins the first few entries and counts the rest. The certificate has all operations.
-pub(crate) fn listed(told: &[String]) -> String {
-    match told.len() {
-        0..=TOLD => told.join("; "),
-        all => format!("{}; and {} more", told[..TOLD].join("; "), all - TOLD),
+pub(crate) fn listed(entries: &[String]) -> String {
+    match entries.len() {
+        0..=LISTED_MAX => entries.join("; "),
+        all => format!("{}; and {} more", entries[..LISTED_MAX].join("; "), all - LISTED_MAX),
     }
 }
 

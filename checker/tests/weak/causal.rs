@@ -5,7 +5,7 @@ use growler_checker::history::Rules;
 use growler_checker::history::{Event, HistoryBuilder, Number};
 use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
 
-use super::told::{clock, number, stamp};
+use super::reported_versions::{clock, number, stamp};
 
 fn check(events: &[Event]) -> CheckResult {
     Causal::default().check(events, &Budget::default())

@@ -5,7 +5,7 @@ use growler_checker::history::Rules;
 use growler_checker::history::{Consistency, Event, EventType, HistoryBuilder, Number, Process};
 use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
 
-use super::told::{clock, number, stamp};
+use super::reported_versions::{clock, number, stamp};
 
 fn check(events: &[Event]) -> CheckResult {
     SessionGuarantees::default().check(events, &Budget::default())

@@ -7,7 +7,7 @@ use growler_checker::history::Rules;
 use growler_checker::history::{Consistency, Event, HistoryBuilder};
 use growler_checker::verdict::{Budget, Check, CheckResult, Validity};
 
-use super::told::clock;
+use super::reported_versions::clock;
 
 fn check(events: &[Event], max_ms: Option<u64>) -> CheckResult {
     Staleness::new(Rules::default(), max_ms.map(Duration::from_millis)).check(events, &Budget::default())

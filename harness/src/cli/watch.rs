@@ -16,12 +16,12 @@ See docs/guides/watch.md.";
 /// Options of `growler watch`.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
-#[command(mut_arg("time", |arg| told(arg, "Begin no window after this time [default: never]").default_value("0s").hide_default_value(true)))]
-#[command(mut_arg("rate", |arg| told(arg, "Operations per second [default: 10 for an endpoint, else unlimited]")))]
-#[command(mut_arg("min_ok", |arg| told(arg, "A window is vacuous with fewer `ok` operations than this").default_value("10")))]
+#[command(mut_arg("time", |arg| with_help(arg, "Begin no window after this time [default: never]").default_value("0s").hide_default_value(true)))]
+#[command(mut_arg("rate", |arg| with_help(arg, "Operations per second [default: 10 for an endpoint, else unlimited]")))]
+#[command(mut_arg("min_ok", |arg| with_help(arg, "A window is vacuous with fewer `ok` operations than this").default_value("10")))]
 #[command(mut_arg("min_exposure", |arg| arg.default_value("0")))]
-#[command(mut_arg("fail_fast", |arg| told(arg, "Stop after the first window with a violation")))]
-#[command(mut_arg("json", |arg| told(arg, "Print one line of JSON for each window")))]
+#[command(mut_arg("fail_fast", |arg| with_help(arg, "Stop after the first window with a violation")))]
+#[command(mut_arg("json", |arg| with_help(arg, "Print one line of JSON for each window")))]
 #[command(mut_arg("max_requests", |arg| arg.hide(true)))]
 #[command(mut_arg("max_write_units", |arg| arg.hide(true)))]
 #[command(mut_arg("max_read_units", |arg| arg.hide(true)))]
@@ -39,7 +39,7 @@ pub(crate) struct WatchCommand {
 }
 
 /// Replaces the help of a `growler test` option that means something else in a watch.
-fn told(arg: Arg, help: &'static str) -> Arg {
+fn with_help(arg: Arg, help: &'static str) -> Arg {
     arg.help(help).long_help(None::<&'static str>)
 }
 

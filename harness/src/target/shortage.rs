@@ -60,7 +60,7 @@ pub(crate) fn of_room(folder: &Path) -> Option<String> {
 }
 
 /// A shortage event for the first line of a node's log that shows one of the errors in `SHORT`.
-pub(crate) fn told_in(log: &Path, node: &str) -> Option<NodeEvent> {
+pub(crate) fn found_in_log(log: &Path, node: &str) -> Option<NodeEvent> {
     let texts = SHORT.map(|errno| (errno, format!("(os error {})", errno as i32)));
     // Search the whole log, since routine events may follow the shortage for a long time.
     let mut lines = BufReader::new(File::open(log).ok()?).split(b'\n').map_while(Result::ok);
@@ -135,22 +135,22 @@ mod tests {
     fn only_what_the_kernel_said_of_a_shortage_counts() {
         let folder = tempfile::tempdir().unwrap();
         let log = folder.path().join("node.log");
-        let told = |text: &str| {
+        let reason_in = |text: &str| {
             std::fs::write(&log, text).unwrap();
-            told_in(&log, "n1").map(reason_of)
+            found_in_log(&log, "n1").map(reason_of)
         };
         for (number, advice) in [(28, "TMPDIR"), (24, "ulimit -n"), (23, "ulimit -n"), (122, "TMPDIR")] {
-            let said = told(&format!("ERROR cannot write wal/1: no luck (os error {number})\nbye\n"));
+            let said = reason_in(&format!("ERROR cannot write wal/1: no luck (os error {number})\nbye\n"));
             assert!(said.is_some_and(|said| said.contains("node n1") && said.contains(advice)), "{number}");
         }
         let events = "INFO p0: elected leader in term 2\n".repeat(3_000);
-        assert!(told(&format!("WARN (os error 24)\n{events}")).is_some(), "later events do not hide it");
+        assert!(reason_in(&format!("WARN (os error 24)\n{events}")).is_some(), "later events do not hide it");
         for text in
             ["", "thread 'main' panicked: index out of bounds", "broken pipe (os error 32)", "no space left"]
         {
-            assert_eq!(told(text), None, "{text}");
+            assert_eq!(reason_in(text), None, "{text}");
         }
-        assert_eq!(told_in(&folder.path().join("none"), "n1"), None);
+        assert_eq!(found_in_log(&folder.path().join("none"), "n1"), None);
         assert_eq!((of_room(folder.path()), of_descriptors()), (None, None));
     }
 

@@ -30,9 +30,9 @@ const KEYS: u64 = 5;
 /// How long it thinks before it asks again.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// What clients were told.
+/// What the responses to the clients showed.
 #[derive(Debug, Default)]
-struct Told {
+struct Responses {
     /// The last acknowledged write of each key.
     acknowledged: BTreeMap<String, u64>,
     /// How often each node acknowledged something.
@@ -41,11 +41,11 @@ struct Told {
     stale: Vec<String>,
 }
 
-/// A client that remembers what it was told.
+/// A client that remembers its responses.
 #[derive(Clone)]
 struct Customer {
     client: Client,
-    told: Arc<Mutex<Told>>,
+    responses: Arc<Mutex<Responses>>,
 }
 
 impl Customer {
@@ -63,7 +63,7 @@ impl Customer {
     }
 
     fn acknowledged(&self, key: &str) -> u64 {
-        self.told.lock().acknowledged.get(key).copied().unwrap_or_default()
+        self.responses.lock().acknowledged.get(key).copied().unwrap_or_default()
     }
 
     /// Writes and reads for ever, through one node after the other.
@@ -73,16 +73,16 @@ impl Customer {
             let item = json!({"k": {"S": key}, "v": {"N": count.to_string()}});
             let put = json!({"TableName": "things", "Item": item});
             if matches!(self.client.ask(node, "PutItem", put).await, Some((StatusCode::OK, _))) {
-                let mut told = self.told.lock();
-                told.acknowledged.insert(key, count);
-                *told.by_node.entry(node.clone()).or_default() += 1;
+                let mut responses = self.responses.lock();
+                responses.acknowledged.insert(key, count);
+                *responses.by_node.entry(node.clone()).or_default() += 1;
             }
             self.client.clock.sleep(PAUSE).await;
             let key = format!("{}-{}", (number + 1) % CLIENTS, count % KEYS);
             let before = self.acknowledged(&key);
             if let Some(value) = self.read(node, &key).await.filter(|value| *value < before) {
                 let what = format!("{node} showed {value} of {key} after {before} was acknowledged");
-                self.told.lock().stale.push(what);
+                self.responses.lock().stale.push(what);
             }
         }
     }
@@ -98,7 +98,7 @@ struct End {
 
 /// Waits until each of some nodes has acknowledged more.
 async fn go_on<M: Member>(cluster: &Cluster<M>, client: &Customer, nodes: &[&str]) {
-    let count = |node: &str| client.told.lock().by_node.get(node).copied().unwrap_or_default();
+    let count = |node: &str| client.responses.lock().by_node.get(node).copied().unwrap_or_default();
     for node in nodes {
         let enough = count(node) + 12;
         cluster.eventually("writes to go on", async || (count(node) >= enough).then_some(())).await;
@@ -106,7 +106,7 @@ async fn go_on<M: Member>(cluster: &Cluster<M>, client: &Customer, nodes: &[&str
 }
 
 async fn story<M: Member>(mut cluster: Cluster<M>) -> End {
-    let client = Customer { client: Client::of(&cluster.simulation), told: Arc::default() };
+    let client = Customer { client: Client::of(&cluster.simulation), responses: Arc::default() };
     let work = |number| tokio::spawn(client.clone().work(number, cluster.names.clone()));
     let working: Vec<_> = (0..CLIENTS).map(work).collect();
     go_on(&cluster, &client, &["n1", "n2", "n3"]).await;
@@ -128,7 +128,7 @@ async fn story<M: Member>(mut cluster: Cluster<M>) -> End {
     for name in cluster.names.clone() {
         cluster.begin(&name).await;
     }
-    let keys: Vec<String> = client.told.lock().acknowledged.keys().cloned().collect();
+    let keys: Vec<String> = client.responses.lock().acknowledged.keys().cloned().collect();
     assert_eq!(keys.len(), CLIENTS * KEYS as usize);
     let mut lost = Vec::new();
     for key in keys {
@@ -137,7 +137,7 @@ async fn story<M: Member>(mut cluster: Cluster<M>) -> End {
             lost.push(format!("{key} is {value} after {} was acknowledged", client.acknowledged(&key)));
         }
     }
-    End { lost, stale: std::mem::take(&mut client.told.lock().stale) }
+    End { lost, stale: std::mem::take(&mut client.responses.lock().stale) }
 }
 
 async fn of_leaders(bugs: Bugs) -> End {

@@ -1,5 +1,5 @@
 //! Annotations of a running test, such as "failover by hand". `growler mark` sends one to a socket in the run's directory.
-//! It appears in the history, the plan and the report as a fault of the kind `told`.
+//! It appears in the history, the plan and the report as a fault of the kind `annotations`.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -61,7 +61,7 @@ struct Annotations {
     clock: RunClock,
     /// The next free index in the plan.
     next_index: Arc<AtomicUsize>,
-    told: Mutex<BTreeMap<usize, PlannedFault>>,
+    annotations: Mutex<BTreeMap<usize, PlannedFault>>,
 }
 
 impl Marks {
@@ -73,7 +73,7 @@ impl Marks {
         next_index: Arc<AtomicUsize>,
     ) -> std::io::Result<Self> {
         let listener = with_socket(folder, SOCKET, UnixListener::bind)?;
-        let heard = Arc::new(Annotations { recorder, clock, next_index, told: Mutex::default() });
+        let heard = Arc::new(Annotations { recorder, clock, next_index, annotations: Mutex::default() });
         let hears = Arc::clone(&heard);
         let listening = tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
@@ -85,12 +85,18 @@ impl Marks {
 
     /// Stops listening, ends the open intervals, and returns the annotations by their indexes in the plan.
     pub(crate) fn end(self) -> BTreeMap<usize, PlannedFault> {
-        let open: Vec<_> =
-            self.heard.told.lock().values().filter(|fault| fault.actual.is_none()).map(text_of).collect();
+        let open: Vec<_> = self
+            .heard
+            .annotations
+            .lock()
+            .values()
+            .filter(|fault| fault.actual.is_none())
+            .map(text_of)
+            .collect();
         for text in open {
             let _ = self.heard.record(&Mark { text, part: Part::End });
         }
-        std::mem::take(&mut *self.heard.told.lock())
+        std::mem::take(&mut *self.heard.annotations.lock())
     }
 }
 
@@ -118,9 +124,9 @@ impl Annotations {
 
     /// Records an annotation in the history.
     fn record(&self, Mark { text, part }: &Mark) -> anyhow::Result<()> {
-        let (now, mut told) = (self.clock.now_ns(), self.told.lock());
+        let (now, mut annotations) = (self.clock.now_ns(), self.annotations.lock());
         let is_open = |fault: &PlannedFault| fault.actual.is_none() && text_of(fault) == *text;
-        let open = told.iter().find(|(_, fault)| is_open(fault)).map(|(index, _)| *index);
+        let open = annotations.iter().find(|(_, fault)| is_open(fault)).map(|(index, _)| *index);
         let at = match (part, open) {
             (Part::End, None) => bail!("no interval called `{text}` has begun in this run"),
             (Part::Begin | Part::Moment, Some(_)) => bail!("`{text}` has begun already: end it with --end"),
@@ -130,7 +136,7 @@ impl Annotations {
                 let (outcome, evidence) = (Some(Outcome::Installed), json!({ "told": true }));
                 let planned = [now, now];
                 let index = self.next_index.fetch_add(1, Ordering::Relaxed);
-                told.insert(
+                annotations.insert(
                     index,
                     PlannedFault {
                         fault: TOLD.to_owned(),
@@ -151,7 +157,7 @@ impl Annotations {
         if *part != Part::End {
             event(TOLD);
         }
-        if let Some(fault) = told.get_mut(&at).filter(|_| *part != Part::Begin) {
+        if let Some(fault) = annotations.get_mut(&at).filter(|_| *part != Part::Begin) {
             event(END_TOLD);
             fault.planned[1] = now;
             fault.actual = Some(fault.planned);

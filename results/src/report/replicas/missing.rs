@@ -66,7 +66,9 @@ pub(super) fn missing(
     for write in &compared.writes {
         let statuses = compared.reads.iter().zip(&write.statuses);
         let by: Vec<_> = statuses.filter_map(|(read, status)| Some((find(read)?, *status))).collect();
-        writes.extend(find(&write.op).map(|op| told(op, &by, anomaly.ops.contains(&write.op), plan, run_ns)));
+        writes.extend(
+            find(&write.op).map(|op| write_row(op, &by, anomaly.ops.contains(&write.op), plan, run_ns)),
+        );
     }
 
     Missing {
@@ -79,7 +81,7 @@ pub(super) fn missing(
     }
 }
 
-fn told(
+fn write_row(
     op: &Operation<'_>,
     by: &[(&Operation<'_>, Option<WriteStatus>)],
     proof: bool,
