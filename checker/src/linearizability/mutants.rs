@@ -18,14 +18,14 @@ const STEPS_AN_EVENT: u64 = 1_000;
 
 /// Candidate mutations, by kind.
 #[derive(Debug)]
-pub(crate) struct Places<F>(BTreeMap<String, Vec<F>>);
+pub(crate) struct Candidates<F>(BTreeMap<String, Vec<F>>);
 
-impl<F: Sync> Places<F> {
+impl<F: Sync> Candidates<F> {
     pub(crate) fn new() -> Self {
         Self(BTreeMap::new())
     }
 
-    pub(crate) fn are_none(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
@@ -114,10 +114,11 @@ mod tests {
 
     #[test]
     fn a_copy_is_judged_with_the_budget_of_a_copy() {
-        let mut places = Places::new();
-        (0..5).for_each(|place| places.add("lost-write", false, place));
+        let mut candidates = Candidates::new();
+        (0..5).for_each(|place| candidates.add("lost-write", false, place));
         let events = HistoryBuilder::new().invoke(0, "add", 2).ok(0, 2).events();
-        let measured = places.measure(&Frugal, &SensitivityPlan::new(1), |_: &i32| events.clone()).unwrap();
+        let measured =
+            candidates.measure(&Frugal, &SensitivityPlan::new(1), |_: &i32| events.clone()).unwrap();
         assert_eq!((measured.kinds["lost-write"].injected, measured.kinds["lost-write"].refuted), (5, 5));
     }
 }

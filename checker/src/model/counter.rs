@@ -128,7 +128,7 @@ impl Vocabulary for Counter {
     }
 
     fn faults(&self, operations: &[Operation<'_>]) -> Vec<SingleFault> {
-        mutations::places(operations)
+        mutations::candidates(operations)
     }
 
     fn answer(

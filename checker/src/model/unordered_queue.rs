@@ -135,7 +135,7 @@ impl Vocabulary for UnorderedQueue {
     }
 
     fn faults(&self, operations: &[Operation<'_>]) -> Vec<SingleFault> {
-        mutations::places(operations)
+        mutations::candidates(operations)
     }
 
     fn answer(

@@ -19,7 +19,7 @@ use super::Isolation;
 use super::observations::step::{LAST, LENGTH, Objects, elements};
 use crate::anomaly::{DUPLICATE_ELEMENT, FRACTURED_READ, INCOMPATIBLE_ORDER, LOST_WRITE};
 use crate::history::{Event, History, Operation, Outcome};
-use crate::linearizability::mutants::{Places, copied};
+use crate::linearizability::mutants::{Candidates, copied};
 use crate::sensitivity::{CHECK_IGNORED, LONG_FORK, Sensitivity, SensitivityPlan};
 use crate::verdict::{Budget, Check, Validity};
 
@@ -61,14 +61,14 @@ pub(crate) fn measure(
             }
         }
     }
-    let mut places = Places::new();
+    let mut candidates = Candidates::new();
     for (at, operation) in operations.iter().enumerate() {
         if operation.outcome() != Outcome::Ok || operation.is_eventual() {
             continue;
         }
         for (_, list, element) in steps(operation).filter(|(act, ..)| *act == "append") {
             for kind in [LOST_WRITE, DUPLICATE_ELEMENT] {
-                places.add(kind, false, Fault { kind, at, list, element, other: list });
+                candidates.add(kind, false, Fault { kind, at, list, element, other: list });
             }
         }
         let asked = elements(operation.argument());
@@ -79,7 +79,7 @@ pub(crate) fn measure(
                 ([.., element], Some(other)) if is_check => {
                     let by = appended.get(&(list, element)).map(|&by| &operations[by]);
                     let amid_writes = by.is_none_or(|by| is_amid(by, operation));
-                    places.add(
+                    candidates.add(
                         CHECK_IGNORED,
                         amid_writes,
                         Fault { kind: CHECK_IGNORED, at, list, element, other },
@@ -87,16 +87,16 @@ pub(crate) fn measure(
                 }
                 ([.., _, element], _) if !is_check => {
                     let fault = Fault { kind: INCOMPATIBLE_ORDER, at, list, element, other: list };
-                    places.add(INCOMPATIBLE_ORDER, false, fault);
+                    candidates.add(INCOMPATIBLE_ORDER, false, fault);
                 }
                 _ => {}
             }
         }
         if let Some((list, element, other)) = torn(operation, &appended) {
-            places.add(FRACTURED_READ, false, Fault { kind: FRACTURED_READ, at, list, element, other });
+            candidates.add(FRACTURED_READ, false, Fault { kind: FRACTURED_READ, at, list, element, other });
         }
     }
-    places.measure(check, plan, |fault| copy(operations, &of_list, fault))
+    candidates.measure(check, plan, |fault| copy(operations, &of_list, fault))
 }
 
 fn is_read(act: &str) -> bool {

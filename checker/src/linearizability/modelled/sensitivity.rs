@@ -4,7 +4,7 @@
 use super::Vocabulary;
 use crate::collections::index_sort::IndexSort;
 use crate::history::{History, Operation};
-use crate::linearizability::mutants::{Places, copied};
+use crate::linearizability::mutants::{Candidates, copied};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 use crate::verdict::{Budget, Check, Validity};
 
@@ -38,14 +38,14 @@ pub(crate) fn measure(
     faults.retain(|(_, fault)| !permits.contains(&fault.kind));
     faults.index_sort_by_key(|&(object, fault)| objects[object][fault.at].call);
 
-    let mut places = Places::new();
+    let mut candidates = Candidates::new();
     for (object, fault) in faults {
-        places.add(fault.kind, fault.amid_writes, (object, fault));
+        candidates.add(fault.kind, fault.amid_writes, (object, fault));
     }
-    if places.are_none() || check.judge(history, &Budget::default()).valid != Validity::Valid {
+    if candidates.is_empty() || check.judge(history, &Budget::default()).valid != Validity::Valid {
         return None;
     }
-    places.measure(check, plan, |(object, fault)| {
+    candidates.measure(check, plan, |(object, fault)| {
         let operations = &objects[*object];
         copied(operations, |operation, completion| {
             vocabulary.answer(*fault, operations, operation, completion);

@@ -13,7 +13,7 @@ use crate::history::{Event, Operation, Outcome, Overlaps};
 use crate::linearizability::modelled::SingleFault;
 
 /// All faults that can be injected into a counter's history. In each, `other` is the increment that is missed.
-pub(super) fn places(operations: &[Operation<'_>]) -> Vec<SingleFault> {
+pub(super) fn candidates(operations: &[Operation<'_>]) -> Vec<SingleFault> {
     let is_addition =
         |operation: &Operation<'_>| operation.f() == "add" && operation.outcome() != Outcome::Fail;
     let mut additions: Vec<(usize, usize)> = operations
@@ -26,7 +26,7 @@ pub(super) fn places(operations: &[Operation<'_>]) -> Vec<SingleFault> {
     additions.sort_unstable();
     let lost =
         |&(_, at): &(usize, usize)| SingleFault { kind: LOST_WRITE, at, other: at, amid_writes: false };
-    let mut places: Vec<SingleFault> = additions.iter().map(lost).collect();
+    let mut candidates: Vec<SingleFault> = additions.iter().map(lost).collect();
     let interval = |one: &Operation<'_>| (one.call, one.ret.unwrap_or(usize::MAX));
     let writes = Overlaps::new(operations.iter().filter(|one| is_addition(one)).map(interval));
     for (at, read) in operations.iter().enumerate() {
@@ -36,9 +36,9 @@ pub(super) fn places(operations: &[Operation<'_>]) -> Vec<SingleFault> {
         let before = additions.partition_point(|&(ret, _)| ret < read.call);
         let Some(&(_, other)) = before.checked_sub(1).and_then(|last| additions.get(last)) else { continue };
         let amid_writes = writes.meeting(read.call, read.ret.unwrap_or(usize::MAX)) > 0;
-        places.push(SingleFault { kind: STALE_READ, at, other, amid_writes });
+        candidates.push(SingleFault { kind: STALE_READ, at, other, amid_writes });
     }
-    places
+    candidates
 }
 
 /// Rewrites an operation's completion to reflect the fault.

@@ -199,7 +199,7 @@ impl Vocabulary for DrainedQueue {
     }
 
     fn faults(&self, operations: &[Operation<'_>]) -> Vec<SingleFault> {
-        mutations::places(operations)
+        mutations::candidates(operations)
     }
 
     fn answer(

@@ -15,7 +15,7 @@ use crate::linearizability::modelled::SingleFault;
 
 /// All faults that can be injected into a queue's history. In each, `at` is the enqueue, and `other` is the dequeue or
 /// drain that returned its element.
-pub(in crate::model) fn places(operations: &[Operation<'_>]) -> Vec<SingleFault> {
+pub(in crate::model) fn candidates(operations: &[Operation<'_>]) -> Vec<SingleFault> {
     let acknowledged = || operations.iter().enumerate().filter(|(_, one)| one.outcome() == Outcome::Ok);
 
     let mut takers: FxHashMap<&Value, usize> = FxHashMap::default();

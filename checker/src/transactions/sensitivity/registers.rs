@@ -17,7 +17,7 @@ use super::super::Isolation;
 use super::{CHECK_IGNORED, LONG_FORK, is_amid, is_read, keep, steps};
 use crate::anomaly::{FRACTURED_READ, LOST_UPDATE, STALE_READ};
 use crate::history::{Event, Operation, Outcome};
-use crate::linearizability::mutants::{Places, copied};
+use crate::linearizability::mutants::{Candidates, copied};
 use crate::sensitivity::{Sensitivity, SensitivityPlan};
 
 static NOTHING: Value = Value::Null;
@@ -85,7 +85,12 @@ impl<'h> Registers<'h> {
     }
 
     /// Adds the possible faults of one transaction.
-    fn places(&self, operations: &[Operation<'h>], at: usize, places: &mut Places<Fault<'h>>) {
+    fn add_candidates(
+        &self,
+        operations: &[Operation<'h>],
+        at: usize,
+        candidates: &mut Candidates<Fault<'h>>,
+    ) {
         let operation = &operations[at];
         let all: Vec<_> = steps(operation).collect();
         let written: Vec<&Value> =
@@ -105,7 +110,7 @@ impl<'h> Registers<'h> {
                 all => (CHECK_IGNORED, all.iter().copied().chain([key]).collect()),
             };
             let amid_writes = is_amid(&operations[by], operation);
-            places.add(kind, amid_writes, Fault { at, wrong_values: vec![(key, before)], concerned });
+            candidates.add(kind, amid_writes, Fault { at, wrong_values: vec![(key, before)], concerned });
         }
         let [(key, seen, before, by), ..] = told.as_slice() else { return };
         if !written.is_empty() {
@@ -113,7 +118,7 @@ impl<'h> Registers<'h> {
         }
         if let Some((other, ..)) = told[1..].iter().find(|(other, .., writer)| other != key && writer == by) {
             let fault = Fault { at, wrong_values: vec![(key, before)], concerned: vec![key, other] };
-            places.add(FRACTURED_READ, false, fault);
+            candidates.add(FRACTURED_READ, false, fault);
         }
         let missed = |(other, seen): &(&'h Value, &'h Value)| {
             let only = self.only.get(other).copied().flatten();
@@ -127,7 +132,7 @@ impl<'h> Registers<'h> {
                 concerned: vec![key, other],
             };
             // One write was concurrent with the read. Otherwise only one order could be observed.
-            places.add(LONG_FORK, true, fault);
+            candidates.add(LONG_FORK, true, fault);
         }
     }
 
@@ -160,13 +165,13 @@ pub(super) fn measure(
     plan: &SensitivityPlan<'_>,
 ) -> Option<Sensitivity> {
     let registers = Registers::new(operations);
-    let mut places = Places::new();
+    let mut candidates = Candidates::new();
     for (at, operation) in operations.iter().enumerate() {
         if operation.outcome() == Outcome::Ok && !operation.is_eventual() {
-            registers.places(operations, at, &mut places);
+            registers.add_candidates(operations, at, &mut candidates);
         }
     }
-    places.measure(check, plan, |fault| registers.copy(operations, fault))
+    candidates.measure(check, plan, |fault| registers.copy(operations, fault))
 }
 
 #[cfg(test)]
@@ -202,7 +207,10 @@ mod tests {
         let history = txn(history, 1, json!([["r", "y", 2], ["r", "x", 3], ["w", "x", 4]]));
         let expected =
             [("check-ignored", 1, 1), ("fractured-read", 1, 1), ("lost-update", 2, 2), ("stale-read", 2, 2)];
-        assert_eq!(measured(history), expected.map(|(kind, places, found)| (kind.to_owned(), places, found)));
+        assert_eq!(
+            measured(history),
+            expected.map(|(kind, candidates, found)| (kind.to_owned(), candidates, found))
+        );
     }
 
     #[test]
