@@ -53,7 +53,7 @@ pub struct ReplicaReads {
     /// How long the replicas may take to agree.
     patience: Duration,
     targets: Vec<Target>,
-    /// Of this round, what is still to be asked: a target, and which of its places.
+    /// Of this round, what is still to be asked: a target, and which of its slots.
     pending: VecDeque<(usize, usize)>,
     open: BTreeMap<u64, (usize, usize)>,
     /// Sessions with a write that was invoked and has not ended.
@@ -68,17 +68,17 @@ pub struct ReplicaReads {
     over: bool,
 }
 
-/// One key, and what was last answered in each of its places.
+/// One key, and the last response in each *slot*. A round has a slot for each replica, or for each ordinary read.
 #[derive(Debug, Clone)]
 struct Target {
     read: Invocation,
-    places: Vec<Place>,
+    responses: Vec<Response>,
     rounds: u32,
     settled: bool,
 }
 
 #[derive(Debug, Clone, PartialEq)]
-enum Place {
+enum Response {
     Unknown,
     NoReplica,
     Held(Held),
@@ -109,14 +109,14 @@ impl Held {
 }
 
 impl Target {
-    /// Whether all places were answered, and alike.
+    /// Whether every slot has a response, and the responses of the replicas agree.
     fn agrees(&self) -> bool {
         let mut held = Vec::new();
-        for place in &self.places {
-            match place {
-                Place::Unknown => return false,
-                Place::NoReplica => {}
-                Place::Held(one) => held.push(one),
+        for slot in &self.responses {
+            match slot {
+                Response::Unknown => return false,
+                Response::NoReplica => {}
+                Response::Held(one) => held.push(one),
             }
         }
         held.iter().enumerate().all(|(i, one)| held[..i].iter().all(|other| one.agrees_with(other)))
@@ -128,7 +128,7 @@ impl ReplicaReads {
     /// `patience` and the round that is under way then.
     #[must_use]
     pub fn new(reads: Vec<Invocation>, through: Through, patience: Duration) -> Self {
-        let target = |read| Target { read, places: Vec::new(), rounds: 0, settled: false };
+        let target = |read| Target { read, responses: Vec::new(), rounds: 0, settled: false };
         Self {
             through,
             patience,
@@ -202,19 +202,19 @@ impl ReplicaReads {
         if event.kind == EventType::Invoke {
             return;
         }
-        let Some((target, place)) = self.open.remove(&client) else { return };
+        let Some((target, slot)) = self.open.remove(&client) else { return };
         let answer = match event.kind {
-            EventType::Ok => Place::Held(Held::of(event)),
-            _ if is_no_replica(event) => Place::NoReplica,
-            _ => Place::Unknown,
+            EventType::Ok => Response::Held(Held::of(event)),
+            _ if is_no_replica(event) => Response::NoReplica,
+            _ => Response::Unknown,
         };
-        if answer != Place::Unknown {
+        if answer != Response::Unknown {
             self.served = self.now;
         }
         if refused_by_cap(event) {
             self.over = true;
         }
-        self.targets[target].places[place] = answer;
+        self.targets[target].responses[slot] = answer;
     }
 
     /// Tells of writes that are open when the load ends, by the sessions that wait for them.
@@ -262,25 +262,25 @@ impl ReplicaReads {
 
     /// Everything that is not settled is asked for again.
     fn start_round(&mut self) {
-        let places = match self.through {
+        let slots = match self.through {
             Through::Replicas => self.nodes,
             Through::Reads => self.nodes.max(READS),
         };
         for (i, target) in self.targets.iter_mut().enumerate().filter(|(_, target)| !target.settled) {
             target.rounds += 1;
-            target.places.resize(places, Place::Unknown);
-            for place in 0..places {
-                if target.places[place] != Place::NoReplica {
-                    target.places[place] = Place::Unknown;
-                    self.pending.push_back((i, place));
+            target.responses.resize(slots, Response::Unknown);
+            for slot in 0..slots {
+                if target.responses[slot] != Response::NoReplica {
+                    target.responses[slot] = Response::Unknown;
+                    self.pending.push_back((i, slot));
                 }
             }
         }
     }
 
-    fn question(&self, (target, place): (usize, usize)) -> Invocation {
+    fn question(&self, (target, slot): (usize, usize)) -> Invocation {
         let read = self.targets[target].read.clone();
-        let node = Some(place % self.nodes);
+        let node = Some(slot % self.nodes);
         match self.through {
             Through::Replicas => {
                 Invocation { f: REPLICA_READ.into(), consistency: None, via: None, node, ..read }
