@@ -67,11 +67,11 @@ impl Tables {
     /// a `layout`.
     pub(crate) fn table(&self, owner: &'static str, sorted: bool, layout: Option<Layout>) -> Table {
         let name = format!("{}{owner}", self.prefix);
-        let place = match &self.existing {
-            None => Place::Own(Own::new(name, owner, sorted)),
-            Some(table) => Place::Existing(Existing::new(table.clone(), &name, owner, sorted)),
+        let backing = match &self.existing {
+            None => Backing::Own(Own::new(name, owner, sorted)),
+            Some(table) => Backing::Existing(Existing::new(table.clone(), &name, owner, sorted)),
         };
-        Table { place, layout }
+        Table { backing, layout }
     }
 
     /// A table with any keys, indexes and stream. An existing table cannot take its place.
@@ -123,13 +123,13 @@ impl IndexedBy {
 /// What a workload writes to.
 #[derive(Debug)]
 pub(crate) struct Table {
-    place: Place,
+    backing: Backing,
     /// What its items hold. None: responses are not checked field by field.
     pub(crate) layout: Option<Layout>,
 }
 
 #[derive(Debug)]
-enum Place {
+enum Backing {
     Own(Own),
     Existing(Existing),
 }
@@ -137,23 +137,23 @@ enum Place {
 impl Table {
     /// The name that requests carry.
     pub(crate) fn name(&self) -> &str {
-        match &self.place {
-            Place::Own(own) => &own.name,
-            Place::Existing(existing) => &existing.name,
+        match &self.backing {
+            Backing::Own(own) => &own.name,
+            Backing::Existing(existing) => &existing.name,
         }
     }
 
     /// Sets the indexes that it is created with. An existing table has none.
     pub(crate) fn set_indexes(&mut self, indexes: &'static [IndexedBy]) {
-        match &mut self.place {
-            Place::Own(own) => own.indexes = indexes,
-            Place::Existing(existing) => existing.lacks = Some("indexes"),
+        match &mut self.backing {
+            Backing::Own(own) => own.indexes = indexes,
+            Backing::Existing(existing) => existing.lacks = Some("indexes"),
         }
     }
 
     /// Sets its name and all that it is created with.
     pub(crate) fn redefine(&mut self, schema: &api::Schema) {
-        if let Place::Own(own) = &mut self.place {
+        if let Backing::Own(own) = &mut self.backing {
             own.name = schema.name.to_string();
             own.definition = Some(api::Request::from(api::Call::CreateTable(schema.clone())).body());
         }
@@ -161,14 +161,17 @@ impl Table {
 
     /// Describes it to the checker, given what its items hold.
     pub(crate) fn schema(&self, layout: Layout) -> Schema {
-        Schema::new(layout, if let Place::Existing(existing) = &self.place { &existing.prefix } else { "" })
+        Schema::new(
+            layout,
+            if let Backing::Existing(existing) = &self.backing { &existing.prefix } else { "" },
+        )
     }
 
     /// A name that is unique to this run.
     pub(crate) fn of_run(&self) -> String {
-        match &self.place {
-            Place::Own(own) => own.name.clone(),
-            Place::Existing(existing) => format!("{}/{}", existing.name, existing.prefix),
+        match &self.backing {
+            Backing::Own(own) => own.name.clone(),
+            Backing::Existing(existing) => format!("{}/{}", existing.name, existing.prefix),
         }
     }
 
@@ -184,16 +187,16 @@ impl Table {
 
     /// The same table with a stream of all changes.
     pub(crate) fn streamed(mut self) -> Self {
-        match &mut self.place {
-            Place::Own(own) => own.has_stream = true,
-            Place::Existing(existing) => existing.lacks = Some("a stream"),
+        match &mut self.backing {
+            Backing::Own(own) => own.has_stream = true,
+            Backing::Existing(existing) => existing.lacks = Some("a stream"),
         }
         self
     }
 
     /// The same table with so many provisioned read units, and as many write units. An existing table stays as it is.
     pub(crate) fn provisioned(mut self, units: u32) -> Self {
-        if let Place::Own(own) = &mut self.place {
+        if let Backing::Own(own) = &mut self.backing {
             own.units = Some(units);
         }
         self
@@ -201,22 +204,22 @@ impl Table {
 
     /// Whether there is nothing in it but what the run has put there.
     pub(crate) fn is_own(&self) -> bool {
-        matches!(self.place, Place::Own(_))
+        matches!(self.backing, Backing::Own(_))
     }
 
     /// The partition key of the workload's `key`.
     pub(crate) fn partition<'k>(&self, key: &'k str) -> Cow<'k, str> {
-        match &self.place {
-            Place::Own(_) => Cow::Borrowed(key),
-            Place::Existing(existing) => Cow::Owned(existing.partition(key)),
+        match &self.backing {
+            Backing::Own(_) => Cow::Borrowed(key),
+            Backing::Existing(existing) => Cow::Owned(existing.partition(key)),
         }
     }
 
     /// The key of an item that is the only one of its partition.
     pub(crate) fn only<'k>(&self, partition: &'k str) -> ItemKey<'k> {
-        let has_sort_key = match &self.place {
-            Place::Own(own) => own.sorted,
-            Place::Existing(existing) => existing.has_sort_key(),
+        let has_sort_key = match &self.backing {
+            Backing::Own(own) => own.sorted,
+            Backing::Existing(existing) => existing.has_sort_key(),
         };
         ItemKey { pk: Text(partition), sk: has_sort_key.then_some(Text(ONLY)) }
     }
@@ -224,18 +227,18 @@ impl Table {
     /// Creates it, separately in each region, and waits until every node shows it as active. An existing table is
     /// validated.
     pub(crate) async fn create(&self, client: &Client) -> Result<(), PrepareError> {
-        match &self.place {
-            Place::Own(own) if client.regions().len() > 1 => regions::create_in_each(client, own).await,
-            Place::Own(own) => own.create(client).await,
-            Place::Existing(existing) => existing.look_at(client).await,
+        match &self.backing {
+            Backing::Own(own) if client.regions().len() > 1 => regions::create_in_each(client, own).await,
+            Backing::Own(own) => own.create(client).await,
+            Backing::Existing(existing) => existing.look_at(client).await,
         }
     }
 
     /// Sends the first request of [`Table::create`] to one node, once. Returns its failure, unless that concerns the table.
     pub(crate) async fn begin_at(&self, client: &Client, node: usize) -> Option<Failure> {
-        match &self.place {
-            Place::Own(own) => own.ask_for(client, node).await,
-            Place::Existing(existing) => {
+        match &self.backing {
+            Backing::Own(own) => own.ask_for(client, node).await,
+            Backing::Existing(existing) => {
                 let failure = describe(client, node, &existing.name).await.err();
                 failure.filter(|failure| failure.error != "ResourceNotFoundException")
             }
@@ -244,18 +247,18 @@ impl Table {
 
     /// Creates it as a global table with a replica in each of the client's regions.
     pub(crate) async fn create_global(&self, client: &Client, mode: Replicated) -> Result<(), PrepareError> {
-        match &self.place {
-            Place::Own(own) => regions::create_global(client, own, mode).await,
-            Place::Existing(existing) => Err(existing.lacking(client, "replicas")),
+        match &self.backing {
+            Backing::Own(own) => regions::create_global(client, own, mode).await,
+            Backing::Existing(existing) => Err(existing.lacking(client, "replicas")),
         }
     }
 
     /// Deletes it, or the run's items from an existing table. An error names what remains.
     pub(crate) async fn delete(&self, client: &Client) -> Result<(), SetUpError> {
-        match &self.place {
-            Place::Own(own) if client.regions().len() > 1 => regions::delete(client, own).await,
-            Place::Own(own) => own.delete(client).await,
-            Place::Existing(existing) => existing.empty(client).await,
+        match &self.backing {
+            Backing::Own(own) if client.regions().len() > 1 => regions::delete(client, own).await,
+            Backing::Own(own) => own.delete(client).await,
+            Backing::Existing(existing) => existing.empty(client).await,
         }
     }
 }

@@ -13,11 +13,11 @@ use crate::workload::Context;
 pub struct Hops {
     least: u32,
     most: u32,
-    clients: BTreeMap<u64, Place>,
+    clients: BTreeMap<u64, Visit>,
 }
 
 #[derive(Debug, Clone, Copy)]
-struct Place {
+struct Visit {
     node: usize,
     left: u32,
 }
@@ -34,18 +34,18 @@ impl Hops {
     pub fn node(&mut self, context: &Context, rng: &mut impl Rng) -> usize {
         let nodes = context.nodes.max(1);
         let stay = rng.random_range(self.least..=self.most);
-        let place = self.clients.entry(context.client).or_insert_with(|| {
+        let visit = self.clients.entry(context.client).or_insert_with(|| {
             let first = usize::try_from(context.client % nodes as u64).unwrap_or(0);
-            Place { node: first, left: stay }
+            Visit { node: first, left: stay }
         });
-        if place.left == 0 {
-            place.left = stay;
+        if visit.left == 0 {
+            visit.left = stay;
             if nodes > 1 {
-                place.node = (place.node + rng.random_range(1..nodes)) % nodes;
+                visit.node = (visit.node + rng.random_range(1..nodes)) % nodes;
             }
         }
-        place.left -= 1;
-        place.node
+        visit.left -= 1;
+        visit.node
     }
 }
 

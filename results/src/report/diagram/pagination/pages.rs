@@ -86,7 +86,7 @@ impl Page {
 }
 
 /// The index of a page in `Pages::list`, and the index of an item on that page.
-pub(super) type Place = (usize, usize);
+pub(super) type ItemPosition = (usize, usize);
 
 /// The pages of one read, segment by segment.
 #[derive(Debug)]
@@ -150,17 +150,17 @@ impl Pages {
         self.list.iter().enumerate().find(|(_, page)| page.call == call)
     }
 
-    pub(super) fn items(&self) -> impl Iterator<Item = (Place, &Item)> {
+    pub(super) fn items(&self) -> impl Iterator<Item = (ItemPosition, &Item)> {
         let pages = self.list.iter().enumerate();
         pages.flat_map(|(at, page)| page.items.iter().enumerate().map(move |(slot, item)| ((at, slot), item)))
     }
 
-    pub(super) fn find(&self, key: &str) -> impl Iterator<Item = (Place, &Item)> {
+    pub(super) fn find(&self, key: &str) -> impl Iterator<Item = (ItemPosition, &Item)> {
         self.items().filter(move |(_, item)| item.key == key)
     }
 
     /// The place where a Query of the table should have returned the item `key`, going by the order of sort keys.
-    pub(super) fn place_in_query(&self, key: &str) -> Option<Place> {
+    pub(super) fn place_in_query(&self, key: &str) -> Option<ItemPosition> {
         let (pk, sk) = key.rsplit_once('/')?;
         let first = self.list.first().filter(|page| page.is_query && page.request["IndexName"].is_null())?;
         let missing = Item { sk: sk.to_owned(), ..Item::default() };
@@ -175,7 +175,7 @@ impl Pages {
         key: &str,
         read: &Operation<'_>,
         operations: &'h [Operation<'h>],
-    ) -> Option<(Place, &'h Operation<'h>)> {
+    ) -> Option<(ItemPosition, &'h Operation<'h>)> {
         let segments = &self.list.first().filter(|page| !page.is_query)?.request["TotalSegments"];
         let returned_it = |op: &&Operation<'_>| {
             op.key() == read.key()
@@ -209,7 +209,7 @@ impl Pages {
         &self,
         covers: impl Fn(&Page) -> bool,
         is_before: impl Fn(&Item) -> Option<bool>,
-    ) -> Option<Place> {
+    ) -> Option<ItemPosition> {
         let pages = self.list.iter().enumerate().filter(|(_, page)| covers(page));
         let start = (pages.clone().next()?.0, 0);
         // Each item and cursor, with the gap that follows it.

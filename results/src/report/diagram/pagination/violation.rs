@@ -9,7 +9,7 @@ use growler_checker::internal::facts::dynamodb::{CallFacts, CallRule};
 use serde::Serialize;
 use serde_json::Value;
 
-use super::pages::{Item, Page, Pages, Place, is_paged};
+use super::pages::{Item, ItemPosition, Page, Pages, is_paged};
 use crate::narrative::returned;
 use crate::report::diagram::Subject;
 use crate::report::diagram::table::{Link, Summary, api, delay, find, json, list, text};
@@ -30,11 +30,11 @@ pub(super) struct Evidence {
 pub(super) struct Violation {
     pub(super) summary: Summary,
     /// Returned items, each with a label.
-    pub(super) items: Vec<(Place, &'static str)>,
+    pub(super) items: Vec<(ItemPosition, &'static str)>,
     /// The marked members of requests and responses, each as a page's index and a name such as `Limit`.
     pub(super) members: Vec<(usize, &'static str)>,
     /// The key of a skipped item, and its place if the history shows one.
-    pub(super) skipped: Option<(String, Option<Place>)>,
+    pub(super) skipped: Option<(String, Option<ItemPosition>)>,
     pub(super) evidence: Vec<Evidence>,
 }
 
@@ -150,7 +150,7 @@ impl PageFinding<'_> {
     }
 
     /// The key of the item at a place.
-    fn name(&self, (at, slot): Place) -> Option<String> {
+    fn name(&self, (at, slot): ItemPosition) -> Option<String> {
         Some(text(&self.pages.list.get(at)?.items.get(slot)?.key))
     }
 
@@ -203,7 +203,7 @@ impl PageFinding<'_> {
         Some(Violation { skipped: Some((name, place)), evidence, ..violation })
     }
 
-    fn repeated(&self, first: Place, again: Place) -> Option<Violation> {
+    fn repeated(&self, first: ItemPosition, again: ItemPosition) -> Option<Violation> {
         let (name, [one, other]) =
             (self.name(again)?, [first, again].map(|(at, _)| self.pages.list[at].name()));
         let violation = Violation::new(
@@ -218,7 +218,7 @@ impl PageFinding<'_> {
         Some(Violation { items: vec![(first, "first"), (again, "again")], ..violation })
     }
 
-    fn unwanted(&self, place: Place, predicate: &str, label: &'static str) -> Option<Violation> {
+    fn unwanted(&self, place: ItemPosition, predicate: &str, label: &'static str) -> Option<Violation> {
         let name = self.name(place)?;
         let violation = Violation::new(
             format!("{} returned item {name}, which {predicate}", api(self.read)),
