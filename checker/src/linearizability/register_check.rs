@@ -109,7 +109,7 @@ fn judge(
         let (_, is_refuted, ..) = order[0];
         stages = usize::from(!is_refuted)..FACETS.len();
     }
-    // Each stage adds one kind and ignores the `ignored` ones after it. It reports and excludes anomalies until the rest
+    // Each stage adds one kind and ignores the ones after it. It reports and excludes anomalies until the rest
     // has an order or is undecided.
     'stages: for stage in stages {
         let ignored = &sorts[stage + 1..];

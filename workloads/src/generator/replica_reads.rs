@@ -112,8 +112,8 @@ impl Target {
     /// Whether every slot has a response, and the responses of the replicas agree.
     fn agrees(&self) -> bool {
         let mut held = Vec::new();
-        for slot in &self.responses {
-            match slot {
+        for response in &self.responses {
+            match response {
                 Response::Unknown => return false,
                 Response::NoReplica => {}
                 Response::Held(one) => held.push(one),

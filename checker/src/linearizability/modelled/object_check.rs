@@ -115,7 +115,7 @@ impl<V: Vocabulary> Modelled<V> {
             return None;
         }
         let mut trial = object.clone();
-        // Minimise over the parts: `kept` are the parts of the result that are kept, and the others are dropped.
+        // Minimise over the parts: the parts of the result in `kept` stay, and the others are dropped.
         let prove = |kept: &[usize], limits: Limits| {
             let mut is_kept = vec![false; parts.len()];
             kept.iter().for_each(|&at| is_kept[at] = true);

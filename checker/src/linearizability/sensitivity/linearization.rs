@@ -12,7 +12,7 @@ use crate::linearizability::register::object::Entry;
 use crate::specification::register::{ABSENT, Symbol};
 
 ids! {
-    /// A position in a linearization's order.
+    /// A position in a linearization.
     pub(super) Position;
 }
 

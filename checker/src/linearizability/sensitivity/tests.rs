@@ -351,7 +351,10 @@ fn copies_are_what_a_store_with_that_one_fault_would_have_led_to() {
         in_copies(&random(seed, 40, seed % 2 == 0), |subject, kind, mutation| {
             let jobs = verdict::changed(subject, mutation);
             let mut order = subject.linearization.order.clone();
-            assert!(is_explained(&subject.whole.jobs, &order, None), "the witness explains the history");
+            assert!(
+                is_explained(&subject.whole.jobs, &order, None),
+                "the linearization explains the history"
+            );
             order.retain(|at| !mutation.unapplied.contains(at));
             assert!(is_explained(&jobs, &order, Some(kind)), "seed {seed}: {kind:?} {mutation:?}");
             assert!(

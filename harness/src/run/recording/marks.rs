@@ -1,5 +1,5 @@
 //! Annotations of a running test, such as "failover by hand". `growler mark` sends one to a socket in the run's directory.
-//! It appears in the history, the plan and the report as a fault of the kind `annotations`.
+//! It appears in the history, the plan and the report as a fault of the kind `told`.
 
 use std::collections::BTreeMap;
 use std::fs::File;

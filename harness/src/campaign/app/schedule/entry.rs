@@ -124,8 +124,7 @@ impl Entry {
     /// Whether a call came that the rule selects, and did not get the effect.
     pub(super) fn has_spared(&self, rule: &Rule, run: &Run) -> bool {
         let possible = rule.numbers.iter().filter(|number| self.target.possible.contains(number)).count();
-        let calls =
-            run.journal.equivalent_calls.get(rule).map_or(0, |&equivalent_calls| equivalent_calls as usize);
+        let calls = run.journal.equivalent_calls.get(rule).map_or(0, |&count| count as usize);
         run.hits(rule).count() < possible.min(calls)
     }
 
@@ -153,7 +152,7 @@ impl Entry {
             .journal
             .equivalent_calls
             .get(rule)
-            .is_some_and(|&equivalent_calls| equivalent_calls >= self.target.equivalent_calls);
+            .is_some_and(|&count| count >= self.target.equivalent_calls);
         let hits = run.hits(rule).filter(|applied| is_aligned || !applied.hit.is_doubtful);
         let mut numbers: Vec<_> = hits.map(|applied| applied.hit.number).collect();
 
