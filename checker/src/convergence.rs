@@ -22,7 +22,7 @@
 //! - A *dot* identifies one version by an actor and a counter, such as a:2. A *clock* is a version vector. It *covers*
 //!   the dots of each actor up to its counter for that actor.
 //! - A write's *context* is the clock that the client sent with it, to say which versions the write replaces.
-//! - A *place* is an operation's id in the index. `places` are the operations of one key, in order of invocation.
+//! - `key_ops` are the ids of one key's operations, in order of invocation.
 //! - An *answer* is an operation with a successful response, usually a read.
 //!
 //! When several checks find one cause, they give it the same name, so that one `--allow` suffices:
@@ -78,10 +78,10 @@ impl Entry<'_> {
 /// is its completion. Indeterminate completions are omitted.
 fn moments(index: &VersionIndex<'_>, events: usize) -> impl Iterator<Item = (OpId, bool)> + use<> {
     let mut at = vec![None; events];
-    for (place, entry) in index.entries.pairs() {
-        at[entry.call.position()] = Some((place, false));
+    for (op_id, entry) in index.entries.pairs() {
+        at[entry.call.position()] = Some((op_id, false));
         if entry.end != Moment::END {
-            at[entry.end.position()] = Some((place, true));
+            at[entry.end.position()] = Some((op_id, true));
         }
     }
     at.into_iter().flatten()

@@ -118,8 +118,8 @@ type Causes = IdVec<OpId, Option<OpId>>;
 
 fn causes<'h>(index: &VersionIndex<'h>, shown: &ObservedWrites<'h>) -> Causes {
     let answers =
-        index.entries.pairs().map(|(place, entry)| (entry.act == Action::Read && entry.is_ok(), place));
-    answers.map(|(is_read, place)| if is_read { shown.write_of(index, place) } else { None }).collect()
+        index.entries.pairs().map(|(op_id, entry)| (entry.act == Action::Read && entry.is_ok(), op_id));
+    answers.map(|(is_read, op_id)| if is_read { shown.write_of(index, op_id) } else { None }).collect()
 }
 
 struct Audit<'b, 'h> {
@@ -155,9 +155,9 @@ impl<'b, 'h> Audit<'b, 'h> {
         causes: &'b Causes,
         vectors: Vectors,
     ) -> Self {
-        let parts = Parts::new(index, |place| match index.order(place) {
-            Order::Clock => shown_dot(index, causes, place).map(|dot| index.life_of(dot)),
-            _ => index.life(place).filter(|_| index.needs(place) > 0),
+        let parts = Parts::new(index, |op_id| match index.order(op_id) {
+            Order::Clock => shown_dot(index, causes, op_id).map(|dot| index.life_of(dot)),
+            _ => index.life(op_id).filter(|_| index.needs(op_id) > 0),
         });
         Self {
             index,
@@ -179,38 +179,38 @@ impl<'b, 'h> Audit<'b, 'h> {
     }
 
     fn sweep(&mut self, events: usize) {
-        for (place, ends) in super::moments(self.index, events) {
-            let entry = self.index.entry_at(place);
+        for (op_id, ends) in super::moments(self.index, events) {
+            let entry = self.index.entry_at(op_id);
             if entry.act == Action::Other {
                 continue;
             }
             if !ends {
-                self.vectors.keep(entry.session, place);
+                self.vectors.keep(entry.session, op_id);
             } else if entry.is_ok() {
-                self.learn(place);
-                self.judge(place);
-                self.absorb(place);
+                self.learn(op_id);
+                self.judge(op_id);
+                self.absorb(op_id);
             }
         }
     }
 
     /// Adds the write that a read observed, and that write's past, to the past of the reader's session.
-    fn learn(&mut self, place: OpId) {
-        let entry = self.index.entry_at(place);
+    fn learn(&mut self, op_id: OpId) {
+        let entry = self.index.entry_at(op_id);
         if entry.act != Action::Read {
             return;
         }
-        let Some(cause) = self.causes[place] else {
-            let value = self.index.operation(place).result();
+        let Some(cause) = self.causes[op_id] else {
+            let value = self.index.operation(op_id).result();
             let is_one = value.is_some_and(|value| !value.is_null() && !value.is_array());
-            if is_one && !self.shown.is_written(self.index, place) {
-                self.baseless.push((place, None));
+            if is_one && !self.shown.is_written(self.index, op_id) {
+                self.baseless.push((op_id, None));
             }
             return;
         };
         let write = self.index.entry_at(cause);
         if write.call > entry.end {
-            self.baseless.push((place, Some(cause)));
+            self.baseless.push((op_id, Some(cause)));
         } else if write.session != entry.session {
             let answered = write.is_ok().then(|| write.before + 1);
             self.vectors.learn(entry.session, cause, write.session, answered);
@@ -218,22 +218,22 @@ impl<'b, 'h> Audit<'b, 'h> {
     }
 
     /// Checks that an operation includes all that its causal past wrote or read of the same key.
-    fn judge(&mut self, place: OpId) {
-        let entry = self.index.entry_at(place);
+    fn judge(&mut self, op_id: OpId) {
+        let entry = self.index.entry_at(op_id);
         let is_suspect = Cell::new(false);
         let missed = |trail: PartId| {
             let until = self.vectors.of(entry.session, self.parts.owners[trail].0);
-            let missing = (until > 0).then(|| self.trails.missing(self.index, trail, until, place))??;
+            let missing = (until > 0).then(|| self.trails.missing(self.index, trail, until, op_id))??;
             is_suspect.set(true);
-            self.order.confirms(place, missing.place).then_some(missing)
+            self.order.confirms(op_id, missing.op_id).then_some(missing)
         };
-        let lack = self.lives.of(self.index, place).find_map(|life| {
-            let recent = self.logs.recent(self.index, life, place);
+        let lack = self.lives.of(self.index, op_id).find_map(|life| {
+            let recent = self.logs.recent(self.index, life, op_id);
             let any =
-                recent.filter(|&trail| self.asked[trail].replace(place) != Some(place)).find_map(missed)?;
+                recent.filter(|&trail| self.asked[trail].replace(op_id) != Some(op_id)).find_map(missed)?;
             // Prefer a missed operation of the same session, because that is reported as a session guarantee.
             let own = self.parts.find(entry.session, life).and_then(missed);
-            Some(MissedCause { response: place, missed: own.unwrap_or(any).place })
+            Some(MissedCause { response: op_id, missed: own.unwrap_or(any).op_id })
         });
         let kind = usize::from(entry.kind);
         if self.rates.len() <= kind {
@@ -245,18 +245,18 @@ impl<'b, 'h> Audit<'b, 'h> {
     }
 
     /// Adds what this operation wrote or observed to its session.
-    fn absorb(&mut self, place: OpId) {
-        let entry = self.index.entry_at(place);
-        self.lines[entry.session].push(place);
+    fn absorb(&mut self, op_id: OpId) {
+        let entry = self.index.entry_at(op_id);
+        self.lines[entry.session].push(op_id);
         self.vectors.advance(entry.session);
-        let Some(trail) = self.parts.of[place] else { return };
+        let Some(trail) = self.parts.of[op_id] else { return };
         let (_, life) = self.parts.owners[trail];
-        let compares = self.index.order(place) == Order::Clock;
-        let dot = shown_dot(self.index, self.causes, place).filter(|_| compares);
-        let needs = self.index.needs(place);
-        self.trails.push(trail, entry.before, place, dot.as_slice(), needs);
+        let compares = self.index.order(op_id) == Order::Clock;
+        let dot = shown_dot(self.index, self.causes, op_id).filter(|_| compares);
+        let needs = self.index.needs(op_id);
+        self.trails.push(trail, entry.before, op_id, dot.as_slice(), needs);
         self.logs.push(life, trail, dot.as_slice(), needs);
-        self.lives.seen(self.index, place, life);
+        self.lives.seen(self.index, op_id, life);
     }
 }
 
@@ -269,12 +269,12 @@ fn lacks(index: &VersionIndex<'_>, causes: &Causes, later: OpId, earlier: OpId) 
 }
 
 /// The dot of the version that an operation made or showed, where it is known which.
-fn shown_dot(index: &VersionIndex<'_>, causes: &Causes, place: OpId) -> Option<Dot> {
-    if index.entry_at(place).act != Action::Read {
-        return index.own_dot(place);
+fn shown_dot(index: &VersionIndex<'_>, causes: &Causes, op_id: OpId) -> Option<Dot> {
+    if index.entry_at(op_id).act != Action::Read {
+        return index.own_dot(op_id);
     }
-    match index.dots(place) {
+    match index.dots(op_id) {
         Some(&[dot]) => Some(dot),
-        _ => index.own_dot(causes[place]?),
+        _ => index.own_dot(causes[op_id]?),
     }
 }

@@ -87,17 +87,17 @@ impl Check for Lww {
         let index = history.version_index(Rules { lww: true, ..Rules::default() });
         let quiet = QuietPeriods::new(history.events(), self.settle);
         let mut audit = Audit { index, findings: Findings::new(), counts: Counts::default() };
-        for places in replaced::by_key(index).iter() {
-            let key = KeyAudit::new(index, places);
+        for key_ops in replaced::by_key(index).iter() {
+            let key = KeyAudit::new(index, key_ops);
             audit.counts.writes += key.writes.len() as u64;
             let mut lost = Tally::default();
-            audit.by_clocks(places, &key, &mut lost);
-            let end = quiet.ending(index, places).seen();
+            audit.by_clocks(key_ops, &key, &mut lost);
+            let end = quiet.ending(index, key_ops).seen();
             if let Some(end) = &end {
                 audit.in_the_end(&key, end, &mut lost);
             }
             lost.into_proofs().into_iter().for_each(|(lost, count)| audit.lost(lost, count));
-            audit.count_losses(places, end.as_ref());
+            audit.count_losses(key_ops, end.as_ref());
         }
         super::stats::record(&audit.counts, &mut audit.findings);
         audit.findings.report()
@@ -128,7 +128,7 @@ struct Counts {
 #[derive(Clone, Copy)]
 struct Write<'h> {
     counter: u64,
-    place: OpId,
+    op_id: OpId,
     stamp: Stamp<'h>,
     /// The greatest timestamp of this actor's writes up to this one, and the write that has it.
     best: (Stamp<'h>, OpId),
@@ -156,29 +156,29 @@ struct KeyAudit<'h> {
 }
 
 impl<'h> KeyAudit<'h> {
-    fn new(index: &VersionIndex<'h>, places: &[OpId]) -> Self {
-        let outdone = LazyCell::new(|| CoveredStamps::new(index, places));
+    fn new(index: &VersionIndex<'h>, key_ops: &[OpId]) -> Self {
+        let outdone = LazyCell::new(|| CoveredStamps::new(index, key_ops));
         let mut key =
             Self { writes: Vec::new(), lines: HashMap::default(), deletes: Vec::new(), sent: Vec::new() };
-        for &place in places {
-            let entry = index.entry_at(place);
+        for &op_id in key_ops {
+            let entry = index.entry_at(op_id);
             if entry.may_delete() {
                 let stamp = Newest::of(entry.stamp);
                 let before = key.deletes.last().map_or(stamp, |&(_, newest)| newest);
                 key.deletes.push((entry.call, stamp.max(before)));
             }
-            if replaced::is_sent_with_context(index, place) {
+            if replaced::is_sent_with_context(index, op_id) {
                 let mut covered = key.sent.last().map_or_else(Causes::nothing, |sent| sent.covered.clone());
-                covered.join(index.sent(place));
+                covered.join(index.sent(op_id));
                 let newest = covered.clock().map_or(Some(Newest::Unknown), |clock| outdone.newest(clock));
                 key.sent.push(Sent { call: entry.call, covered, newest });
             }
             let Some(stamp) = entry.stamp.filter(|_| entry.act == Action::Write && entry.is_ok()) else {
                 continue;
             };
-            key.writes.push((place, stamp));
-            if let Some(dot) = index.own_dot(place) {
-                let write = Write { counter: dot.counter, place, stamp, best: (stamp, place) };
+            key.writes.push((op_id, stamp));
+            if let Some(dot) = index.own_dot(op_id) {
+                let write = Write { counter: dot.counter, op_id, stamp, best: (stamp, op_id) };
                 key.lines.entry(dot.actor).or_default().push(write);
             }
         }
@@ -214,8 +214,8 @@ impl<'h> KeyAudit<'h> {
         }
         let greater = line[..upto].iter().rev().take_while(|write| Some(write.best.0) > shown);
         let unreplaced =
-            greater.filter(|write| !self.may_be_replaced(index.own_dot(write.place), write.stamp, came));
-        unreplaced.map(|write| (write.stamp, write.place)).max()
+            greater.filter(|write| !self.may_be_replaced(index.own_dot(write.op_id), write.stamp, came));
+        unreplaced.map(|write| (write.stamp, write.op_id)).max()
     }
 
     /// Whether a delete, whose tombstone may have been collected, may have won over a write with this timestamp. The
@@ -280,9 +280,9 @@ impl<'h> Audit<'_, 'h> {
     }
 
     /// Finds responses whose clock covers a write, but whose timestamp is lower than that write's.
-    fn by_clocks(&self, places: &[OpId], key: &KeyAudit<'h>, lost: &mut Tally<OpId, Lost<'h>>) {
+    fn by_clocks(&self, key_ops: &[OpId], key: &KeyAudit<'h>, lost: &mut Tally<OpId, Lost<'h>>) {
         let index = self.index;
-        for &answer in places.iter().filter(|&&place| shows(index, place)) {
+        for &answer in key_ops.iter().filter(|&&op_id| shows(index, op_id)) {
             let (Some(clock), Some(shown)) = (index.clock(answer), self.shown(answer)) else { continue };
             let end = index.entry_at(answer).end;
             let known = clock.iter().filter_map(|&seen| key.newest(index, seen, shown, end));
@@ -328,19 +328,19 @@ impl<'h> Audit<'_, 'h> {
     }
 
     /// Counts the writes that last-writer-wins discarded.
-    fn count_losses(&mut self, places: &[OpId], end: Option<&End>) {
+    fn count_losses(&mut self, key_ops: &[OpId], end: Option<&End>) {
         let index = self.index;
         let versions = end.and_then(|end| versions_of(index, &end.answers)).unwrap_or_default();
         let last =
             end.and_then(|end| end.answers.iter().filter_map(|&answer| index.entry_at(answer).stamp).max());
-        let losses = Losses::new(index, places);
-        for (spot, place, dot, stamp) in losses.writes() {
+        let losses = Losses::new(index, key_ops);
+        for (spot, op_id, dot, stamp) in losses.writes() {
             let is_lost = losses
                 .of(spot)
                 .unwrap_or_else(|| versions.binary_search(&dot).is_err() && last > Some(stamp));
             if is_lost {
                 self.counts.lww_losses += 1;
-                self.counts.lww_losses_conditional += u64::from(index.operation(place).f() == "cas");
+                self.counts.lww_losses_conditional += u64::from(index.operation(op_id).f() == "cas");
                 self.counts.lww_losses_by_skew += u64::from(losses.came_late(spot));
             }
         }

@@ -13,19 +13,19 @@ use crate::history::version_index::{OpId, Order, VersionIndex};
 use crate::history::{Operation, Outcome};
 
 /// A reference to an operation, in the form that a finding's facts use.
-pub(super) fn op(index: &VersionIndex<'_>, place: OpId) -> Op {
-    index.operation(place).into()
+pub(super) fn op(index: &VersionIndex<'_>, op_id: OpId) -> Op {
+    index.operation(op_id).into()
 }
 
 /// What an operation wrote or read, with the versions by which its key is compared.
-pub(super) fn state(index: &VersionIndex<'_>, place: OpId) -> State {
-    let (operation, entry) = (index.operation(place), index.entry_at(place));
+pub(super) fn state(index: &VersionIndex<'_>, op_id: OpId) -> State {
+    let (operation, entry) = (index.operation(op_id), index.entry_at(op_id));
     let value = if entry.act.writes() {
         operation.written().or(Some(operation.argument()))
     } else {
         operation.result()
     };
-    let versions = match (index.order(place), index.dots(place)) {
+    let versions = match (index.order(op_id), index.dots(op_id)) {
         (Order::Timestamp, _) => {
             entry.stamp.iter().map(|stamp| format!("{},{}", stamp.ns, stamp.node)).collect()
         }
@@ -43,7 +43,7 @@ pub(super) fn final_reads(index: &VersionIndex<'_>, end: &End) -> Vec<Op> {
 /// A finding whose proof is these operations, on the key of the last.
 pub(super) fn finding(index: &VersionIndex<'_>, name: &str, proof: &[OpId], facts: EventualFacts) -> Finding {
     let key = proof.last().and_then(|&last| index.operation(last).key());
-    Finding::new(name, key, proof.iter().map(|&place| index.operation(place).index).collect(), facts)
+    Finding::new(name, key, proof.iter().map(|&op_id| index.operation(op_id).index).collect(), facts)
 }
 
 /// The finding that no final read has the element of this acknowledged add, although nobody removed it.
@@ -69,34 +69,34 @@ pub(super) fn name_of_unwritten(write: Option<&Operation<'_>>) -> &'static str {
 /// Counts wrong responses by cause, and keeps the first proof of each. A broken store gives millions, and this is cheaper
 /// than a finding for each.
 pub(super) struct Tally<C, P> {
-    places: FxHashMap<C, usize>,
+    positions: FxHashMap<C, usize>,
     proofs: Vec<(P, u64)>,
 }
 
 impl<C, P> Default for Tally<C, P> {
     fn default() -> Self {
-        Self { places: FxHashMap::default(), proofs: Vec::new() }
+        Self { positions: FxHashMap::default(), proofs: Vec::new() }
     }
 }
 
 impl<C: Hash + Eq, P> Tally<C, P> {
     pub(super) fn add(&mut self, cause: C, proof: P) {
-        let at = self.place(cause, proof);
+        let at = self.position(cause, proof);
         self.proofs[at].1 += 1;
     }
 
     /// Counts a response only if its cause is new, because another rule may have counted it.
     pub(super) fn add_if_new(&mut self, cause: C, proof: P) {
-        let at = self.place(cause, proof);
+        let at = self.position(cause, proof);
         self.proofs[at].1 = self.proofs[at].1.max(1);
     }
 
     pub(super) fn has(&self, cause: &C) -> bool {
-        self.places.contains_key(cause)
+        self.positions.contains_key(cause)
     }
 
-    fn place(&mut self, cause: C, proof: P) -> usize {
-        *self.places.entry(cause).or_insert_with(|| {
+    fn position(&mut self, cause: C, proof: P) -> usize {
+        *self.positions.entry(cause).or_insert_with(|| {
             self.proofs.push((proof, 0));
             self.proofs.len() - 1
         })

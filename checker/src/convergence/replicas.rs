@@ -142,8 +142,8 @@ impl Check for Convergence {
             times: Times::default(),
             counts: Counts::default(),
         };
-        for places in replaced::by_key(index).iter() {
-            audit.key(places, &quiet);
+        for key_ops in replaced::by_key(index).iter() {
+            audit.key(key_ops, &quiet);
         }
         audit.report(history, interim, self.settle)
     }
@@ -188,8 +188,8 @@ struct Audit<'b, 'h> {
 }
 
 impl Audit<'_, '_> {
-    fn key(&mut self, places: &[OpId], quiet: &QuietPeriods<'_>) {
-        let ending = quiet.ending(self.index, places);
+    fn key(&mut self, key_ops: &[OpId], quiet: &QuietPeriods<'_>) {
+        let ending = quiet.ending(self.index, key_ops);
         self.counts.keys += u64::from(!matches!(ending, Ending::Unwritten));
         let end = match ending {
             Ending::Unwritten => return,
@@ -197,8 +197,8 @@ impl Audit<'_, '_> {
                 self.counts.unread += 1;
                 return;
             }
-            Ending::Uncovered(place) => {
-                let node = self.index.operation(place).node().unwrap_or("a replica");
+            Ending::Uncovered(op_id) => {
+                let node = self.index.operation(op_id).node().unwrap_or("a replica");
                 *self.counts.uncovered.entry(node.to_owned()).or_insert(0) += 1;
                 return;
             }
@@ -210,18 +210,18 @@ impl Audit<'_, '_> {
         };
         self.counts.judged += 1;
         self.counts.by_replicas += u64::from(end.source == Source::Replicas);
-        let lost = self.lost_writes(places, &end);
+        let lost = self.lost_writes(key_ops, &end);
         self.counts.unversioned += u64::from(lost.is_none());
         let store = Store { lww: self.rules.lww, is_set: self.peers == Peers::Sets };
-        match agreement(self.index, places, &end, quiet, store) {
-            Agreement::Same(place) => self.times.add(self.index, places, &end, place),
-            Agreement::Differ(one, other) => self.diverged(places, &end, one, other),
+        match agreement(self.index, key_ops, &end, quiet, store) {
+            Agreement::Same(op_id) => self.times.add(self.index, key_ops, &end, op_id),
+            Agreement::Differ(one, other) => self.diverged(key_ops, &end, one, other),
             Agreement::Undecided => self.counts.undecided += 1,
         }
-        self.report_losses(places, &end, lost.unwrap_or_default());
+        self.report_losses(key_ops, &end, lost.unwrap_or_default());
     }
 
-    fn diverged(&mut self, places: &[OpId], end: &End, one: OpId, other: OpId) {
+    fn diverged(&mut self, key_ops: &[OpId], end: &End, one: OpId, other: OpId) {
         let index = self.index;
         self.findings.add_with(DIVERGED, || {
             let set = |read: OpId, against: OpId| {
@@ -230,7 +230,7 @@ impl Audit<'_, '_> {
                 SetState { read: state(index, read), missing: listed, missing_count: missing.len() }
             };
             let (first, second, final_reads) = (set(one, other), set(other, one), final_reads(index, end));
-            let write = missed_write(index, places, [one, other]);
+            let write = missed_write(index, key_ops, [one, other]);
             let missed = write.map(|write| op(index, write));
             let facts = if first.missing_count + second.missing_count > 0 {
                 EventualFacts::SetsDiverged { first, second, missed, final_reads }
@@ -245,18 +245,18 @@ impl Audit<'_, '_> {
     }
 
     /// The writes that were acknowledged before the final reads began.
-    fn acknowledged(&self, places: &[OpId], end: &End) -> impl Iterator<Item = OpId> {
-        places.iter().copied().filter(|&place| {
-            let entry = self.index.entry_at(place);
+    fn acknowledged(&self, key_ops: &[OpId], end: &End) -> impl Iterator<Item = OpId> {
+        key_ops.iter().copied().filter(|&op_id| {
+            let entry = self.index.entry_at(op_id);
             entry.act == Action::Write && entry.outcome == Outcome::Ok && entry.end < end.since
         })
     }
 
     /// The acknowledged writes that are lost. `None` if the responses carry too little information.
-    fn lost_writes(&mut self, places: &[OpId], end: &End) -> Option<Vec<OpId>> {
-        let remains = Survivors::new(self.index, places, end, self.rules.lww)?;
+    fn lost_writes(&mut self, key_ops: &[OpId], end: &End) -> Option<Vec<OpId>> {
+        let remains = Survivors::new(self.index, key_ops, end, self.rules.lww)?;
         let lost: Vec<OpId> =
-            self.acknowledged(places, end).filter(|&place| remains.lack(self.index, place)).collect();
+            self.acknowledged(key_ops, end).filter(|&op_id| remains.lack(self.index, op_id)).collect();
         if self.rules.ordered_writes || !matches!(remains, Survivors::Before(_)) {
             return Some(lost);
         }
@@ -268,16 +268,16 @@ impl Audit<'_, '_> {
         };
         let (proved, unproved): (Vec<OpId>, Vec<OpId>) = lost.into_iter().partition(follows_survivors);
         self.counts.unproved += unproved.len() as u64;
-        (!proved.is_empty() || is_written_once(self.index, places)).then_some(proved)
+        (!proved.is_empty() || is_written_once(self.index, key_ops)).then_some(proved)
     }
 
-    fn report_losses(&mut self, places: &[OpId], end: &End, lost: Vec<OpId>) {
+    fn report_losses(&mut self, key_ops: &[OpId], end: &End, lost: Vec<OpId>) {
         if lost.is_empty() {
             return;
         }
         let index = self.index;
         let held = end.answers.iter().flat_map(|&read| elements(Contents::of(index, read).value));
-        let accounted: FxHashSet<&Value> = held.chain(removed(index, places)).collect();
+        let accounted: FxHashSet<&Value> = held.chain(removed(index, key_ops)).collect();
         for write in lost {
             let operation = index.operation(write);
             self.lost(end, write, operation.f() == "add" && !accounted.contains(operation.argument()));

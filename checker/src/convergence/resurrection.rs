@@ -113,24 +113,25 @@ impl Check for Resurrection {
         };
         let is_skewed = faults(history.events()).iter().any(Fault::moves_clocks);
         let mut sets = Sets::new(index, order.as_ref(), self.rules, is_skewed);
-        for places in replaced::by_key(index).iter() {
-            audit.count_ordered_keys(places);
+        for key_ops in replaced::by_key(index).iter() {
+            audit.count_ordered_keys(key_ops);
             if self.is_set
-                && places.iter().any(|&place| index.operation(place).f() == "remove")
-                && let Some(end) = quiet.ending(index, places).seen()
+                && key_ops.iter().any(|&op_id| index.operation(op_id).f() == "remove")
+                && let Some(end) = quiet.ending(index, key_ops).seen()
             {
-                sets.check(places, &end, &mut audit.findings);
+                sets.check(key_ops, &end, &mut audit.findings);
             }
-            let deletes: Vec<OpId> = places.iter().copied().filter(|&place| audit.is_delete(place)).collect();
+            let deletes: Vec<OpId> =
+                key_ops.iter().copied().filter(|&op_id| audit.is_delete(op_id)).collect();
             if deletes.is_empty() {
                 continue;
             }
             audit.counts.deletes += deletes.len() as u64;
-            let (end, mut back) = (quiet.ending(index, places).seen(), Tally::default());
-            audit.by_clocks(places, &deletes, &mut back);
-            audit.tell_apart(places, &deletes);
+            let (end, mut back) = (quiet.ending(index, key_ops).seen(), Tally::default());
+            audit.by_clocks(key_ops, &deletes, &mut back);
+            audit.tell_apart(key_ops, &deletes);
             if let Some(end) = &end {
-                audit.in_the_end(places, &deletes, end, &mut back);
+                audit.in_the_end(key_ops, &deletes, end, &mut back);
             }
             for (back, count) in back.into_proofs() {
                 audit.version_is_back(back, count, &deletes, end.as_ref());
@@ -185,18 +186,18 @@ struct Audit<'b, 'h> {
 }
 
 impl Audit<'_, '_> {
-    fn is_delete(&self, place: OpId) -> bool {
-        let entry = self.index.entry_at(place);
+    fn is_delete(&self, op_id: OpId) -> bool {
+        let entry = self.index.entry_at(op_id);
         entry.act == Action::Delete && entry.is_ok()
     }
 
-    fn count_ordered_keys(&mut self, places: &[OpId]) {
+    fn count_ordered_keys(&mut self, key_ops: &[OpId]) {
         let index = self.index;
-        let takes_away = |&place: &OpId| self.is_delete(place) || index.operation(place).f() == "remove";
+        let takes_away = |&op_id: &OpId| self.is_delete(op_id) || index.operation(op_id).f() == "remove";
         let is_ordered = self.order.is_some()
-            || !is_unordered(index, self.rules, places[0])
-            || index.is_initial(places[0]);
-        self.counts.keys_ordered += u64::from(is_ordered && places.iter().any(takes_away));
+            || !is_unordered(index, self.rules, key_ops[0])
+            || index.is_initial(key_ops[0]);
+        self.counts.keys_ordered += u64::from(is_ordered && key_ops.iter().any(takes_away));
     }
 
     /// Whether this version in the response is known to be a value rather than a tombstone.
@@ -210,7 +211,7 @@ impl Audit<'_, '_> {
     }
 
     /// Finds responses whose clock covers a delete, but that show a version it replaced.
-    fn by_clocks(&self, places: &[OpId], deletes: &[OpId], back: &mut Tally<Dot, DeletedRead>) {
+    fn by_clocks(&self, key_ops: &[OpId], deletes: &[OpId], back: &mut Tally<Dot, DeletedRead>) {
         let index = self.index;
         let mut lines: FxHashMap<ActorId, Line> = HashMap::default();
         for &delete in deletes {
@@ -227,7 +228,7 @@ impl Audit<'_, '_> {
                 replaced::join(&mut rest[0].1, &before[at - 1].1);
             }
         }
-        for &answer in places.iter().filter(|&&place| shows(index, place)) {
+        for &answer in key_ops.iter().filter(|&&op_id| shows(index, op_id)) {
             let (Some(clock), Some(dots)) = (index.clock(answer), index.dots(answer)) else { continue };
             let known = clock.iter().filter_map(|seen| {
                 let line = lines.get(&seen.actor)?;
@@ -288,7 +289,7 @@ impl Audit<'_, '_> {
     /// Finds deleted versions or values that every final response shows.
     fn in_the_end(
         &mut self,
-        places: &[OpId],
+        key_ops: &[OpId],
         deletes: &[OpId],
         end: &End,
         back: &mut Tally<Dot, DeletedRead>,
@@ -298,7 +299,7 @@ impl Audit<'_, '_> {
             deletes.iter().copied().filter(|&delete| index.entry_at(delete).end < end.since).collect();
         let answer = end.last();
         let all: Option<Vec<&[Dot]>> = end.answers.iter().map(|&read| index.dots(read)).collect();
-        let Some(all) = all else { return self.by_value(places, &deletes, end, back) };
+        let Some(all) = all else { return self.by_value(key_ops, &deletes, end, back) };
         for &version in index.dots(answer).unwrap_or_default() {
             if all.iter().all(|dots| dots.contains(&version))
                 && self.is_value(answer, version)
@@ -311,23 +312,23 @@ impl Audit<'_, '_> {
 
     /// Applies rule 3 of the module's header, for final responses without dots. `back` has the versions that clocks
     /// have already shown to be resurrected, which are not reported again.
-    fn by_value(&mut self, places: &[OpId], deletes: &[OpId], end: &End, back: &Tally<Dot, DeletedRead>) {
+    fn by_value(&mut self, key_ops: &[OpId], deletes: &[OpId], end: &End, back: &Tally<Dot, DeletedRead>) {
         let (index, answer) = (self.index, end.last());
         let Some(shown) = index.operation(answer).result().filter(|value| !value.is_null()) else { return };
-        if !all_agree(index, end) || written_twice(index, places).contains(shown) {
+        if !all_agree(index, end) || written_twice(index, key_ops).contains(shown) {
             return;
         }
-        let is_writer = |&place: &OpId| {
-            index.entry_at(place).outcome != Outcome::Fail && index.operation(place).written() == Some(shown)
+        let is_writer = |&op_id: &OpId| {
+            index.entry_at(op_id).outcome != Outcome::Fail && index.operation(op_id).written() == Some(shown)
         };
-        let writer = places.iter().copied().find(is_writer);
+        let writer = key_ops.iter().copied().find(is_writer);
         if writer.and_then(|writer| index.own_dot(writer)).is_some_and(|version| back.has(&version)) {
             return;
         }
         // The moment by which the value was certainly stored, and its timestamp.
         let (stored, stamp) = match writer.map(|writer| index.entry_at(writer)) {
             Some(wrote) => (wrote.is_ok().then_some(wrote.end), wrote.stamp),
-            None => (first_seen(index, places, shown), None),
+            None => (first_seen(index, key_ops, shown), None),
         };
         if writer.is_none() && stored.is_none() {
             return;
@@ -365,11 +366,11 @@ impl Audit<'_, '_> {
     }
 
     /// Classifies the reads that show a value after a delete, for the stats.
-    fn tell_apart(&mut self, places: &[OpId], deletes: &[OpId]) {
+    fn tell_apart(&mut self, key_ops: &[OpId], deletes: &[OpId]) {
         let index = self.index;
         let mut ended: Vec<OpId> = deletes.to_vec();
         ended.sort_unstable_by_key(|&delete| index.entry_at(delete).end);
-        for &answer in places.iter().filter(|&&place| shows(index, place)) {
+        for &answer in key_ops.iter().filter(|&&op_id| shows(index, op_id)) {
             let before =
                 ended.partition_point(|&delete| index.entry_at(delete).end < index.entry_at(answer).call);
             let Some(&delete) = before.checked_sub(1).and_then(|at| ended.get(at)) else { continue };

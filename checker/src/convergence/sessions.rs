@@ -117,11 +117,11 @@ impl Check for SessionGuarantees {
         let unproved = audit.violations.unproved();
         let mut findings = audit.violations.into_findings();
         report_unproved(history, self.rules, "reads that break a session guarantee", unproved, &mut findings);
-        if let Some(place) = audit.sights.exhausted {
+        if let Some(op_id) = audit.sights.exhausted {
             findings.undecided(format!(
                 "monotonic writes and writes follow reads were not checked across sessions from event {} \
                  on: the step budget is exhausted",
-                index.operation(place).index
+                index.operation(op_id).index
             ));
         }
         stats::summarize(index, self.rules, &mut findings);
@@ -172,8 +172,8 @@ impl<'b, 'h> Audit<'b, 'h> {
         rules: Rules,
         budget: &Budget,
     ) -> Self {
-        let parts = Parts::new(index, |place| index.life(place));
-        let pushes = parts.iter().map(|(place, part)| trail(part, index.entry_at(place).act));
+        let parts = Parts::new(index, |op_id| index.life(op_id));
+        let pushes = parts.iter().map(|(op_id, part)| trail(part, index.entry_at(op_id).act));
         Self {
             index,
             trails: Trails::new(2 * parts.owners.len(), pushes),
@@ -187,18 +187,18 @@ impl<'b, 'h> Audit<'b, 'h> {
     }
 
     fn sweep(&mut self, events: usize) {
-        for (place, ends) in super::moments(self.index, events) {
-            let entry = self.index.entry_at(place);
+        for (op_id, ends) in super::moments(self.index, events) {
+            let entry = self.index.entry_at(op_id);
             if ends && entry.is_ok() && entry.act != Action::Other {
-                self.judge(place);
-                self.absorb(place);
+                self.judge(op_id);
+                self.absorb(op_id);
             }
         }
     }
 
     /// Checks a successful operation against its own session's past and, for a read, against that of other sessions.
-    fn judge(&mut self, place: OpId) {
-        let entry = self.index.entry_at(place);
+    fn judge(&mut self, op_id: OpId) {
+        let entry = self.index.entry_at(op_id);
         let reads = entry.act == Action::Read;
         let guarantees = if reads {
             [Guarantee::ReadYourWrites, Guarantee::MonotonicReads]
@@ -207,50 +207,50 @@ impl<'b, 'h> Audit<'b, 'h> {
         };
         // For the session's writes and for its reads: whether there are any, and which one is missing.
         let mut found = [(false, None); 2];
-        for life in self.lives.of(self.index, place) {
-            let part = match self.parts.of[place] {
-                own if self.index.life(place) == Some(life) => own,
+        for life in self.lives.of(self.index, op_id) {
+            let part = match self.parts.of[op_id] {
+                own if self.index.life(op_id) == Some(life) => own,
                 _ => self.parts.find(entry.session, life),
             };
             let Some(part) = part else { continue };
             for ((any, missing), trail) in found.iter_mut().zip(trails(part)) {
                 *any |= !self.trails.is_empty(trail);
-                *missing = missing.or_else(|| self.trails.missing(self.index, trail, u32::MAX, place));
+                *missing = missing.or_else(|| self.trails.missing(self.index, trail, u32::MAX, op_id));
             }
         }
-        let kind = self.violations.kind(place);
+        let kind = self.violations.kind(op_id);
         for (guarantee, (any, missing)) in guarantees.into_iter().zip(found) {
             if any {
-                self.violations.judged(guarantee, kind, place, missing.map(|missing| (missing, None)));
+                self.violations.judged(guarantee, kind, op_id, missing.map(|missing| (missing, None)));
             }
         }
         if reads {
-            self.sights.look(place, self.parts.of[place]);
-            let [writes, looks] = self.others(place);
-            self.violations.judged(Guarantee::MonotonicWrites, kind, place, writes);
-            self.violations.judged(Guarantee::WritesFollowReads, kind, place, looks);
+            self.sights.look(op_id, self.parts.of[op_id]);
+            let [writes, looks] = self.others(op_id);
+            self.violations.judged(Guarantee::MonotonicWrites, kind, op_id, writes);
+            self.violations.judged(Guarantee::WritesFollowReads, kind, op_id, looks);
         }
     }
 
     /// Checks a read against the other sessions whose writes its session has seen. Returns a write and a read of theirs
     /// that it lacks, if any, each with the sighting that requires it. The first violates monotonic writes, and the
     /// second writes follow reads.
-    fn others(&mut self, place: OpId) -> [Option<(Missing, Option<Sighting>)>; 2] {
+    fn others(&mut self, op_id: OpId) -> [Option<(Missing, Option<Sighting>)>; 2] {
         let mut found = [None; 2];
-        let session = self.index.entry_at(place).session;
-        for life in self.lives.of(self.index, place) {
-            for part in self.logs.recent(self.index, life, place) {
+        let session = self.index.entry_at(op_id).session;
+        for life in self.lives.of(self.index, op_id) {
+            for part in self.logs.recent(self.index, life, op_id) {
                 let (other, _) = self.parts.owners[part];
-                if session == other || self.asked[part].replace(place) == Some(place) {
+                if session == other || self.asked[part].replace(op_id) == Some(op_id) {
                     continue;
                 }
-                if !self.sights.spend(1, place) {
+                if !self.sights.spend(1, op_id) {
                     return found;
                 }
                 let Some(sighting) = self.sights.of(session, other) else { continue };
                 for (found, trail) in found.iter_mut().zip(trails(part)) {
                     if found.is_none() {
-                        let missing = self.trails.missing(self.index, trail, sighting.number, place);
+                        let missing = self.trails.missing(self.index, trail, sighting.number, op_id);
                         *found = missing.map(|missing| (missing, Some(sighting)));
                     }
                 }
@@ -260,18 +260,18 @@ impl<'b, 'h> Audit<'b, 'h> {
     }
 
     /// Adds what this operation wrote or observed to its session.
-    fn absorb(&mut self, place: OpId) {
-        let entry = self.index.entry_at(place);
-        let (Some(life), Some(own)) = (self.index.life(place), self.parts.of[place]) else { return };
-        let own_dot = self.index.own_dot(place);
+    fn absorb(&mut self, op_id: OpId) {
+        let entry = self.index.entry_at(op_id);
+        let (Some(life), Some(own)) = (self.index.life(op_id), self.parts.of[op_id]) else { return };
+        let own_dot = self.index.own_dot(op_id);
         let dots: &[Dot] = match entry.act {
-            _ if self.index.order(place) != Order::Clock => &[],
-            Action::Read => self.index.clock(place).unwrap_or_default(),
+            _ if self.index.order(op_id) != Order::Clock => &[],
+            Action::Read => self.index.clock(op_id).unwrap_or_default(),
             Action::Write | Action::Delete | Action::Other => own_dot.as_slice(),
         };
-        let needs = self.index.needs(place);
-        self.trails.push(trail(own, entry.act), entry.before, place, dots, needs);
+        let needs = self.index.needs(op_id);
+        self.trails.push(trail(own, entry.act), entry.before, op_id, dots, needs);
         self.logs.push(life, own, dots, needs);
-        self.lives.seen(self.index, place, life);
+        self.lives.seen(self.index, op_id, life);
     }
 }

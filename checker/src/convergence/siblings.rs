@@ -87,22 +87,22 @@ impl Check for Siblings {
         let quiet = QuietPeriods::new(history.events(), self.settle);
         let mut audit = Audit { index, findings: Findings::new(), counts: Counts::default() };
         let mut elements = 0;
-        for places in replaced::by_key(index).iter() {
+        for key_ops in replaced::by_key(index).iter() {
             let (mut losses, mut conflicts) = (Tally::default(), Tally::default());
-            audit.same_dots(places, &mut losses);
-            for &answer in places.iter().filter(|&&place| shows(index, place)) {
+            audit.same_dots(key_ops, &mut losses);
+            for &answer in key_ops.iter().filter(|&&op_id| shows(index, op_id)) {
                 audit.answered(answer, &mut conflicts);
             }
-            audit.lost(places, &Versions::new(index, places), &mut losses);
-            audit.cart(places, &mut losses);
+            audit.lost(key_ops, &Versions::new(index, key_ops), &mut losses);
+            audit.cart(key_ops, &mut losses);
             losses.into_proofs().into_iter().for_each(|(loss, count)| audit.sibling_lost(loss, count));
             for (conflict, count) in conflicts.into_proofs() {
                 audit.false_conflict(conflict, count);
             }
-            if let Some(end) = quiet.ending(index, places).seen() {
-                audit.in_the_end(places, &end);
+            if let Some(end) = quiet.ending(index, key_ops).seen() {
+                audit.in_the_end(key_ops, &end);
                 if self.is_cart {
-                    elements += check_unversioned(index, places, &end, &mut audit.findings);
+                    elements += check_unversioned(index, key_ops, &end, &mut audit.findings);
                 }
             }
         }
@@ -137,16 +137,16 @@ struct Versions {
 }
 
 impl Versions {
-    fn new(index: &VersionIndex<'_>, places: &[OpId]) -> Self {
+    fn new(index: &VersionIndex<'_>, key_ops: &[OpId]) -> Self {
         let mut by_actor: FxHashMap<ActorId, Vec<(u64, OpId)>> = HashMap::default();
         let (mut deletes, mut replaced) = (Vec::new(), Causes::nothing());
-        for &place in places {
-            let entry = index.entry_at(place);
-            if let Some(dot) = index.own_dot(place).filter(|_| entry.act == Action::Write) {
-                by_actor.entry(dot.actor).or_default().push((dot.counter, place));
+        for &op_id in key_ops {
+            let entry = index.entry_at(op_id);
+            if let Some(dot) = index.own_dot(op_id).filter(|_| entry.act == Action::Write) {
+                by_actor.entry(dot.actor).or_default().push((dot.counter, op_id));
             }
             if entry.may_delete() {
-                replaced.join(replaced::at_most(index, place));
+                replaced.join(replaced::at_most(index, op_id));
                 deletes.push((entry.call, replaced.clone()));
             }
         }
@@ -220,24 +220,24 @@ impl Audit<'_, '_> {
     }
 
     /// Finds pairs of writes that were assigned the same dot.
-    fn same_dots(&self, places: &[OpId], losses: &mut Tally<OpId, Loss>) {
+    fn same_dots(&self, key_ops: &[OpId], losses: &mut Tally<OpId, Loss>) {
         let index = self.index;
-        for &place in places {
-            let Some(dot) = index.own_dot(place) else { continue };
-            let Some(first) = index.writer(dot).filter(|&first| first != place) else { continue };
-            let (one, other) = (index.operation(first), index.operation(place));
+        for &op_id in key_ops {
+            let Some(dot) = index.own_dot(op_id) else { continue };
+            let Some(first) = index.writer(dot).filter(|&first| first != op_id) else { continue };
+            let (one, other) = (index.operation(first), index.operation(op_id));
             let token = |operation: &Operation<'_>| operation.invocation.extra().token.clone();
             if token(one).is_some() && token(one) == token(other) {
                 continue;
             }
-            losses.add(place, Loss::VersionReused { first, write: place, dot });
+            losses.add(op_id, Loss::VersionReused { first, write: op_id, dot });
         }
     }
 
     /// Finds responses whose clock covers a write that they lack, and that nothing can have replaced.
-    fn lost(&self, places: &[OpId], versions: &Versions, losses: &mut Tally<OpId, Loss>) {
+    fn lost(&self, key_ops: &[OpId], versions: &Versions, losses: &mut Tally<OpId, Loss>) {
         let index = self.index;
-        for &answer in places.iter().filter(|&&place| shows(index, place)) {
+        for &answer in key_ops.iter().filter(|&&op_id| shows(index, op_id)) {
             let (Some(clock), Some(dots)) = (index.clock(answer), index.dots(answer)) else { continue };
             let Causes::Covered(replaced) = replaced::of_versions(index, dots) else { continue };
             for &seen in clock {
@@ -275,7 +275,7 @@ impl Audit<'_, '_> {
                     (write, read, EventualFacts::ElementDropped { element, add, read: op(index, read) }, None)
                 }
             };
-            let event_index = |place: OpId| index.operation(place).index;
+            let event_index = |op_id: OpId| index.operation(op_id).index;
             let survivors = shown.unwrap_or_default().iter().filter_map(|&dot| index.writer(dot));
             let finding = finding(index, anomaly::SIBLING_LOST, &[write, other], facts);
             Finding {
@@ -286,7 +286,7 @@ impl Audit<'_, '_> {
     }
 
     /// Reports `unresolved-siblings`: a final response still has a sibling that an acknowledged write had reconciled.
-    fn in_the_end(&mut self, places: &[OpId], end: &End) {
+    fn in_the_end(&mut self, key_ops: &[OpId], end: &End) {
         let index = self.index;
         let conflicts = end
             .answers
@@ -298,11 +298,11 @@ impl Audit<'_, '_> {
         if conflicts.is_empty() {
             return;
         }
-        let is_write = |&&place: &&OpId| {
-            let entry = index.entry_at(place);
+        let is_write = |&&op_id: &&OpId| {
+            let entry = index.entry_at(op_id);
             entry.act.writes() && entry.is_ok() && entry.end < end.since
         };
-        let writes: Vec<OpId> = places.iter().filter(is_write).copied().collect();
+        let writes: Vec<OpId> = key_ops.iter().filter(is_write).copied().collect();
         let mut replaced = Vec::new();
         for &write in &writes {
             replaced::join(&mut replaced, replaced::at_least(index, write).unwrap_or_default());
@@ -314,7 +314,7 @@ impl Audit<'_, '_> {
                 if reported.contains(&dot) || !covers(&replaced, dot) {
                     continue;
                 }
-                if let Some((write, read)) = self.reconciled(places, &writes, dot) {
+                if let Some((write, read)) = self.reconciled(key_ops, &writes, dot) {
                     reported.push(dot);
                     if reconcilers.insert(write) {
                         self.unresolved(answer, write, read, dot);
@@ -326,7 +326,7 @@ impl Audit<'_, '_> {
 
     /// The acknowledged write that reconciled this version with another one, and a read that had shown both
     /// before that.
-    fn reconciled(&self, places: &[OpId], writes: &[OpId], dot: Dot) -> Option<(OpId, OpId)> {
+    fn reconciled(&self, key_ops: &[OpId], writes: &[OpId], dot: Dot) -> Option<(OpId, OpId)> {
         let index = self.index;
         let write = |&&write: &&OpId| replaced::replaced(index, write, dot);
         writes.iter().filter(write).find_map(|&write| {
@@ -337,7 +337,7 @@ impl Audit<'_, '_> {
                     || dots.iter().any(|&other| other != dot && replaced::replaced(index, write, other));
                 shows(index, read) && came_before && dots.contains(&dot) && with_another()
             };
-            places.iter().find(saw).map(|&read| (write, read))
+            key_ops.iter().find(saw).map(|&read| (write, read))
         })
     }
 
@@ -355,9 +355,9 @@ impl Audit<'_, '_> {
     }
 
     /// Checks that reads of a cart have every element whose `add` their clock covers, unless it may have been removed.
-    fn cart(&mut self, places: &[OpId], losses: &mut Tally<OpId, Loss>) {
+    fn cart(&mut self, key_ops: &[OpId], losses: &mut Tally<OpId, Loss>) {
         let index = self.index;
-        let cart = Cart::new(index, places);
+        let cart = Cart::new(index, key_ops);
         if cart.adds.is_empty() {
             return;
         }
@@ -366,11 +366,11 @@ impl Audit<'_, '_> {
         // Elements that were added before the reads so far had ended, and not removed before they began.
         let (mut there, mut next, mut latest) = (Vec::new(), cart.adds.iter().peekable(), Moment::START);
         for &read in
-            places.iter().filter(|&&place| index.entry_at(place).act == Action::Read && shows(index, place))
+            key_ops.iter().filter(|&&op_id| index.entry_at(op_id).act == Action::Read && shows(index, op_id))
         {
             let entry = index.entry_at(read);
             latest = latest.max(entry.end);
-            while let Some(add) = next.next_if(|add| index.entry_at(add.place).call < latest) {
+            while let Some(add) = next.next_if(|add| index.entry_at(add.op_id).call < latest) {
                 there.push(*add);
             }
             there.retain(|add| add.removed > entry.call);
@@ -382,9 +382,9 @@ impl Audit<'_, '_> {
             for add in &there {
                 let must_be = covers(clock, add.dot)
                     && add.removed > entry.end
-                    && index.entry_at(add.place).call < entry.end;
+                    && index.entry_at(add.op_id).call < entry.end;
                 if must_be && !shown.contains(add.element) && reported.insert(add.element) {
-                    losses.add_if_new(add.place, Loss::Element { write: add.place, read });
+                    losses.add_if_new(add.op_id, Loss::Element { write: add.op_id, read });
                 }
             }
             let is_back = |value: &&&Value| cart.removes.get(*value).is_some_and(|&dot| covers(clock, dot));
@@ -398,7 +398,7 @@ impl Audit<'_, '_> {
 #[derive(Clone, Copy)]
 struct Add<'h> {
     dot: Dot,
-    place: OpId,
+    op_id: OpId,
     element: &'h Value,
     /// When the first `remove` of the element that did not fail was invoked, or `Moment::END` if there is none.
     removed: Moment,
@@ -413,44 +413,45 @@ struct Cart<'h> {
 }
 
 impl<'h> Cart<'h> {
-    fn new(index: &VersionIndex<'h>, places: &[OpId]) -> Self {
+    fn new(index: &VersionIndex<'h>, key_ops: &[OpId]) -> Self {
         let (mut removed, mut removes) = (FxHashMap::<&Value, Moment>::default(), HashMap::default());
-        let may_be = |&&place: &&OpId| {
-            index.operation(place).f() == "remove" && index.entry_at(place).outcome != Outcome::Fail
+        let may_be = |&&op_id: &&OpId| {
+            index.operation(op_id).f() == "remove" && index.entry_at(op_id).outcome != Outcome::Fail
         };
-        for &place in places.iter().filter(may_be) {
-            let element = index.operation(place).argument();
-            removed.entry(element).or_insert(index.entry_at(place).call);
-            if let Some(dot) = index.own_dot(place) {
+        for &op_id in key_ops.iter().filter(may_be) {
+            let element = index.operation(op_id).argument();
+            removed.entry(element).or_insert(index.entry_at(op_id).call);
+            if let Some(dot) = index.own_dot(op_id) {
                 removes.insert(element, dot);
             }
         }
-        let add = |&place: &OpId| {
-            let operation = index.operation(place);
+        let add = |&op_id: &OpId| {
+            let operation = index.operation(op_id);
             let element = operation.argument();
             let removed = removed.get(element).copied().unwrap_or(Moment::END);
-            let dot = index.own_dot(place).filter(|_| operation.f() == "add")?;
-            Some(Add { dot, place, element, removed })
+            let dot = index.own_dot(op_id).filter(|_| operation.f() == "add")?;
+            Some(Add { dot, op_id, element, removed })
         };
-        Self { adds: places.iter().filter_map(add).collect(), removes }
+        Self { adds: key_ops.iter().filter_map(add).collect(), removes }
     }
 }
 
 /// Checks a cart whose responses carry no versions. Reads merge by union, so an element that is never removed must
 /// survive. Returns the number of such elements.
-fn check_unversioned(index: &VersionIndex<'_>, places: &[OpId], end: &End, findings: &mut Findings) -> u64 {
+fn check_unversioned(index: &VersionIndex<'_>, key_ops: &[OpId], end: &End, findings: &mut Findings) -> u64 {
     // With timestamps, last-writer-wins may drop an element.
-    if places.iter().any(|&place| index.dots(place).is_some() || index.entry_at(place).stamp.is_some()) {
+    if key_ops.iter().any(|&op_id| index.dots(op_id).is_some() || index.entry_at(op_id).stamp.is_some()) {
         return 0;
     }
     let finals = end.answers.iter().filter_map(|&read| index.operation(read).result()?.as_array());
     let kept: FxHashSet<&Value> = finals.flatten().collect();
-    let mut settled = removed(index, places);
+    let mut settled = removed(index, key_ops);
     let mut count = 0;
-    for &place in
-        places.iter().filter(|&&place| index.entry_at(place).is_ok() && index.entry_at(place).end < end.since)
+    for &op_id in key_ops
+        .iter()
+        .filter(|&&op_id| index.entry_at(op_id).is_ok() && index.entry_at(op_id).end < end.since)
     {
-        let add = index.operation(place);
+        let add = index.operation(op_id);
         if add.f() != "add" || !settled.insert(add.argument()) {
             continue;
         }

@@ -122,11 +122,11 @@ struct FinalState {
 }
 
 impl FinalState {
-    fn of(index: &VersionIndex<'_>, places: &[OpId], quiet: &QuietPeriods<'_>) -> Option<Self> {
-        let writes = places.iter().copied().filter(|&place| index.entry_at(place).may_write());
+    fn of(index: &VersionIndex<'_>, key_ops: &[OpId], quiet: &QuietPeriods<'_>) -> Option<Self> {
+        let writes = key_ops.iter().copied().filter(|&op_id| index.entry_at(op_id).may_write());
         // An indeterminate write ends at `Moment::END`, so it is picked here and rejected below.
         let last_write = writes.max_by_key(|&write| index.entry_at(write).end)?;
-        let end = quiet.ending(index, places).seen()?;
+        let end = quiet.ending(index, key_ops).seen()?;
         let result = |read: OpId| index.operation(read).result();
 
         let entry = index.entry_at(last_write);
@@ -165,7 +165,7 @@ struct Audit<'b, 'h> {
 impl<'b, 'h> Audit<'b, 'h> {
     fn new(index: &'b VersionIndex<'h>, max_ns: Option<u64>) -> Self {
         let mut written = IdVec::from(vec![Written::default(); index.lives()]);
-        let writes = index.entries.ids().filter_map(|place| life_written(index, place));
+        let writes = index.entries.ids().filter_map(|op_id| life_written(index, op_id));
         let columns = write_index::all(index, |life, column| written[life].push((column, None)));
         Self {
             index,
@@ -181,73 +181,73 @@ impl<'b, 'h> Audit<'b, 'h> {
     }
 
     fn sweep(&mut self, events: usize) {
-        for (place, ends) in super::moments(self.index, events) {
-            let entry = self.index.entry_at(place);
+        for (op_id, ends) in super::moments(self.index, events) {
+            let entry = self.index.entry_at(op_id);
             if !entry.is_ok() {
                 continue;
             }
             if entry.act == Action::Read && !ends {
-                self.read(place);
+                self.read(op_id);
             } else if entry.act.writes() && ends {
-                self.write(place);
+                self.write(op_id);
             }
         }
     }
 
-    fn write(&mut self, place: OpId) {
-        self.last[self.index.entry_at(place).key] = Some(place);
-        let Some(life) = life_written(self.index, place) else { return };
-        let dot = self.index.own_dot(place).filter(|_| self.index.order(place) == Order::Clock);
-        self.lives.seen(self.index, place, life);
-        self.logs.push(life, (), dot.as_slice(), self.index.needs(place));
-        if let Some((column, value)) = write_index::of(self.index, place) {
-            self.columns[column].push(value, place);
+    fn write(&mut self, op_id: OpId) {
+        self.last[self.index.entry_at(op_id).key] = Some(op_id);
+        let Some(life) = life_written(self.index, op_id) else { return };
+        let dot = self.index.own_dot(op_id).filter(|_| self.index.order(op_id) == Order::Clock);
+        self.lives.seen(self.index, op_id, life);
+        self.logs.push(life, (), dot.as_slice(), self.index.needs(op_id));
+        if let Some((column, value)) = write_index::of(self.index, op_id) {
+            self.columns[column].push(value, op_id);
             let newest = self.written[life].iter_mut().find(|(number, _)| *number == column);
             if let Some((_, newest)) = newest {
                 let known = newest.and_then(|known| write_index::of(self.index, known));
                 if known.is_none_or(|(_, known)| known < value) {
-                    *newest = Some(place);
+                    *newest = Some(op_id);
                 }
             }
         }
     }
 
-    fn read(&mut self, place: OpId) {
-        let entry = self.index.entry_at(place);
-        if self.index.order(place) == Order::Clock && self.index.clock(place).is_none() {
+    fn read(&mut self, op_id: OpId) {
+        let entry = self.index.entry_at(op_id);
+        if self.index.order(op_id) == Order::Clock && self.index.clock(op_id).is_none() {
             return;
         }
-        let behind = self.behind(place);
-        let kind = usize::from(self.index.entry_at(place).kind);
+        let behind = self.behind(op_id);
+        let kind = usize::from(self.index.entry_at(op_id).kind);
         if self.distributions.len() <= kind {
             self.distributions.resize_with(kind + 1, Distribution::default);
         }
         let since = self.last[entry.key].map(|write| {
-            (self.time_between_ns(write, place), behind.is_some() && self.index.lacks(place, write))
+            (self.time_between_ns(write, op_id), behind.is_some() && self.index.lacks(op_id, write))
         });
         let (versions, time_ns) = behind.map_or((0, 0), |behind| (behind.versions, behind.time_ns));
         self.distributions[kind].push(versions, time_ns, since);
         if let Some(behind) = behind.filter(|behind| self.max_ns.is_some_and(|max| behind.time_ns > max)) {
-            self.too_stale.push((behind, place));
+            self.too_stale.push((behind, op_id));
         }
     }
 
-    fn behind(&self, place: OpId) -> Option<ReadLag> {
+    fn behind(&self, op_id: OpId) -> Option<ReadLag> {
         let (mut versions, mut first) = (0, None);
-        for life in self.lives.of(self.index, place) {
-            if self.logs.is_in(self.index, life, place) {
+        for life in self.lives.of(self.index, op_id) {
+            if self.logs.is_in(self.index, life, op_id) {
                 continue;
             }
             for &(column, newest) in &self.written[life] {
-                let Some(newest) = newest.filter(|&newest| self.index.lacks(place, newest)) else { continue };
-                let (count, lacked) = self.beyond(place, &self.columns[column], newest);
+                let Some(newest) = newest.filter(|&newest| self.index.lacks(op_id, newest)) else { continue };
+                let (count, lacked) = self.beyond(op_id, &self.columns[column], newest);
                 versions += count;
                 first =
                     [first, lacked].into_iter().flatten().min_by_key(|&write| self.index.entry_at(write).end);
             }
         }
         let write = first?;
-        Some(ReadLag { versions, time_ns: self.time_between_ns(write, place), write })
+        Some(ReadLag { versions, time_ns: self.time_between_ns(write, op_id), write })
     }
 
     /// How many writes of a column a read is behind, and the first of them that it lacks.
@@ -277,11 +277,12 @@ impl<'b, 'h> Audit<'b, 'h> {
         let suspects = self.too_stale.extract_if(.., |&mut (_, read)| is_suspect(read));
         let mut unproved: FxHashSet<OpId> = suspects.map(|(_, read)| read).collect();
 
-        for places in replaced::by_key(index).iter().filter(|places| is_unordered(index, rules, places[0])) {
-            let Some(state) = FinalState::of(index, places, quiet) else { continue };
+        for key_ops in replaced::by_key(index).iter().filter(|key_ops| is_unordered(index, rules, key_ops[0]))
+        {
+            let Some(state) = FinalState::of(index, key_ops, quiet) else { continue };
             let is_read =
-                |place: OpId| index.entry_at(place).act == Action::Read && index.entry_at(place).is_ok();
-            for &read in places.iter().filter(|&&read| is_read(read) && is_suspect(read)) {
+                |op_id: OpId| index.entry_at(op_id).act == Action::Read && index.entry_at(op_id).is_ok();
+            for &read in key_ops.iter().filter(|&&read| is_read(read) && is_suspect(read)) {
                 if let Some(lag) = self.lag_behind(state, read, max_ns, &shown) {
                     unproved.remove(&read);
                     self.too_stale.push((lag, read));
@@ -327,7 +328,7 @@ impl<'b, 'h> Audit<'b, 'h> {
         let Some(bound_ns) = self.max_ns else { return findings.report_to(interim) };
         findings.stat(Stat::MAX_NS.name(), bound_ns);
         findings.stat("too_stale", self.too_stale.len());
-        self.too_stale.index_sort_by_key(|&(behind, place)| (std::cmp::Reverse(behind.time_ns), place));
+        self.too_stale.index_sort_by_key(|&(behind, op_id)| (std::cmp::Reverse(behind.time_ns), op_id));
         let mut missed = Tally::default();
         self.too_stale.into_iter().for_each(|(behind, read)| missed.add(behind.write, (behind, read)));
         for ((ReadLag { versions, time_ns, write }, read), count) in missed.into_proofs() {

@@ -28,39 +28,39 @@ use crate::verdict::collector::Findings;
 use crate::verdict::summands::{Counted, Evidence};
 
 /// Whether nothing but real time orders the writes of this operation's key, and the store does not promise that order.
-pub(super) fn is_unordered(index: &VersionIndex<'_>, rules: Rules, place: OpId) -> bool {
-    !rules.ordered_writes && index.order(place) == Order::RealTime
+pub(super) fn is_unordered(index: &VersionIndex<'_>, rules: Rules, op_id: OpId) -> bool {
+    !rules.ordered_writes && index.order(op_id) == Order::RealTime
 }
 
 /// Whether a key with these operations has one write, which was acknowledged, and no delete.
-pub(super) fn is_written_once(index: &VersionIndex<'_>, places: &[OpId]) -> bool {
+pub(super) fn is_written_once(index: &VersionIndex<'_>, key_ops: &[OpId]) -> bool {
     let entries =
-        places.iter().filter(|&&place| !index.is_initial(place)).map(|&place| index.entry_at(place));
+        key_ops.iter().filter(|&&op_id| !index.is_initial(op_id)).map(|&op_id| index.entry_at(op_id));
     let mut writes = entries.filter(|entry| entry.may_write());
     let is_stored = writes.next().is_some_and(|write| write.act == Action::Write && write.is_ok());
     is_stored && writes.next().is_none()
 }
 
 /// Whether the final reads of a key would prove that a write of it is lost, in whichever order the store puts its writes.
-fn would_prove_loss(index: &VersionIndex<'_>, places: &[OpId], quiet: &QuietPeriods<'_>) -> bool {
+fn would_prove_loss(index: &VersionIndex<'_>, key_ops: &[OpId], quiet: &QuietPeriods<'_>) -> bool {
     let is_acknowledged =
-        |&place: &OpId| index.entry_at(place).is_ok() && index.entry_at(place).act == Action::Write;
-    let Some(write) = places.iter().copied().filter(is_acknowledged).find(|&write| !index.is_initial(write))
+        |&op_id: &OpId| index.entry_at(op_id).is_ok() && index.entry_at(op_id).act == Action::Write;
+    let Some(write) = key_ops.iter().copied().filter(is_acknowledged).find(|&write| !index.is_initial(write))
     else {
         return false;
     };
 
     let has_versions = index.order(write) != Order::RealTime;
-    let is_telling = has_versions || keeps_an_element(index, places) || is_written_once(index, places);
-    is_telling && quiet.ending(index, places).seen().is_some()
+    let is_telling = has_versions || keeps_an_element(index, key_ops) || is_written_once(index, key_ops);
+    is_telling && quiet.ending(index, key_ops).seen().is_some()
 }
 
 /// Whether a set has an acknowledged element that nobody tried to remove.
-fn keeps_an_element(index: &VersionIndex<'_>, places: &[OpId]) -> bool {
-    let removed = removed(index, places);
-    places.iter().any(|&place| {
-        let operation = index.operation(place);
-        operation.f() == "add" && index.entry_at(place).is_ok() && !removed.contains(operation.argument())
+fn keeps_an_element(index: &VersionIndex<'_>, key_ops: &[OpId]) -> bool {
+    let removed = removed(index, key_ops);
+    key_ops.iter().any(|&op_id| {
+        let operation = index.operation(op_id);
+        operation.f() == "add" && index.entry_at(op_id).is_ok() && !removed.contains(operation.argument())
     })
 }
 
@@ -97,7 +97,7 @@ pub(super) fn report_unproved(
     // The evidence is recorded without a count too, because another batch of keys may need it.
     let index = history.version_index(rules);
     let quiet = QuietPeriods::new(history.events(), SETTLE);
-    if replaced::by_key(index).iter().any(|places| would_prove_loss(index, places, &quiet)) {
+    if replaced::by_key(index).iter().any(|key_ops| would_prove_loss(index, key_ops, &quiet)) {
         findings.has_evidence(Evidence::ProvableLoss);
     } else if count > 0 {
         findings.undecided_without(

@@ -15,7 +15,7 @@
 //! counter. Actors are numbered separately for each key, so a dot also identifies its key.
 //!
 //! A key that the store forgets and that is then written again starts a new *incarnation*, which the code calls a
-//! *life*. A parameter named `place` is the id of an operation.
+//! *life*.
 //!
 //! **Missing writes.** [`VersionIndex::lacks`] is true only if a response certainly misses a write, so it causes no false
 //! positives:
@@ -221,24 +221,24 @@ impl<'h> VersionIndex<'h> {
         self.deletes = self.keys.iter().map(|_| Deletes::default()).collect();
         let mut writers = Vec::new();
         self.sets = vec![false; self.keys.len()].into();
-        for (place, entry) in self.entries.pairs() {
-            self.sets[entry.key] |= entry.act == Action::Write && self.operations[place.index()].f() == "add";
+        for (op_id, entry) in self.entries.pairs() {
+            self.sets[entry.key] |= entry.act == Action::Write && self.operations[op_id.index()].f() == "add";
             if entry.act == Action::Delete && entry.outcome != Outcome::Fail {
                 self.deletes[entry.key].push(entry.call, entry.end);
             }
-            if let Some(dot) = self.own_dot(place) {
-                writers.push((dot.actor, (dot.counter, place)));
+            if let Some(dot) = self.own_dot(op_id) {
+                writers.push((dot.actor, (dot.counter, op_id)));
             }
         }
         self.writers = Groups::new(self.actors().len(), &writers).sorted();
     }
 
-    pub(crate) fn entry_at(&self, place: OpId) -> &Entry<'h> {
-        &self.entries[place]
+    pub(crate) fn entry_at(&self, op_id: OpId) -> &Entry<'h> {
+        &self.entries[op_id]
     }
 
-    pub(crate) fn operation(&self, place: OpId) -> &Operation<'h> {
-        &self.operations[place.index()]
+    pub(crate) fn operation(&self, op_id: OpId) -> &Operation<'h> {
+        &self.operations[op_id.index()]
     }
 
     /// Whether this write only states an initial value of its key.
@@ -247,24 +247,24 @@ impl<'h> VersionIndex<'h> {
     }
 
     /// The clock of a response, which covers every write that its state includes.
-    pub(crate) fn clock(&self, place: OpId) -> Option<&[Dot]> {
-        self.cut(self.entries[place].clock)
+    pub(crate) fn clock(&self, op_id: OpId) -> Option<&[Dot]> {
+        self.cut(self.entries[op_id].clock)
     }
 
     /// The clock that an operation was sent with.
-    pub(crate) fn sent(&self, place: OpId) -> Option<&[Dot]> {
-        self.cut(self.entries[place].sent)
+    pub(crate) fn sent(&self, op_id: OpId) -> Option<&[Dot]> {
+        self.cut(self.entries[op_id].sent)
     }
 
     /// The dots of a response: those of all siblings for a read, and its own for a write.
-    pub(crate) fn dots(&self, place: OpId) -> Option<&[Dot]> {
-        self.cut(self.entries[place].dots)
+    pub(crate) fn dots(&self, op_id: OpId) -> Option<&[Dot]> {
+        self.cut(self.entries[op_id].dots)
     }
 
     /// The dot of an acknowledged write.
-    pub(crate) fn own_dot(&self, place: OpId) -> Option<Dot> {
-        let entry = self.entry_at(place);
-        match self.dots(place)? {
+    pub(crate) fn own_dot(&self, op_id: OpId) -> Option<Dot> {
+        let entry = self.entry_at(op_id);
+        match self.dots(op_id)? {
             &[dot] if entry.act.writes() => Some(dot),
             _ => None,
         }
@@ -274,7 +274,7 @@ impl<'h> VersionIndex<'h> {
     pub(crate) fn writer(&self, dot: Dot) -> Option<OpId> {
         let of_actor = self.writers.of(dot.actor);
         let first = dot.counter.checked_sub(1).map_or(0, |before| upto(of_actor, before, |&(own, _)| own));
-        of_actor.get(first).filter(|&&(counter, _)| counter == dot.counter).map(|&(_, place)| place)
+        of_actor.get(first).filter(|&&(counter, _)| counter == dot.counter).map(|&(_, op_id)| op_id)
     }
 
     pub(crate) fn actor(&self, actor: ActorId) -> &'h str {
@@ -285,8 +285,8 @@ impl<'h> VersionIndex<'h> {
         self.actors.names.ids()
     }
 
-    pub(crate) fn order(&self, place: OpId) -> Order {
-        self.orders[self.entry_at(place).key]
+    pub(crate) fn order(&self, op_id: OpId) -> Order {
+        self.orders[self.entry_at(op_id).key]
     }
 
     /// A dot as the store writes it.
@@ -321,13 +321,13 @@ impl<'h> VersionIndex<'h> {
 
     /// Under a total order (any but [`Order::Clock`]): the latest position that this response may have reached. It lacks
     /// whatever needs a later one, unless the order restarted ([`VersionIndex::may_have_restarted`]).
-    pub(crate) fn has(&self, place: OpId) -> u64 {
-        self.entry_at(place).has
+    pub(crate) fn has(&self, op_id: OpId) -> u64 {
+        self.entry_at(op_id).has
     }
 
     /// Under a total order: the position that a response must reach to include this one.
-    pub(crate) fn needs(&self, place: OpId) -> u64 {
-        self.entry_at(place).needs
+    pub(crate) fn needs(&self, op_id: OpId) -> u64 {
+        self.entry_at(op_id).needs
     }
 
     /// Under a total order: whether versions may have restarted between two responses, so that a lower one proves nothing.
@@ -365,8 +365,8 @@ impl<'h> VersionIndex<'h> {
     }
 
     /// The incarnation that a response belongs to, if known.
-    pub(crate) fn life(&self, place: OpId) -> Option<LifeId> {
-        self.entry_at(place).life
+    pub(crate) fn life(&self, op_id: OpId) -> Option<LifeId> {
+        self.entry_at(op_id).life
     }
 
     /// The incarnation that a dot belongs to.
@@ -380,8 +380,8 @@ impl<'h> VersionIndex<'h> {
     }
 
     /// The latest end among the key's deletes invoked before this response arrived; `START` if there are none.
-    pub(crate) fn deleted_until(&self, place: OpId) -> Moment {
-        let entry = self.entry_at(place);
+    pub(crate) fn deleted_until(&self, op_id: OpId) -> Moment {
+        let entry = self.entry_at(op_id);
         self.deletes[entry.key].last_end(entry.end)
     }
 

@@ -47,29 +47,29 @@ pub(super) fn find(
         .into_iter()
         .filter_map(|component| shortest(pasts, &superseded, &component))
         .collect();
-    circles.index_sort_by_key(|circle| circle.iter().map(|&(_, place)| place).min());
+    circles.index_sort_by_key(|circle| circle.iter().map(|&(_, op_id)| op_id).min());
     circles
 }
 
 fn version_order(index: &VersionIndex<'_>, shown: &ObservedWrites<'_>) -> Superseded {
     let mut steps = Vec::new();
     let mut lines: Vec<(KeyId, u64, OpId)> = Vec::new();
-    for (place, entry) in index.entries.pairs() {
+    for (op_id, entry) in index.entries.pairs() {
         if !entry.is_ok() || !entry.act.writes() {
             continue;
         }
-        match index.order(place) {
-            Order::Clock => covered(index, shown, place, &mut steps),
-            Order::Timestamp | Order::Integer if index.needs(place) > 0 && !index.is_deleted(entry.key) => {
-                lines.push((entry.key, index.needs(place), place));
+        match index.order(op_id) {
+            Order::Clock => covered(index, shown, op_id, &mut steps),
+            Order::Timestamp | Order::Integer if index.needs(op_id) > 0 && !index.is_deleted(entry.key) => {
+                lines.push((entry.key, index.needs(op_id), op_id));
             }
             Order::Timestamp | Order::Integer | Order::RealTime | Order::Nothing => {}
         }
     }
     for actor in index.actors() {
         let minted = shown.of_actor(actor);
-        if minted.first().is_some_and(|write| index.order(write.place) == Order::Clock) {
-            steps.extend(minted.windows(2).map(|pair| (pair[1].place, pair[0].place)));
+        if minted.first().is_some_and(|write| index.order(write.op_id) == Order::Clock) {
+            steps.extend(minted.windows(2).map(|pair| (pair[1].op_id, pair[0].op_id)));
         }
     }
     lines.sort_unstable();
@@ -87,7 +87,7 @@ fn covered(index: &VersionIndex<'_>, shown: &ObservedWrites<'_>, write: OpId, st
     for &dot in index.clock(write).unwrap_or_default() {
         let minted = shown.of_actor(dot.actor);
         let covered = upto(minted, dot.counter, |earlier| earlier.stand);
-        let earlier = minted[..covered].iter().rev().map(|earlier| earlier.place);
+        let earlier = minted[..covered].iter().rev().map(|earlier| earlier.op_id);
         steps.extend(earlier.filter(|&earlier| earlier != write).take(1).map(|earlier| (write, earlier)));
     }
 }
@@ -96,29 +96,29 @@ fn covered(index: &VersionIndex<'_>, shown: &ObservedWrites<'_>, write: OpId, st
 fn peel(pasts: &CausalOrder<'_, '_>, superseded: &Superseded) -> Vec<OpId> {
     let operations = pasts.index.entries.len();
     let mut steps: Vec<(OpId, OpId)> = Vec::with_capacity(2 * operations);
-    for place in nodes(pasts) {
-        steps.extend(direct(pasts, superseded, place).map(|earlier| (earlier, place)));
+    for op_id in nodes(pasts) {
+        steps.extend(direct(pasts, superseded, op_id).map(|earlier| (earlier, op_id)));
     }
     // Prune forwards: operations without a remaining predecessor.
     let mut before = Holders::from(vec![0; operations]);
-    for &(_, place) in &steps {
-        before[place] += 1;
+    for &(_, op_id) in &steps {
+        before[op_id] += 1;
     }
     let later = Superseded::new(operations, &steps);
     drop(steps);
-    strip(nodes(pasts), &mut before, |place| later.of(place).iter().copied());
-    let left: Vec<OpId> = nodes(pasts).filter(|&place| before[place] > 0).collect();
+    strip(nodes(pasts), &mut before, |op_id| later.of(op_id).iter().copied());
+    let left: Vec<OpId> = nodes(pasts).filter(|&op_id| before[op_id] > 0).collect();
     // Prune backwards: operations without a remaining successor.
     let mut after = Holders::from(vec![0; operations]);
-    for &place in &left {
-        let held_by = later.of(place).iter().filter(|&&next| before[next] > 0);
-        held_by.for_each(|_| after[place] += 1);
+    for &op_id in &left {
+        let held_by = later.of(op_id).iter().filter(|&&next| before[next] > 0);
+        held_by.for_each(|_| after[op_id] += 1);
     }
-    strip(left.iter().copied(), &mut after, |place| {
+    strip(left.iter().copied(), &mut after, |op_id| {
         let before = &before;
-        direct(pasts, superseded, place).filter(move |&earlier| before[earlier] > 0)
+        direct(pasts, superseded, op_id).filter(move |&earlier| before[earlier] > 0)
     });
-    left.into_iter().filter(|&place| after[place] > 0).collect()
+    left.into_iter().filter(|&op_id| after[op_id] > 0).collect()
 }
 
 /// Repeatedly removes the operations whose count in `holders` is 0. Removing one decrements the count of each operation
@@ -128,9 +128,9 @@ fn strip<I: IntoIterator<Item = OpId>>(
     holders: &mut Holders,
     held: impl Fn(OpId) -> I,
 ) {
-    let mut free: Vec<OpId> = among.filter(|&place| holders[place] == 0).collect();
-    while let Some(place) = free.pop() {
-        for other in held(place) {
+    let mut free: Vec<OpId> = among.filter(|&op_id| holders[op_id] == 0).collect();
+    while let Some(op_id) = free.pop() {
+        for other in held(op_id) {
             holders[other] -= 1;
             if holders[other] == 0 {
                 free.push(other);
@@ -141,30 +141,30 @@ fn strip<I: IntoIterator<Item = OpId>>(
 
 /// All operations that took effect, or may have.
 fn nodes<'p>(pasts: &'p CausalOrder<'_, '_>) -> impl Iterator<Item = OpId> + use<'p> {
-    pasts.index.entries.ids().filter(|&place| pasts.index.entry_at(place).act != Action::Other)
+    pasts.index.entries.ids().filter(|&op_id| pasts.index.entry_at(op_id).act != Action::Other)
 }
 
 /// The direct predecessors of an operation.
 fn direct<'p>(
     pasts: &'p CausalOrder<'_, '_>,
     superseded: &'p Superseded,
-    place: OpId,
+    op_id: OpId,
 ) -> impl Iterator<Item = OpId> + use<'p> {
-    let &Entry { session, before, .. } = pasts.index.entry_at(place);
+    let &Entry { session, before, .. } = pasts.index.entry_at(op_id);
     let last = (before as usize).checked_sub(1).map(|at| pasts.lines[session][at]);
-    last.into_iter().chain(pasts.cause(place)).chain(superseded.of(place).iter().copied())
+    last.into_iter().chain(pasts.cause(op_id)).chain(superseded.of(op_id).iter().copied())
 }
 
 /// The strongly connected components of more than one operation.
 fn components(pasts: &CausalOrder<'_, '_>, superseded: &Superseded, left: &[OpId]) -> Vec<Vec<OpId>> {
     let mut graph = DiGraph::<OpId, (), u32>::new();
-    for &place in left {
-        graph.add_node(place);
+    for &op_id in left {
+        graph.add_node(op_id);
     }
     // `left` is sorted, and an operation's index in it is its node index.
-    let node_of = |place: OpId| left.binary_search(&place).ok().map(NodeIndex::new);
-    for (node, &place) in left.iter().enumerate() {
-        for earlier in direct(pasts, superseded, place).filter_map(node_of) {
+    let node_of = |op_id: OpId| left.binary_search(&op_id).ok().map(NodeIndex::new);
+    for (node, &op_id) in left.iter().enumerate() {
+        for earlier in direct(pasts, superseded, op_id).filter_map(node_of) {
             graph.add_edge(earlier, NodeIndex::new(node), ());
         }
     }
@@ -175,11 +175,11 @@ fn components(pasts: &CausalOrder<'_, '_>, superseded: &Superseded, left: &[OpId
 fn shortest(pasts: &CausalOrder<'_, '_>, superseded: &Superseded, component: &[OpId]) -> Option<Vec<Hop>> {
     let mut component = component.to_vec();
     component.sort_unstable();
-    let within = |place: &OpId| component.binary_search(place).is_ok();
+    let within = |op_id: &OpId| component.binary_search(op_id).is_ok();
     let steps =
         component.iter().flat_map(|&later| superseded.of(later).iter().map(move |&earlier| (earlier, later)));
     let ways = steps.filter(|(earlier, _)| within(earlier)).take(TRIES).filter_map(|(earlier, later)| {
-        pasts.way(earlier, |place| superseded.of(place).iter().copied(), |place| place == later)
+        pasts.way(earlier, |op_id| superseded.of(op_id).iter().copied(), |op_id| op_id == later)
     });
     ways.min_by_key(Vec::len)
 }

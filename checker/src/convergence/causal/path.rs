@@ -44,20 +44,20 @@ impl<'b, 'h> CausalOrder<'b, 'h> {
         let mut reached: FxHashMap<OpId, Hop> = HashMap::default();
         let mut lines: FxHashMap<SessionId, u32> = HashMap::default();
         let (mut queue, mut found) = (VecDeque::from([effect]), Vec::new());
-        while let Some(place) = queue.pop_front() {
-            found.extend(self.cause(place).map(|cause| (CausalLink::Read, cause)));
-            let &Entry { session, before, .. } = self.index.entry_at(place);
+        while let Some(op_id) = queue.pop_front() {
+            found.extend(self.cause(op_id).map(|cause| (CausalLink::Read, cause)));
+            let &Entry { session, before, .. } = self.index.entry_at(op_id);
             let until = lines.entry(session).or_insert(0);
             for at in *until..before {
                 found.push((CausalLink::Session, self.lines[session][at as usize]));
             }
             *until = before.max(*until);
-            found.extend(superseded(place).into_iter().map(|write| (CausalLink::Version, write)));
+            found.extend(superseded(op_id).into_iter().map(|write| (CausalLink::Version, write)));
             for (step, earlier) in found.drain(..) {
                 if reached.contains_key(&earlier) {
                     continue;
                 }
-                reached.insert(earlier, (step, place));
+                reached.insert(earlier, (step, op_id));
                 if wanted(earlier) {
                     return Some(unwind(&reached, earlier, effect));
                 }

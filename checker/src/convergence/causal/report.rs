@@ -29,8 +29,8 @@ pub(super) fn unwritten(index: &VersionIndex<'_>, reads: &[(OpId, Option<OpId>)]
     }
     let failed = index.entries.pairs().filter(|(_, entry)| entry.outcome == Outcome::Fail);
     let mut first_failed = FxHashMap::default();
-    for (place, entry) in failed {
-        first_failed.entry((entry.key, written(index, place))).or_insert(place);
+    for (op_id, entry) in failed {
+        first_failed.entry((entry.key, written(index, op_id))).or_insert(op_id);
     }
     let mut values = Tally::default();
     for &(read, late) in reads {
@@ -108,10 +108,10 @@ pub(super) fn cycles(index: &VersionIndex<'_>, cycles: &[Vec<Hop>], findings: &m
 
 /// The finding whose proof is a path from cause to effect.
 fn along(index: &VersionIndex<'_>, way: &[Hop], facts: fn(Vec<CausalStep>) -> EventualFacts) -> Finding {
-    let step = |(at, &(link, place)): (usize, &Hop)| CausalStep {
+    let step = |(at, &(link, op_id)): (usize, &Hop)| CausalStep {
         link: (at > 0).then_some(link),
-        state: state(index, place),
+        state: state(index, op_id),
     };
-    let proof: Vec<OpId> = way.iter().map(|&(_, place)| place).collect();
+    let proof: Vec<OpId> = way.iter().map(|&(_, op_id)| op_id).collect();
     finding(index, CAUSALITY_VIOLATED, &proof, facts(way.iter().enumerate().map(step).collect()))
 }

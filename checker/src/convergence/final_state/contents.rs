@@ -10,9 +10,9 @@ use crate::history::version_index::{Action, Dot, Moment, OpId, VersionIndex};
 use crate::history::{Operation, Outcome, elements};
 
 /// Whether the operation is a successful read or replica read.
-pub(in crate::convergence) fn shows(index: &VersionIndex<'_>, place: OpId) -> bool {
-    let is_read = index.entry_at(place).act == Action::Read || index.operation(place).is_replica_read();
-    is_read && index.entry_at(place).is_ok()
+pub(in crate::convergence) fn shows(index: &VersionIndex<'_>, op_id: OpId) -> bool {
+    let is_read = index.entry_at(op_id).act == Action::Read || index.operation(op_id).is_replica_read();
+    is_read && index.entry_at(op_id).is_ok()
 }
 
 /// The value and versions in a response.
@@ -44,12 +44,12 @@ pub(in crate::convergence) struct Store {
 }
 
 impl<'b> Contents<'b> {
-    pub(in crate::convergence) fn of(index: &'b VersionIndex<'_>, place: OpId) -> Self {
+    pub(in crate::convergence) fn of(index: &'b VersionIndex<'_>, op_id: OpId) -> Self {
         Self {
-            value: index.operation(place).result().unwrap_or(&Value::Null),
-            dots: index.dots(place),
-            number: index.entry_at(place).number,
-            is_set: index.is_set(index.entry_at(place).key),
+            value: index.operation(op_id).result().unwrap_or(&Value::Null),
+            dots: index.dots(op_id),
+            number: index.entry_at(op_id).number,
+            is_set: index.is_set(index.entry_at(op_id).key),
         }
     }
 
@@ -93,11 +93,11 @@ impl<'b> Contents<'b> {
     }
 }
 
-/// Whether the final responses in `end` agree. If they do not, `places`, which are all operations of the key, are
+/// Whether the final responses in `end` agree. If they do not, `key_ops`, which are all operations of the key, are
 /// searched for open writes that could explain the difference.
 pub(in crate::convergence) fn agreement(
     index: &VersionIndex<'_>,
-    places: &[OpId],
+    key_ops: &[OpId],
     end: &End,
     quiet: &QuietPeriods<'_>,
     store: Store,
@@ -107,7 +107,7 @@ pub(in crate::convergence) fn agreement(
         Err((one, other)) => Agreement::Differ(one, other),
     };
     // The responses differ. That proves a divergence only if no write that was still open can explain it.
-    let unsure = OpenWrites::new(index, places, end, quiet, store);
+    let unsure = OpenWrites::new(index, key_ops, end, quiet, store);
     if unsure.open.is_empty() {
         return whole;
     }
@@ -118,7 +118,7 @@ pub(in crate::convergence) fn agreement(
         unsure.differing_lists()
     } else {
         let settled: Vec<OpId> =
-            end.answers.iter().copied().filter(|&place| unsure.is_settled(place)).collect();
+            end.answers.iter().copied().filter(|&op_id| unsure.is_settled(op_id)).collect();
         differing(index, &settled).err()
     };
     proven.map_or(Agreement::Undecided, |(one, other)| Agreement::Differ(one, other))
@@ -133,11 +133,11 @@ pub(in crate::convergence) fn all_agree(index: &VersionIndex<'_>, end: &End) -> 
 /// can agree with two others that differ, so the reference is one with versions, if there is any. A response has dots, a
 /// number, or neither.
 fn differing(index: &VersionIndex<'_>, answers: &[OpId]) -> Result<OpId, (OpId, OpId)> {
-    let holding = |place: OpId| Contents::of(index, place);
-    let holds = |place: OpId| !holding(place).is_empty();
-    let first = |is: &dyn Fn(OpId) -> bool| answers.iter().copied().find(|&place| is(place));
-    let with_dots = first(&|place| holds(place) && holding(place).dots.is_some());
-    let with_number = first(&|place| holds(place) && holding(place).number.is_some());
+    let holding = |op_id: OpId| Contents::of(index, op_id);
+    let holds = |op_id: OpId| !holding(op_id).is_empty();
+    let first = |is: &dyn Fn(OpId) -> bool| answers.iter().copied().find(|&op_id| is(op_id));
+    let with_dots = first(&|op_id| holds(op_id) && holding(op_id).dots.is_some());
+    let with_number = first(&|op_id| holds(op_id) && holding(op_id).number.is_some());
     let all = [with_dots, with_number].into_iter().flatten();
     let Some(reference) = all.clone().next().or(first(&holds)).or(first(&|_| true)) else {
         return Ok(OpId::default());
@@ -185,11 +185,11 @@ struct Seen<'b> {
 }
 
 impl<'b> Seen<'b> {
-    fn new(index: &'b VersionIndex<'_>, places: &[OpId], end: &End) -> Self {
+    fn new(index: &'b VersionIndex<'_>, key_ops: &[OpId], end: &End) -> Self {
         let mut seen = Self::default();
-        for &place in places {
-            if shows(index, place) && index.entry_at(place).end < end.since {
-                let holding = Contents::of(index, place);
+        for &op_id in key_ops {
+            if shows(index, op_id) && index.entry_at(op_id).end < end.since {
+                let holding = Contents::of(index, op_id);
                 seen.dots.extend(holding.dots.unwrap_or_default());
                 seen.values.insert(holding.value);
                 seen.elements.extend(elements(holding.value));
@@ -202,27 +202,27 @@ impl<'b> Seen<'b> {
 impl<'b, 'h> OpenWrites<'b, 'h> {
     fn new(
         index: &'b VersionIndex<'h>,
-        places: &[OpId],
+        key_ops: &[OpId],
         end: &'b End,
         quiet: &QuietPeriods<'_>,
         store: Store,
     ) -> Self {
         let first = index.operation(end.answers[0]);
-        let writes = places.iter().copied().filter(|&place| index.entry_at(place).may_write());
+        let writes = key_ops.iter().copied().filter(|&op_id| index.entry_at(op_id).may_write());
         let is_alone = end.answers[1..].iter().all(|&other| first.ret < Some(index.operation(other).call));
-        let is_open = |&place: &OpId| {
-            let write = index.operation(place);
+        let is_open = |&op_id: &OpId| {
+            let write = index.operation(op_id);
             quiet.is_open(write, first, is_alone && has_effect_of(first, write))
         };
         let open: Vec<OpId> = writes.filter(is_open).collect();
-        let seen = if open.is_empty() { Seen::default() } else { Seen::new(index, places, end) };
-        let removes = |&place: &OpId| index.operation(place).f() == "remove";
-        let has_removes = places.iter().any(removes);
+        let seen = if open.is_empty() { Seen::default() } else { Seen::new(index, key_ops, end) };
+        let removes = |&op_id: &OpId| index.operation(op_id).f() == "remove";
+        let has_removes = key_ops.iter().any(removes);
         let only_grow = !store.lww && !has_removes;
         // Under last-writer-wins, an item that is written back can undo a remove. If it drops an add, that is a loss.
-        let may_be_written_back = has_versioned_write(index, places) || (store.lww && has_removes);
+        let may_be_written_back = has_versioned_write(index, key_ops) || (store.lww && has_removes);
         let are_elements_apart = store.is_set && !may_be_written_back;
-        let repeated = if open.is_empty() { HashSet::default() } else { written_twice(index, places) };
+        let repeated = if open.is_empty() { HashSet::default() } else { written_twice(index, key_ops) };
         Self {
             index,
             end,
@@ -230,23 +230,23 @@ impl<'b, 'h> OpenWrites<'b, 'h> {
             seen,
             only_grow,
             are_elements_apart,
-            removed: removed(index, places),
+            removed: removed(index, key_ops),
             repeated,
         }
     }
 
-    fn holding(&self, place: OpId) -> Contents<'b> {
-        Contents::of(self.index, place)
+    fn holding(&self, op_id: OpId) -> Contents<'b> {
+        Contents::of(self.index, op_id)
     }
 
     /// Two responses with the same versions and different values.
     fn torn(&self) -> Option<(OpId, OpId)> {
         let mut known: BTreeMap<&[Dot], (OpId, &Value)> = BTreeMap::new();
-        for &place in &self.end.answers {
-            let Contents { value, dots: Some(dots), .. } = self.holding(place) else { continue };
-            let &mut (other, held) = known.entry(dots).or_insert((place, value));
-            if !self.holding(place).has_value(held) {
-                return Some((other, place));
+        for &op_id in &self.end.answers {
+            let Contents { value, dots: Some(dots), .. } = self.holding(op_id) else { continue };
+            let &mut (other, held) = known.entry(dots).or_insert((op_id, value));
+            if !self.holding(op_id).has_value(held) {
+                return Some((other, op_id));
             }
         }
         None
@@ -254,19 +254,19 @@ impl<'b, 'h> OpenWrites<'b, 'h> {
 
     /// Whether the final responses are lists without any versions. Some may be null, but not all.
     fn are_bare_lists(&self) -> bool {
-        self.end.answers.iter().all(|&place| {
-            let holding = self.holding(place);
+        self.end.answers.iter().all(|&op_id| {
+            let holding = self.holding(op_id);
             holding.dots.is_none()
                 && holding.number.is_none()
                 && matches!(holding.value, Value::Array(_) | Value::Null)
-        }) && self.end.answers.iter().any(|&place| self.holding(place).value.is_array())
+        }) && self.end.answers.iter().any(|&op_id| self.holding(op_id).value.is_array())
     }
 
     /// Two lists that differ in an element that no open write can have changed.
     fn differing_lists(&self) -> Option<(OpId, OpId)> {
         let is_sure = self.is_sure_element()?;
-        let sure = |place: OpId| -> FxHashSet<&Value> {
-            elements(self.holding(place).value).iter().filter(|element| is_sure(element)).collect()
+        let sure = |op_id: OpId| -> FxHashSet<&Value> {
+            elements(self.holding(op_id).value).iter().filter(|element| is_sure(element)).collect()
         };
         let (&first, others) = self.end.answers.split_first()?;
         let reference = sure(first);
@@ -276,7 +276,7 @@ impl<'b, 'h> OpenWrites<'b, 'h> {
     /// A predicate for the elements that no open write can have changed during the final reads. `None` if an open write
     /// may have rewritten a whole list, and so may have dropped or restored any element.
     fn is_sure_element(&self) -> Option<impl Fn(&Value) -> bool> {
-        let open = self.open.iter().map(|&place| self.index.operation(place));
+        let open = self.open.iter().map(|&op_id| self.index.operation(op_id));
         let pending: Vec<_> = open.filter(|write| !self.has_come(write)).collect();
 
         let is_confined = |write: &&Operation<'_>| match write.f() {
@@ -298,10 +298,10 @@ impl<'b, 'h> OpenWrites<'b, 'h> {
     }
 
     /// Whether a final response shows nothing that an open write may have produced during the final reads.
-    fn is_settled(&self, place: OpId) -> bool {
-        let holding = self.holding(place);
-        let deletes = || self.open.iter().any(|&place| self.index.entry_at(place).act == Action::Delete);
-        let removes = || self.open.iter().any(|&place| self.index.operation(place).f() == "remove");
+    fn is_settled(&self, op_id: OpId) -> bool {
+        let holding = self.holding(op_id);
+        let deletes = || self.open.iter().any(|&op_id| self.index.entry_at(op_id).act == Action::Delete);
+        let removes = || self.open.iter().any(|&op_id| self.index.operation(op_id).f() == "remove");
         match holding.dots {
             Some([]) => !deletes() && !removes(),
             Some(dots) => dots.iter().all(|&dot| self.is_settled_dot(dot)),
@@ -311,7 +311,7 @@ impl<'b, 'h> OpenWrites<'b, 'h> {
                 self.is_sure_element().is_some_and(|is_sure| elements(holding.value).iter().all(is_sure))
             }
             None => {
-                let writes = |&place: &OpId| self.index.operation(place).written() == Some(holding.value);
+                let writes = |&op_id: &OpId| self.index.operation(op_id).written() == Some(holding.value);
                 let has_come =
                     || self.seen.values.contains(holding.value) && !self.repeated.contains(holding.value);
                 !self.open.iter().any(writes) || has_come()
@@ -326,16 +326,19 @@ impl<'b, 'h> OpenWrites<'b, 'h> {
 }
 
 /// Whether a write of the key has a version. A set is then one item, and a write of any element writes all others back.
-pub(in crate::convergence) fn has_versioned_write(index: &VersionIndex<'_>, places: &[OpId]) -> bool {
-    places.iter().any(|&place| {
-        let entry = index.entry_at(place);
-        entry.may_write() && (index.dots(place).is_some() || entry.stamp.is_some() || entry.number.is_some())
+pub(in crate::convergence) fn has_versioned_write(index: &VersionIndex<'_>, key_ops: &[OpId]) -> bool {
+    key_ops.iter().any(|&op_id| {
+        let entry = index.entry_at(op_id);
+        entry.may_write() && (index.dots(op_id).is_some() || entry.stamp.is_some() || entry.number.is_some())
     })
 }
 
 /// The elements that these operations may have removed.
-pub(in crate::convergence) fn removed<'h>(index: &VersionIndex<'h>, places: &[OpId]) -> FxHashSet<&'h Value> {
-    let removes = places.iter().map(|&place| index.operation(place)).filter(|op| op.f() == "remove");
+pub(in crate::convergence) fn removed<'h>(
+    index: &VersionIndex<'h>,
+    key_ops: &[OpId],
+) -> FxHashSet<&'h Value> {
+    let removes = key_ops.iter().map(|&op_id| index.operation(op_id)).filter(|op| op.f() == "remove");
     removes.filter(|op| op.outcome() != Outcome::Fail).map(Operation::argument).collect()
 }
 
@@ -343,31 +346,31 @@ pub(in crate::convergence) fn removed<'h>(index: &VersionIndex<'h>, places: &[Op
 /// was stored by then, even if no write accounts for it. `None` if no response shows it, or the key is a set.
 pub(in crate::convergence) fn first_seen(
     index: &VersionIndex<'_>,
-    places: &[OpId],
+    key_ops: &[OpId],
     value: &Value,
 ) -> Option<Moment> {
     let is_whole =
-        |&place: &OpId| !index.entry_at(place).act.writes() || index.operation(place).written().is_some();
-    let has_it = |&&place: &&OpId| {
-        let operation = index.operation(place);
-        (shows(index, place) && operation.result() == Some(value)) || operation.observed() == Some(value)
+        |&op_id: &OpId| !index.entry_at(op_id).act.writes() || index.operation(op_id).written().is_some();
+    let has_it = |&&op_id: &&OpId| {
+        let operation = index.operation(op_id);
+        (shows(index, op_id) && operation.result() == Some(value)) || operation.observed() == Some(value)
     };
     // Different adds and removes can lead to the same set.
-    places.iter().all(is_whole).then_some(())?;
-    places.iter().filter(has_it).map(|&place| index.entry_at(place).end).min()
+    key_ops.iter().all(is_whole).then_some(())?;
+    key_ops.iter().filter(has_it).map(|&op_id| index.entry_at(op_id).end).min()
 }
 
 /// The values and list elements that more than one of these writes may have written, ignoring failed writes. They do not
 /// identify their writer.
 pub(in crate::convergence) fn written_twice<'h>(
     index: &VersionIndex<'h>,
-    places: &[OpId],
+    key_ops: &[OpId],
 ) -> FxHashSet<&'h Value> {
     let mut once: FxHashSet<&Value> = HashSet::default();
-    let may_be = places.iter().filter(|&&place| index.entry_at(place).outcome != Outcome::Fail);
+    let may_be = key_ops.iter().filter(|&&op_id| index.entry_at(op_id).outcome != Outcome::Fail);
     let brought = |operation: &Operation<'h>| match operation.f() {
         "add" => Some(operation.argument()),
         _ => operation.written(),
     };
-    may_be.filter_map(|&place| brought(index.operation(place))).filter(|&value| !once.insert(value)).collect()
+    may_be.filter_map(|&op_id| brought(index.operation(op_id))).filter(|&value| !once.insert(value)).collect()
 }

@@ -9,11 +9,11 @@ use crate::history::version_index::{Action, OpId, Order, VersionIndex};
 /// A write that only one of two differing responses reflects. None if the history has no such write.
 pub(in crate::convergence) fn missed_write(
     index: &VersionIndex<'_>,
-    places: &[OpId],
+    key_ops: &[OpId],
     reads: [OpId; 2],
 ) -> Option<OpId> {
     let writes: Vec<OpId> =
-        places.iter().copied().filter(|&place| index.entry_at(place).may_write()).collect();
+        key_ops.iter().copied().filter(|&op_id| index.entry_at(op_id).may_write()).collect();
     if index.is_set(index.entry_at(reads[0]).key) {
         return by_element(index, &writes, reads);
     }

@@ -63,40 +63,40 @@ pub(in crate::convergence) fn join(clock: &mut Vec<Dot>, other: &[Dot]) {
 }
 
 /// Whether a write that may have taken effect was sent with a context.
-pub(in crate::convergence) fn is_sent_with_context(index: &VersionIndex<'_>, place: OpId) -> bool {
-    let (entry, operation) = (index.entry_at(place), index.operation(place));
+pub(in crate::convergence) fn is_sent_with_context(index: &VersionIndex<'_>, op_id: OpId) -> bool {
+    let (entry, operation) = (index.entry_at(op_id), index.operation(op_id));
     let found_out = || operation.completion.is_some_and(|event| event.extra().sent.is_some());
     let with_context = operation.invocation.extra().context.is_some() || found_out();
     with_context && entry.may_write()
 }
 
 /// An upper bound on the dots that a write replaced, or `None` if there is no bound.
-pub(in crate::convergence) fn at_most<'b>(index: &'b VersionIndex<'_>, place: OpId) -> Option<&'b [Dot]> {
-    index.sent(place).or_else(|| index.clock(place))
+pub(in crate::convergence) fn at_most<'b>(index: &'b VersionIndex<'_>, op_id: OpId) -> Option<&'b [Dot]> {
+    index.sent(op_id).or_else(|| index.clock(op_id))
 }
 
 /// The dots that a write has replaced for certain, if it took effect.
-pub(in crate::convergence) fn at_least<'b>(index: &'b VersionIndex<'_>, place: OpId) -> Option<&'b [Dot]> {
-    if let Some(sent) = index.sent(place) {
+pub(in crate::convergence) fn at_least<'b>(index: &'b VersionIndex<'_>, op_id: OpId) -> Option<&'b [Dot]> {
+    if let Some(sent) = index.sent(op_id) {
         return Some(sent);
     }
-    let operation = index.operation(place);
+    let operation = index.operation(op_id);
     let is_blind = matches!(operation.f(), "write" | "cas") && operation.invocation.extra().context.is_none();
     let siblings = operation.completion.and_then(|event| event.extra().siblings);
-    if is_blind && siblings.is_none_or(|siblings| siblings <= 1) { index.clock(place) } else { None }
+    if is_blind && siblings.is_none_or(|siblings| siblings <= 1) { index.clock(op_id) } else { None }
 }
 
 /// Whether a write replaced this version for certain, if it took effect.
-pub(in crate::convergence) fn replaced(index: &VersionIndex<'_>, place: OpId, dot: Dot) -> bool {
-    index.own_dot(place) != Some(dot) && at_least(index, place).is_some_and(|clock| covers(clock, dot))
+pub(in crate::convergence) fn replaced(index: &VersionIndex<'_>, op_id: OpId, dot: Dot) -> bool {
+    index.own_dot(op_id) != Some(dot) && at_least(index, op_id).is_some_and(|clock| covers(clock, dot))
 }
 
 /// What the deletes among these operations can have replaced. Their tombstones may have been collected, leaving no other
 /// record.
-pub(in crate::convergence) fn of_deletes(index: &VersionIndex<'_>, places: &[OpId]) -> Causes {
+pub(in crate::convergence) fn of_deletes(index: &VersionIndex<'_>, key_ops: &[OpId]) -> Causes {
     let mut causes = Causes::nothing();
-    for &place in places.iter().filter(|&&place| index.entry_at(place).may_delete()) {
-        causes.join(at_most(index, place));
+    for &op_id in key_ops.iter().filter(|&&op_id| index.entry_at(op_id).may_delete()) {
+        causes.join(at_most(index, op_id));
     }
     causes
 }
@@ -112,6 +112,6 @@ pub(in crate::convergence) fn of_versions(index: &VersionIndex<'_>, versions: &[
 
 /// The operations of each key, in order of invocation.
 pub(in crate::convergence) fn by_key(index: &VersionIndex<'_>) -> Groups<KeyId, OpId> {
-    let pairs: Vec<(KeyId, OpId)> = index.entries.pairs().map(|(place, entry)| (entry.key, place)).collect();
+    let pairs: Vec<(KeyId, OpId)> = index.entries.pairs().map(|(op_id, entry)| (entry.key, op_id)).collect();
     Groups::new(index.keys.len(), &pairs)
 }

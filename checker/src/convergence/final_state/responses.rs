@@ -73,10 +73,10 @@ impl Ending {
 
 impl QuietPeriods<'_> {
     /// The final responses of the key with these operations.
-    pub(in crate::convergence) fn ending(&self, index: &VersionIndex<'_>, places: &[OpId]) -> Ending {
-        let Some(written_ns) = last_write_ns(index, places) else { return Ending::Unwritten };
-        let operations = places.iter().map(|&place| index.operation(place));
-        let round = last_round(index, places).filter(|_| !self.outdates_replica_reads(operations.clone()));
+    pub(in crate::convergence) fn ending(&self, index: &VersionIndex<'_>, key_ops: &[OpId]) -> Ending {
+        let Some(written_ns) = last_write_ns(index, key_ops) else { return Ending::Unwritten };
+        let operations = key_ops.iter().map(|&op_id| index.operation(op_id));
+        let round = last_round(index, key_ops).filter(|_| !self.outdates_replica_reads(operations.clone()));
         let (answers, source) = match round {
             Some(Ok(round)) => {
                 match round.iter().find_map(|&read| self.fault_during(index.operation(read))) {
@@ -84,7 +84,7 @@ impl QuietPeriods<'_> {
                     None => (round, Source::Replicas),
                 }
             }
-            Some(Err(place)) => return Ending::Uncovered(place),
+            Some(Err(op_id)) => return Ending::Uncovered(op_id),
             None => {
                 let last = self.final_reads(operations);
                 match last.timing {
@@ -92,10 +92,10 @@ impl QuietPeriods<'_> {
                     Timing::Early => return Ending::Unread,
                     Timing::DuringFault(fault) => return Ending::Unhealed(fault),
                 }
-                let place = |read: &&Operation<'_>| {
-                    places[places.partition_point(|&place| index.operation(place).call < read.call)]
+                let op_id = |read: &&Operation<'_>| {
+                    key_ops[key_ops.partition_point(|&op_id| index.operation(op_id).call < read.call)]
                 };
-                (last.reads.iter().map(place).collect(), Source::Reads)
+                (last.reads.iter().map(op_id).collect(), Source::Reads)
             }
         };
         let Some(&first) = answers.first() else { return Ending::Unread };
@@ -106,10 +106,10 @@ impl QuietPeriods<'_> {
 }
 
 /// When the last write of a key ended, or was invoked if it never did.
-fn last_write_ns(index: &VersionIndex<'_>, places: &[OpId]) -> Option<u64> {
-    let writes = places.iter().filter(|&&place| index.entry_at(place).may_write());
+fn last_write_ns(index: &VersionIndex<'_>, key_ops: &[OpId]) -> Option<u64> {
+    let writes = key_ops.iter().filter(|&&op_id| index.entry_at(op_id).may_write());
     let end = |operation: &Operation<'_>| operation.completion.unwrap_or(operation.invocation).time;
-    writes.map(|&place| end(index.operation(place))).max()
+    writes.map(|&op_id| end(index.operation(op_id))).max()
 }
 
 /// A node's last `replica-read`, and the invocation of its previous one.
@@ -121,15 +121,15 @@ struct NodeReads<'b> {
 
 /// The last `replica-read` of every node that stores the key. `Err` has such a read that did not succeed or is out of
 /// date, which leaves its node uncovered. `None` if there are no such reads.
-fn last_round(index: &VersionIndex<'_>, places: &[OpId]) -> Option<Result<Vec<OpId>, OpId>> {
+fn last_round(index: &VersionIndex<'_>, key_ops: &[OpId]) -> Option<Result<Vec<OpId>, OpId>> {
     let mut nodes: Vec<NodeReads<'_>> = Vec::new();
-    for &place in places.iter().filter(|&&place| index.operation(place).is_replica_read()) {
-        let node = index.operation(place).node().unwrap_or_default();
+    for &op_id in key_ops.iter().filter(|&&op_id| index.operation(op_id).is_replica_read()) {
+        let node = index.operation(op_id).node().unwrap_or_default();
         match nodes.iter_mut().find(|asked| asked.node == node) {
             Some(asked) => {
-                (asked.before, asked.last) = (Some(index.entry_at(asked.last).call), place);
+                (asked.before, asked.last) = (Some(index.entry_at(asked.last).call), op_id);
             }
-            None => nodes.push(NodeReads { node, last: place, before: None }),
+            None => nodes.push(NodeReads { node, last: op_id, before: None }),
         }
     }
     nodes.retain(|asked| !is_not_a_replica(index.operation(asked.last)));
@@ -137,11 +137,11 @@ fn last_round(index: &VersionIndex<'_>, places: &[OpId]) -> Option<Result<Vec<Op
     let mut answers: Vec<OpId> = nodes.iter().map(|asked| asked.last).collect();
     answers.sort_unstable();
 
-    let writes = places.iter().filter(|&&place| index.entry_at(place).may_write());
+    let writes = key_ops.iter().filter(|&&op_id| index.entry_at(op_id).may_write());
     let last = index.operation(*answers.last()?);
-    let round = Round::at(last.call, writes.map(|&place| index.operation(place)));
-    let is_uncovered = |&&place: &&OpId| {
-        let entry = index.entry_at(place);
+    let round = Round::at(last.call, writes.map(|&op_id| index.operation(op_id)));
+    let is_uncovered = |&&op_id: &&OpId| {
+        let entry = index.entry_at(op_id);
         !entry.is_ok()
             || entry.call.position() < round.start
             || asked_before.is_some_and(|before| entry.call < before)

@@ -57,11 +57,11 @@ pub(in crate::convergence) struct CoveredStamps<'h> {
 }
 
 impl<'h> CoveredStamps<'h> {
-    pub(in crate::convergence) fn new(index: &VersionIndex<'h>, places: &[OpId]) -> Self {
+    pub(in crate::convergence) fn new(index: &VersionIndex<'h>, key_ops: &[OpId]) -> Self {
         let mut outdone = Self { lines: HashMap::default(), nameless: false };
-        for &place in places {
-            let entry = index.entry_at(place);
-            let dot = index.own_dot(place).filter(|dot| dot.counter > 0);
+        for &op_id in key_ops {
+            let entry = index.entry_at(op_id);
+            let dot = index.own_dot(op_id).filter(|dot| dot.counter > 0);
             outdone.nameless |= entry.may_write() && dot.is_none();
             if let Some(dot) = dot {
                 let known = Known { counter: dot.counter, number: 1, newest: Newest::of(entry.stamp) };

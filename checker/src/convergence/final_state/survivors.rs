@@ -30,12 +30,12 @@ impl<'h> Survivors<'h> {
     /// Derives the state from the final responses. `None` if they carry too little information.
     pub(in crate::convergence) fn new(
         index: &VersionIndex<'h>,
-        places: &[OpId],
+        key_ops: &[OpId],
         end: &End,
         lww: bool,
     ) -> Option<Self> {
         if let Some(versions) = versions_of(index, &end.answers) {
-            let mut replaced = replaced::of_deletes(index, places);
+            let mut replaced = replaced::of_deletes(index, key_ops);
             for &answer in &end.answers {
                 for &dot in index.dots(answer)? {
                     let known = index.writer(dot).map(|writer| replaced::at_most(index, writer));
@@ -44,46 +44,46 @@ impl<'h> Survivors<'h> {
             }
             let mut newest = None;
             if lww {
-                let sent = sent(index, places);
-                newest = newest_of(index, places, &end.answers).max(match &sent {
+                let sent = sent(index, key_ops);
+                newest = newest_of(index, key_ops, &end.answers).max(match &sent {
                     Causes::Covered(clock) if clock.is_empty() => None,
-                    Causes::Covered(clock) => CoveredStamps::new(index, places).newest(clock),
+                    Causes::Covered(clock) => CoveredStamps::new(index, key_ops).newest(clock),
                     Causes::Anything => Some(Newest::Unknown),
                 });
                 replaced.join(sent.clock());
             }
             return Some(Self::Versions { versions, replaced, newest });
         }
-        if !lww && let Some(latest) = shown_last(index, places, end) {
-            let is_initial = index.is_initial(places[0]) && index.entry_at(places[0]).end == latest;
+        if !lww && let Some(latest) = shown_last(index, key_ops, end) {
+            let is_initial = index.is_initial(key_ops[0]) && index.entry_at(key_ops[0]).end == latest;
             return Some(if is_initial { Self::Initial } else { Self::Before(latest) });
         }
-        if places.iter().any(|&place| index.entry_at(place).may_delete()) {
+        if key_ops.iter().any(|&op_id| index.entry_at(op_id).may_delete()) {
             return None;
         }
-        let numbers = end.answers.iter().map(|&place| index.entry_at(place).number);
+        let numbers = end.answers.iter().map(|&op_id| index.entry_at(op_id).number);
         if let Some(numbers) = numbers.collect::<Option<Vec<i64>>>() {
             return numbers.into_iter().max().map(Self::Number);
         }
-        let is_absent = |&place: &OpId| index.operation(place).result().is_none_or(Value::is_null);
-        let emptied = !removed(index, places).is_empty();
+        let is_absent = |&op_id: &OpId| index.operation(op_id).result().is_none_or(Value::is_null);
+        let emptied = !removed(index, key_ops).is_empty();
         end.answers.iter().all(is_absent).then_some(Self::Absent { emptied })
     }
 
     /// Whether an acknowledged write is absent from the state, although nothing can have replaced it.
-    pub(in crate::convergence) fn lack(&self, index: &VersionIndex<'h>, place: OpId) -> bool {
-        let entry = index.entry_at(place);
+    pub(in crate::convergence) fn lack(&self, index: &VersionIndex<'h>, op_id: OpId) -> bool {
+        let entry = index.entry_at(op_id);
         match self {
-            Self::Versions { versions, replaced, newest } => index.own_dot(place).is_some_and(|dot| {
+            Self::Versions { versions, replaced, newest } => index.own_dot(op_id).is_some_and(|dot| {
                 let is_there = versions.binary_search(&dot).is_ok();
                 let lost_out = newest.is_some_and(|newest| newest.may_beat(entry.stamp));
                 !is_there && !replaced.may_have(dot) && !lost_out
             }),
             Self::Number(last) => entry.number.is_some_and(|number| number > *last),
             Self::Before(latest) => entry.call > *latest,
-            Self::Initial => !index.is_initial(place),
+            Self::Initial => !index.is_initial(op_id),
             // A set that has been emptied may be no item at all.
-            Self::Absent { emptied } => match index.operation(place).f() {
+            Self::Absent { emptied } => match index.operation(op_id).f() {
                 "write" | "cas" => true,
                 "add" => !emptied,
                 _ => false,
@@ -95,10 +95,10 @@ impl<'h> Survivors<'h> {
 /// The latest completion of the writes that the final responses show: a value's only writer, or any delete for an absent
 /// item. `None` if the responses carry versions, if the writer is not identifiable, or if the item is absent without a
 /// delete.
-fn shown_last<'h>(index: &VersionIndex<'h>, places: &[OpId], end: &End) -> Option<Moment> {
+fn shown_last<'h>(index: &VersionIndex<'h>, key_ops: &[OpId], end: &End) -> Option<Moment> {
     let ends = |value: &'h Value, is_failed: bool| {
-        let writers = places.iter().filter(move |&&place| index.operation(place).written() == Some(value));
-        let entries = writers.map(move |&place| index.entry_at(place));
+        let writers = key_ops.iter().filter(move |&&op_id| index.operation(op_id).written() == Some(value));
+        let entries = writers.map(move |&op_id| index.entry_at(op_id));
         entries.filter(move |entry| (entry.outcome == Outcome::Fail) == is_failed).map(|entry| entry.end)
     };
     let mut latest = Moment::START;
@@ -109,7 +109,7 @@ fn shown_last<'h>(index: &VersionIndex<'h>, places: &[OpId], end: &End) -> Optio
         // Neither an applied failed write nor a value without a writer can replace a later write.
         let unwritten = || {
             (!value.is_null())
-                .then(|| ends(value, true).max().or_else(|| first_seen(index, places, value)))?
+                .then(|| ends(value, true).max().or_else(|| first_seen(index, key_ops, value)))?
         };
         let (first, others) = (writers.next().or_else(unwritten)?, writers.max());
         if entry.number.is_some() || index.dots(answer).is_some() || (others.is_some() && !value.is_null()) {
@@ -132,18 +132,18 @@ pub(in crate::convergence) fn versions_of(index: &VersionIndex<'_>, answers: &[O
 }
 
 /// The greatest timestamp of the responses and the deletes, or `None` if there are neither.
-fn newest_of<'h>(index: &VersionIndex<'h>, places: &[OpId], answers: &[OpId]) -> Option<Newest<'h>> {
+fn newest_of<'h>(index: &VersionIndex<'h>, key_ops: &[OpId], answers: &[OpId]) -> Option<Newest<'h>> {
     let held = answers.iter().filter(|&&answer| index.dots(answer).is_some_and(|dots| !dots.is_empty()));
-    let deletes = places.iter().filter(|&&place| index.entry_at(place).may_delete());
-    held.chain(deletes).map(|&place| Newest::of(index.entry_at(place).stamp)).max()
+    let deletes = key_ops.iter().filter(|&&op_id| index.entry_at(op_id).may_delete());
+    held.chain(deletes).map(|&op_id| Newest::of(index.entry_at(op_id).stamp)).max()
 }
 
 /// The join of all contexts that writes were sent with. Under last-writer-wins, such a write may have replaced one with a
 /// greater timestamp than its own, and then lost to a third.
-fn sent(index: &VersionIndex<'_>, places: &[OpId]) -> Causes {
+fn sent(index: &VersionIndex<'_>, key_ops: &[OpId]) -> Causes {
     let mut sent = Causes::nothing();
-    for &place in places.iter().filter(|&&place| replaced::is_sent_with_context(index, place)) {
-        sent.join(index.sent(place));
+    for &op_id in key_ops.iter().filter(|&&op_id| replaced::is_sent_with_context(index, op_id)) {
+        sent.join(index.sent(op_id));
     }
     sent
 }

@@ -25,11 +25,11 @@ impl Times {
     pub(in crate::convergence) fn add(
         &mut self,
         index: &VersionIndex<'_>,
-        places: &[OpId],
+        key_ops: &[OpId],
         end: &End,
         agreed: OpId,
     ) {
-        let agreeing = last_agreeing(index, places, agreed);
+        let agreeing = last_agreeing(index, key_ops, agreed);
         let time = |read: OpId| index.operation(read).end_ns().unwrap_or(0);
         let first = agreeing.first().copied().unwrap_or(agreed);
         self.converged_ms.push(time(first).saturating_sub(end.quiet_ns) / NANOSECONDS_PER_MS);
@@ -52,14 +52,14 @@ impl Times {
 }
 
 /// The responses of the same function as `agreed` that came after the last one that differs from it, earliest first.
-fn last_agreeing(index: &VersionIndex<'_>, places: &[OpId], agreed: OpId) -> Vec<OpId> {
+fn last_agreeing(index: &VersionIndex<'_>, key_ops: &[OpId], agreed: OpId) -> Vec<OpId> {
     let f = index.operation(agreed).f();
-    let is_answer = |&place: &OpId| index.entry_at(place).is_ok() && index.operation(place).f() == f;
-    let mut answers: Vec<OpId> = places.iter().copied().filter(is_answer).collect();
-    answers.index_sort_by_key(|&place| Reverse(index.entry_at(place).end));
+    let is_answer = |&op_id: &OpId| index.entry_at(op_id).is_ok() && index.operation(op_id).f() == f;
+    let mut answers: Vec<OpId> = key_ops.iter().copied().filter(is_answer).collect();
+    answers.index_sort_by_key(|&op_id| Reverse(index.entry_at(op_id).end));
 
     let contents = Contents::of(index, agreed);
-    let same = answers.iter().take_while(|&&place| Contents::of(index, place).agrees_with(&contents)).count();
+    let same = answers.iter().take_while(|&&op_id| Contents::of(index, op_id).agrees_with(&contents)).count();
     answers.truncate(same);
     answers.reverse();
     answers

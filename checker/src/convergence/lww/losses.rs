@@ -20,7 +20,7 @@ use crate::history::version_index::{ActorId, Dot, Moment, OpId, Stamp, VersionIn
 /// An acknowledged write or delete with a known dot, clock and timestamp.
 #[derive(Clone, Copy)]
 struct Write<'h> {
-    place: OpId,
+    op_id: OpId,
     dot: Dot,
     stamp: Stamp<'h>,
     /// What this write and its actor's earlier writes can have replaced, as a span of [`Losses::clocks`].
@@ -50,22 +50,22 @@ pub(super) struct Losses<'b, 'h> {
 }
 
 impl<'b, 'h> Losses<'b, 'h> {
-    pub(super) fn new(index: &'b VersionIndex<'h>, places: &[OpId]) -> Self {
+    pub(super) fn new(index: &'b VersionIndex<'h>, key_ops: &[OpId]) -> Self {
         let (mut lines, mut numbers) = (Vec::<Line<'h>>::new(), FxHashMap::<ActorId, usize>::default());
         let mut ended = Vec::new();
-        for &place in places {
-            let stamp = index.entry_at(place).stamp.filter(|_| at_most(index, place).is_some());
-            let (Some(dot), Some(stamp)) = (index.own_dot(place), stamp) else { continue };
+        for &op_id in key_ops {
+            let stamp = index.entry_at(op_id).stamp.filter(|_| at_most(index, op_id).is_some());
+            let (Some(dot), Some(stamp)) = (index.own_dot(op_id), stamp) else { continue };
             let number = *numbers.entry(dot.actor).or_insert_with(|| {
                 lines.push(Vec::new());
                 lines.len() - 1
             });
-            lines[number].push(Write { place, dot, stamp, seen: Span::default(), newest: stamp });
-            ended.push((index.entry_at(place).end, stamp));
+            lines[number].push(Write { op_id, dot, stamp, seen: Span::default(), newest: stamp });
+            ended.push((index.entry_at(op_id).end, stamp));
         }
         ended.sort_unstable();
-        for place in 1..ended.len() {
-            ended[place].1 = ended[place].1.max(ended[place - 1].1);
+        for op_id in 1..ended.len() {
+            ended[op_id].1 = ended[op_id].1.max(ended[op_id - 1].1);
         }
         let (clocks, coverers) = (Vec::new(), HashMap::default());
         let mut losses = Self { index, lines: Vec::new(), numbers, clocks, coverers, ended };
@@ -101,9 +101,9 @@ impl<'b, 'h> Losses<'b, 'h> {
         let all = self.lines.iter().enumerate().flat_map(|(number, line)| {
             line.iter().enumerate().map(move |(at, write)| (WritePosition(number, at), write))
         });
-        let is_write = |write: &Write<'h>| self.index.entry_at(write.place).act == super::Action::Write;
+        let is_write = |write: &Write<'h>| self.index.entry_at(write.op_id).act == super::Action::Write;
         all.filter(move |(_, write)| is_write(write))
-            .map(|(spot, write)| (spot, write.place, write.dot, write.stamp))
+            .map(|(spot, write)| (spot, write.op_id, write.dot, write.stamp))
     }
 
     /// Whether a write was lost, according to the writes that cover it. `None` if no write covers it.
@@ -126,7 +126,7 @@ impl<'b, 'h> Losses<'b, 'h> {
     /// Whether `coverer` had seen a write concurrent with `lost` that has a greater timestamp. Searches each actor's writes
     /// before its first that covers `lost`.
     fn had_seen_a_newer(&self, coverer: &Write<'h>, lost: &Write<'h>) -> bool {
-        let known = at_most(self.index, lost.place).unwrap_or_default();
+        let known = at_most(self.index, lost.op_id).unwrap_or_default();
         saw(self.index, coverer).any(|seen| {
             let is_own = seen.actor == lost.dot.actor;
             let after = if is_own { lost.dot.counter } else { counter_in(known, seen.actor) };
@@ -148,7 +148,7 @@ impl<'b, 'h> Losses<'b, 'h> {
     /// Whether this write began after a write with a greater timestamp had completed, which points to clock skew.
     pub(super) fn came_late(&self, WritePosition(number, at): WritePosition) -> bool {
         let write = &self.lines[number][at];
-        let before = self.ended.partition_point(|&(end, _)| end < self.index.entry_at(write.place).call);
+        let before = self.ended.partition_point(|&(end, _)| end < self.index.entry_at(write.op_id).call);
         before.checked_sub(1).is_some_and(|last| self.ended[last].1 > write.stamp)
     }
 
@@ -170,7 +170,7 @@ impl<'b, 'h> Losses<'b, 'h> {
 /// What a write can have replaced.
 fn saw<'b>(index: &'b VersionIndex<'_>, write: &Write<'_>) -> impl Iterator<Item = Dot> + use<'b> {
     let own = write.dot;
-    at_most(index, write.place).unwrap_or_default().iter().map(move |&seen| {
+    at_most(index, write.op_id).unwrap_or_default().iter().map(move |&seen| {
         let most = if seen.actor == own.actor { own.counter.saturating_sub(1) } else { u64::MAX };
         Dot { counter: seen.counter.min(most), ..seen }
     })

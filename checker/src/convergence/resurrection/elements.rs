@@ -51,7 +51,7 @@ fn resurrected(
 
 /// The operations on one set.
 struct Set<'s> {
-    places: &'s [OpId],
+    key_ops: &'s [OpId],
     end: &'s End,
     /// The writes that may write an element back without naming it.
     rewrites: &'s [OpId],
@@ -86,19 +86,19 @@ impl<'b, 'h> Sets<'b, 'h> {
         self.unproved
     }
 
-    pub(super) fn check(&mut self, places: &[OpId], end: &End, findings: &mut Findings) {
+    pub(super) fn check(&mut self, key_ops: &[OpId], end: &End, findings: &mut Findings) {
         let index = self.index;
         let all: Vec<OpId> =
-            places.iter().copied().filter(|&place| index.entry_at(place).may_write()).collect();
+            key_ops.iter().copied().filter(|&op_id| index.entry_at(op_id).may_write()).collect();
         let mut writes: FxHashMap<&Value, Vec<OpId>> = FxHashMap::default();
-        for &place in &all {
-            writes.entry(index.operation(place).argument()).or_default().push(place);
-            self.removes += u64::from(index.operation(place).f() == "remove");
+        for &op_id in &all {
+            writes.entry(index.operation(op_id).argument()).or_default().push(op_id);
+            self.removes += u64::from(index.operation(op_id).f() == "remove");
         }
 
         // A set with versions is one item, and a write of any element writes all others back.
-        let is_one_item = self.rules.lww || has_versioned_write(index, places);
-        let set = Set { places, end, rewrites: if is_one_item { &all } else { &[] } };
+        let is_one_item = self.rules.lww || has_versioned_write(index, key_ops);
+        let set = Set { key_ops, end, rewrites: if is_one_item { &all } else { &[] } };
 
         let finals: Vec<FxHashSet<_>> =
             end.answers.iter().map(|&read| elements(index.operation(read)).iter().collect()).collect();
@@ -143,7 +143,7 @@ impl<'b, 'h> Sets<'b, 'h> {
         for remove in removes {
             let removed = index.entry_at(remove);
             let after = if removed.is_ok() { removed.end } else { removed.call.max(added) };
-            let gone = self.read_without(element, set.places, after);
+            let gone = self.read_without(element, set.key_ops, after);
 
             if removed.end > set.end.since {
                 if gone.is_some() {
@@ -182,9 +182,9 @@ impl<'b, 'h> Sets<'b, 'h> {
     }
 
     /// The first read that began after this moment and lacks the element.
-    fn read_without(&self, element: &Value, places: &[OpId], after: Moment) -> Option<OpId> {
+    fn read_without(&self, element: &Value, key_ops: &[OpId], after: Moment) -> Option<OpId> {
         let index = self.index;
-        let later = &places[places.partition_point(|&place| index.entry_at(place).call <= after)..];
+        let later = &key_ops[key_ops.partition_point(|&op_id| index.entry_at(op_id).call <= after)..];
         later
             .iter()
             .copied()

@@ -21,12 +21,12 @@ impl<'b, 'h> AcknowledgedVersions<'b, 'h> {
         let mut replaced = IdVec::from(vec![Vec::new(); index.actors().len()]);
         // Writes come in order of invocation, so an actor's list grows only when a write replaces more than the earlier
         // ones did.
-        for (place, entry) in index.entries.pairs() {
+        for (op_id, entry) in index.entries.pairs() {
             if !entry.act.writes() || !entry.is_ok() {
                 continue;
             }
-            let own = index.own_dot(place);
-            for &dot in replaced::at_least(index, place).unwrap_or_default() {
+            let own = index.own_dot(op_id);
+            for &dot in replaced::at_least(index, op_id).unwrap_or_default() {
                 let is_own = own.is_some_and(|own| own == dot);
                 let upto = dot.counter - u64::from(is_own && dot.counter > 0);
                 let line: &mut Vec<_> = &mut replaced[dot.actor];

@@ -42,7 +42,7 @@ enum Answer {
 
 /// A successful read or replica read.
 struct KeyRead {
-    place: OpId,
+    op_id: OpId,
     call: usize,
     ret: usize,
     /// The node, if this is a replica read.
@@ -57,7 +57,7 @@ struct Seen {
     /// The positions of its events, and of those of the nemesis.
     events: Vec<usize>,
     /// Its operations, in order of invocation.
-    places: Vec<OpId>,
+    key_ops: Vec<OpId>,
     /// In order of their completions.
     looks: Vec<KeyRead>,
     /// The positions of the invocation and the completion of each acknowledged delete.
@@ -87,13 +87,13 @@ impl<'b, 'h> Subject<'b, 'h> {
         let events = history.events();
         let mut numbers: HashMap<Option<&Key>, usize> = HashMap::new();
         let mut keys: Vec<Seen> = Vec::new();
-        for (place, operation) in numbered(history.operations()) {
+        for (op_id, operation) in numbered(history.operations()) {
             let next = keys.len();
             let number = *numbers.entry(operation.key()).or_insert(next);
             if number == next {
                 keys.push(Seen::default());
             }
-            keys[number].take(place, operation);
+            keys[number].take(op_id, operation);
         }
         let nemesis = events.iter().enumerate().filter(|(_, event)| event.process == Process::Nemesis);
         let nemesis: Vec<usize> = nemesis.map(|(position, _)| position).collect();
@@ -115,7 +115,7 @@ impl<'b, 'h> Subject<'b, 'h> {
 
     /// Whether the key is a register that may end with any of its writes.
     fn is_unordered(&self, seen: &Seen) -> bool {
-        let (index, first) = (self.index(), seen.places[0]);
+        let (index, first) = (self.index(), seen.key_ops[0]);
         is_unordered(index, self.rules, first) && !index.is_set(index.entry_at(first).key)
     }
 
@@ -154,8 +154,8 @@ impl<'b, 'h> Subject<'b, 'h> {
     pub(super) fn of_key_with(&self, change: &Change) -> Vec<Event> {
         let positions = &self.keys[change.key].events;
         let mut copy = self.of(change.key);
-        let places = change.at.iter().filter_map(|at| positions.binary_search(at).ok());
-        places.for_each(|place| self.apply(change, &mut copy[place]));
+        let changed = change.at.iter().filter_map(|at| positions.binary_search(at).ok());
+        changed.for_each(|at| self.apply(change, &mut copy[at]));
         copy
     }
 
@@ -210,7 +210,7 @@ impl<'b, 'h> Subject<'b, 'h> {
         let at = || end.iter().map(|look| look.ret).collect::<Vec<_>>();
         let older = (0..LAG).filter_map(|lag| self.older(seen, first.ret, seen.written, lag));
         let loses = |older: &&KeyRead| {
-            let knows_more = |look: &&KeyRead| self.promised().knows_more(look.place, older.place);
+            let knows_more = |look: &&KeyRead| self.promised().knows_more(look.op_id, older.op_id);
             end.iter().any(knows_more)
         };
         let older = older.filter(loses);
@@ -219,7 +219,7 @@ impl<'b, 'h> Subject<'b, 'h> {
 
     /// For a key that was written once, the mutation in which every final read returns no item.
     fn only_write_lost(&self, seen: &Seen) -> Vec<(Vec<usize>, Answer)> {
-        if !is_written_once(self.index(), &seen.places) {
+        if !is_written_once(self.index(), &seen.key_ops) {
             return Vec::new();
         }
         vec![(seen.end().iter().map(|look| look.ret).collect(), Answer::Absent)]
@@ -227,7 +227,7 @@ impl<'b, 'h> Subject<'b, 'h> {
 
     /// For a key that was written once, the mutations in which one read returns no item.
     fn only_write_missed(&self, seen: &Seen, amid: bool) -> Vec<(Vec<usize>, Answer)> {
-        if !is_written_once(self.index(), &seen.places) {
+        if !is_written_once(self.index(), &seen.key_ops) {
             return Vec::new();
         }
         let sites = seen.reads(amid).filter(|look| look.again && !self.events[look.ret].value.is_null());
@@ -260,7 +260,7 @@ impl<'b, 'h> Subject<'b, 'h> {
         let (promised, index) = (self.promised(), self.index());
         let mut changes = Vec::new();
         for look in seen.reads(amid).filter(|look| look.call < seen.written) {
-            let shown = index.dots(look.place).unwrap_or_default();
+            let shown = index.dots(look.op_id).unwrap_or_default();
             if shown.len() > 1 {
                 let owed = shown.iter().filter(|&&dot| promised.is_in_force(dot, look.ret));
                 changes.extend(owed.map(|&dot| (vec![look.ret], Answer::Without(index.show(dot)))));
@@ -288,25 +288,25 @@ impl<'b, 'h> Subject<'b, 'h> {
 }
 
 impl Seen {
-    fn take(&mut self, place: OpId, operation: &Operation<'_>) {
-        self.places.push(place);
+    fn take(&mut self, op_id: OpId, operation: &Operation<'_>) {
+        self.key_ops.push(op_id);
         self.events.extend([Some(operation.call), operation.ret].into_iter().flatten());
         let ok = operation.outcome() == Outcome::Ok;
-        self.look(place, operation, ok);
+        self.look(op_id, operation, ok);
         if let (Some(session), Some(ret), true) = (operation.session(), operation.ret, ok) {
             let first = self.sessions.entry(session).or_insert(ret);
             *first = ret.min(*first);
         }
     }
 
-    fn look(&mut self, place: OpId, operation: &Operation<'_>, ok: bool) {
+    fn look(&mut self, op_id: OpId, operation: &Operation<'_>, ok: bool) {
         match (operation.f(), operation.ret) {
             ("read" | REPLICA_READ, Some(ret)) if ok => {
                 let replica = (operation.is_replica_read()).then(|| operation.node().unwrap_or_default());
                 let first = operation.session().and_then(|session| self.sessions.get(&session));
                 let again = first.is_some_and(|&first| first < operation.call);
                 let replica = replica.map(str::to_owned);
-                self.looks.push(KeyRead { place, call: operation.call, ret, replica, again });
+                self.looks.push(KeyRead { op_id, call: operation.call, ret, replica, again });
             }
             ("read" | REPLICA_READ, _) => {}
             (f, ret) => {

@@ -28,9 +28,9 @@ impl Incarnations {
     }
 
     /// Records that a response belongs to an incarnation.
-    pub(in crate::convergence) fn seen(&mut self, index: &VersionIndex<'_>, place: OpId, life: LifeId) {
+    pub(in crate::convergence) fn seen(&mut self, index: &VersionIndex<'_>, op_id: OpId, life: LifeId) {
         if !std::mem::replace(&mut self.known[life], true) {
-            let of_key = &mut self.of_keys[index.entry_at(place).key];
+            let of_key = &mut self.of_keys[index.entry_at(op_id).key];
             let last = (index.last_write(life), life);
             let at = of_key.partition_point(|&other| other < last);
             of_key.insert(at, last);
@@ -41,15 +41,15 @@ impl Incarnations {
     pub(in crate::convergence) fn of<'l>(
         &'l self,
         index: &VersionIndex<'_>,
-        place: OpId,
+        op_id: OpId,
     ) -> impl Iterator<Item = LifeId> + use<'l> {
-        let own = index.life(place).filter(|&life| self.known[life]);
-        let mut others = self.of_keys[index.entry_at(place).key].as_slice();
-        let comparable = || index.order(place) == Order::Clock && index.clock(place).is_some();
+        let own = index.life(op_id).filter(|&life| self.known[life]);
+        let mut others = self.of_keys[index.entry_at(op_id).key].as_slice();
+        let comparable = || index.order(op_id) == Order::Clock && index.clock(op_id).is_some();
         if own.is_some() && others.len() == 1 || !comparable() {
             others = &[];
         }
-        let deleted = if others.is_empty() { Moment::START } else { index.deleted_until(place) };
+        let deleted = if others.is_empty() { Moment::START } else { index.deleted_until(op_id) };
         let others = others.iter().rev().take_while(move |&&(last, _)| last >= deleted);
         own.into_iter().chain(others.map(|&(_, life)| life).filter(move |&life| Some(life) != own))
     }

@@ -19,7 +19,7 @@ use crate::history::version_index::{Dot, LifeId, OpId, Order, VersionIndex, add,
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::convergence) struct Missing {
     /// The first operation of the trail with the missing version.
-    pub(in crate::convergence) place: OpId,
+    pub(in crate::convergence) op_id: OpId,
     /// The dot, where versions compare by clocks.
     pub(in crate::convergence) dot: Option<Dot>,
 }
@@ -29,7 +29,7 @@ pub(in crate::convergence) struct Missing {
 struct Step {
     /// The operation's sequence number in its session.
     number: u32,
-    place: OpId,
+    op_id: OpId,
     /// The operation with the greatest position in the total order so far. `needs` is that position.
     top: OpId,
     needs: u64,
@@ -57,12 +57,12 @@ impl<I: Id> Trails<I> {
         &mut self,
         trail: I,
         number: u32,
-        place: OpId,
+        op_id: OpId,
         dots: &[Dot],
         needs: u64,
     ) {
         let last = self.lists.of(trail).last().copied();
-        let mut step = Step { number, place, top: place, needs, clock: Span::default() };
+        let mut step = Step { number, op_id, top: op_id, needs, clock: Span::default() };
         if let Some(last) = last {
             if last.needs >= needs {
                 (step.top, step.needs) = (last.top, last.needs);
@@ -93,10 +93,10 @@ impl<I: Id> Trails<I> {
             let dot = *wanted.iter().find(|&&dot| index.lacks_dot(later, dot))?;
             let first =
                 list.partition_point(|step| counter(step.clock.of(&self.clocks), dot.actor) < dot.counter);
-            return Some(Missing { place: list[first].place, dot: Some(dot) });
+            return Some(Missing { op_id: list[first].op_id, dot: Some(dot) });
         }
         let behind = index.has(later) < step.needs && !index.may_have_restarted(later, step.top);
-        behind.then_some(Missing { place: step.top, dot: None })
+        behind.then_some(Missing { op_id: step.top, dot: None })
     }
 
     pub(in crate::convergence) fn is_empty(&self, trail: I) -> bool {

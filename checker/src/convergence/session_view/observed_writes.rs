@@ -22,7 +22,7 @@ use crate::history::version_index::{
 pub(in crate::convergence) struct VersionedWrite {
     /// The write's position: the counter of its dot, or the position of its version number.
     pub(in crate::convergence) stand: u64,
-    pub(in crate::convergence) place: OpId,
+    pub(in crate::convergence) op_id: OpId,
     pub(in crate::convergence) session: SessionId,
     pub(in crate::convergence) call: Moment,
     /// The number of its session's operations that had succeeded before its invocation.
@@ -30,9 +30,9 @@ pub(in crate::convergence) struct VersionedWrite {
 }
 
 impl VersionedWrite {
-    pub(in crate::convergence) fn new(index: &VersionIndex<'_>, stand: u64, place: OpId) -> Self {
-        let entry = index.entry_at(place);
-        Self { stand, place, session: entry.session, call: entry.call, before: entry.before }
+    pub(in crate::convergence) fn new(index: &VersionIndex<'_>, stand: u64, op_id: OpId) -> Self {
+        let entry = index.entry_at(op_id);
+        Self { stand, op_id, session: entry.session, call: entry.call, before: entry.before }
     }
 }
 
@@ -57,17 +57,17 @@ enum Writers {
 }
 
 /// The value that an operation writes; none if it writes nothing or null.
-pub(in crate::convergence) fn written<'h>(index: &VersionIndex<'h>, place: OpId) -> Option<&'h Value> {
-    index.operation(place).written().filter(|value| !value.is_null())
+pub(in crate::convergence) fn written<'h>(index: &VersionIndex<'h>, op_id: OpId) -> Option<&'h Value> {
+    index.operation(op_id).written().filter(|value| !value.is_null())
 }
 
 /// The values whose writers must be looked up.
 fn sought<'h>(index: &VersionIndex<'h>) -> FxHashMap<(KeyId, &'h Value), Writers> {
     let mut sought = HashMap::default();
-    for (place, entry) in index.entries.pairs() {
-        let named = || matches!(index.dots(place), Some(&[dot]) if index.writer(dot).is_some());
+    for (op_id, entry) in index.entries.pairs() {
+        let named = || matches!(index.dots(op_id), Some(&[dot]) if index.writer(dot).is_some());
         if entry.is_ok() && entry.act == Action::Read && !named() {
-            let value = index.operation(place).result();
+            let value = index.operation(op_id).result();
             sought.extend(value.map(|value| ((entry.key, value), Writers::Nobody)));
         }
     }
@@ -87,21 +87,21 @@ impl<'h> ObservedWrites<'h> {
         let mut by_actor = Vec::with_capacity(writes);
         let mut by_number = Vec::new();
         let mut deleted = IdVec::from(vec![false; index.keys.len()]);
-        for (place, entry) in index.entries.pairs() {
+        for (op_id, entry) in index.entries.pairs() {
             if !entry.may_write() {
                 continue;
             }
             deleted[entry.key] |= entry.act == Action::Delete;
-            let asked = written(index, place).and_then(|value| shown.by_value.get_mut(&(entry.key, value)));
+            let asked = written(index, op_id).and_then(|value| shown.by_value.get_mut(&(entry.key, value)));
             if let Some(writers) = asked {
-                *writers = if *writers == Writers::Nobody { Writers::One(place) } else { Writers::Several };
+                *writers = if *writers == Writers::Nobody { Writers::One(op_id) } else { Writers::Several };
             }
             // If several writes claim a dot, it belongs to the first.
-            if let Some(dot) = index.own_dot(place).filter(|&dot| index.writer(dot) == Some(place)) {
-                by_actor.push((dot.actor, VersionedWrite::new(index, dot.counter, place)));
+            if let Some(dot) = index.own_dot(op_id).filter(|&dot| index.writer(dot) == Some(op_id)) {
+                by_actor.push((dot.actor, VersionedWrite::new(index, dot.counter, op_id)));
             }
-            if entry.number.is_some() && index.order(place) == Order::Integer {
-                by_number.push((entry.key, VersionedWrite::new(index, index.needs(place), place)));
+            if entry.number.is_some() && index.order(op_id) == Order::Integer {
+                by_number.push((entry.key, VersionedWrite::new(index, index.needs(op_id), op_id)));
             }
         }
         shown.find_unanswered(index, &mut by_actor);
@@ -113,13 +113,13 @@ impl<'h> ObservedWrites<'h> {
 
     /// Infers the dots of indeterminate writes from the reads that return their values, and adds them to `by_actor`.
     fn find_unanswered(&mut self, index: &VersionIndex<'h>, by_actor: &mut Vec<(ActorId, VersionedWrite)>) {
-        for (place, entry) in index.entries.pairs() {
-            let Some(&[dot]) = index.dots(place) else { continue };
+        for (op_id, entry) in index.entries.pairs() {
+            let Some(&[dot]) = index.dots(op_id) else { continue };
             if entry.act != Action::Read || index.writer(dot).is_some() || self.unanswered.contains_key(&dot)
             {
                 continue;
             }
-            let Some(write) = self.by_its_value(index, place) else { continue };
+            let Some(write) = self.by_its_value(index, op_id) else { continue };
             if index.entry_at(write).outcome == Outcome::Info {
                 self.unanswered.insert(dot, write);
                 by_actor.push((dot.actor, VersionedWrite::new(index, dot.counter, write)));

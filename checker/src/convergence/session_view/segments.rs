@@ -31,7 +31,7 @@ impl Parts {
     ) -> Self {
         let answers = index.entries.pairs().filter(|(_, entry)| entry.is_ok() && entry.act != Action::Other);
         let answers: Vec<_> =
-            answers.filter_map(|(place, entry)| Some((life(place)?, (entry.session, place)))).collect();
+            answers.filter_map(|(op_id, entry)| Some((life(op_id)?, (entry.session, op_id)))).collect();
         let mut parts = Self {
             of: vec![None; index.entries.len()].into(),
             owners: IdVec::default(),
@@ -41,7 +41,7 @@ impl Parts {
             parts.first.push(parts.next());
             for of_session in answers.chunk_by(|(one, _), (other, _)| one == other) {
                 let part = parts.owners.push((of_session[0].0, life));
-                of_session.iter().for_each(|&(_, place)| parts.of[place] = Some(part));
+                of_session.iter().for_each(|&(_, op_id)| parts.of[op_id] = Some(part));
             }
         }
         parts.first.push(parts.next());
@@ -54,7 +54,7 @@ impl Parts {
 
     /// Each operation that has a part, with that part.
     pub(in crate::convergence) fn iter(&self) -> impl Iterator<Item = (OpId, PartId)> {
-        self.of.pairs().filter_map(|(place, &part)| Some((place, part?)))
+        self.of.pairs().filter_map(|(op_id, &part)| Some((op_id, part?)))
     }
 
     /// The incarnation of each operation that has a part.

@@ -57,11 +57,11 @@ impl<'b, 'h> Dependencies<'b, 'h> {
     }
 
     /// Deducts `steps` from the budget. Returns false once the budget is exhausted.
-    pub(super) fn spend(&mut self, steps: u64, place: OpId) -> bool {
+    pub(super) fn spend(&mut self, steps: u64, op_id: OpId) -> bool {
         if self.exhausted.is_none() {
             match self.steps.checked_sub(steps) {
                 Some(rest) => self.steps = rest,
-                None => self.exhausted = Some(place),
+                None => self.exhausted = Some(op_id),
             }
         }
         self.exhausted.is_none()
@@ -133,7 +133,7 @@ impl<'b, 'h> Dependencies<'b, 'h> {
             if write.call > reader.end {
                 early = early.or(Some(at));
             } else if write.session != reader.session && write.before > 0 {
-                let sighting = Sighting { number: write.before, write: write.place, read };
+                let sighting = Sighting { number: write.before, write: write.op_id, read };
                 self.seen.note(reader.session, write.session, sighting);
             }
         }

@@ -44,8 +44,8 @@ impl<'b, 'h> Violations<'b, 'h> {
         self.unproved.len() as u64
     }
 
-    pub(super) fn kind(&mut self, place: OpId) -> usize {
-        let kind = usize::from(self.index.entry_at(place).kind);
+    pub(super) fn kind(&mut self, op_id: OpId) -> usize {
+        let kind = usize::from(self.index.entry_at(op_id).kind);
         if self.rates.len() <= kind {
             self.rates.resize(kind + 1, [Rate::default(); 4]);
         }
@@ -58,21 +58,21 @@ impl<'b, 'h> Violations<'b, 'h> {
         &mut self,
         guarantee: Guarantee,
         kind: usize,
-        place: OpId,
+        op_id: OpId,
         missing: Option<(Missing, Option<Sighting>)>,
     ) {
         let proved = missing.and_then(|(missing, sighting)| {
-            let lacked = self.order.lacked(place, missing.place)?;
-            Some((Missing { place: lacked, ..missing }, sighting))
+            let lacked = self.order.lacked(op_id, missing.op_id)?;
+            Some((Missing { op_id: lacked, ..missing }, sighting))
         });
         if missing.is_some() && proved.is_none() {
-            self.unproved.insert(place);
+            self.unproved.insert(op_id);
         }
 
         self.rates[kind][guarantee as usize].count(proved.is_some());
         let Some((missing, sighting)) = proved else { return };
         self.tally
-            .add((guarantee, missing.place), Violation { guarantee, response: place, missing, sighting });
+            .add((guarantee, missing.op_id), Violation { guarantee, response: op_id, missing, sighting });
     }
 
     fn rate(&self, guarantee: Guarantee) -> Rate {
@@ -105,7 +105,7 @@ impl<'b, 'h> Violations<'b, 'h> {
 
 impl Violation {
     fn finding(self, index: &VersionIndex<'_>) -> Finding {
-        let (earlier, observed) = (state(index, self.missing.place), state(index, self.response));
+        let (earlier, observed) = (state(index, self.missing.op_id), state(index, self.response));
         let missing = self.missing.dot.map(|dot| index.show(dot));
         let facts = match self.sighting {
             None => EventualFacts::OwnOperationMissed { earlier, missing, observed },
@@ -115,8 +115,8 @@ impl Violation {
             }
         };
         let between = self.sighting.iter().flat_map(|sighting| [sighting.write, sighting.read]);
-        let proof: Vec<OpId> = between.chain([self.missing.place, self.response]).collect();
+        let proof: Vec<OpId> = between.chain([self.missing.op_id, self.response]).collect();
         finding(index, self.guarantee.anomaly(), &proof, facts)
-            .caused_by(index.operation(self.missing.place).index)
+            .caused_by(index.operation(self.missing.op_id).index)
     }
 }

@@ -207,16 +207,16 @@ impl Audit {
         let quiet = QuietPeriods::new(history.events(), SETTLE);
         let by_key = replaced::by_key(index);
         let mut endings: HashMap<Option<&Key>, Option<End>> = HashMap::new();
-        for (places, &key) in by_key.iter().zip(index.keys.iter()) {
+        for (key_ops, &key) in by_key.iter().zip(index.keys.iter()) {
             if missing.iter().any(|missing| missing.key == key) {
-                let end = quiet.ending(index, places).seen().filter(|end| end.source == Source::Replicas);
+                let end = quiet.ending(index, key_ops).seen().filter(|end| end.source == Source::Replicas);
                 endings.insert(key, end);
             }
         }
         for Missing { key, value, acknowledged, add, doubt } in missing {
             // A read of only some elements lists them in its argument.
-            let asks = |&place: &OpId| {
-                index.operation(place).argument().as_array().is_none_or(|asked| asked.contains(value))
+            let asks = |&op_id: &OpId| {
+                index.operation(op_id).argument().as_array().is_none_or(|asked| asked.contains(value))
             };
             let end = endings.get(&key).and_then(Option::as_ref);
             let end = end.filter(|end| Moment::of(acknowledged) < end.since && end.answers.iter().all(asks));

@@ -42,13 +42,13 @@ pub(super) fn all(
 ) -> IdVec<ColumnId, Column> {
     let count = index.actors().len() + index.keys.len();
     let mut columns: IdVec<ColumnId, Column> = (0..count).map(|_| Column::default()).collect();
-    for (place, entry) in index.entries.pairs() {
+    for (op_id, entry) in index.entries.pairs() {
         if !entry.is_ok() || !entry.act.writes() {
             continue;
         }
-        if let Some((column, stand)) = of(index, place) {
+        if let Some((column, stand)) = of(index, op_id) {
             if columns[column].stands.is_empty() {
-                owns(super::life_written(index, place).unwrap_or_default(), column);
+                owns(super::life_written(index, op_id).unwrap_or_default(), column);
             }
             columns[column].stands.push(stand);
         }

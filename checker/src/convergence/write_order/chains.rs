@@ -81,10 +81,10 @@ impl<'b, 'h> SessionOrder<'b, 'h> {
         if !is_unordered(self.index, self.rules, response) {
             return Some(earlier);
         }
-        let is_read = |place: OpId| self.index.entry_at(place).act == Action::Read;
+        let is_read = |op_id: OpId| self.index.entry_at(op_id).act == Action::Read;
         let session =
-            successors(Some(earlier), |&place| self.previous(Scope::OneKey)[place]).take(CANDIDATES_MAX);
-        let candidates: Vec<OpId> = session.filter(|&place| is_read(place) == is_read(earlier)).collect();
+            successors(Some(earlier), |&op_id| self.previous(Scope::OneKey)[op_id]).take(CANDIDATES_MAX);
+        let candidates: Vec<OpId> = session.filter(|&op_id| is_read(op_id) == is_read(earlier)).collect();
         self.first_lacked(response, &candidates)
     }
 
@@ -102,8 +102,8 @@ impl<'b, 'h> SessionOrder<'b, 'h> {
     pub(in crate::convergence) fn has_read_element(&self, remove: OpId) -> bool {
         let previous = self.previous(Scope::OneKey);
         let element = self.index.operation(remove).argument();
-        let earlier = successors(previous[remove], |&place| previous[place]).take(VISITS_MAX);
-        let mut reads = earlier.filter(|&place| self.index.entry_at(place).act == Action::Read);
+        let earlier = successors(previous[remove], |&op_id| previous[op_id]).take(VISITS_MAX);
+        let mut reads = earlier.filter(|&op_id| self.index.entry_at(op_id).act == Action::Read);
         reads.any(|read| {
             elements(self.index.operation(read).result().unwrap_or(&Value::Null)).contains(element)
         })
@@ -140,9 +140,9 @@ impl<'b, 'h> SessionOrder<'b, 'h> {
     }
 
     /// The operation if it is a write, or the write whose value it read.
-    pub(in crate::convergence) fn write_shown_by(&self, place: OpId) -> Option<OpId> {
-        let is_write = self.index.entry_at(place).act.writes();
-        if is_write { Some(place) } else { self.shown.write_of(self.index, place) }
+    pub(in crate::convergence) fn write_shown_by(&self, op_id: OpId) -> Option<OpId> {
+        let is_write = self.index.entry_at(op_id).act.writes();
+        if is_write { Some(op_id) } else { self.shown.write_of(self.index, op_id) }
     }
 
     /// Whether a chain of sessions and reads leads from one write to another.
@@ -152,16 +152,16 @@ impl<'b, 'h> SessionOrder<'b, 'h> {
 
         let mut visited = FxHashSet::default();
         let mut pending = Vec::from_iter(previous[new]);
-        while let Some(place) = pending.pop().filter(|_| search.visits_left > 0) {
+        while let Some(op_id) = pending.pop().filter(|_| search.visits_left > 0) {
             search.visits_left -= 1;
-            let write = self.write_shown_by(place);
+            let write = self.write_shown_by(op_id);
             if write == Some(old) {
                 return true;
             }
             // What ended before `old` began cannot have it in its past.
-            if self.index.entry_at(place).end > old_call && visited.insert(place) {
-                pending.extend(previous[place]);
-                pending.extend(write.filter(|&write| write != place));
+            if self.index.entry_at(op_id).end > old_call && visited.insert(op_id) {
+                pending.extend(previous[op_id]);
+                pending.extend(write.filter(|&write| write != op_id));
             }
         }
         false
@@ -171,11 +171,11 @@ impl<'b, 'h> SessionOrder<'b, 'h> {
         self.previous[scope as usize].get_or_init(|| {
             let mut latest = FxHashMap::default();
             let mut previous = IdVec::default();
-            for (place, entry) in self.index.entries.pairs() {
+            for (op_id, entry) in self.index.entries.pairs() {
                 let line = (entry.session, (scope == Scope::OneKey).then_some(entry.key));
                 previous.push(latest.get(&line).copied());
                 if entry.is_ok() && entry.act != Action::Other {
-                    latest.insert(line, place);
+                    latest.insert(line, op_id);
                 }
             }
             previous
@@ -185,7 +185,7 @@ impl<'b, 'h> SessionOrder<'b, 'h> {
     fn deletes(&self) -> &Groups<KeyId, OpId> {
         self.deletes.get_or_init(|| {
             let deletes = self.index.entries.pairs().filter(|(_, entry)| entry.may_delete());
-            let by_key: Vec<_> = deletes.map(|(place, entry)| (entry.key, place)).collect();
+            let by_key: Vec<_> = deletes.map(|(op_id, entry)| (entry.key, op_id)).collect();
             Groups::new(self.index.keys.len(), &by_key)
         })
     }

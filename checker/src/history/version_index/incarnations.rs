@@ -15,8 +15,8 @@ ids! {
 pub(super) fn assign(index: &mut VersionIndex<'_>) {
     // Join the actors that appear in one response.
     let mut leaders: IdVec<ActorId, ActorId> = index.actors.names.ids().collect();
-    for place in index.entries.ids() {
-        let dots = [index.clock(place), index.dots(place)].into_iter().flatten().flatten();
+    for op_id in index.entries.ids() {
+        let dots = [index.clock(op_id), index.dots(op_id)].into_iter().flatten().flatten();
         let mut actors = dots.map(|dot| dot.actor);
         let Some(first) = actors.next() else { continue };
         for actor in actors {
@@ -35,17 +35,17 @@ pub(super) fn assign(index: &mut VersionIndex<'_>) {
     }
     // Record each incarnation's last write, and each response's incarnation.
     index.last_writes = vec![Moment::START; lives + index.keys.len()].into();
-    for place in index.entries.ids() {
-        if let Some(dot) = index.own_dot(place) {
-            let call = index.entry_at(place).call;
+    for op_id in index.entries.ids() {
+        if let Some(dot) = index.own_dot(op_id) {
+            let call = index.entry_at(op_id).call;
             let last = &mut index.last_writes[index.lives[dot.actor]];
             *last = call.max(*last);
         }
-        index.entries[place].life = if index.order(place) == Order::Clock {
-            let known = [index.clock(place), index.dots(place)].into_iter().flatten().flatten().next();
+        index.entries[op_id].life = if index.order(op_id) == Order::Clock {
+            let known = [index.clock(op_id), index.dots(op_id)].into_iter().flatten().flatten().next();
             known.map(|&dot| index.life_of(dot))
         } else {
-            Some(LifeId::new(lives + index.entry_at(place).key.index()))
+            Some(LifeId::new(lives + index.entry_at(op_id).key.index()))
         };
     }
 }

@@ -45,13 +45,13 @@ fn by_timestamp(index: &mut VersionIndex<'_>) {
     let judged = |entry: &Entry<'_>| entry.is_ok() && orders[entry.key] == Order::Timestamp;
     let answers = index.entries.pairs().filter(|(_, entry)| judged(entry));
     let stamps: Vec<_> =
-        answers.filter_map(|(place, entry)| Some((entry.key, (entry.stamp?, place)))).collect();
+        answers.filter_map(|(op_id, entry)| Some((entry.key, (entry.stamp?, op_id)))).collect();
     // Rank each key's timestamps from 1. Equal timestamps share a rank.
     for of_key in Groups::new(index.keys.len(), &stamps).sorted().iter() {
         let (mut rank, mut last) = (NOTHING, None);
-        for &(stamp, place) in of_key {
+        for &(stamp, op_id) in of_key {
             rank += u64::from(last.replace(stamp) != Some(stamp));
-            let entry = &mut index.entries[place];
+            let entry = &mut index.entries[op_id];
             (entry.has, entry.needs) = (rank, rank);
         }
     }
