@@ -5,8 +5,6 @@
 //! is proxied. [`command_runner`] runs the user's commands and verifies their effect, and [`journal`] records how to
 //! heal their faults in case growler is killed. Nodes with `agent` get their faults from [`agents`]. Faults of both
 //! kinds end through the loop in [`heal`].
-//!
-//! Throughout this module, a node's *place* is the set of variables with which its command templates are rendered.
 
 mod agent_set_up;
 mod agents;
@@ -67,7 +65,7 @@ use command_runner::CommandRunner;
 use heal::Heal;
 pub(crate) use health::{HealthProbes, Page};
 use journal::Journal;
-use layout::{choose_ports, client_endpoints, commands, listeners, places, proxies};
+use layout::{choose_ports, client_endpoints, commands, listeners, node_variables, proxies};
 use local_servers::LocalServers;
 pub(crate) use maintenance::Maintainer;
 pub(crate) use node_state::Unhealthy;
@@ -108,8 +106,8 @@ pub(crate) struct OwnCluster {
 struct Nodes {
     file: Arc<ClusterFile>,
     /// Each node's template variables, with the founders as its peers.
-    places: BTreeMap<NodeName, Variables>,
-    /// Like `places`, with the spares among the peers too.
+    node_variables: BTreeMap<NodeName, Variables>,
+    /// Like `node_variables`, with the spares among the peers too.
     layouts: BTreeMap<NodeName, Variables>,
     changes: parking_lot::Mutex<membership::Changes>,
     /// The nodes that growler starts.
@@ -145,7 +143,7 @@ impl OwnCluster {
         let logs: BTreeMap<_, _> = file.nodes.keys().map(log_of).collect_tree();
         let mut paths = PlainPaths::default();
         // Render the templates once without proxies, to learn the addresses that the proxies must forward to.
-        let direct = places(file, stack.as_ref(), &addresses, None, &logs, &data, &mut paths)?;
+        let direct = node_variables(file, stack.as_ref(), &addresses, None, &logs, &data, &mut paths)?;
         let file = &match &stack {
             Some(stack) => Arc::new(stack.resolve_endpoints(file, &direct)?),
             None => Arc::clone(file),
@@ -159,21 +157,23 @@ impl OwnCluster {
             false => None,
         };
         // Render them again, so that each node reaches its peers through its proxies.
-        let layouts = places(file, stack.as_ref(), &addresses, network.as_deref(), &logs, &data, &mut paths)?;
-        let mut places = layouts.clone();
-        places.values_mut().for_each(|place| place.retain(|node| !file.nodes[node].is_spare));
-        let commands = commands(file, &places, &logs).await?;
+        let layouts =
+            node_variables(file, stack.as_ref(), &addresses, network.as_deref(), &logs, &data, &mut paths)?;
+        let mut node_variables = layouts.clone();
+        node_variables.values_mut().for_each(|variables| variables.retain(|node| !file.nodes[node].is_spare));
+        let commands = commands(file, &node_variables, &logs).await?;
         let processes = sandbox.processes(commands, listeners(file, &direct).await?, network.clone())?;
-        let mut runner = open_runner(file, &places, Shell::new(file, &data, sandbox.switch.clone())).await?;
+        let mut runner =
+            open_runner(file, &node_variables, Shell::new(file, &data, sandbox.switch.clone())).await?;
         if let Some(stack) = &stack {
             runner = runner.start_stack(stack, log_directory).await?;
         }
         let disk_faults = Arc::new(DiskFaults::new(logs));
         let (file, changes) = (Arc::clone(&runner.file), parking_lot::Mutex::default());
         let nodes = Arc::new(Nodes {
-            servers: LocalServers::watch(&file, &places, &processes),
+            servers: LocalServers::watch(&file, &node_variables, &processes),
             file,
-            places,
+            node_variables,
             layouts,
             changes,
             processes,
@@ -230,18 +230,19 @@ impl OwnCluster {
     /// A probe for each node whose `leads` can be sampled.
     pub(crate) fn leader_probes(&self) -> Vec<LeaderProbe> {
         let probe = |(name, node): (&NodeName, &crate::spec::Node)| {
-            let (leads, place) = (node.leads.clone()?, self.nodes.places.get(name)?.clone());
+            let (leads, variables) = (node.leads.clone()?, self.nodes.node_variables.get(name)?.clone());
             let interval = sampling_interval(&leads, self.nodes.is_ours(name))?;
             let nodes = Arc::clone(&self.nodes);
             Some(LeaderProbe {
                 node: name.clone(),
                 interval,
                 ask: Box::new(move || {
-                    let (nodes, place, leads) = (Arc::clone(&nodes), place.clone(), leads.clone());
+                    let (nodes, variables, leads) = (Arc::clone(&nodes), variables.clone(), leads.clone());
                     Box::pin(async move {
                         // Time out before the file's own deadline, whose expiry would be taken for "does not lead".
                         let within = SAMPLED_WITHIN.min(nodes.file.deadline / 2);
-                        let asked = tokio::time::timeout(within, nodes.runner.holds("leads", &place, &leads));
+                        let asked =
+                            tokio::time::timeout(within, nodes.runner.holds("leads", &variables, &leads));
                         Some(if asked.await.ok()?.is_ok() { vec![String::new()] } else { Vec::new() })
                     })
                 }),
@@ -262,10 +263,10 @@ impl OwnCluster {
     /// A future that ends, with the reason, when `halt-when` succeeds. None without that probe.
     pub(crate) fn halting(&self) -> Option<impl Future<Output = String> + Send + use<>> {
         let (nodes, when) = (Arc::clone(&self.nodes), self.nodes.file.halt_when.clone()?);
-        let place = nodes.places.values().next()?.clone();
+        let variables = nodes.node_variables.values().next()?.clone();
         Some(async move {
             loop {
-                if let Ok(said) = nodes.runner.holds("halt-when", &place, &when).await {
+                if let Ok(said) = nodes.runner.holds("halt-when", &variables, &when).await {
                     return format!(
                         "{when} (halt-when) succeeded: {}",
                         nodes.file.vars.secrets().redact_output(&said)
@@ -294,7 +295,7 @@ impl Nodes {
     /// ready, and `set-up` may restart them.
     fn expect_first_starts(&self) {
         if self.file.has_agents() {
-            for node in self.places.keys() {
+            for node in self.node_variables.keys() {
                 self.runner.interventions.begin(Some(node), Action::Join, Instant::now());
             }
         }
@@ -309,7 +310,10 @@ impl Nodes {
         }
         if let (Some(command), Some((node, _))) = (&self.file.after_start, founders.next()) {
             let _command = self.runner.interventions.command(None);
-            self.runner.run("after-start", self.place(node)?, command).await.map_err(anyhow::Error::msg)?;
+            self.runner
+                .run("after-start", self.variables(node)?, command)
+                .await
+                .map_err(anyhow::Error::msg)?;
         }
         Ok(())
     }
@@ -339,8 +343,8 @@ impl Nodes {
         Some(&self.file.nodes.get(node)?.lifecycle)
     }
 
-    fn place(&self, node: &str) -> Result<&Variables, ClusterError> {
-        self.places.get(node).ok_or_else(|| error("find", node, "there is no such node"))
+    fn variables(&self, node: &str) -> Result<&Variables, ClusterError> {
+        self.node_variables.get(node).ok_or_else(|| error("find", node, "there is no such node"))
     }
 
     /// Waits until the node's `ready` probe succeeds, if it has one.
@@ -348,7 +352,7 @@ impl Nodes {
         let Some(ready) = self.file.nodes.get(node).and_then(|node| node.ready.as_ref()) else {
             return Ok(());
         };
-        let place = self.place(node)?;
+        let variables = self.variables(node)?;
         let exits = async {
             let is_watched = self.is_ours(node) || self.file.has_agents();
             while !is_watched || self.state(node) != ProcessState::Dead {
@@ -356,8 +360,8 @@ impl Nodes {
             }
         };
         let outcome = tokio::select! {
-            outcome = self.runner.until_ready(place, ready) => outcome,
-            () = exits => Err(format!("it exited before it was ready; see {}", place.log)),
+            outcome = self.runner.until_ready(variables, ready) => outcome,
+            () = exits => Err(format!("it exited before it was ready; see {}", variables.log)),
         };
         let action = if self.is_ours(node) { "start" } else { AWAIT_READY };
         outcome.map_err(|why| error(action, node, &why))
@@ -367,13 +371,13 @@ impl Nodes {
 /// Faults that can outlive this process need a journal. This heals what an earlier run left in it, before anything starts.
 async fn open_runner(
     file: &Arc<ClusterFile>,
-    places: &BTreeMap<NodeName, Variables>,
+    node_variables: &BTreeMap<NodeName, Variables>,
     shell: Shell,
 ) -> anyhow::Result<CommandRunner> {
     // The custom faults of a stack name its containers, and end with them.
     let outlives = !file.is_ours() || (!file.faults.is_empty() && file.compose.is_none());
     let journal = outlives.then(|| Journal::open(&file.path)).transpose()?;
-    let runner = CommandRunner::new(file, places, journal.unwrap_or_default(), Arc::new(shell));
+    let runner = CommandRunner::new(file, node_variables, journal.unwrap_or_default(), Arc::new(shell));
     let unhealed = runner.heal_inherited().await.unhealed;
     anyhow::ensure!(unhealed.is_empty(), "an earlier run left faults: {}", unhealed.join("; "));
     runner.disown_inherited();
@@ -475,8 +479,9 @@ impl Roles for Nodes {
     async fn leaders(&self) -> BTreeMap<String, Option<NodeName>> {
         let asked = self.file.nodes.iter().filter_map(|(node, is)| Some((node, is.leads.as_ref()?)));
         let asked = asked.map(|(node, leads)| async move {
-            let place = self.places.get(node)?;
-            let answer = tokio::time::timeout(LEADS_WITHIN, self.runner.holds("leads", place, leads)).await;
+            let variables = self.node_variables.get(node)?;
+            let answer =
+                tokio::time::timeout(LEADS_WITHIN, self.runner.holds("leads", variables, leads)).await;
             answer.is_ok_and(|leads| leads.is_ok()).then(|| (node.clone(), Some(node.clone())))
         });
         join_all(asked).await.into_iter().flatten().collect_tree()

@@ -72,14 +72,14 @@ impl Stack {
     pub(super) fn resolve_endpoints(
         &self,
         file: &ClusterFile,
-        places: &BTreeMap<String, Variables>,
+        node_variables: &BTreeMap<String, Variables>,
     ) -> anyhow::Result<ClusterFile> {
         let mut file = file.clone();
         for (name, node) in &mut file.nodes {
-            node.endpoint = self.resolve(&places[name].fill(&node.endpoint)?)?;
+            node.endpoint = self.resolve(&node_variables[name].fill(&node.endpoint)?)?;
         }
-        if let Some((shared, place)) = file.shared_endpoint.as_mut().zip(places.values().next()) {
-            shared.template = self.resolve(&place.fill(&shared.template)?)?;
+        if let Some((shared, variables)) = file.shared_endpoint.as_mut().zip(node_variables.values().next()) {
+            shared.template = self.resolve(&variables.fill(&shared.template)?)?;
         }
         Ok(file)
     }
@@ -106,14 +106,14 @@ impl Stack {
     pub(super) async fn start(
         &self,
         file: &ClusterFile,
-        places: &BTreeMap<String, Variables>,
+        node_variables: &BTreeMap<String, Variables>,
         logs: &Path,
     ) -> anyhow::Result<ClusterFile> {
         let mut project = self.project.clone();
         for (name, node) in &file.nodes {
             for (variable, value) in &node.env {
                 project["services"][name]["environment"][variable] =
-                    json!(escape(&places[name].fill(value)?));
+                    json!(escape(&node_variables[name].fill(value)?));
             }
         }
         binds::copy_sources(&mut project, self.helper.as_ref().context("the stack has no helper")?).await?;

@@ -40,7 +40,9 @@ impl Nodes {
         if !self.file.has_agents() || self.agents.get().is_some() {
             return Ok(None);
         }
-        Attempt::connect(&self.file, &self.places, self.network.clone(), &self.runner.heals).await.map(Some)
+        Attempt::connect(&self.file, &self.node_variables, self.network.clone(), &self.runner.heals)
+            .await
+            .map(Some)
     }
 }
 

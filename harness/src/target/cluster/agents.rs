@@ -64,18 +64,21 @@ pub(super) struct Attempt {
 impl Attempt {
     pub(super) async fn connect(
         file: &Arc<ClusterFile>,
-        places: &BTreeMap<NodeName, Variables>,
+        node_variables: &BTreeMap<NodeName, Variables>,
         proxies: Option<Arc<ProxyNetwork>>,
         heals: &Arc<HealTracker>,
     ) -> anyhow::Result<Self> {
-        let configs = places.values().map(|place| config(file, place)).collect::<anyhow::Result<Vec<_>>>()?;
+        let configs = node_variables
+            .values()
+            .map(|variables| config(file, variables))
+            .collect::<anyhow::Result<Vec<_>>>()?;
         let outcomes = join_all(configs.iter().cloned().map(RemoteNode::connect)).await;
 
         let mut nodes = BTreeMap::new();
         let mut failures = BTreeMap::new();
         for (config, outcome) in configs.into_iter().zip(outcomes) {
             let name = config.spec.name.clone();
-            let endpoint = places[&name].fill(&file.nodes[&name].endpoint)?;
+            let endpoint = node_variables[&name].fill(&file.nodes[&name].endpoint)?;
             match outcome {
                 Ok(remote) => {
                     nodes.insert(
@@ -146,37 +149,43 @@ impl Attempt {
 }
 
 /// Renders a node's commands, and creates its log.
-fn config(file: &ClusterFile, place: &Variables) -> anyhow::Result<AgentConfig> {
-    let node = &file.nodes[&place.own.node];
+fn config(file: &ClusterFile, variables: &Variables) -> anyhow::Result<AgentConfig> {
+    let node = &file.nodes[&variables.own.node];
     let keys = node.agent().context("the node has no `agent`")?;
-    let fill = |template: &Option<String>| template.as_ref().map(|template| place.fill(template)).transpose();
+    let fill =
+        |template: &Option<String>| template.as_ref().map(|template| variables.fill(template)).transpose();
 
     let spec = NodeSpec {
-        name: place.own.node.clone(),
-        pid: place.fill(&keys.pid)?,
+        name: variables.own.node.clone(),
+        pid: variables.fill(&keys.pid)?,
         cgroup: fill(&keys.cgroup)?.map(|path| Cgroup { path: path.into() }),
-        start: place.fill(&keys.start)?,
+        start: variables.fill(&keys.start)?,
         kill: fill(&keys.kill)?,
         shutdown: fill(&keys.shutdown)?,
         shutdown_signal: node.shutdown_signal.as_str().to_owned(),
         shutdown_timeout: node.shutdown_timeout.unwrap_or(file.deadline),
         logs: fill(&keys.logs)?,
-        port: keys.listen_port.or_else(|| endpoint_port(file, place)),
+        port: keys.listen_port.or_else(|| endpoint_port(file, variables)),
         is_owned: file.is_ours(),
         lease: file.lease,
         deadline: file.deadline,
     };
 
-    let log = PathBuf::from(&place.log);
+    let log = PathBuf::from(&variables.log);
     if let Some(directory) = log.parent().filter(|_| spec.logs.is_some()) {
         let created = std::fs::create_dir_all(directory).and_then(|()| std::fs::write(&log, ""));
         created.with_context(|| format!("cannot create {}", log.display()))?;
     }
-    Ok(AgentConfig { command: place.fill(&keys.command)?, directory: file.folder().to_owned(), log, spec })
+    Ok(AgentConfig {
+        command: variables.fill(&keys.command)?,
+        directory: file.folder().to_owned(),
+        log,
+        spec,
+    })
 }
 
-fn endpoint_port(file: &ClusterFile, place: &Variables) -> Option<u16> {
-    let url = place.fill(file.own_endpoint(&place.own.node)?).ok()?;
+fn endpoint_port(file: &ClusterFile, variables: &Variables) -> Option<u16> {
+    let url = variables.fill(file.own_endpoint(&variables.own.node)?).ok()?;
     reqwest::Url::parse(&url).ok()?.port_or_known_default()
 }
 

@@ -137,7 +137,7 @@ impl InFlight {
 
 pub(super) struct CommandRunner {
     pub(super) file: Arc<ClusterFile>,
-    pub(super) places: BTreeMap<NodeName, Variables>,
+    pub(super) node_variables: BTreeMap<NodeName, Variables>,
     transport: Arc<dyn Transport>,
     pub(super) journal: Journal,
     records: Mutex<BTreeMap<NodeName, NodeRecord>>,
@@ -158,14 +158,14 @@ pub(super) struct CommandRunner {
 impl CommandRunner {
     pub(super) fn new(
         file: &Arc<ClusterFile>,
-        places: &BTreeMap<NodeName, Variables>,
+        node_variables: &BTreeMap<NodeName, Variables>,
         mut journal: Journal,
         transport: Arc<dyn Transport>,
     ) -> Self {
         journal.secrets = file.vars.secret_set();
         Self {
             file: Arc::clone(file),
-            places: places.clone(),
+            node_variables: node_variables.clone(),
             transport,
             journal,
             records: Mutex::default(),
@@ -239,8 +239,13 @@ impl CommandRunner {
     }
 
     /// Renders a command for a node, runs it, and returns its output.
-    pub(super) async fn run(&self, what: &str, place: &Variables, template: &str) -> Result<Output, String> {
-        let command = render(what, place, template)?;
+    pub(super) async fn run(
+        &self,
+        what: &str,
+        variables: &Variables,
+        template: &str,
+    ) -> Result<Output, String> {
+        let command = render(what, variables, template)?;
         self.execute(what, &command).await.map_err(|failure| failure.reason)
     }
 
@@ -248,33 +253,33 @@ impl CommandRunner {
     pub(super) async fn holds(
         &self,
         what: &str,
-        place: &Variables,
+        variables: &Variables,
         is: &Condition,
     ) -> Result<String, Failure> {
         let outcome = match is {
             Condition::Command(command) => {
                 // Run a node's own probes in its network namespace, so that they reach it while it is cut off.
-                let inside = matches!(what, "ready" | "leads").then_some(place.own.node.as_str());
-                let command = render(what, place, command).map_err(not_run)?;
+                let inside = matches!(what, "ready" | "leads").then_some(variables.own.node.as_str());
+                let command = render(what, variables, command).map_err(not_run)?;
                 self.transport.execute(&command, inside).await.map(|output| output.both())
             }
             Condition::Http(page) => {
-                let outcome = self.probe_http(place, page).await;
+                let outcome = self.probe_http(variables, page).await;
                 outcome.map_err(|failure| Failure { reason: self.redact(&failure.reason), ..failure })
             }
             Condition::Log(text) => {
-                let offset = self.record(&place.own.node).log_offset;
-                probe_log(place, text, offset)
+                let offset = self.record(&variables.own.node).log_offset;
+                probe_log(variables, text, offset)
             }
         };
         outcome.map_err(|failure| Failure { reason: format!("{what}: {}", failure.reason), ..failure })
     }
 
-    async fn probe_http(&self, place: &Variables, page: &HttpProbe) -> Result<String, Failure> {
-        let url = render("url", place, &page.url).map_err(not_run)?;
+    async fn probe_http(&self, variables: &Variables, page: &HttpProbe) -> Result<String, Failure> {
+        let url = render("url", variables, &page.url).map_err(not_run)?;
         let body = self.transport.page(&url).await?;
 
-        match page.matches(place, &body) {
+        match page.matches(variables, &body) {
             Ok(true) => Ok(url),
             Ok(false) => {
                 Err(Failure::new(FailureKind::Negative, format!("the response from {url} does not match")))
@@ -284,13 +289,13 @@ impl CommandRunner {
     }
 
     /// Makes log probes ignore the lines that the node has logged so far. Call it before the node starts.
-    pub(super) fn starts(&self, place: &Variables) {
-        self.record(&place.own.node).log_offset = log_length(place);
+    pub(super) fn starts(&self, variables: &Variables) {
+        self.record(&variables.own.node).log_offset = log_length(variables);
     }
 
-    pub(super) async fn until_ready(&self, place: &Variables, ready: &Condition) -> Result<(), String> {
+    pub(super) async fn until_ready(&self, variables: &Variables, ready: &Condition) -> Result<(), String> {
         let deadline = Instant::now() + self.file.deadline;
-        while let Err(Failure { reason, shortage, .. }) = self.holds("ready", place, ready).await {
+        while let Err(Failure { reason, shortage, .. }) = self.holds("ready", variables, ready).await {
             if Instant::now() >= deadline {
                 self.shortage.note(shortage, &reason);
                 return Err(reason);
@@ -298,7 +303,7 @@ impl CommandRunner {
             tokio::time::sleep(LOOK_EVERY).await;
         }
 
-        self.record(&place.own.node).is_starting = false;
+        self.record(&variables.own.node).is_starting = false;
         Ok(())
     }
 
@@ -319,10 +324,10 @@ impl CommandRunner {
     }
 
     /// The node's `start` command, or `upgrade` while it is upgraded.
-    fn start_command(&self, place: &Variables) -> Result<String, String> {
-        let start = &self.commands(&place.own.node)?.start;
-        let upgrade = self.file.nodes[&place.own.node].upgrade.as_ref();
-        render("start", place, upgrade.filter(|_| place.upgraded().exists()).unwrap_or(start))
+    fn start_command(&self, variables: &Variables) -> Result<String, String> {
+        let start = &self.commands(&variables.own.node)?.start;
+        let upgrade = self.file.nodes[&variables.own.node].upgrade.as_ref();
+        render("start", variables, upgrade.filter(|_| variables.upgraded().exists()).unwrap_or(start))
     }
 
     /// Tries the node's own endpoint. Without one, only `ready` shows that the node responds, since the shared endpoint
@@ -342,12 +347,12 @@ impl CommandRunner {
     }
 
     async fn contact_at(&self, node: &str, endpoint: &str) -> Contact {
-        self.transport.contact(&self.places[node].fill(endpoint).unwrap_or_default()).await
+        self.transport.contact(&self.node_variables[node].fill(endpoint).unwrap_or_default()).await
     }
 
     async fn observe_ready(&self, node: &str) -> Observation {
         let Some(ready) = self.file.nodes[node].live_ready() else { return Observation::Nothing };
-        let outcome = self.holds("ready", &self.places[node], ready).await;
+        let outcome = self.holds("ready", &self.node_variables[node], ready).await;
         Observation::Ready(outcome.map(drop).map_err(|failure| failure.reason))
     }
 
@@ -393,7 +398,7 @@ impl CommandRunner {
 
     async fn observe_once(&self, node: &str) -> Observation {
         let status = self.commands(node).ok().and_then(|commands| commands.status.as_ref());
-        let Some(status) = status.and_then(|status| self.places[node].fill(status).ok()) else {
+        let Some(status) = status.and_then(|status| self.node_variables[node].fill(status).ok()) else {
             return self.observe_without_status(node).await;
         };
 
@@ -444,8 +449,8 @@ impl CommandRunner {
     }
 }
 
-fn render(what: &str, place: &Variables, template: &str) -> Result<String, String> {
-    place.fill(template).map_err(|e| format!("{what}: {e:#}"))
+fn render(what: &str, variables: &Variables, template: &str) -> Result<String, String> {
+    variables.fill(template).map_err(|e| format!("{what}: {e:#}"))
 }
 
 fn not_run(reason: String) -> Failure {
@@ -456,12 +461,12 @@ fn not_journaled(error: &std::io::Error) -> String {
     format!("skipped because the fault journal cannot be written: {error}")
 }
 
-fn log_length(place: &Variables) -> u64 {
-    std::fs::metadata(&place.log).map_or(0, |log| log.len())
+fn log_length(variables: &Variables) -> u64 {
+    std::fs::metadata(&variables.log).map_or(0, |log| log.len())
 }
 
-fn probe_log(place: &Variables, text: &str, offset: u64) -> Result<String, Failure> {
-    let log = since(&place.log, offset).map_err(|e| not_run(format!("{}: {e}", place.log)))?;
+fn probe_log(variables: &Variables, text: &str, offset: u64) -> Result<String, Failure> {
+    let log = since(&variables.log, offset).map_err(|e| not_run(format!("{}: {e}", variables.log)))?;
 
     match log.contains(text) {
         true => Ok(text.to_owned()),

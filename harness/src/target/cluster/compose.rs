@@ -12,7 +12,7 @@ impl CommandRunner {
     pub(super) async fn start_stack(mut self, stack: &Stack, logs: &Path) -> anyhow::Result<Self> {
         let started = async {
             self.set_up().await.map_err(anyhow::Error::msg)?;
-            stack.start(&self.file, &self.places, logs).await
+            stack.start(&self.file, &self.node_variables, logs).await
         };
 
         match started.await {

@@ -13,7 +13,7 @@ use super::{Nodes, error};
 impl Nodes {
     /// The node whose variables a command gets if it names no node.
     fn first(&self) -> &str {
-        self.places.keys().next().map_or("", String::as_str)
+        self.node_variables.keys().next().map_or("", String::as_str)
     }
 
     async fn refresh_targets(&self, fault: &str, node: &str) {
@@ -46,14 +46,14 @@ impl CustomFaults for Nodes {
     }
 
     async fn begin_on(&self, name: &str, node: &str) -> Result<(), ClusterError> {
-        let place = self.place(node)?;
-        let proof_held_before = self.runner.proof_holds_before(name, place).await;
+        let variables = self.variables(node)?;
+        let proof_held_before = self.runner.proof_holds_before(name, variables).await;
 
         // Refresh the agents' status after this time: the fault excuses a lost host only if its node was seen since `began`.
         let began = Instant::now();
         self.refresh_targets(name, node).await;
         self.runner
-            .begin_custom(name, place, began, proof_held_before)
+            .begin_custom(name, variables, began, proof_held_before)
             .await
             .map_err(|why| error("begin", name, &why))
     }
@@ -66,7 +66,7 @@ impl CustomFaults for Nodes {
     }
 
     async fn shows_on(&self, name: &str, node: &str) -> bool {
-        let Ok(place) = self.place(node) else { return false };
-        self.runner.is_proven(name, place).await
+        let Ok(variables) = self.variables(node) else { return false };
+        self.runner.is_proven(name, variables).await
     }
 }

@@ -122,12 +122,13 @@ impl HealthProbes {
     }
 
     async fn probe_condition(&self, node: &str, key: &str, condition: &Condition) -> Result<(), Unhealthy> {
-        let Nodes { file, runner, places, .. } = &*self.0;
+        let Nodes { file, runner, node_variables, .. } = &*self.0;
         let is_http = matches!(condition, Condition::Http(_));
         let limit = if is_http { file.deadline } else { Duration::MAX };
 
         let began = Instant::now();
-        let Ok(outcome) = tokio::time::timeout(limit, runner.holds(key, &places[node], condition)).await
+        let Ok(outcome) =
+            tokio::time::timeout(limit, runner.holds(key, &node_variables[node], condition)).await
         else {
             return Err(Unhealthy::Silent(format!("{key}: no response")));
         };
@@ -211,7 +212,7 @@ impl OwnCluster {
 
         let mut endpoints = Vec::new();
         for Endpoint { name, url: shared, .. } in &self.endpoints {
-            let own = self.nodes.places[name].fill(self.file().own_endpoint(name)?).ok()?;
+            let own = self.nodes.node_variables[name].fill(self.file().own_endpoint(name)?).ok()?;
             let (scheme, _) = shared.split_once("://")?;
             let url = match own.split_once("://")? {
                 ("tcp", address) => format!("{scheme}://{address}"),

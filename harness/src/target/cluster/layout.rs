@@ -54,7 +54,7 @@ pub(super) fn choose_ports(
 }
 
 /// Each node's template context: its own addresses, and the other nodes' through its proxies.
-pub(super) fn places(
+pub(super) fn node_variables(
     file: &ClusterFile,
     stack: Option<&Stack>,
     addresses: &BTreeMap<NodeName, Addresses>,
@@ -67,35 +67,38 @@ pub(super) fn places(
         true => paths.of(&std::env::current_exe().context("growler cannot find its own executable")?)?,
         false => "growler".to_owned(),
     };
-    let mut places = BTreeMap::new();
+    let mut node_variables = BTreeMap::new();
     for (index, own) in file.nodes.keys().enumerate() {
-        let seen = |(node, place): (&NodeName, usize)| {
+        let seen = |(node, number): (&NodeName, usize)| {
             let through =
                 |address: &SocketAddr| network.and_then(|n| n.way(own, node, *address)).unwrap_or(*address);
             let there = addresses.get(node).into_iter().flatten();
             let address = there.map(|(port, address)| (port.clone(), through(address))).collect_tree();
-            Member::new(node, place, ip(file, stack, place), address)
+            Member::new(node, number, ip(file, stack, number), address)
         };
         let folder = data.join(own);
         std::fs::create_dir_all(&folder).with_context(|| format!("cannot create {}", folder.display()))?;
         let folders = [paths.of(&folder)?, paths.of(&logs[own])?, paths.of(data)?, program.clone()];
         let members = file.nodes.keys().zip(1..).map(seen).collect();
-        let place = Variables::of(members, index, folders, &file.vars);
-        let place = match stack {
-            Some(stack) => place.in_project(&stack.name),
-            None => place,
+        let variables = Variables::of(members, index, folders, &file.vars);
+        let variables = match stack {
+            Some(stack) => variables.in_project(&stack.name),
+            None => variables,
         };
-        places.insert(own.clone(), place);
+        node_variables.insert(own.clone(), variables);
     }
-    Ok(places)
+    Ok(node_variables)
 }
 
 /// The URL to which each node's clients connect, without any proxy.
 pub(super) fn client_endpoints(
     file: &ClusterFile,
-    places: &BTreeMap<NodeName, Variables>,
+    node_variables: &BTreeMap<NodeName, Variables>,
 ) -> anyhow::Result<Vec<(NodeName, String)>> {
-    places.iter().map(|(name, place)| Ok((name.clone(), place.fill(file.client_endpoint(name))?))).collect()
+    node_variables
+        .iter()
+        .map(|(name, variables)| Ok((name.clone(), variables.fill(file.client_endpoint(name))?)))
+        .collect()
 }
 
 /// A proxy from every node to every port of every other node, and from the clients to every endpoint.
@@ -122,12 +125,12 @@ pub(super) async fn proxies(
 /// The addresses at which each node that growler starts may listen. Empty for a node without an endpoint of its own.
 pub(super) async fn listeners(
     file: &ClusterFile,
-    places: &BTreeMap<NodeName, Variables>,
+    node_variables: &BTreeMap<NodeName, Variables>,
 ) -> anyhow::Result<BTreeMap<NodeName, Vec<SocketAddr>>> {
     let mut listeners = BTreeMap::new();
     for (name, _) in file.nodes.iter().filter(|(_, node)| matches!(node.lifecycle, Lifecycle::Process(_))) {
         let own = match file.own_endpoint(name) {
-            Some(endpoint) => addresses(&places[name].fill(endpoint)?).await?,
+            Some(endpoint) => addresses(&node_variables[name].fill(endpoint)?).await?,
             None => Vec::new(),
         };
         listeners.insert(name.clone(), own);
@@ -138,25 +141,25 @@ pub(super) async fn listeners(
 /// The commands of the nodes that growler starts.
 pub(super) async fn commands(
     file: &ClusterFile,
-    places: &BTreeMap<NodeName, Variables>,
+    node_variables: &BTreeMap<NodeName, Variables>,
     logs: &BTreeMap<NodeName, PathBuf>,
 ) -> anyhow::Result<Vec<NodeCommand>> {
     let mut commands = Vec::new();
     for (name, node) in &file.nodes {
         let Lifecycle::Process(run) = &node.lifecycle else { continue };
-        let (place, log) = (&places[name], logs[name].clone());
+        let (variables, log) = (&node_variables[name], logs[name].clone());
         if let Some(folder) = log.parent() {
             std::fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
         }
         let folder = file.folder().canonicalize().unwrap_or_else(|_| file.folder().to_owned());
-        let (joined, run) = (joined_script(place), script(node, run, place)?);
+        let (joined, run) = (joined_script(variables), script(node, run, variables)?);
         let joined = joined.display();
         let run = format!(
             "cd \"$GROWLER_FOLDER\" || exit\nif [ -e '{joined}' ]; then . '{joined}'; exit; fi\n{run}"
         );
         let mut env = vec![("GROWLER_FOLDER".into(), folder.into_os_string())];
         for (name, value) in &node.env {
-            env.push((name.into(), place.fill(value)?.into()));
+            env.push((name.into(), variables.fill(value)?.into()));
         }
         commands.push(NodeCommand {
             node: name.clone(),
@@ -164,7 +167,7 @@ pub(super) async fn commands(
             args: [OsString::from("-c"), run.into()].to_vec(),
             env,
             log,
-            ready: addresses(&place.fill(&node.endpoint)?).await?[0],
+            ready: addresses(&variables.fill(&node.endpoint)?).await?[0],
             start_timeout: file.deadline,
         });
     }
@@ -172,18 +175,22 @@ pub(super) async fn commands(
 }
 
 /// The shell commands that run a node.
-fn script(node: &Node, run: &str, place: &Variables) -> anyhow::Result<String> {
-    let run = place.fill(run)?;
+fn script(node: &Node, run: &str, variables: &Variables) -> anyhow::Result<String> {
+    let run = variables.fill(run)?;
     let Some(other) = &node.upgrade else { return Ok(run) };
-    Ok(format!("if [ -e '{}' ]; then\n{}\nelse\n{run}\nfi", place.upgraded().display(), place.fill(other)?))
+    Ok(format!(
+        "if [ -e '{}' ]; then\n{}\nelse\n{run}\nfi",
+        variables.upgraded().display(),
+        variables.fill(other)?
+    ))
 }
 
 /// The path of the script that runs a node after it has joined. It is written at the join, when the node's peers are known.
-fn joined_script(place: &Variables) -> PathBuf {
-    Path::new(&place.shared).join(format!("{}.joined", place.own.node))
+fn joined_script(variables: &Variables) -> PathBuf {
+    Path::new(&variables.shared).join(format!("{}.joined", variables.own.node))
 }
 
-pub(super) fn write_joined_script(node: &Node, place: &Variables) -> anyhow::Result<()> {
+pub(super) fn write_joined_script(node: &Node, variables: &Variables) -> anyhow::Result<()> {
     let Lifecycle::Process(run) = &node.lifecycle else { return Ok(()) };
-    Ok(std::fs::write(joined_script(place), script(node, run, place)?)?)
+    Ok(std::fs::write(joined_script(variables), script(node, run, variables)?)?)
 }

@@ -28,13 +28,13 @@ struct OwnPort {
 }
 
 impl OwnPort {
-    fn of(file: &ClusterFile, place: &Variables) -> Option<Self> {
-        if let Some(address) = place.own.address.get(CLIENT) {
+    fn of(file: &ClusterFile, variables: &Variables) -> Option<Self> {
+        if let Some(address) = variables.own.address.get(CLIENT) {
             let url = format!("http://{address}");
             return Some(Self { url, number: Some(address.port()), kind: PortKind::Assigned });
         }
 
-        let url = place.fill(file.own_endpoint(&place.own.node)?).ok()?;
+        let url = variables.fill(file.own_endpoint(&variables.own.node)?).ok()?;
         let number = reqwest::Url::parse(&url).ok()?.port_or_known_default();
         Some(Self { url, number, kind: PortKind::Endpoint })
     }
@@ -69,7 +69,7 @@ pub(super) struct LocalServers {
 impl LocalServers {
     pub(super) fn watch(
         file: &ClusterFile,
-        places: &BTreeMap<NodeName, Variables>,
+        node_variables: &BTreeMap<NodeName, Variables>,
         processes: &Arc<LocalProcesses>,
     ) -> Self {
         let mut observed = BTreeMap::new();
@@ -77,7 +77,7 @@ impl LocalServers {
         let mut watches = Vec::new();
         for (name, _) in file.nodes.iter().filter(|(_, node)| matches!(node.lifecycle, Lifecycle::Process(_)))
         {
-            let port = OwnPort::of(file, &places[name]);
+            let port = OwnPort::of(file, &node_variables[name]);
             let number = port.as_ref().and_then(|port| port.number);
             let of_node = observed.entry(name.clone()).or_default();
             let watching = watch(name.clone(), number, Arc::downgrade(processes), Arc::clone(of_node));

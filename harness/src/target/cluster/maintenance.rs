@@ -17,7 +17,7 @@ impl OwnCluster {
 impl Maintainer {
     /// Runs a maintenance command with the variables of `node`. Dropping the future kills the command.
     pub(crate) async fn run(&self, name: &str, command: &str, node: &str) -> Result<(), String> {
-        let place = self.0.place(node).map_err(|error| error.to_string())?;
-        self.0.runner.run(name, place, command).await.map(drop)
+        let variables = self.0.variables(node).map_err(|error| error.to_string())?;
+        self.0.runner.run(name, variables, command).await.map(drop)
     }
 }

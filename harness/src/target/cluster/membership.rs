@@ -37,10 +37,10 @@ impl Nodes {
             Some(bystanders) => bystanders.contains(node),
             None => !self.file.nodes[*node].is_spare,
         };
-        let eligible = self.places.keys().filter(is_eligible);
+        let eligible = self.node_variables.keys().filter(is_eligible);
         let running: Vec<_> = eligible.filter(|node| self.state(node) == ProcessState::Running).collect();
         let node = running.get(changes.turn % running.len().max(1));
-        self.place(node.ok_or_else(|| error(action, "cluster", "no member is running"))?)
+        self.variables(node.ok_or_else(|| error(action, "cluster", "no member is running"))?)
     }
 
     /// Runs the command that adds, removes or replaces `node`, and returns the variables that it was rendered with.
@@ -56,29 +56,29 @@ impl Nodes {
         // The command may restart the other members, so record it as an intervention on all nodes.
         let _command = self.runner.interventions.command(None);
 
-        let (via, mut place) = (self.bystander(action)?, self.layouts[node].clone());
-        place.retain(|other| others.iter().any(|member| member == other));
+        let (via, mut variables) = (self.bystander(action)?, self.layouts[node].clone());
+        variables.retain(|other| others.iter().any(|member| member == other));
         // `via` gets the member's real addresses, not those of proxies, because the command does not run on a node.
-        place.via = Some(via.own.clone());
-        self.runner.run(action, &place, command).await.map_err(|why| error(action, node, &why))?;
-        Ok(place)
+        variables.via = Some(via.own.clone());
+        self.runner.run(action, &variables, command).await.map_err(|why| error(action, node, &why))?;
+        Ok(variables)
     }
 
-    /// Makes the node's later starts use `place`, whose peers are the current members.
-    fn prepare_start(&self, place: Variables) -> Result<(), ClusterError> {
-        let place = Variables { joining: true, ..place };
+    /// Makes the node's later starts use `variables`, whose peers are the current members.
+    fn prepare_start(&self, variables: Variables) -> Result<(), ClusterError> {
+        let variables = Variables { joining: true, ..variables };
         if let Some(agents) = self.agents.get() {
-            agents.expect_join(&place.own.node);
+            agents.expect_join(&variables.own.node);
         }
 
-        let written = layout::write_joined_script(&self.file.nodes[&place.own.node], &place);
-        written.map_err(|e| error("join", &place.own.node, &format!("{e:#}")))?;
-        self.changes.lock().joined.insert(place.own.node.clone(), place);
+        let written = layout::write_joined_script(&self.file.nodes[&variables.own.node], &variables);
+        written.map_err(|e| error("join", &variables.own.node, &format!("{e:#}")))?;
+        self.changes.lock().joined.insert(variables.own.node.clone(), variables);
         Ok(())
     }
 
     async fn erase(&self, node: &str) -> Result<(), ClusterError> {
-        let data = self.place(node)?.data.clone();
+        let data = self.variables(node)?.data.clone();
         // The directory may be a FUSE mount that this process serves, so the runtime must not block on it.
         let emptied = tokio::task::spawn_blocking(move || empty(Path::new(&data))).await;
         let emptied = emptied.unwrap_or_else(|e| Err(e.into()));
@@ -89,8 +89,11 @@ impl Nodes {
     async fn ask(&self, action: &'static str, command: Option<&String>) -> Result<Output, ClusterError> {
         let command =
             command.ok_or_else(|| error(action, "cluster", "the cluster file has no command for it"))?;
-        let place = self.bystander(action)?;
-        self.runner.run(action, place, command).await.map_err(|why| error("ask", &place.own.node, &why))
+        let variables = self.bystander(action)?;
+        self.runner
+            .run(action, variables, command)
+            .await
+            .map_err(|why| error("ask", &variables.own.node, &why))
     }
 }
 
@@ -140,7 +143,7 @@ impl Membership for Nodes {
             return Ok(cells.map(|cells| cells.into_iter().flat_map(|cell| cell.nodes).collect()));
         }
         let output = self.ask("members", commands.members.as_ref()).await?;
-        let nodes: Vec<_> = self.places.keys().map(String::as_str).collect();
+        let nodes: Vec<_> = self.node_variables.keys().map(String::as_str).collect();
         let listed = parse_members(&output, &nodes);
         // An empty list would confirm every leave.
         if listed.is_empty() {

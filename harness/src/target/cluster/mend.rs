@@ -10,7 +10,7 @@ use super::agents::Attempt;
 use super::command_runner::CommandRunner;
 use super::heal::HealReport;
 use super::journal::Journal;
-use super::layout::{choose_ports, places};
+use super::layout::{choose_ports, node_variables};
 use super::paths::PlainPaths;
 use super::starts::Starts;
 use super::transport::Shell;
@@ -33,16 +33,17 @@ impl OwnCluster {
         let logs =
             file.nodes.keys().map(|node| (node.clone(), scratch.path().join("node.log"))).collect_tree();
         let mut paths = PlainPaths::default();
-        let mut places = places(file, None, &addresses, None, &logs, scratch.path(), &mut paths)?;
-        places.values_mut().for_each(|place| place.retain(|node| !file.nodes[node].is_spare));
+        let mut node_variables =
+            node_variables(file, None, &addresses, None, &logs, scratch.path(), &mut paths)?;
+        node_variables.values_mut().for_each(|variables| variables.retain(|node| !file.nodes[node].is_spare));
 
         let shell = Arc::new(Shell::new(file, scratch.path(), None));
-        let runner = CommandRunner::new(file, &places, Journal::open(&file.path)?, shell);
+        let runner = CommandRunner::new(file, &node_variables, Journal::open(&file.path)?, shell);
         let mut report = runner.heal_inherited().await;
         let agents = match file.has_agents() {
-            true => {
-                Some(Attempt::connect(file, &places, None, &runner.heals).await?.clean(&mut report).await)
-            }
+            true => Some(
+                Attempt::connect(file, &node_variables, None, &runner.heals).await?.clean(&mut report).await,
+            ),
             false => None,
         };
 

@@ -15,14 +15,14 @@ use crate::spec::{Lifecycle, Variables};
 impl Nodes {
     /// The variables of a node's next start.
     fn current_place(&self, node: &str) -> Result<Variables, ClusterError> {
-        Ok(self.changes.lock().joined.get(node).unwrap_or(self.place(node)?).clone())
+        Ok(self.changes.lock().joined.get(node).unwrap_or(self.variables(node)?).clone())
     }
 
     async fn start_by_agent(&self, agents: &Agents, node: &str) -> Result<(), ClusterError> {
         let is_restart = agents.has_run(node);
         let _command = self.runner.interventions.command(Some(node));
         if is_restart {
-            self.runner.starts(self.place(node)?);
+            self.runner.starts(self.variables(node)?);
         }
         agents.start(&self.runner, &self.current_place(node)?).await?;
 
@@ -65,7 +65,7 @@ impl Processes for Nodes {
                 self.processes.kill(node).await?;
                 self.servers.confirm_kill(node).await.map_err(|why| error("kill", node, why))
             }
-            _ => self.runner.take_away(self.place(node)?, Outage::Kill).await,
+            _ => self.runner.take_away(self.variables(node)?, Outage::Kill).await,
         }
     }
 
@@ -76,7 +76,7 @@ impl Processes for Nodes {
 
         match self.lifecycle(node) {
             Some(Lifecycle::Process(_)) => {
-                self.runner.starts(self.place(node)?);
+                self.runner.starts(self.variables(node)?);
                 start_sparing_restarts(&self.processes, node)
                     .await
                     .map_err(|e| self.runner.shortage.note_local(e))?;
@@ -107,7 +107,7 @@ impl Processes for Nodes {
                     .await
                     .map_err(|why| error("pause", node, why))
             }
-            _ => self.runner.take_away(self.place(node)?, Outage::Pause).await,
+            _ => self.runner.take_away(self.variables(node)?, Outage::Pause).await,
         }
     }
 
@@ -159,7 +159,7 @@ impl Processes for Nodes {
             return Ok(shutdown);
         }
         // Only the command knows how it ended the node.
-        self.runner.take_away(self.place(node)?, Outage::Shutdown).await?;
+        self.runner.take_away(self.variables(node)?, Outage::Shutdown).await?;
         Ok(Shutdown::default())
     }
 
@@ -168,7 +168,7 @@ impl Processes for Nodes {
     }
 
     fn upgrade(&self, node: &str, upgraded: bool) -> Result<(), ClusterError> {
-        let flag = self.place(node)?.upgraded();
+        let flag = self.variables(node)?.upgraded();
         self.runner.note_upgrade(node, upgraded).map_err(|why| error("upgrade", node, &why))?;
         if let Some(agents) = self.agents.get() {
             agents.expect_upgrade(node, upgraded);

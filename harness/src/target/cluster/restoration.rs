@@ -108,7 +108,7 @@ impl Nodes {
         let mut unhealed = heal::all(&healers, patience).await.unhealed;
 
         // One node at a time, since each rollback takes its node down.
-        for node in self.places.keys() {
+        for node in self.node_variables.keys() {
             unhealed.extend(heal::all(&[&Rollback { nodes: self, node }], patience).await.unhealed);
         }
         unhealed

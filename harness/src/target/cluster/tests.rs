@@ -45,16 +45,16 @@ fn file(status: &str) -> Arc<ClusterFile> {
 
 fn nodes(file: &Arc<ClusterFile>, hosts: &Arc<Hosts>, journal: Journal) -> Arc<Nodes> {
     let members = NODES.map(|node| Member::new(node, 1, [127, 0, 0, 1].into(), BTreeMap::new()));
-    let place = |index| Variables::of(members.to_vec(), index, Default::default(), &file.vars);
-    let places: BTreeMap<_, _> =
-        (0..NODES.len()).map(|index| (NODES[index].to_owned(), place(index))).collect();
+    let variables = |index| Variables::of(members.to_vec(), index, Default::default(), &file.vars);
+    let node_variables: BTreeMap<_, _> =
+        (0..NODES.len()).map(|index| (NODES[index].to_owned(), variables(index))).collect();
     let sandbox = Sandbox::default();
 
     Arc::new(Nodes {
         file: Arc::clone(file),
-        runner: CommandRunner::new(file, &places, journal, hosts.clone()),
-        layouts: places.clone(),
-        places,
+        runner: CommandRunner::new(file, &node_variables, journal, hosts.clone()),
+        layouts: node_variables.clone(),
+        node_variables,
         changes: parking_lot::Mutex::default(),
         processes: sandbox.processes(Vec::new(), BTreeMap::new(), None).unwrap(),
         agents: OnceLock::new(),
@@ -258,8 +258,8 @@ async fn an_upgrade_that_is_left_is_rolled_back() {
     let hosts = Hosts::new([Host::RUNNING; 3], 0, 0.0);
     let mut nodes = nodes(&file(""), &hosts, Journal::default());
     let own = Arc::get_mut(&mut nodes).unwrap();
-    own.places.get_mut("n2").unwrap().shared = shared.path().display().to_string();
-    own.runner = CommandRunner::new(&own.file, &own.places, Journal::default(), hosts.clone());
+    own.node_variables.get_mut("n2").unwrap().shared = shared.path().display().to_string();
+    own.runner = CommandRunner::new(&own.file, &own.node_variables, Journal::default(), hosts.clone());
     nodes.begin().await.unwrap();
     nodes.upgrade("n2", true).unwrap();
 

@@ -115,8 +115,10 @@ impl OwnCluster {
     async fn provoke(&self, kind: &str, node: &str) -> Infallible {
         let client = crate::target::probe_client::direct();
         loop {
-            if let (true, Ok(place)) = (Property::FailsDiskCalls.holds_for(kind), self.nodes.place(node)) {
-                let _ = self.nodes.runner.run(kind, place, WRITE).await;
+            if let (true, Ok(variables)) =
+                (Property::FailsDiskCalls.holds_for(kind), self.nodes.variables(node))
+            {
+                let _ = self.nodes.runner.run(kind, variables, WRITE).await;
             }
             for endpoint in &self.endpoints {
                 if let Some(proxy) = endpoint.connect_to {

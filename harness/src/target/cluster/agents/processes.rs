@@ -93,13 +93,13 @@ impl Agents {
     pub(in crate::target::cluster) async fn stop(
         &self,
         runner: &CommandRunner,
-        place: &Variables,
+        variables: &Variables,
         is_graceful: bool,
     ) -> Result<Shutdown, ClusterError> {
-        let name = &place.own.node;
+        let name = &variables.own.node;
         let node = self.node(name)?;
         let failed = |why: String| self.error(if is_graceful { "shutdown" } else { "kill" }, name, &why);
-        let restart = self.start_command(place, false).map_err(failed)?;
+        let restart = self.start_command(variables, false).map_err(failed)?;
 
         self.reserve_outage(runner, name).await.map_err(failed)?;
         let killed = match node.remote.stop(is_graceful, restart).await {
@@ -122,14 +122,14 @@ impl Agents {
     pub(in crate::target::cluster) async fn start(
         &self,
         runner: &CommandRunner,
-        place: &Variables,
+        variables: &Variables,
     ) -> Result<(), ClusterError> {
-        let name = &place.own.node;
+        let name = &variables.own.node;
         let node = self.node(name)?;
         let addresses = node.remote.status().addresses;
 
         runner.note_starting(name);
-        let started = node.end_outage(self.try_start(runner, node, place)).await;
+        let started = node.end_outage(self.try_start(runner, node, variables)).await;
         // If it is still down, it now counts like a node that failed by itself.
         if !node.remote.effects().contains(&Effect::Paused) {
             runner.end_outage(name);
@@ -149,15 +149,15 @@ impl Agents {
         &self,
         runner: &CommandRunner,
         node: &AgentNode,
-        place: &Variables,
+        variables: &Variables,
     ) -> Result<(), String> {
-        let is_upgrade = place.upgraded().exists();
-        node.remote.select_start(self.start_command(place, is_upgrade)?, is_upgrade);
+        let is_upgrade = variables.upgraded().exists();
+        node.remote.select_start(self.start_command(variables, is_upgrade)?, is_upgrade);
 
         let is_first = !node.record.lock().has_run;
         let is_upgrade_due = std::mem::take(&mut node.record.lock().is_upgrade_due);
         if node.remote.effects().contains(&Effect::Down) {
-            self.undo(&place.own.node, Effect::Down).await?;
+            self.undo(&variables.own.node, Effect::Down).await?;
             // A retry must not hide what may have been a crash.
             if node.remote.take_stayed_down() {
                 return Err(
@@ -187,8 +187,8 @@ impl Agents {
         }
 
         // Check a spare's `pid` at its first start. Those of the founders were checked before the first fault.
-        if is_first && self.file.nodes[&place.own.node].is_spare {
-            self.check_identity(&place.own.node).await?;
+        if is_first && self.file.nodes[&variables.own.node].is_spare {
+            self.check_identity(&variables.own.node).await?;
         }
         Ok(())
     }
@@ -298,10 +298,12 @@ impl Agents {
         all
     }
 
-    fn start_command(&self, place: &Variables, is_upgrade: bool) -> Result<String, String> {
-        let node = &self.file.nodes[&place.own.node];
+    fn start_command(&self, variables: &Variables, is_upgrade: bool) -> Result<String, String> {
+        let node = &self.file.nodes[&variables.own.node];
         let template = if is_upgrade { node.upgrade.as_ref() } else { node.agent().map(|keys| &keys.start) };
-        place.fill(template.ok_or("the cluster file has no command for it")?).map_err(|e| format!("{e:#}"))
+        variables
+            .fill(template.ok_or("the cluster file has no command for it")?)
+            .map_err(|e| format!("{e:#}"))
     }
 
     pub(in crate::target::cluster) async fn pause(

@@ -34,32 +34,36 @@ impl CommandRunner {
     }
 
     /// The variables of a custom fault's commands.
-    fn custom_place(&self, name: &str, place: &Variables) -> Variables {
+    fn custom_variables(&self, name: &str, variables: &Variables) -> Variables {
         let seconds = self.durations.lock().get(name).map_or(1, |(seconds, _)| *seconds);
-        place.with_duration(seconds)
+        variables.with_duration(seconds)
     }
 
     /// Whether `proof` already succeeds before the fault begins, in which case it can verify neither the fault nor its
     /// heal. Testing that delays `begin`, so it is skipped if the fault has `still-active`.
-    pub(in crate::target::cluster) async fn proof_holds_before(&self, name: &str, place: &Variables) -> bool {
+    pub(in crate::target::cluster) async fn proof_holds_before(
+        &self,
+        name: &str,
+        variables: &Variables,
+    ) -> bool {
         let Some(fault) = self.file.faults.get(name) else { return false };
         if fault.still_active.is_some() || matches!(fault.proof, Condition::Log(_)) {
             return false;
         }
 
         // If a fault of the same name is active, `proof` holds because of it, so reuse the result from before that one.
-        let entry = self.custom_entry(name, &place.own.node);
+        let entry = self.custom_entry(name, &variables.own.node);
         let _turn = self.turn(&entry).await;
         if let Some(held) = self.journal.proof_held_before(&entry) {
             return held;
         }
 
         // Wait only briefly if the result would just add a note, and not decide how the heal is verified.
-        let end = self.custom_place(name, place).fill(&fault.end);
+        let end = self.custom_variables(name, variables).fill(&fault.end);
         let decides_heal = end.is_ok_and(|end| fault.heal_check(&end, false) == HealCheck::Proof);
         let limit = if decides_heal { self.prior_probe_limit(name) } else { PRIOR_PROBE_MIN };
 
-        let holds = timeout(limit, self.is_proven(name, place)).await.unwrap_or(false);
+        let holds = timeout(limit, self.is_proven(name, variables)).await.unwrap_or(false);
         if holds {
             self.early_proofs.lock().insert(name.to_owned());
         }
@@ -87,65 +91,72 @@ impl CommandRunner {
     pub(in crate::target::cluster) async fn begin_custom(
         &self,
         name: &str,
-        place: &Variables,
+        variables: &Variables,
         began: Instant,
         proof_held_before: bool,
     ) -> Result<(), String> {
         let fault = self.file.faults.get(name).ok_or("the cluster file has no such fault")?;
-        let place = self.custom_place(name, place);
-        let begin = render("begin", &place, &fault.begin)?;
-        let end = render("end", &place, &fault.end)?;
-        let entry = self.custom_entry(name, &place.own.node);
+        let variables = self.custom_variables(name, variables);
+        let begin = render("begin", &variables, &fault.begin)?;
+        let end = render("end", &variables, &fault.end)?;
+        let entry = self.custom_entry(name, &variables.own.node);
 
         let mut in_flight = self.turn(&entry).await;
         let proof_may_be_old = fault.heal_check(&end, proof_held_before) != HealCheck::Proof;
         in_flight.is_masked = proof_may_be_old || self.journal.command(&entry).is_some();
         self.journal.record(&entry, end, proof_held_before).map_err(|e| not_journaled(&e))?;
-        self.proof_offsets.lock().insert(entry, log_length(&place));
+        self.proof_offsets.lock().insert(entry, log_length(&variables));
 
-        let target = self.custom_target(name, &place.own.node);
+        let target = self.custom_target(name, &variables.own.node);
         self.interventions.begin(target, Action::CustomFault(name.to_owned()), began);
         self.send("begin", &begin, &mut in_flight.injection).await
     }
 
     /// Whether `proof` succeeds. A log probe ignores the lines before `begin`, which would prove every later fault.
-    pub(in crate::target::cluster) async fn is_proven(&self, name: &str, place: &Variables) -> bool {
+    pub(in crate::target::cluster) async fn is_proven(&self, name: &str, variables: &Variables) -> bool {
         let Some(fault) = self.file.faults.get(name) else { return false };
         let Condition::Log(text) = &fault.proof else {
-            return self.holds("proof", &self.custom_place(name, place), &fault.proof).await.is_ok();
+            return self.holds("proof", &self.custom_variables(name, variables), &fault.proof).await.is_ok();
         };
 
-        let offset = self.proof_offsets.lock().get(&self.custom_entry(name, &place.own.node)).copied();
-        offset.is_some_and(|offset| probe_log(place, text, offset).is_ok())
+        let offset = self.proof_offsets.lock().get(&self.custom_entry(name, &variables.own.node)).copied();
+        offset.is_some_and(|offset| probe_log(variables, text, offset).is_ok())
     }
 
-    pub(super) async fn heal_custom(&self, entry: &str, name: &str, place: &Variables) -> Result<(), String> {
+    pub(super) async fn heal_custom(
+        &self,
+        entry: &str,
+        name: &str,
+        variables: &Variables,
+    ) -> Result<(), String> {
         let mut in_flight = self.turn(entry).await;
         let Some(end) = self.journal.command(entry) else { return Ok(()) };
-        let place = &self.custom_place(name, place);
+        let variables = &self.custom_variables(name, variables);
         let fault = &self.file.faults[name];
 
-        in_flight.await_injection(|| self.is_proven(name, place)).await;
-        if let Err(reason) = self.run_end(entry, name, place, &end).await {
-            let has_changed = place.fill(&fault.end).is_ok_and(|current| current != end);
+        in_flight.await_injection(|| self.is_proven(name, variables)).await;
+        if let Err(reason) = self.run_end(entry, name, variables, &end).await {
+            let has_changed = variables.fill(&fault.end).is_ok_and(|current| current != end);
             return Err(if has_changed { format!("{reason} ({END_CHANGED})") } else { reason });
         }
 
-        let target = self.custom_target(name, &place.own.node);
+        let target = self.custom_target(name, &variables.own.node);
         self.interventions.end(target, &Action::CustomFault(name.to_owned()));
         self.close(entry)
     }
 
     /// Runs the journal's `end`, and verifies it as far as possible.
-    async fn run_end(&self, entry: &str, name: &str, place: &Variables, end: &str) -> Result<(), String> {
+    async fn run_end(&self, entry: &str, name: &str, variables: &Variables, end: &str) -> Result<(), String> {
         let fault = &self.file.faults[name];
         self.execute("end", end).await.map_err(|failure| failure.reason)?;
 
         match fault.heal_check(end, self.journal.proof_held_before(entry) == Some(true)) {
-            HealCheck::StillActive(probe) => self.refute("still-active", place, probe, FAULT_REMAINS).await?,
-            HealCheck::Proof => self.refute("proof", place, &fault.proof, PROOF_REMAINS).await?,
+            HealCheck::StillActive(probe) => {
+                self.refute("still-active", variables, probe, FAULT_REMAINS).await?
+            }
+            HealCheck::Proof => self.refute("proof", variables, &fault.proof, PROOF_REMAINS).await?,
             HealCheck::EndOnly => (),
-            HealCheck::Nothing => self.await_event(name, place).await,
+            HealCheck::Nothing => self.await_event(name, variables).await,
         }
         Ok(())
     }
@@ -154,11 +165,11 @@ impl CommandRunner {
     async fn refute(
         &self,
         key: &str,
-        place: &Variables,
+        variables: &Variables,
         probe: &Condition,
         otherwise: &str,
     ) -> Result<(), String> {
-        match self.holds(key, place, probe).await {
+        match self.holds(key, variables, probe).await {
             Ok(_) => Err(otherwise.to_owned()),
             Err(failure) if failure.kind == FailureKind::Negative => Ok(()),
             Err(failure) => Err(format!("`end` succeeded, but cannot be verified: {}", failure.reason)),
@@ -166,11 +177,11 @@ impl CommandRunner {
     }
 
     /// Waits up to `deadline` for a fault without a heal, such as a reboot, to pass, so that its time does not count as recovery.
-    async fn await_event(&self, name: &str, place: &Variables) {
+    async fn await_event(&self, name: &str, variables: &Variables) {
         let began = Instant::now();
         while began.elapsed() < self.file.deadline
-            && self.may_be_under_way(name, &place.own.node).await
-            && self.is_proven(name, place).await
+            && self.may_be_under_way(name, &variables.own.node).await
+            && self.is_proven(name, variables).await
         {
             sleep(LOOK_EVERY).await;
         }

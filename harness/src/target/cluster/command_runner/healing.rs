@@ -39,7 +39,7 @@ impl Heal for CommandRunner {
         match self.subject(entry) {
             Subject::Node(node) => self.heal_node(node).await,
             Subject::Upgrade(node) => self.roll_back_inherited(entry, node).await,
-            Subject::Custom(name, place) => self.heal_custom(entry, name, place).await,
+            Subject::Custom(name, variables) => self.heal_custom(entry, name, variables).await,
             Subject::Removed => {
                 let Some(command) = self.journal.command(entry) else { return Ok(()) };
                 self.execute("heal", &command).await.map_err(|failure| failure.reason)?;
@@ -51,7 +51,7 @@ impl Heal for CommandRunner {
 
 impl CommandRunner {
     fn subject(&self, entry: &str) -> Subject<'_> {
-        for (node, place) in &self.places {
+        for (node, variables) in &self.node_variables {
             if self.commands(node).is_ok() && Outage::ALL.iter().any(|outage| outage.entry(node) == entry) {
                 return Subject::Node(node);
             }
@@ -59,7 +59,7 @@ impl CommandRunner {
                 return Subject::Upgrade(node);
             }
             if let Some(name) = self.file.faults.keys().find(|name| self.custom_entry(name, node) == entry) {
-                return Subject::Custom(name, place);
+                return Subject::Custom(name, variables);
             }
         }
         Subject::Removed
@@ -113,7 +113,7 @@ impl CommandRunner {
     /// Whether this run made the upgrade. It then rolls it back as it made it, within `max-unavailable`, not by the
     /// journal's command.
     fn is_own_upgrade(&self, entry: &str) -> bool {
-        matches!(self.subject(entry), Subject::Upgrade(node) if self.places[node].upgraded().exists())
+        matches!(self.subject(entry), Subject::Upgrade(node) if self.node_variables[node].upgraded().exists())
     }
 
     async fn roll_back_inherited(&self, entry: &str, node: &str) -> Result<(), String> {
@@ -125,7 +125,7 @@ impl CommandRunner {
         self.send_rollback(entry, node, &command, &mut in_flight).await?;
         self.verify(node, &command, ProcessState::Running).await?;
         if let Some(ready) = &self.file.nodes[node].ready {
-            self.until_ready(&self.places[node], ready).await?;
+            self.until_ready(&self.node_variables[node], ready).await?;
         }
 
         self.close_outages(node)?;
@@ -133,14 +133,14 @@ impl CommandRunner {
     }
 
     /// Starts a node: for the first time, or after a fault.
-    pub(in crate::target::cluster) async fn start(&self, place: &Variables) -> Result<(), String> {
-        let node = place.own.node.as_str();
+    pub(in crate::target::cluster) async fn start(&self, variables: &Variables) -> Result<(), String> {
+        let node = variables.own.node.as_str();
         if !self.record(node).is_member {
-            return self.start_first(place).await;
+            return self.start_first(variables).await;
         }
 
         // An upgrade or a replacement changes the start command, so update the journal's.
-        let command = self.start_command(place)?;
+        let command = self.start_command(variables)?;
         for entry in [Outage::Kill.entry(node), Outage::Shutdown.entry(node)] {
             if self.journal.command(&entry).is_some_and(|recorded| recorded != command) {
                 self.journal.breaks(&entry, &command).map_err(|e| e.to_string())?;
@@ -246,7 +246,7 @@ impl CommandRunner {
     async fn restart(&self, node: &str, command: &str, in_flight: &mut InFlight) -> Result<(), String> {
         // An entry of an earlier run with other variables may mean another host than this run's probes reach.
         let is_of_this_run = self.record(node).is_member;
-        let is_same_node = is_of_this_run || self.start_command(&self.places[node])? == command;
+        let is_same_node = is_of_this_run || self.start_command(&self.node_variables[node])? == command;
         if is_same_node && self.is_surely_running(node).await {
             return Ok(());
         }
@@ -288,7 +288,7 @@ impl CommandRunner {
     /// The nodes that went down after their restart, although no active fault explains it. Each comes with the time, if known.
     pub(in crate::target::cluster) async fn crashed_after_restart(&self) -> Vec<(NodeName, Option<Instant>)> {
         let mut crashed = Vec::new();
-        for node in self.places.keys() {
+        for node in self.node_variables.keys() {
             let is_faulted = self.open_entry(node).is_some() || self.has_custom_fault(node);
             let should_run = self.record(node).was_restarted && !is_faulted;
             let crashed_at_start = self.record(node).crashed_at_start.take();

@@ -16,14 +16,16 @@ impl CommandRunner {
     /// Kills, stops or pauses a node, and verifies that.
     pub(in crate::target::cluster) async fn take_away(
         &self,
-        place: &Variables,
+        variables: &Variables,
         outage: Outage,
     ) -> Result<(), ClusterError> {
-        self.try_take_away(place, outage).await.map_err(|why| error(outage.action(), &place.own.node, &why))
+        self.try_take_away(variables, outage)
+            .await
+            .map_err(|why| error(outage.action(), &variables.own.node, &why))
     }
 
-    async fn try_take_away(&self, place: &Variables, outage: Outage) -> Result<(), String> {
-        let node = place.own.node.as_str();
+    async fn try_take_away(&self, variables: &Variables, outage: Outage) -> Result<(), String> {
+        let node = variables.own.node.as_str();
         let commands = self.commands(node)?;
         let (command, undo, wanted) = match outage {
             Outage::Kill => (Some(&commands.kill), Some(&commands.start), ProcessState::Dead),
@@ -31,8 +33,8 @@ impl CommandRunner {
             Outage::Pause => (commands.pause.as_ref(), commands.resume.as_ref(), ProcessState::Stopped),
         };
         let (command, undo) = command.zip(undo).ok_or("the cluster file has no command for it")?;
-        let command = render(outage.action(), place, command)?;
-        let undo = render(outage.action(), place, undo)?;
+        let command = render(outage.action(), variables, command)?;
+        let undo = render(outage.action(), variables, undo)?;
 
         let mut in_flight = self.turn(node).await;
         // A node that is already dead would look like evidence of the fault, and the heal would hide its crash.
@@ -45,7 +47,7 @@ impl CommandRunner {
         self.write_ahead(&outage.entry(node), &undo)?;
         self.send(outage.action(), &command, &mut in_flight.injection).await?;
         self.verify(node, &command, wanted).await?;
-        if commands.status.is_some() && self.responds(place).await {
+        if commands.status.is_some() && self.responds(variables).await {
             let action = outage.action();
             return Err(format!(
                 "its endpoint kept responding, so `{action}` and `status` probably miss the server"
@@ -57,8 +59,9 @@ impl CommandRunner {
     }
 
     /// Whether the node responds at an endpoint of its own.
-    async fn responds(&self, place: &Variables) -> bool {
-        let url = self.file.own_endpoint(&place.own.node).and_then(|endpoint| place.fill(endpoint).ok());
+    async fn responds(&self, variables: &Variables) -> bool {
+        let url =
+            self.file.own_endpoint(&variables.own.node).and_then(|endpoint| variables.fill(endpoint).ok());
         let Some(url) = url else { return false };
         self.transport.responds(&url).await
     }
@@ -70,11 +73,11 @@ impl CommandRunner {
     /// Counts the node as unavailable, unless that would exceed `max-unavailable`. Nodes that are down by themselves count too.
     pub(in crate::target::cluster) async fn reserve_outage(&self, node: &str) -> Result<(), String> {
         let most = self.file.max_unavailable;
-        if most >= self.places.len() || self.record(node).is_away {
+        if most >= self.node_variables.len() || self.record(node).is_away {
             return Ok(());
         }
 
-        let others: Vec<_> = self.places.keys().filter(|other| *other != node).collect();
+        let others: Vec<_> = self.node_variables.keys().filter(|other| *other != node).collect();
         let are_missing = join_all(others.iter().map(|other| self.is_missing(other))).await;
 
         // One lock for the count and the reservation, since faults begin concurrently.
@@ -110,7 +113,7 @@ impl CommandRunner {
         }
 
         match settings.ready.as_ref().filter(|_| self.record(node).is_starting) {
-            Some(ready) => self.holds("ready", &self.places[node], ready).await.is_err(),
+            Some(ready) => self.holds("ready", &self.node_variables[node], ready).await.is_err(),
             None => match self.observe(node).await {
                 Observation::Nothing => false,
                 seen => !seen.is_available(),

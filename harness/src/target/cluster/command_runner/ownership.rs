@@ -29,7 +29,8 @@ impl CommandRunner {
 
     /// Runs `set-up`, after noting which external nodes are already there.
     pub(in crate::target::cluster) async fn set_up(&self) -> Result<(), String> {
-        let Some((command, place)) = self.file.set_up.as_ref().zip(self.places.values().next()) else {
+        let Some((command, variables)) = self.file.set_up.as_ref().zip(self.node_variables.values().next())
+        else {
             self.note_existence(&[]).await;
             return Ok(());
         };
@@ -47,7 +48,7 @@ impl CommandRunner {
             }
         }
 
-        let outcome = self.run("set-up", place, command).await;
+        let outcome = self.run("set-up", variables, command).await;
 
         // Adopt the nodes only if all were down. In a live cluster, a supervisor may have started one meanwhile.
         let was_down = observations.iter().all(|(node, _)| self.record(node).origin == Origin::Unknown);
@@ -71,14 +72,14 @@ impl CommandRunner {
 
     /// Leaves the nodes that `set-up` started to `tear-down`, which may fail if they are already stopped.
     pub(in crate::target::cluster) fn leave_to_tear_down(&self) {
-        for node in self.places.keys().filter(|node| self.record(node).origin == Origin::SetUp) {
+        for node in self.node_variables.keys().filter(|node| self.record(node).origin == Origin::SetUp) {
             self.journal.forget_start(node);
         }
     }
 
-    pub(super) async fn start_first(&self, place: &Variables) -> Result<(), String> {
-        let node = place.own.node.as_str();
-        let command = self.start_command(place)?;
+    pub(super) async fn start_first(&self, variables: &Variables) -> Result<(), String> {
+        let node = variables.own.node.as_str();
+        let command = self.start_command(variables)?;
         let mut in_flight = self.turn(node).await;
 
         let seen = self.observe_untouched(node).await;
@@ -136,7 +137,7 @@ impl CommandRunner {
     /// skipped command.
     pub(in crate::target::cluster) fn spared(&self) -> Vec<String> {
         let mut notes = Vec::new();
-        for node in self.places.keys().filter(|node| self.record(node).origin == Origin::Doubtful) {
+        for node in self.node_variables.keys().filter(|node| self.record(node).origin == Origin::Doubtful) {
             let kill = self.kill_command(node).unwrap_or_default();
             notes.push(format!("skipped stopping {node}, because growler may not have started it: `{kill}`"));
         }
@@ -207,6 +208,6 @@ impl CommandRunner {
     }
 
     fn kill_command(&self, node: &str) -> Result<String, String> {
-        render("kill", &self.places[node], &self.commands(node)?.kill)
+        render("kill", &self.node_variables[node], &self.commands(node)?.kill)
     }
 }

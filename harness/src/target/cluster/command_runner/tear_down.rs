@@ -35,8 +35,8 @@ impl CommandRunner {
             return;
         }
 
-        let existence = match self.file.exists.clone().zip(self.places.values().next()) {
-            Some((command, place)) => self.probe_existence(place, &Condition::Command(command)).await,
+        let existence = match self.file.exists.clone().zip(self.node_variables.values().next()) {
+            Some((command, variables)) => self.probe_existence(variables, &Condition::Command(command)).await,
             None if observations.is_empty() => Existence::Absent,
             None => self.infer_existence(observations),
         };
@@ -64,9 +64,9 @@ impl CommandRunner {
         Existence::Absent
     }
 
-    async fn probe_existence(&self, place: &Variables, exists: &Condition) -> Existence {
+    async fn probe_existence(&self, variables: &Variables, exists: &Condition) -> Existence {
         for _ in 0..FIRST_OBSERVATIONS {
-            match self.holds("exists", place, exists).await {
+            match self.holds("exists", variables, exists).await {
                 Ok(_) => return Existence::Present("`exists` succeeded before set-up".to_owned()),
                 Err(failure) if failure.kind == FailureKind::Negative => tokio::time::sleep(LOOK_EVERY).await,
                 Err(failure) => {
@@ -78,9 +78,9 @@ impl CommandRunner {
     }
 
     pub(in crate::target::cluster) async fn tear_down(&self) -> Result<(), String> {
-        match self.file.tear_down.as_ref().zip(self.places.values().next()) {
-            Some((command, place)) if self.skipped_tear_down().is_none() => {
-                self.run("tear-down", place, command).await.map(drop)
+        match self.file.tear_down.as_ref().zip(self.node_variables.values().next()) {
+            Some((command, variables)) if self.skipped_tear_down().is_none() => {
+                self.run("tear-down", variables, command).await.map(drop)
             }
             _ => Ok(()),
         }
@@ -95,7 +95,7 @@ impl CommandRunner {
     }
 
     fn tear_down_command(&self) -> Option<String> {
-        Some(self.places.values().next()?.fill(self.file.tear_down.as_ref()?).unwrap_or_default())
+        Some(self.node_variables.values().next()?.fill(self.file.tear_down.as_ref()?).unwrap_or_default())
     }
 }
 

@@ -85,7 +85,8 @@ async fn a_log_line_proves_only_the_fault_that_it_follows() {
     let log = tempfile::NamedTempFile::new().unwrap();
     let file = with_fault("begin = 'cut n1', end = 'uncut n1', proof = { log = 'cut' }");
     let mut nodes = nodes(&file, &Hosts::new([Host::RUNNING; 3], 0, 0.0), Journal::default());
-    Arc::get_mut(&mut nodes).unwrap().places.get_mut("n1").unwrap().log = log.path().display().to_string();
+    Arc::get_mut(&mut nodes).unwrap().node_variables.get_mut("n1").unwrap().log =
+        log.path().display().to_string();
 
     for lines in ["cut\n", "cut\ncut\n"] {
         nodes.begin_on("f", "n1").await.unwrap();

@@ -59,7 +59,7 @@ impl CommandRunner {
     /// A node's `kill` and `start` as one command, for the journal.
     pub(super) fn rollback_command(&self, node: &str) -> Result<String, String> {
         let commands = self.commands(node)?;
-        render("upgrade", &self.places[node], &format!("({}); {}", commands.kill, commands.start))
+        render("upgrade", &self.node_variables[node], &format!("({}); {}", commands.kill, commands.start))
     }
 
     /// Runs a rollback. It begins with a kill, which must not hit the node that an earlier attempt is bringing back.
@@ -77,8 +77,8 @@ impl CommandRunner {
         // If the file still has these commands, run them separately, so that a pending start implies a finished kill.
         if self.rollback_command(node).is_ok_and(|current| current == command) {
             let commands = self.commands(node)?;
-            let kill = render("kill", &self.places[node], &commands.kill)?;
-            let start = render("start", &self.places[node], &commands.start)?;
+            let kill = render("kill", &self.node_variables[node], &commands.kill)?;
+            let start = render("start", &self.node_variables[node], &commands.start)?;
 
             return match self.execute("kill", &kill).await {
                 Err(failure) if failure.kind != FailureKind::Negative => Err(failure.reason),
