@@ -1,9 +1,9 @@
 //! Measures how many injected single faults the check detects in a history of registers.
 //!
-//! Faults are injected into a simulated store. It replays the linearization (the order that makes the history valid) up to some
-//! position, makes one mistake, and then responds correctly for its state until that converges with the recorded one
-//! ([`mutations`]). For example, losing the write in write 1, read 1 makes the read return null, which is detected. Losing
-//! the first write in write 1, write 2 changes no response.
+//! Faults are injected into a simulated store. It replays the linearization (the order that makes the history valid) up
+//! to some position, makes one mistake, and then responds correctly for its state until that converges with the
+//! recorded one ([`mutations`]). For example, losing the write in write 1, read 1 makes the read return null, which is
+//! detected. Losing the first write in write 1, write 2 changes no response.
 //!
 //! | kind | fault |
 //! |---|---|

@@ -5,8 +5,8 @@
 //! | `add` d | d was added, to `observed` if that is there | d may be added | nothing |
 //! | `read` | the sum was the value; null is 0 | nothing | nothing |
 //!
-//! Two shortcuts come before the general search: [`violation`] finds responses that are out of bounds, and [`linearization`]
-//! looks for a linearization of a counter that only grows.
+//! Two shortcuts come before the general search: [`violation`] finds responses that are out of bounds, and
+//! [`linearization`] looks for a linearization of a counter that only grows.
 //!
 //! # Tightening
 //!

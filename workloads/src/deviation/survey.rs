@@ -83,7 +83,8 @@ impl Survey {
         survey
     }
 
-    /// Whether a rule for all its equivalent calls may still hit another test in each run, because tests repeat its write on one item.
+    /// Whether a rule for all its equivalent calls may still hit another test in each run, because tests repeat its
+    /// write on one item.
     #[must_use]
     pub fn is_shared_write(&self, rule: &Rule) -> bool {
         rule.filter

@@ -4,10 +4,11 @@
 //!    fit both states (`indistinguishable`: a rejection without an old image). If a write erased the difference, that write
 //!    was `indeterminate` or blind (`next-write-is-blind`), since an old image would have differed.
 //! 2. Responses differ, and the check rejects the mutated history.
-//! 3. It would reject it if every indeterminate operation had the effect and the moment that the linearization gives it:
-//!    `indeterminate`.
-//! 4. Otherwise `concurrent`. The mutated history is always invalid in the linearization's order, since the two states differ from
-//!    the fault to the first changed response. So another order explains it, which needs overlapping operations.
+//! 3. It would reject it if every indeterminate operation had the effect and the moment that the linearization gives
+//!    it: `indeterminate`.
+//! 4. Otherwise `concurrent`. The mutated history is always invalid in the linearization's order, since the two states
+//!    differ from the fault to the first changed response. So another order explains it, which needs overlapping
+//!    operations.
 
 use super::super::general::{Answer, Job, Limits};
 use super::mutations::Mutation;
@@ -69,8 +70,8 @@ fn solve(subject: &Subject<'_, '_>, jobs: Vec<Job<RegisterOp>>) -> Answer {
     Problem::new(jobs, subject.whole.values).solve(subject.engine, LIMITS).answer
 }
 
-/// The mutated history with each indeterminate operation fixed: it takes effect at its moment in the linearization, or never.
-/// Moments are doubled, so that these fall between the others.
+/// The mutated history with each indeterminate operation fixed: it takes effect at its moment in the linearization, or
+/// never. Moments are doubled, so that these fall between the others.
 fn settled(subject: &Subject<'_, '_>, mutation: &Mutation, copy: &[Job<RegisterOp>]) -> Vec<Job<RegisterOp>> {
     let doubled = |moment: Moment| u32::from(moment) * 2;
     let mut at_moment = IdVec::from(vec![None; copy.len()]);

@@ -44,7 +44,8 @@ pub(super) struct Entry {
     pub(super) standing: Standing,
     /// The equivalent calls that have not had the effect.
     pub(super) left: Vec<u32>,
-    /// The equivalent calls that may not have had it. A test that fails skips its further calls, which shifts the later numbers.
+    /// The equivalent calls that may not have had it. A test that fails skips its further calls, which shifts the later
+    /// numbers.
     uncertain: Vec<u32>,
     reach: Reach,
     pub(super) passed: usize,

@@ -281,7 +281,8 @@ impl<'i, 's> Isolation<'i, 's> {
         Ok(())
     }
 
-    /// If the rules do not fail each time, the faulty call may have moved. They are then widened to its equivalent calls and its shape.
+    /// If the rules do not fail each time, the faulty call may have moved. They are then widened to its equivalent
+    /// calls and its shape.
     fn confirm(&mut self, rules: &[Rule]) -> Result<bool, Stop> {
         let schedule = &self.experiment.schedule;
         let for_equivalent_calls = rules.iter().map(|rule| schedule.for_equivalent_calls(rule)).collect();

@@ -404,7 +404,8 @@ fn a_listed_test_that_another_known_case_now_fails_is_new() {
     }
 }
 
-/// The oracle is the suite's own rule. Equivalent calls change their numbers when a test stops early, and one call can be spared.
+/// The oracle is the suite's own rule. Equivalent calls change their numbers when a test stops early, and one call can
+/// be spared.
 #[test]
 fn an_update_lists_every_failing_test_and_its_gate_passes() {
     for seed in 0..1_000 {
