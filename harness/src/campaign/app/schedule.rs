@@ -20,7 +20,7 @@ pub(super) use self::entry::{Outcome, SAMPLING_ROUNDS};
 
 use self::entry::{Entry, RETRIES_MAX};
 use super::batch::{Batch, RETRIES_TOLERATED};
-use super::gate::{Case, Gate, Standing, is_variant};
+use super::gate::{DeviationCase, Gate, Standing, is_variant};
 use super::run::Run;
 
 /// A rule is given up after so many runs that did not reach it. Others may have changed the program's path.
@@ -37,14 +37,14 @@ pub(super) struct Schedule<'s> {
     pub(super) survey: &'s Survey,
     entries: Vec<Entry>,
     /// The cases that have a finding.
-    set_aside: HashSet<Case>,
+    set_aside: HashSet<DeviationCase>,
     /// The most retries in a run.
     budget: usize,
     /// Whether a run has had too many.
     is_cautious: bool,
     /// Whether the baseline is being updated, so that known findings must be found again.
     is_update: bool,
-    /// The most twins in a run, for the shapes whose retries were too many.
+    /// The most equivalent calls in a run, for the shapes whose retries were too many.
     limits: HashMap<Arc<Shape>, usize>,
 }
 
@@ -61,9 +61,9 @@ impl<'s> Schedule<'s> {
         for target in targets {
             let rule = &target.rule;
             let standing = gate.standing(rule);
-            let is_new_case = cases.insert(Case::of(rule));
-            let is_new_call = calls.insert((Case::of(rule), rule.filter.clone()));
-            let is_new_effect = effects.insert((Case::of(rule), rule.effect));
+            let is_new_case = cases.insert(DeviationCase::of(rule));
+            let is_new_call = calls.insert((DeviationCase::of(rule), rule.filter.clone()));
+            let is_new_effect = effects.insert((DeviationCase::of(rule), rule.effect));
 
             let rank = (standing, !is_new_case, !is_new_call && !is_new_effect, rule.effect.is_transient());
             ranked.push((rank, Entry::new(target, standing)));
@@ -120,9 +120,10 @@ impl<'s> Schedule<'s> {
     }
 
     fn offer(&self, batch: &mut Batch, rule: Rule, entry: &Entry) {
-        // Until an overload shows otherwise, twins on different tables belong to different tests.
-        let twins = rule.numbers.len();
-        let weight = if self.is_cautious { twins } else { twins.min(entry.target.load) };
+        // Until an overload shows otherwise, equivalent calls on different tables belong to different tests.
+        let equivalent_calls = rule.numbers.len();
+        let weight =
+            if self.is_cautious { equivalent_calls } else { equivalent_calls.min(entry.target.load) };
         batch.offer(rule, &entry.target, weight, self.budget);
     }
 
@@ -145,10 +146,10 @@ impl<'s> Schedule<'s> {
         has_others && self.entry(rule).is_some_and(|entry| entry.has_spared(rule, run))
     }
 
-    /// Notes which rules a run had for all their twins. Call it for every run, whatever its result.
+    /// Notes which rules a run had for all their equivalent calls. Call it for every run, whatever its result.
     pub(super) fn observe(&mut self, run: &Run) {
         for entry in &mut self.entries {
-            if run.journal.twins.contains_key(&entry.target.rule) {
+            if run.journal.equivalent_calls.contains_key(&entry.target.rule) {
                 entry.observe(run);
             }
         }
@@ -201,7 +202,7 @@ impl<'s> Schedule<'s> {
 
         let target = Target {
             possible: rule.numbers.clone(),
-            twins: rule.numbers.last().copied().unwrap_or(0),
+            equivalent_calls: rule.numbers.last().copied().unwrap_or(0),
             load: rule.numbers.len(),
             written: Vec::new(),
             is_regular: false,
@@ -210,15 +211,15 @@ impl<'s> Schedule<'s> {
         self.entries.push(Entry::new(target, standing));
     }
 
-    /// The rule for all twins of this one's calls.
-    pub(super) fn for_twins(&self, rule: &Rule) -> Rule {
+    /// The rule for all calls that are equivalent to this one's.
+    pub(super) fn for_equivalent_calls(&self, rule: &Rule) -> Rule {
         self.entry(rule).map_or(rule, |entry| &entry.target.rule).clone()
     }
 
     /// The rule for all calls of its shape, if any of them may have its effect.
     pub(super) fn for_shape(&self, rule: &Rule) -> Rule {
         if rule.effect.is_blanket() || matches!(rule.effect, Effect::Rollover | Effect::Conflict) {
-            return self.for_twins(rule);
+            return self.for_equivalent_calls(rule);
         }
 
         let calls = self.survey.calls.get(&rule.shape).copied().unwrap_or(1);
@@ -239,34 +240,34 @@ impl<'s> Schedule<'s> {
         std::mem::replace(&mut self.budget, lower) > lower
     }
 
-    /// Lets at most so many twins of a shape deviate in a run. Returns whether that is fewer than before.
-    pub(super) fn lower_limit(&mut self, shape: &Arc<Shape>, twins: usize) -> bool {
+    /// Lets at most so many equivalent calls of a shape deviate in a run. Returns whether that is fewer than before.
+    pub(super) fn lower_limit(&mut self, shape: &Arc<Shape>, equivalent_calls: usize) -> bool {
         let limit = self.limits.entry(Arc::clone(shape)).or_insert(usize::MAX);
         let before = *limit;
-        *limit = before.min(twins.max(RETRIES_TOLERATED));
+        *limit = before.min(equivalent_calls.max(RETRIES_TOLERATED));
         *limit < before
     }
 
     /// The fewest complete rounds of any calls that are sampled, and their case.
-    pub(super) fn least_sampled(&self) -> Option<(usize, &Case)> {
+    pub(super) fn least_sampled(&self) -> Option<(usize, &DeviationCase)> {
         let sampled =
             self.entries.iter().filter(|entry| entry.rounds > 0 && !self.set_aside.contains(&entry.case));
         sampled.map(|entry| (entry.rounds + usize::from(entry.left.is_empty()), &entry.case)).min()
     }
 
     /// Tries no further rule of this case.
-    pub(super) fn set_aside(&mut self, case: Case) {
+    pub(super) fn set_aside(&mut self, case: DeviationCase) {
         self.set_aside.insert(case);
     }
 
-    pub(super) fn restore(&mut self, case: &Case) {
+    pub(super) fn restore(&mut self, case: &DeviationCase) {
         self.set_aside.remove(case);
     }
 
     /// Makes the other rules of a finding's case a gap until they are tried. Its variants will fail too, so they go last,
     /// where they hide no other failure.
     pub(super) fn require_rest(&mut self, blamed: &Rule) {
-        let case = Case::of(blamed);
+        let case = DeviationCase::of(blamed);
         for entry in self.entries.iter_mut().filter(|entry| entry.case == case) {
             entry.is_required = true;
             if is_variant(&entry.target.rule, blamed) {
@@ -276,7 +277,7 @@ impl<'s> Schedule<'s> {
     }
 
     /// Whether all of its rules have been tried, and none has failed.
-    pub(super) fn has_passed(&self, case: &Case) -> bool {
+    pub(super) fn has_passed(&self, case: &DeviationCase) -> bool {
         let mut entries = self.entries.iter().filter(|entry| entry.case == *case).peekable();
         entries.peek().is_some()
             && !self.set_aside.contains(case)
@@ -292,7 +293,7 @@ impl<'s> Schedule<'s> {
 
     /// The untested cases that could have a new finding.
     pub(super) fn gaps(&self) -> Gaps {
-        let mut cases: BTreeMap<&Case, Vec<&Entry>> = BTreeMap::new();
+        let mut cases: BTreeMap<&DeviationCase, Vec<&Entry>> = BTreeMap::new();
         let untested = self.untested().filter(|entry| entry.standing <= Standing::KnownByTests);
         let unfinished = self.waiting().filter(|entry| entry.may_fail_unlisted_test());
         for entry in untested.chain(unfinished) {
@@ -371,11 +372,11 @@ impl<'s> Schedule<'s> {
 /// The cases without a result.
 #[derive(Debug, Default)]
 pub(super) struct Gaps {
-    pub(super) untried: Vec<Case>,
+    pub(super) untried: Vec<DeviationCase>,
     /// About how many more runs would try those.
     pub(super) runs: usize,
     /// Their requests did not come again.
-    pub(super) unreached: Vec<Case>,
+    pub(super) unreached: Vec<DeviationCase>,
     /// They depend on timing or on random data: both clean runs had the shape, but only one allowed the kind.
-    pub(super) irregular: Vec<Case>,
+    pub(super) irregular: Vec<DeviationCase>,
 }

@@ -9,7 +9,7 @@ use growler_checker::internal::facts::dynamodb::{CallFacts, CallRule};
 use serde::Serialize;
 use serde_json::Value;
 
-use super::pages::{Item, Page, Pages, Place, is_paged};
+use super::pages::{Item, ItemPosition, Page, Pages, is_paged};
 use crate::narrative::returned;
 use crate::report::diagram::Subject;
 use crate::report::diagram::table::{Link, Summary, api, delay, find, json, list, text};
@@ -30,11 +30,11 @@ pub(super) struct Evidence {
 pub(super) struct Violation {
     pub(super) summary: Summary,
     /// Returned items, each with a label.
-    pub(super) items: Vec<(Place, &'static str)>,
+    pub(super) items: Vec<(ItemPosition, &'static str)>,
     /// The marked members of requests and responses, each as a page's index and a name such as `Limit`.
     pub(super) members: Vec<(usize, &'static str)>,
     /// The key of a skipped item, and its place if the history shows one.
-    pub(super) skipped: Option<(String, Option<Place>)>,
+    pub(super) skipped: Option<(String, Option<ItemPosition>)>,
     pub(super) evidence: Vec<Evidence>,
 }
 
@@ -51,11 +51,11 @@ pub(super) type Located<'a> = (&'a Operation<'a>, Pages, Violation);
 fn marked<'a>(
     subject: Subject<'a>,
     read: Op,
-    violation: &dyn Fn(Case<'_>) -> Option<Violation>,
+    violation: &dyn Fn(PageFinding<'_>) -> Option<Violation>,
 ) -> Option<Located<'a>> {
     let read = find(subject, read).filter(|read| is_paged(read))?;
     let pages = Pages::of(read, subject.contents.operations)?;
-    let violation = violation(Case { subject, read, pages: &pages })?;
+    let violation = violation(PageFinding { subject, read, pages: &pages })?;
     Some((read, pages, violation))
 }
 
@@ -83,13 +83,13 @@ pub(super) fn of_diagnosis(subject: Subject<'_>) -> Option<Located<'_>> {
 
 /// A finding and its read.
 #[derive(Clone, Copy)]
-struct Case<'a> {
+struct PageFinding<'a> {
     subject: Subject<'a>,
     read: &'a Operation<'a>,
     pages: &'a Pages,
 }
 
-impl Case<'_> {
+impl PageFinding<'_> {
     /// Describes the violation of `rule` by the call at index `call` of the operation's calls.
     fn broken(&self, rule: &PageRule, call: usize) -> Option<Violation> {
         let (at, page) = self.pages.of_call(call)?;
@@ -150,7 +150,7 @@ impl Case<'_> {
     }
 
     /// The key of the item at a place.
-    fn name(&self, (at, slot): Place) -> Option<String> {
+    fn name(&self, (at, slot): ItemPosition) -> Option<String> {
         Some(text(&self.pages.list.get(at)?.items.get(slot)?.key))
     }
 
@@ -203,7 +203,7 @@ impl Case<'_> {
         Some(Violation { skipped: Some((name, place)), evidence, ..violation })
     }
 
-    fn repeated(&self, first: Place, again: Place) -> Option<Violation> {
+    fn repeated(&self, first: ItemPosition, again: ItemPosition) -> Option<Violation> {
         let (name, [one, other]) =
             (self.name(again)?, [first, again].map(|(at, _)| self.pages.list[at].name()));
         let violation = Violation::new(
@@ -218,7 +218,7 @@ impl Case<'_> {
         Some(Violation { items: vec![(first, "first"), (again, "again")], ..violation })
     }
 
-    fn unwanted(&self, place: Place, predicate: &str, label: &'static str) -> Option<Violation> {
+    fn unwanted(&self, place: ItemPosition, predicate: &str, label: &'static str) -> Option<Violation> {
         let name = self.name(place)?;
         let violation = Violation::new(
             format!("{} returned item {name}, which {predicate}", api(self.read)),
