@@ -18,7 +18,7 @@ impl Run {
         &mut self,
         system: &System,
         nemesis: super::nemesis::NemesisTask,
-        monitor: JoinHandle<()>,
+        monitor: &mut JoinHandle<()>,
     ) {
         let mut errors = Vec::new();
         match nemesis.await {

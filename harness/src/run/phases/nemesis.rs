@@ -1,5 +1,6 @@
 //! Starts a run's nemesis, and decides when a main phase without `--time` is over.
 
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
@@ -11,7 +12,7 @@ use growler_nemesis::{Nemesis, NemesisReport, Plan};
 use growler_results::internal::nodes::{NodeEvent, Round};
 use tokio::task::JoinHandle;
 
-use super::{LOOK_EVERY, Scene};
+use super::{EndReason, LOOK_EVERY, Scene};
 use crate::run::Run;
 use crate::run::control::Control;
 use crate::run::faults::host::Host;
@@ -52,15 +53,15 @@ impl Run {
         }
     }
 
-    /// Lets the load run until `planned_end`, or without `--time` until it has tested enough. False if the run must end early.
-    pub(super) async fn main_phase(
+    /// Lets the load run until `planned_end`, or without `--time` until it has tested enough.
+    pub(super) async fn until_main_end(
         &mut self,
         planned_end: Duration,
         nemesis: &NemesisTask,
         scene: &Scene<'_>,
         load: &Load,
         control: &Control,
-    ) -> bool {
+    ) -> ControlFlow<EndReason> {
         if self.spec.ends_with_cases() {
             return self.until(Duration::MAX, scene, load, control).await;
         }
@@ -76,15 +77,15 @@ impl Run {
         };
 
         loop {
-            let going = self.until(self.clock.elapsed() + LOOK_EVERY, scene, load, control).await;
+            let flow = self.until(self.clock.elapsed() + LOOK_EVERY, scene, load, control).await;
             let now = self.clock.elapsed();
-            let is_cut = !going || self.test.timings.stopped_early.is_some() || load.is_exhausted();
+            let is_cut = flow.is_break() || self.test.timings.stopped_early.is_some() || load.is_exhausted();
             // The built-in scenarios themselves continue until the minimums are met, or cannot be.
             let is_decided = matches!(self.spec.faults.scenarios, Some(Scenarios::BuiltIn));
             let is_enough =
                 now >= earliest && nemesis.is_finished() && (is_decided || !load.lacks_minimums());
             if is_cut || is_enough || now >= latest {
-                return going;
+                return flow;
             }
         }
     }

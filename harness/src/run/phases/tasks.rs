@@ -1,0 +1,235 @@
+//! Starts the load, and the tasks that run beside it through all phases.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::time::Duration;
+
+use anyhow::Context;
+use futures_util::future::join_all;
+use growler_nemesis::Nemesis;
+use growler_workloads::workload::{Executor, Mode as ReadMode};
+use tokio::sync::watch;
+use tokio::task::{JoinHandle, JoinSet};
+
+use super::Scene;
+use crate::clock::nanoseconds;
+use crate::run::control::Control;
+use crate::run::fail_fast::{self, Watching};
+use crate::run::faults::host::Host;
+use crate::run::faults::maintenance::MaintenanceControl;
+use crate::run::load::burst::{self, Bursts};
+use crate::run::load::process_ids::Processes;
+use crate::run::load::surge::{self, Surges};
+use crate::run::load::{Crowd, Load, Member, Purpose, followers, members, noise, readers, recording};
+use crate::run::recording::marks::Marks;
+use crate::run::{Run, faults};
+use crate::spec::TestSpec;
+
+/// The tasks of a run under load, and the handles that steer them.
+///
+/// Fields are dropped in this order, so the workers are aborted before their load and its control are dropped.
+pub(super) struct Tasks {
+    /// Measures the recovery after each heal.
+    pub(super) recovery_probes: JoinHandle<()>,
+    /// Shows the progress.
+    pub(super) display: JoinHandle<()>,
+    /// Tells the display when the current phase will end, if that is known.
+    pub(super) phase_end: watch::Sender<Option<Duration>>,
+    /// Listens for `growler mark`. The run continues if its socket could not be opened.
+    pub(super) marks: std::io::Result<Marks>,
+    /// The clients, including the extra ones.
+    pub(super) workers: JoinSet<()>,
+    /// Tasks that nothing waits for. Dropping the set aborts them.
+    pub(super) background: JoinSet<()>,
+    /// What the workers share.
+    pub(super) load: Arc<Load>,
+    /// Pauses and stops the workers and the nemesis.
+    pub(super) control: Control,
+}
+
+/// What the main phase will start. It is prepared before the warm-up, because extra clients and probes follow its faults.
+pub(super) struct MainPlan {
+    /// When the warm-up ends, on the run's clock.
+    pub(super) start: Duration,
+    /// The planned end. A run without `--time` may end at another time.
+    pub(super) end: Duration,
+    pub(super) nemesis: Nemesis,
+    /// What scenarios see of the run, if it has any.
+    pub(super) host: Option<Host>,
+    /// The next free index in the plan of faults, which scenarios and `growler mark` both add to.
+    pub(super) next_index: Arc<AtomicUsize>,
+    pub(super) maintenance: Arc<MaintenanceControl>,
+}
+
+impl Run {
+    /// Starts the clients and the tasks that watch them, and plans the faults. No fault is injected yet.
+    pub(super) async fn start_load(&mut self, scene: &Scene<'_>) -> anyhow::Result<(Tasks, MainPlan)> {
+        let readers = open_readers(&self.spec, scene).await?;
+        let watching = Watching::of(&self.spec, || scene.driver.checks(&self.spec.promise));
+        self.say_limit_of_fail_fast();
+        let control = Control::new(self.interrupt.clone(), watching).context("cannot start a thread")?;
+        let load = Arc::new(self.new_load(scene, &control));
+
+        // The load learns which nodes to avoid before the workers send their first requests.
+        let following = members::follow(&load, &scene.probes.roster, &scene.probes.nodes);
+        let mut background = JoinSet::new();
+        self.follow_watch(&load, &control, &mut background);
+        let mut workers = start_workers(&load, scene, self.spec.load.concurrency)?;
+
+        // Plan the timed faults, and start the extra clients that react to them.
+        let start = self.clock.elapsed() + self.spec.load.warm_up;
+        let end = start + self.spec.load.time - self.spec.load.warm_up;
+        let plan = faults::timed(&self.spec, &*scene.system.cluster(), nanoseconds(start))?;
+        let next_index = Arc::new(AtomicUsize::new(plan.faults.len()));
+        let marks =
+            Marks::listen(self.folder.path(), self.recorder.clone(), self.clock, Arc::clone(&next_index));
+        let (bursts, surges) =
+            self.start_extra_clients(&load, scene, [start, end], readers, &mut workers, &mut background)?;
+        // A late surge prolongs the load, so that the recovery from it can be measured.
+        let end = surge::load_end(&self.spec, &plan, end);
+        let host = Host::of(self, &load, &bursts, &scene.probes.catch_up_time, start);
+        let maintenance = host.as_ref().map(Host::maintenance).unwrap_or_default();
+        let nemesis = self.new_nemesis(plan, scene).observed_by(bursts).controlling(surges);
+        let in_force = nemesis.in_force();
+
+        // Start the progress display and the recovery probes.
+        let (phase_end, shown_end) = watch::channel(Some(start));
+        let client_links = scene.system.is_foreign() && !self.spec.target.capabilities().peer_links;
+        let display =
+            self.progress.follow(Arc::clone(&load), self.clock, shown_end, in_force.clone(), client_links);
+        let recovery_probes =
+            tokio::spawn(scene.probes.clone().monitor(in_force, control.early_end().clone()));
+
+        // The cluster file's `halt-when` interrupts the run.
+        if let Some(reason) = scene.system.halting() {
+            let interrupt = self.interrupt.clone();
+            background.spawn(async move { interrupt.halt(reason.await) });
+        }
+        background.spawn(following);
+
+        let tasks = Tasks { recovery_probes, display, phase_end, marks, workers, background, load, control };
+        Ok((tasks, MainPlan { start, end, nemesis, host, next_index, maintenance }))
+    }
+
+    /// Prints which violations `--fail-fast` cannot detect. A watch prints that once, not in each window.
+    fn say_limit_of_fail_fast(&self) {
+        if self.spec.fail_fast
+            && self.window.is_none()
+            && let Some(limit) = fail_fast::limit(&self.spec)
+        {
+            self.progress.say(&format!("--fail-fast: {limit}"));
+        }
+    }
+
+    /// The number of the first read-only client, and the step between a client's sessions, where the run has those.
+    pub(super) fn numbering(&self, scene: &Scene<'_>) -> (Option<u64>, Option<u64>) {
+        let extra = burst::Settings::of(&self.spec);
+        let clients = self.spec.load.concurrency + 1 + extra.all(scene.probes.nodes.len());
+        let first_reader = (extra.readers > 0).then_some((clients - extra.readers) as u64);
+        (first_reader, scene.driver.has_sessions().then(|| recording::session_step(clients as u64)))
+    }
+
+    fn new_load(&self, scene: &Scene<'_>, control: &Control) -> Load {
+        let seed = self.spec.seeds.stream("arrivals");
+        let load = Load::new(
+            scene.driver.generator(),
+            self.recorder.clone(),
+            self.clock,
+            scene.system.nodes(),
+            self.spec.load.concurrency,
+            self.spec.load.rate.map(|rate| (rate, seed)),
+            control.mode(),
+        );
+        load.require(self.minimums(scene));
+        load.confine(self.spec.target.regions());
+        if ReadMode::of(&self.spec.promise) == ReadMode::Strong && self.spec.custom_model().is_none() {
+            load.repeat_stale_finals(&scene.before);
+        }
+        let feed = control.feed();
+        if let Some(feed) = &feed {
+            scene.before.iter().for_each(|event| feed.send(event.clone()));
+        }
+        let load = load
+            .along(scene.system.route(&self.spec), self.spec.custom_model().map(|model| model.reads))
+            .noting_stalls(scene.probes.stalls.clone())
+            .watched_by(feed)
+            .numbering_sessions(self.numbering(scene).1);
+        if self.spec.client.is_some() { load } else { load.logging_to(self.exchanges.clone()) }
+    }
+
+    /// Adds the readers, and the idle clients of bursts and surges, to `workers`. A task of `tasks` schedules any noise.
+    fn start_extra_clients(
+        &mut self,
+        load: &Arc<Load>,
+        scene: &Scene<'_>,
+        main: [Duration; 2],
+        reading: Vec<Box<dyn Executor>>,
+        workers: &mut JoinSet<()>,
+        tasks: &mut JoinSet<()>,
+    ) -> anyhow::Result<(Arc<Bursts>, Arc<Surges>)> {
+        let spec = &self.spec;
+        let nodes = load.nodes().len();
+        let settings = burst::Settings::of(spec);
+        let bursts = Bursts::start(load, settings, &scene.before, workers, |node| {
+            if spec.is_leader_only() { scene.driver.reader(node) } else { scene.driver.executor(node) }
+        })?;
+
+        // Extra clients are numbered in this order: bursts, witnesses, surges, noise, readers, followers.
+        let first_surging = nodes * settings.per_node();
+        let all = settings.all(nodes);
+        let member = |extra: usize, executor| -> Member {
+            let processes = Processes::of_extra(extra as u64, all as u64, load.concurrency(), &scene.before);
+            (load.concurrency() + 1 + extra as u64, processes, executor)
+        };
+
+        let first_reader = all - settings.readers;
+        let reading = (first_reader..).zip(reading).map(|(extra, executor)| member(extra, executor));
+        let mut reading: Vec<_> = reading.collect();
+        followers::start(load, reading.split_off(readers::clients(spec)), workers);
+        readers::start(load, spec.seeds.stream("readers"), reading, workers);
+
+        let mut surging = Vec::new();
+        for extra in first_surging..first_reader {
+            surging.push(member(extra, scene.driver.executor(extra % nodes)?));
+        }
+
+        let noisy = surging.split_off(surge::clients(spec));
+        if !noisy.is_empty() {
+            let crowd = Crowd::start(load, Purpose::Noise, spec.seeds.stream("noise"), noisy, workers);
+            tasks.spawn(noise::schedule(
+                crowd,
+                self.clock,
+                main,
+                self.test.neighbours.get_or_insert_default(),
+            ));
+        }
+
+        let crowd = Crowd::start(load, Purpose::Surge, spec.seeds.stream("surges"), surging, workers);
+        Ok((bursts, Arc::new(Surges { load: Arc::clone(load), crowd, rate: spec.load.rate })))
+    }
+}
+
+/// Opens the executors of readers and followers. If they have work, they start now, or a slow client would miss the first fault.
+async fn open_readers(spec: &TestSpec, scene: &Scene<'_>) -> anyhow::Result<Vec<Box<dyn Executor>>> {
+    let all =
+        (0..readers::clients(spec)).chain(0..followers::clients(spec)).map(|node| scene.driver.reader(node));
+    let all = all.collect::<anyhow::Result<Vec<_>>>()?;
+    if spec.is_leader_only() || scene.driver.functions().into_iter().any(readers::may_read) {
+        let absent = members::absent(&scene.probes.roster, &scene.probes.nodes);
+        let present = all.iter().filter(|reader| !absent.contains(&reader.home()));
+        join_all(present.map(Executor::prepare)).await;
+    }
+    Ok(all)
+}
+
+/// Starts the workers, and assigns their home nodes round-robin among the current members.
+fn start_workers(load: &Arc<Load>, scene: &Scene<'_>, concurrency: usize) -> anyhow::Result<JoinSet<()>> {
+    let homes = members::present(&scene.probes.roster, &scene.probes.nodes);
+    let mut workers = JoinSet::new();
+    for client in 0..concurrency {
+        let load = Arc::clone(load);
+        let executor = scene.driver.executor(homes[client % homes.len()])?;
+        workers.spawn(async move { load.work(client as u64, executor).await });
+    }
+    Ok(workers)
+}
