@@ -4,6 +4,7 @@
 //! them is written by hand. `WRITE_REFERENCE=1` rewrites the text between them.
 
 mod catalogues;
+mod glossary;
 mod markdown;
 mod options;
 
