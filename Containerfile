@@ -3,7 +3,7 @@ FROM docker.io/library/rust:1.95-bookworm AS build
 WORKDIR /source
 COPY . .
 RUN cargo build --release --locked --package growler
-RUN tools/releases/notices.py "$(rustc --print host-tuple)" /notices
+RUN tools/release/notices.py "$(rustc --print host-tuple)" /notices
 
 # Growler gets a role's credentials from the AWS CLI. That of bookworm is too old for EKS Pod Identity.
 # Cluster files reach their hosts with ssh.

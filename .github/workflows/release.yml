@@ -28,7 +28,7 @@ jobs:
             exit 1
           fi
       - run: cargo install cargo-public-api --version 0.52.0 --locked
-      - run: tools/releases/api.py
+      - run: tools/release/api.py
       - run: cargo package --workspace --locked
 
   released-files:
@@ -41,7 +41,7 @@ jobs:
       - run: sudo sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0
       - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends etcd-server etcd-client
       - run: cargo build --release --locked --package growler
-      - run: tools/releases/user_files.py target/release/growler
+      - run: tools/release/user_files.py target/release/growler
 
   package:
     needs: [verify, released-files]

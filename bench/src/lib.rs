@@ -4,7 +4,7 @@
 //! `benches/worker_loop.rs` and `benches/recorder.rs` measure the harness's own cost,
 //! `benches/linearizability.rs` and `benches/convergence*.rs` the checker: their tables are in
 //! `bench/README.md`. The programs `histories` and `linearize` are for comparisons with other checkers
-//! (`tools/peers`).
+//! (`tools/measure/peers`).
 
 /// The one that the program uses.
 #[global_allocator]

@@ -1,6 +1,6 @@
 //! Operations as a checker is given them: parsed, values interned, times left out but for their order.
 //!
-//! And a plain text of them, in which histories are handed to other programs (`tools/peers`) and to
+//! And a plain text of them, in which histories are handed to other programs (`tools/measure/peers`) and to
 //! the processes whose memory is measured. The first line is a head, each other line an operation, in order
 //! of invocation:
 //!

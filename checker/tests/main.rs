@@ -21,7 +21,7 @@ mod models;
 mod mutations;
 mod objects;
 mod oracle;
-#[path = "../../tools/test-support/oracle_scale.rs"]
+#[path = "../../tools/support/test-modules/oracle_scale.rs"]
 mod oracle_scale;
 mod provenance;
 mod queue_faults;

@@ -1,6 +1,6 @@
 //! The list of mutations is up to date: every rule that it breaks is still there, once.
 //!
-//! Whether breaking them is noticed takes longer: `tools/mutations/run.sh`.
+//! Whether breaking them is noticed takes longer: `tools/measure/mutations/run.sh`.
 
 #[path = "../examples/mutations/rules.rs"]
 mod rules;

@@ -37,7 +37,7 @@ fn the_tests_enable_no_feature_that_the_binary_lacks() {
         let (package, _) = rebuilt.split_once('[').unwrap();
         let needed = Vec::from_iter(of_tests.iter().filter(|line| line.starts_with(package)));
         panic!(
-            "the binary has {rebuilt}, and the tests have {needed:?}: add the features to tools/shared-features"
+            "the binary has {rebuilt}, and the tests have {needed:?}: add the features to tools/support/shared-features"
         );
     }
 }

@@ -1,6 +1,6 @@
 //! Compatibility with every release: its command line still works, and what it stored still opens.
 //!
-//! `tools/releases/fixtures.py` records the fixtures with a release's own binary. Never edit them to make a test pass.
+//! `tools/release/fixtures.py` records the fixtures with a release's own binary. Never edit them to make a test pass.
 
 mod application;
 mod archive;

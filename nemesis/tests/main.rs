@@ -9,11 +9,11 @@ mod leader_pauses;
 mod nemesis;
 mod partition_evidence;
 mod plans;
-#[path = "../../tools/test-support/ports.rs"]
+#[path = "../../tools/support/test-modules/ports.rs"]
 mod ports;
 mod processes;
 mod proxy_network;
-#[path = "../../tools/test-support/skip.rs"]
+#[path = "../../tools/support/test-modules/skip.rs"]
 mod skip;
 mod skip_reports;
 mod targets;

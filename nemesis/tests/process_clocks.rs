@@ -4,7 +4,7 @@
 #![cfg(all(target_os = "linux", target_arch = "x86_64"))]
 #![allow(clippy::unwrap_used, reason = "tests, and helpers of tests")]
 
-#[path = "../../tools/test-support/skip.rs"]
+#[path = "../../tools/support/test-modules/skip.rs"]
 mod skip;
 
 use std::net::TcpListener;

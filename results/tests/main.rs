@@ -19,7 +19,7 @@ mod left_out;
 mod long_histories;
 mod maelstrom;
 mod objectives;
-#[path = "../../tools/test-support/oracle_scale.rs"]
+#[path = "../../tools/support/test-modules/oracle_scale.rs"]
 mod oracle_scale;
 mod parsers;
 mod perfetto;

@@ -5,7 +5,7 @@
 //! its next request when the last one was answered. Prints a table: the processor time of the processes `PID` for an
 //! operation (the least of all rounds: these machines are shared), the highest rate, and the median and the 99th percentile
 //! of that round. After that, requests come at half of that rate whether or not earlier ones have their answer, and the 99th
-//! percentile counts from when each was due, over as many rounds together. `tools/measure/run.sh` starts the servers.
+//! percentile counts from when each was due, over as many rounds together. `tools/measure/resources/run.sh` starts the servers.
 //! `ONLY='PutItem;GetItem, strong'` measures the operations with these names.
 
 use std::io::Write;

@@ -2,5 +2,5 @@
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 mod clients;
-#[path = "../../tools/test-support/ports.rs"]
+#[path = "../../tools/support/test-modules/ports.rs"]
 mod ports;

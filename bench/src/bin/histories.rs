@@ -1,5 +1,5 @@
 //! Writes a simulated history (or one of etcd's logs) for benchmarks: as plain operations for
-//! `tools/peers`, or as the JSON lines of a run's `history.jsonl`.
+//! `tools/measure/peers`, or as the JSON lines of a run's `history.jsonl`.
 
 use std::fs::{self, File};
 use std::io::{BufWriter, Write};

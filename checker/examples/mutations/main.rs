@@ -1,6 +1,6 @@
 //! Breaks each rule of the checker in turn, and sees whether the comparison with the oracle notices.
 //!
-//! `tools/mutations/run.sh`, or `cargo run -p growler-checker --example mutations`
+//! `tools/measure/mutations/run.sh`, or `cargo run -p growler-checker --example mutations`
 //!
 //! A test that cannot fail is no test, and neither is a fuzzer that would pass a broken checker. So the
 //! checker is copied, one rule of it is broken as [`rules`] says, and `fuzz` and then `exhaustive` are run on
@@ -139,7 +139,7 @@ const ISOLATION: &str = "isolation::";
 const INCLUDED: [&str; 3] = [
     "bench/src/simulation_replicas.rs",
     "docs/guides/generated-requests.md",
-    "tools/test-support/oracle_scale.rs",
+    "tools/support/test-modules/oracle_scale.rs",
 ];
 
 fn copy_file(from: &Path, to: &Path) -> std::io::Result<()> {

@@ -26,7 +26,7 @@ pub(crate) struct Rule {
 }
 
 /// The file that holds the list, from the root of the workspace.
-pub(crate) const LIST: &str = "tools/mutations/rules.txt";
+pub(crate) const LIST: &str = "tools/measure/mutations/rules.txt";
 
 /// The root of the workspace.
 pub(crate) fn root() -> &'static Path {

@@ -1,4 +1,4 @@
-//! A sample of the releases' cluster files, plans and suites. `tools/releases/user_files.py` runs them all.
+//! A sample of the releases' cluster files, plans and suites. `tools/release/user_files.py` runs them all.
 
 use std::process::Command;
 
@@ -6,7 +6,7 @@ use crate::support::fixture::{path, releases_with};
 use crate::support::skip::skip;
 use crate::support::{stderr, stdout};
 
-const RUNNER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tools/releases/user_files.py");
+const RUNNER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tools/release/user_files.py");
 
 fn assert_passes(case: &str) {
     let probe = "PATH=$PATH:/usr/sbin:/sbin unshare -Urnpf --mount-proc ip link set lo up";

@@ -1,4 +1,4 @@
-//! The scripts of the GitHub action. `tools/gate/action.py` runs all of its steps against dynalite.
+//! The scripts of the GitHub action. `tools/measure/commands/action.py` runs all of its steps against dynalite.
 
 use std::fs;
 use std::path::Path;

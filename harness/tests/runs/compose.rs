@@ -13,7 +13,7 @@ use crate::support::{TestRun, code, stderr, stdout};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 
-/// Where `tools/docker/install.sh` has put the engine. `.ci/run` sets it.
+/// Where `tools/support/docker/install.sh` has put the engine. `.ci/run` sets it.
 const ENGINE: &str = "GROWLER_TEST_DOCKER";
 
 const NODE_SCRIPT: &str = "exec python3 /app/server.py --name $1 --data /data --client-port 8000 \
@@ -74,7 +74,7 @@ fn a_copy_of_a_stack_is_tested_and_removed_beside_the_original() {
     let out = directory.path();
     write_files(out);
 
-    let mut command = Command::new(format!("{ROOT}/tools/docker/engine.sh"));
+    let mut command = Command::new(format!("{ROOT}/tools/support/docker/engine.sh"));
     command.arg(engine).args(["timeout", "900", "sh", "scenario.sh"]);
     let output = command.current_dir(out).stdin(Stdio::null()).output().unwrap();
     assert_eq!(code(output.status), 0, "{}{}", stdout(&output), stderr(&output));

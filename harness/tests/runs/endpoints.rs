@@ -1,5 +1,5 @@
 //! `growler test --endpoint`, end to end: against the bundled store served by itself, and against a server
-//! that is slow on purpose. No other software is needed; `tools/endpoints` tests servers of others.
+//! that is slow on purpose. No other software is needed; `tools/systems/endpoints` tests servers of others.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::collections::BTreeSet;

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::support::{TestRun, code, json as read, latest, run, stderr, stdout};
 
-const RAFT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tools/raft/cluster.toml");
+const RAFT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tools/systems/raft/cluster.toml");
 
 /// The last of the default workers and the clients of bursts, on three nodes.
 const LAST_OTHER_CLIENT: u64 = 24 + 3 * 32;

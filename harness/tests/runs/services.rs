@@ -1,4 +1,4 @@
-//! `growler store` behind the test proxy (`tools/proxy`), which behaves as DynamoDB or Alternator may.
+//! `growler store` behind the test proxy (`tools/support/test-proxy`), which behaves as DynamoDB or Alternator may.
 
 mod baseline;
 mod combinations;

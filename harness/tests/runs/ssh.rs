@@ -1,4 +1,4 @@
-//! Agents on three hosts with a real `sshd`, through the example cluster file. `tools/remote/run.py` has the longer runs.
+//! Agents on three hosts with a real `sshd`, through the example cluster file. `tools/systems/remote/run.py` has the longer runs.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::fs;
@@ -19,7 +19,7 @@ exit $code"#;
 
 /// A shell on the network of three new hosts.
 fn shell(script: &str) -> Command {
-    let mut command = Command::new(format!("{ROOT}/tools/remote/hosts.sh"));
+    let mut command = Command::new(format!("{ROOT}/tools/systems/remote/hosts.sh"));
     command.args([env!("CARGO_BIN_EXE_growler"), "sh", "-c", script, "sh"]).stdin(Stdio::null());
     command
 }

@@ -4,12 +4,12 @@
 pub mod fixture;
 pub mod hostile;
 pub mod http;
-#[path = "../../../tools/test-support/oracle_scale.rs"]
+#[path = "../../../tools/support/test-modules/oracle_scale.rs"]
 pub mod oracle_scale;
-#[path = "../../../tools/test-support/ports.rs"]
+#[path = "../../../tools/support/test-modules/ports.rs"]
 pub mod ports;
 pub mod schema;
-#[path = "../../../tools/test-support/skip.rs"]
+#[path = "../../../tools/support/test-modules/skip.rs"]
 pub mod skip;
 pub mod store;
 mod test_run;

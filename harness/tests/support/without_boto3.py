@@ -1,6 +1,6 @@
 """Runs a repro script where boto3 is not installed: `without_boto3.py SCRIPT ARGUMENTS...`.
 
-boto3's low-level client passes JSON through unchanged, so a few lines stand in for it. tools/repro/run.py uses the
+boto3's low-level client passes JSON through unchanged, so a few lines stand in for it. tools/measure/repro/run.py uses the
 real one.
 """
 

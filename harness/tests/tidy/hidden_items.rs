@@ -48,7 +48,7 @@ impl Collector<'_> {
         self.found.insert(format!("{} {name}", self.file.display()));
     }
 
-    /// A field, variant or trait item counts only if it is hidden itself. `tools/releases/api.py` checks how types grow.
+    /// A field, variant or trait item counts only if it is hidden itself. `tools/release/api.py` checks how types grow.
     fn record_member(&mut self, attributes: &[Attribute], name: &str) {
         if attributes.iter().any(hides) {
             self.record(name);

@@ -11,7 +11,7 @@ mod rig;
 #[cfg(target_os = "linux")]
 mod runner;
 #[cfg(target_os = "linux")]
-#[path = "../../../tools/test-support/skip.rs"]
+#[path = "../../../tools/support/test-modules/skip.rs"]
 mod skip;
 
 fn main() {

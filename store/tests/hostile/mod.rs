@@ -9,7 +9,7 @@
 mod clients;
 mod mutation;
 mod peers;
-#[path = "../../../tools/test-support/ports.rs"]
+#[path = "../../../tools/support/test-modules/ports.rs"]
 mod ports;
 
 use std::collections::BTreeMap;

@@ -1,7 +1,7 @@
 //! The requests and capacity units that a workload is expected to spend.
 //!
 //! The figures in the descriptors are averages of each workload's mix of operations, on a healthy server.
-//! `tools/aws/spending.py` compares them with metered runs: repeat it when a mix changes.
+//! `tools/systems/aws/spending.py` compares them with metered runs: repeat it when a mix changes.
 
 use crate::generator::written_once::keys_written_once;
 use crate::generator::{Life, final_reads};

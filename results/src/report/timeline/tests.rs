@@ -1,7 +1,7 @@
 //! Round trips through the page's own decoder, under Node.js. The tests are skipped, with a notice, if Node.js is
 //! missing.
 
-#[path = "../../../../tools/test-support/skip.rs"]
+#[path = "../../../../tools/support/test-modules/skip.rs"]
 mod skip;
 
 use std::io::ErrorKind;

@@ -16,7 +16,7 @@ use crate::specification::Model;
 const READS_PER_STEP: usize = 8;
 
 /// What makes a candidate less promising for [`Ranking::JustInTime`]. These values only affect speed, and were tuned on
-/// `tools/peers/grid.py`.
+/// `tools/measure/peers/grid.py`.
 mod penalty {
     /// A read that takes effect before it returns is rewarded: one constraint fewer remains.
     pub(super) const EARLY_READ: i64 = -2;
