@@ -42,10 +42,8 @@ fn points(outcome: &Outcome) -> Vec<String> {
 
 #[test]
 fn the_least_tried_site_is_struck_first_and_then_at_its_other_moment() {
-    let outcome = with_disks(1, "kill,power-loss").run();
-    for c in crashes(&outcome).iter().take(12) {
-        eprintln!("{}", c.detail);
-    } // DEBUG
+    // A longer run would open with a restart, and then expect every site in a start too.
+    let outcome = with_disks(1, "kill,power-loss").with_time(100 * SECOND).run();
     assert_eq!(
         points(&outcome)[..6],
         [

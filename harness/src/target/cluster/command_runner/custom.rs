@@ -152,7 +152,7 @@ impl CommandRunner {
 
         match fault.heal_check(end, self.journal.proof_held_before(entry) == Some(true)) {
             HealCheck::StillActive(probe) => {
-                self.refute("still-active", variables, probe, FAULT_REMAINS).await?
+                self.refute("still-active", variables, probe, FAULT_REMAINS).await?;
             }
             HealCheck::Proof => self.refute("proof", variables, &fault.proof, PROOF_REMAINS).await?,
             HealCheck::EndOnly => (),
