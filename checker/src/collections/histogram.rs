@@ -2,7 +2,8 @@
 
 use rustc_hash::FxHashMap;
 
-/// Counts values. The default keeps each of them, and so is exact.
+/// A collection of values from which percentiles are computed. The default keeps each value, and so is exact; `fine` and
+/// `coarse` count values in buckets.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Histogram {
     /// Values that agree in this many leading bits share a bucket. `None` if the histogram is exact.
@@ -57,7 +58,7 @@ impl Histogram {
         self.values.is_empty() && self.buckets.is_empty()
     }
 
-    /// Sorts the values.
+    /// The values in ascending order with their cumulative counts, for looking up percentiles.
     #[must_use]
     pub fn ranks(&self) -> Ranks {
         let single = self.values.iter().map(|&value| (value, 1));

@@ -15,7 +15,7 @@ pub(crate) struct Span {
 }
 
 impl Span {
-    /// The items appended since the list had this length.
+    /// The range of the items that were appended to `list` since it had this `length`.
     pub(crate) fn since<T>(length: usize, list: &[T]) -> Self {
         Self { from: Bound::new(length), to: Bound::new(list.len()) }
     }
