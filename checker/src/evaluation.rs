@@ -176,7 +176,7 @@ pub trait Progress: Send {
     /// Called when a check has ended with violations, before they are verified. `report` builds a report of them.
     fn found(&mut self, _check: &'static str, _report: &dyn Fn() -> Report) {}
 
-    /// A check is finished.
+    /// Called with the outcome of a check once it has finished.
     fn finished(&mut self, check: &'static str, outcome: Finished);
 }
 

@@ -241,7 +241,8 @@ struct Run<'a, 'h> {
 }
 
 impl Run<'_, '_> {
-    /// Checks a batch or the whole history, as far as it fits.
+    /// Runs the `selected` checks on `batch`, or on the whole history if it is `None`, and adds the results to the ledger.
+    /// If the events do not fit in memory, only a prefix is checked. Fails if the observer stops the evaluation.
     fn check(&mut self, batch: Option<&Batch>, selected: Selection<'_>) -> Result<(), String> {
         let extent = self.storage.extent();
         let bytes = batch.map_or(extent.bytes, |batch| batch.bytes);

@@ -76,7 +76,8 @@ pub(super) fn name_wrong_final_reads<'h>(
     }
 }
 
-/// The data model, if this rule applies to it.
+/// The descriptor of the data model, if its wrong final reads are to be renamed. It must be a built-in model, other than
+/// `api`, whose final state is read whole, and the consistency model must require current reads.
 fn compared_model(setting: Setting<'_, '_>) -> Option<&'static Descriptor> {
     let model = built_in(setting.model)?;
     // `api` has one client for each table, and compares each response with the one state that the table can have.

@@ -87,7 +87,8 @@ impl Plan {
         Ok(Self { initial: initial.transpose()?, budget: options.budget, ..plan })
     }
 
-    /// A plan with a workload's own checks, and those that the history's API calls allow.
+    /// A plan with a workload's own `checks`, plus the checks of DynamoDB's API for which the history has data. With
+    /// `strict_indexes`, an index entry that vanishes from a single page is a violation, not a warning.
     #[must_use]
     pub fn of_checks(
         model: &str,

@@ -30,8 +30,8 @@ pub struct Vacuity {
 }
 
 impl Vacuity {
-    /// `None` if the main check, or another planned check that is not `SECONDARY`, examined something. The main
-    /// check is the first in `planned`. `model` only selects the advice.
+    /// Why the history proves nothing, if the main check (the first in `planned`) examined nothing. `None` if that check, or
+    /// another planned one that is not `SECONDARY`, examined something. `model` only selects the advice.
     pub(super) fn of(model: &str, planned: &[&str], reports: &BTreeMap<String, Report>) -> Option<Self> {
         let &main = planned.first()?;
         let report = reports.get(main)?;

@@ -25,7 +25,9 @@ const VERIFIERS: [(&str, Verifier); 3] = [
 /// The most wrong proofs that are described individually.
 const DESCRIBED: usize = 3;
 
-/// Records the verifier's result in each finding. Returns a note if some stay unconfirmed.
+/// Runs the check's verifier, records its result in each finding and counts the results in the stats. Wrong proofs are added
+/// to `defects`. If the verifier panics, every finding is marked as refuted. Returns a note if the check has no verifier, or
+/// the verifier could not decide some findings.
 pub(super) fn verify(
     check: &str,
     model: &str,

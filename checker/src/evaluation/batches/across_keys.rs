@@ -54,7 +54,7 @@ fn has_findings_by_key(model: &str) -> bool {
     !ModelKind::of(model).is_custom() && Objects::of_model(model).is_none()
 }
 
-/// Reads the history again if some batch is not in the tally.
+/// Makes the run's tally cover the whole history. If it lacks any operations, it is rebuilt by scanning the storage.
 fn complete_tally(run: &mut Run<'_, '_>) -> Result<(), String> {
     if run.tally.operations == run.storage.extent().operations {
         return Ok(());

@@ -19,8 +19,8 @@ pub enum Divisibility {
 }
 
 impl Divisibility {
-    /// How far batches suffice to find violations. `sample` has some events of the history, or is `None` if nothing has
-    /// been recorded yet.
+    /// Whether all, some or none of the `checks` can look for violations in batches. `sample` has some events of the
+    /// history, or is `None` if nothing has been recorded yet.
     #[must_use]
     pub fn of(checks: &[Box<dyn Check>], model: &str, sample: Option<&[Event]>) -> Self {
         if !sample.is_none_or(|events| has_separate_keys(model, events)) {
@@ -41,7 +41,7 @@ impl Divisibility {
     }
 }
 
-/// The check that takes batches, but may fail a history whose batches all pass.
+/// The name of the check, if any, that takes batches but may fail a history whose batches all pass.
 pub(super) fn check_across_groups(model: &str, promise: &str) -> Option<&'static str> {
     if model == "bank" {
         return orders_only_sessions(promise).then_some("transfers");

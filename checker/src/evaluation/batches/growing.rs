@@ -110,7 +110,8 @@ impl Growing {
         Self { plan, allowed: Allowed::new(allow), recent: Recent::new(model, is_divisible, bytes_max) }
     }
 
-    /// Takes the next event of a client.
+    /// Appends the next event of a client. Beyond the memory limit, the groups of keys that have been idle for longest are
+    /// forgotten, and their later events are ignored.
     pub fn push(&mut self, event: Event) {
         self.recent.push(event);
     }

@@ -125,7 +125,8 @@ impl Sum {
     }
 }
 
-/// Cases and features are decided on the whole history: a feature may be rejected too rarely in each batch to count as missing.
+/// Whether an outcome can be merged with those of other batches: it has no cases and no features. Those are decided on the
+/// whole history, because a feature may be rejected too rarely in each batch to count as missing.
 fn is_additive(outcome: &Finished) -> bool {
     outcome.cases.is_none() && outcome.features.is_empty()
 }

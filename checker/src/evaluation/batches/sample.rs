@@ -33,7 +33,7 @@ pub struct Sample {
 }
 
 impl Sample {
-    /// Takes further operations, in order of invocation.
+    /// Updates the sample with further operations, which must be in order of invocation.
     pub fn add(&mut self, operations: &[Operation<'_>]) {
         let mut kinds: FxHashMap<_, [&Operation<'_>; 2]> = FxHashMap::default();
         for operation in operations {

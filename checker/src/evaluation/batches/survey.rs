@@ -5,7 +5,8 @@ use crate::dynamodb::global_table::{self, GlobalTable, Outline};
 use crate::dynamodb::pagination::{self, Pagination};
 use crate::evaluation::Plan;
 
-/// Reads the history once for each check that needs it.
+/// Replaces the plan's pagination and global table checks with ones that have the facts they need about the whole history.
+/// Scans the storage once for each check that it replaces.
 pub(super) fn inform_checks(plan: &mut Plan, storage: &dyn Storage) -> Result<(), String> {
     for check in &mut plan.checks {
         match check.name() {

@@ -15,7 +15,8 @@ use crate::verdict::stats::Stat;
 pub(super) const OBSERVATIONS: [Stat; 5] =
     [Stat::READS, Stat::WRITES, Stat::CONDITIONS_HELD, Stat::CONDITIONS_REFUSED, Stat::IMAGES];
 
-/// 8 MiB, which gives about 1 % of false positives after five million writes.
+/// The size of the Bloom filter of written values, in 64-bit words. These 8 MiB give about 1 % of false positives after five
+/// million writes.
 const FILTER_WORDS: usize = 1 << 20;
 /// Operations are processed in chunks of this size, which fit in the CPU's cache.
 const CHUNK_OPERATIONS: usize = 512;

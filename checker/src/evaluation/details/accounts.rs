@@ -13,7 +13,7 @@ use crate::history::Operation;
 use crate::invariants::bank::Transfer;
 
 const ACCOUNTS_MAX: usize = 5;
-/// Transfers that are listed for one account.
+/// The most transfers that are listed for one account.
 const LEGS_MAX: usize = 3;
 
 pub(super) struct Comparison {
@@ -72,7 +72,9 @@ impl Balance<'_> {
 }
 
 impl Comparison {
-    /// The accounts of a read that matter, and a count of the others.
+    /// Lists up to `ACCOUNTS_MAX` accounts of a read, and counts the others. It lists those that are wrong, named by the
+    /// facts or part of a torn transfer, or else those that changed. `None` if it would list none. `base_of` gives the
+    /// earlier balance that an account is compared with.
     pub(super) fn accounts<'h>(
         &self,
         operations: &[Operation<'h>],

@@ -130,7 +130,9 @@ impl<'h> Bank<'_, 'h> {
         Some(Expected::Balances { bounds: None, accounts: Some(accounts) })
     }
 
-    /// A snapshot with a wrong total, which shows half of a `torn` transfer or stays wrong until the `last` one.
+    /// The details of a snapshot, `read`, whose total is not `expected`: the correct snapshots before and after it, and the
+    /// accounts concerned. `torn` is a transfer of which it shows only half, and `last` is the last snapshot that is still
+    /// wrong. `None` unless `read` has a wrong total.
     fn total(
         self,
         read: &Operation<'h>,

@@ -26,7 +26,7 @@ pub(super) fn expected<'h>(case: FindingInHistory<'_, 'h>, wrong: &Operation<'h>
     (collision.is_some() || bounds.is_some()).then_some(Expected::Counter { bounds, collision })
 }
 
-/// Only linearizability orders one response after another.
+/// Whether the finding's check requires a response to reflect earlier responses. Only `linearizable` does.
 fn is_ordered(case: FindingInHistory<'_, '_>) -> bool {
     case.check == "linearizable"
 }

@@ -30,7 +30,7 @@ pub(super) fn find(case: FindingInHistory<'_, '_>) -> (Option<u64>, Option<u64>)
     }
 }
 
-/// None if the rule singles out no response.
+/// The wrong response that the facts name, and the operation that it contradicts. `None` if the rule singles out no response.
 fn of_facts(facts: &Facts, case: FindingInHistory<'_, '_>) -> Option<Culprit> {
     match facts {
         Facts::Bank(facts) => Some(of_bank(facts)),

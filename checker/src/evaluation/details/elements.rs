@@ -57,7 +57,8 @@ impl<'h> Entry<'h> {
         }
     }
 
-    /// The add that the read's version vector covers, even where the two overlap in time.
+    /// For a finding of a lost sibling, the index of this element's acknowledged add in the proof. The read's version vector
+    /// covers that add, even if the two overlap in time. `None` for other findings, or if the element has a remove.
     fn covered_add(&self, case: FindingInHistory<'_, '_>) -> Option<u64> {
         if case.anomaly.kind != SIBLING_LOST || self.writes.iter().any(|op| op.f() != "add") {
             return None;

@@ -6,7 +6,7 @@ use crate::anomaly::Anomaly;
 use crate::finding::{Facts, Op};
 use crate::history::{Operation, Outcome};
 
-/// What was checked.
+/// A history's operations, with the data model, consistency model and initial value that it was checked against.
 #[derive(Debug, Clone, Copy)]
 pub struct Setting<'a, 'h> {
     /// The history as the user gave it.

@@ -33,7 +33,8 @@ pub fn is_write(op: &Operation<'_>) -> bool {
     op.f() != "read" && !op.is_replica_read()
 }
 
-/// None if the finding is not about the final state, or the key has no final reads.
+/// Compares the final reads of the finding's key, and lists the acknowledged writes that are in the proof or that some
+/// replica lacks. `None` if the finding is not about the final state, or the key has no final reads.
 pub(super) fn compare(case: FindingInHistory<'_, '_>) -> Option<Replicas> {
     if !CHECKS.contains(&case.check) {
         return None;
@@ -150,7 +151,8 @@ impl<'h> Replica<'h> {
     }
 }
 
-/// Compares a version such as `n1/3:5` with a clock such as `{"n1/3": 6}`.
+/// Whether a replica has the write with the version `dot`, such as `n1/3:5`. Decides by the version and the clock, such as
+/// `{"n1/3": 6}`, in the replica's response `held`. `None` if the dot is malformed or there is no clock.
 fn by_clock(dot: &str, held: &Event) -> Option<WriteStatus> {
     let (actor, counter) = dot.rsplit_once(':')?;
     let counter: u64 = counter.parse().ok()?;

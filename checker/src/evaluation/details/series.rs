@@ -57,7 +57,7 @@ impl<'h> Observation<'h> {
     }
 }
 
-/// An integer. A counter that does not exist yet is 0.
+/// The value as an integer, or `None` if it is not one. Null, a counter that does not exist yet, is 0.
 pub(super) fn integer(value: &Value) -> Option<i128> {
     let number = value.as_i64().map(i128::from).or_else(|| value.as_u64().map(i128::from));
     if value.is_null() { Some(0) } else { number }
@@ -94,7 +94,7 @@ impl<'h> Series<'h> {
         })
     }
 
-    /// One account of a bank, until a read completes.
+    /// The series of one account of a bank, from the operations that were invoked before `until` completed.
     #[must_use]
     pub fn of_account(operations: &[Operation<'h>], account: &str, until: &Operation<'_>) -> Self {
         let operations = &operations[..operations.partition_point(|op| Some(op.call) < until.ret)];

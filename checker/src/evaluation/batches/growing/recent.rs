@@ -82,7 +82,8 @@ impl Recent {
         events
     }
 
-    /// Joins the groups of an invocation's keys, and returns its first key.
+    /// Records an invocation as open, joins the groups of its keys, and returns its first key. If one of those groups was
+    /// forgotten, so is the joined group. If the invocation cannot be divided by key, all keys become one group.
     fn begin(&mut self, invocation: &Event) -> Hash {
         let operation = Operation::open(invocation);
         let mut lacks_past = false;
