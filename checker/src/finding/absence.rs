@@ -148,8 +148,8 @@ impl Absence {
     }
 }
 
-/// When an operation was acknowledged. For any other outcome it is the invocation, since it may have been applied at
-/// once.
+/// The time from which a write's delay is measured: its acknowledgement, or for any other outcome its invocation, since it
+/// may have been applied at once.
 fn since_ns(operation: &Operation<'_>) -> u64 {
     let acknowledged_ns = operation.end_ns().filter(|_| operation.outcome() == Outcome::Ok);
     acknowledged_ns.unwrap_or(operation.start_ns())

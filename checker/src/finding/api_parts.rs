@@ -2,7 +2,7 @@
 
 use super::facts::api::{ApiFacts, Counterexample};
 
-/// Each request in one line.
+/// A one-line summary of each request in the counterexample.
 #[must_use]
 pub fn request_summaries(counterexample: &Counterexample) -> Vec<String> {
     counterexample.request_summaries()

@@ -54,7 +54,7 @@ impl Details {
         Ok(Box::new(Self::decode(Value::deserialize(deserializer)?)))
     }
 
-    /// Not generic, so that it is compiled once.
+    /// Converts stored JSON to details, or returns empty ones if that fails. Not generic, so that it is compiled once.
     #[inline(never)]
     fn decode(stored: Value) -> Self {
         serde_json::from_value(stored).unwrap_or_default()
@@ -135,7 +135,7 @@ pub enum Expected {
     Elements(Elements),
 }
 
-/// Both ends are included.
+/// The values that a counter or a balance may have. Both ends are included.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "bank::Range", into = "bank::Range")]
 pub struct Range {
@@ -236,7 +236,7 @@ pub struct Totals {
     pub right_again: Option<u64>,
 }
 
-/// The accounts of a read that matter, and a count of the others.
+/// The accounts of a bank's read that a report lists, and counts of the omitted ones.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Accounts {
     pub read: u64,

@@ -97,7 +97,7 @@ pub(super) fn or_unstated<'de, D: Deserializer<'de>>(deserializer: D) -> Result<
     Ok(decode(Value::deserialize(deserializer)?))
 }
 
-/// Not generic, so that it is compiled once.
+/// Converts stored JSON to facts, or returns `Unstated` if that fails. Not generic, so that it is compiled once.
 #[inline(never)]
 fn decode(stored: Value) -> Facts {
     serde_json::from_value(stored).unwrap_or_default()

@@ -16,7 +16,7 @@ const NEIGHBOURS: usize = 2;
 /// A list of at most this length is quoted whole.
 const SHORT_LIST: usize = 8;
 
-/// Steps of a transaction that are quoted.
+/// The most steps of a transaction that are quoted.
 const MOST_STEPS: usize = 16;
 
 /// Describes the operations of one history.
@@ -218,7 +218,7 @@ fn request_predicate(operation: &Operation<'_>) -> Option<String> {
     Some(format!("sent {}{outcome}", recorded.ok()?.request.summary()))
 }
 
-/// The names of a user's own functions mean nothing to growler, so they are quoted.
+/// Like `predicate`, for a call of a custom model. The function's name means nothing to growler, so it is quoted.
 fn custom_predicate(operation: &Operation<'_>, call: CustomCall<'_>) -> String {
     let with =
         if call.argument.is_null() { String::new() } else { format!(" with {}", shown(Some(call.argument))) };

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::op::Cites;
 
-/// The field of this name.
+/// Deserializes the field `name` of a rule. A missing field is an error, unless `T::when_missing` supplies a value.
 pub(crate) fn field<T: DeserializeOwned + Cites, E: Error>(rule: &Value, name: &'static str) -> Result<T, E> {
     match rule.get(name) {
         Some(value) => decode(value),

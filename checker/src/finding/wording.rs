@@ -68,7 +68,7 @@ pub(crate) fn named(key: Option<&Key>) -> String {
     key.map_or_else(|| "the object".to_owned(), |key| format!("key {key}"))
 }
 
-/// A value in a sentence: null stands for the absence of one.
+/// A value as a sentence quotes it, shortened if it is long. Null and `None` become `nothing`.
 pub(crate) fn shown(value: Option<&Value>) -> String {
     match value {
         None | Some(Value::Null) => "nothing".to_owned(),

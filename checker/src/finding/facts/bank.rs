@@ -41,10 +41,11 @@ facts! {
     /// A read, and its balances that the finding is about. If `balances` is empty, only their combination is wrong.
     struct Reading { read: Op, balances: Vec<Balance> }
 
-    /// `expected` is given if the balance is outside the bounds that the transfers set.
+    /// The balance that a read returned for one account. `expected` is given if the balance is outside the bounds that the
+    /// transfers set.
     struct Balance { account: String, observed: i64, expected: Option<Range> }
 
-    /// Both ends are included.
+    /// The balances that the transfers allow. Both ends are included.
     struct Range { least: Amount, most: Amount }
 }
 
@@ -145,7 +146,8 @@ const LOST: &str =
 const NOT_RESTORED: &str = "The balances lack that transfer, and no later read restores it.";
 const CONSERVED: &str = "Transfers never change the total.";
 
-/// The sentence about the first wrong snapshot, if it comes before the `first` of the final ones.
+/// A sentence that says from which snapshot on the total was wrong, and a space. Empty unless the proof begins before
+/// `first`, the first snapshot after the last transfer.
 fn onset(text: &Narrator<'_, '_>, anomaly: &Anomaly, first: Op) -> String {
     let earlier = anomaly.ops.first().map(|&index| Op::Index(index)).filter(|&op| op < first);
     earlier.map(|read| format!("The total was wrong from {} on. ", text.noun(read))).unwrap_or_default()

@@ -87,7 +87,7 @@ impl IsolationFacts {
         });
     }
 
-    /// Derives the sentence of each dependency.
+    /// Sets `because` in each of the `dependencies` to the reason for the corresponding edge of the cycle.
     pub(crate) fn explain_dependencies(&self, text: &Narrator<'_, '_>, dependencies: &mut [Dependency]) {
         let reasons = self.cycle().map(|cycle| cycle.reasons(text)).unwrap_or_default();
         dependencies.iter_mut().zip(reasons).for_each(|(dependency, reason)| dependency.because = reason);

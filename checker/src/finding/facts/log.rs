@@ -52,7 +52,7 @@ impl Sighting {
         text.did(self.op, &format!("{} {}", if is_poll { "polled" } else { "appended" }, self.record()))
     }
 
-    /// Both sightings, which may be in one poll.
+    /// A clause that describes this sighting and `second`. If they are in the same poll, it is named only once.
     fn and(&self, second: &Self, text: &Narrator<'_, '_>) -> String {
         if self.op == second.op {
             text.did(self.op, &format!("polled {} and then {}", self.record(), second.record()))

@@ -10,7 +10,8 @@ use crate::finding::op::{Op, facts};
 use crate::finding::wording::{capitalised, listed, named, shown};
 
 facts! {
-    /// `read` is the operation that observed a value: by reading it, as an old image, or through a condition that held.
+    /// The rule that a register's history breaks. In each variant, `read` is the operation that observed a value: by reading
+    /// it, as an old image, or through a condition that held.
     enum RegisterFacts {
         /// A write was rejected, and reported the value that its condition required.
         RejectedOnExpectedValue { write: Op, expected: Value },
@@ -290,7 +291,7 @@ impl Account<'_, '_, '_> {
         }
     }
 
-    /// The newer value, the response that missed it, and why the observed value is the older one.
+    /// Sentences that describe the newer value, the response that missed it, and why the observed value is the older one.
     fn missed(&self, missed: &Missed) -> String {
         let Missed { read, observed, newer, expected, order } = missed;
         let (read, newest) = (self.clause(*read), self.showed(*newer, expected));
@@ -347,7 +348,8 @@ impl Account<'_, '_, '_> {
         }
     }
 
-    /// Why a response that missed a write does not prove a loss.
+    /// A sentence on why `read`, which missed a write, does not prove a loss. `seen_later` observed a newer value, and
+    /// `overwritten` shows that the item changed again.
     fn stale(&self, read: Op, seen_later: Option<Op>, overwritten: Option<Op>) -> String {
         match (seen_later, overwritten) {
             (Some(later), _) if self.precedes(read, later) => {

@@ -6,7 +6,7 @@ use crate::finding::narrator::Narrator;
 use crate::finding::op::facts;
 
 facts! {
-    /// Times count from the start of the run.
+    /// The rule that a run as a whole breaks, with the nodes, times and figures concerned. Times count from the start of the run.
     enum RunFacts {
         Crash { node: String, at_ns: u64, reason: String },
         /// `node` served a `request` only at `recovered_ns`, or never. Without a partition, this is about the whole node.

@@ -149,7 +149,7 @@ impl ResponseRule {
         })
     }
 
-    /// The rules of batches, transactions and streams.
+    /// Like `predicate`, for the rules of batches, transactions and streams. Empty for any other rule.
     fn about_many(&self, item: &str) -> String {
         match self {
             Self::UnrequestedTable { member, table } => {

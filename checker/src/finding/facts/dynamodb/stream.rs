@@ -31,7 +31,8 @@ facts! {
     /// A write of `value`, or a delete on the condition that the item has it.
     struct Write { operation: Op, value: i64, is_delete: bool }
 
-    /// `position` counts the item's records in the order of delivery, from 0. `old` and `new` are the values in its images.
+    /// A stream record that `poll` returned. `position` counts the item's records in the order of delivery, from 0. `old`
+    /// and `new` are the values in its images.
     struct Record { poll: Op, position: usize, sequence: Value, old: Value, new: Value }
 
     /// What shows the order of two writes.

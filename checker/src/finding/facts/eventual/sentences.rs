@@ -7,7 +7,7 @@ use crate::finding::wording::{seconds, shown};
 const MUST_CONVERGE: &str = "Once writes have stopped and faults are healed, all replicas must agree.";
 
 impl Phrases<'_, '_, '_> {
-    /// The rules about an item's final state, deletes and timestamps.
+    /// The explanation for a rule about an item's final state, deletes or timestamps.
     pub(super) fn about_item(&self, rule: &Rule) -> String {
         match rule {
             Rule::Diverged { first, second, .. } => format!(
@@ -120,7 +120,7 @@ impl Phrases<'_, '_, '_> {
         }
     }
 
-    /// The rules about one element of a set or cart.
+    /// The explanation for a rule about one element of a set or cart.
     pub(super) fn about_element(&self, rule: &Rule) -> String {
         match *rule {
             Rule::LostElement { add, last_seen, read, .. } => {
@@ -174,7 +174,7 @@ impl Phrases<'_, '_, '_> {
         }
     }
 
-    /// The rules about what clients experience: session guarantees, causality, staleness and availability.
+    /// The explanation for a rule about session guarantees, causality, staleness or availability.
     pub(super) fn about_clients(&self, rule: &Rule) -> String {
         match rule {
             Rule::OwnOperationMissed { earlier, missing, observed } => {
@@ -247,7 +247,8 @@ impl Phrases<'_, '_, '_> {
         }
     }
 
-    /// How a response falls short of an earlier write or read.
+    /// A relative clause on how the response `observed` falls short of an `earlier` write or read, such as
+    /// `which is older than the first write`. `missing` is the version that it lacks, if known.
     fn lacks(&self, earlier: &State, missing: Option<&str>, observed: &State) -> String {
         let what = if self.is_read(earlier.op) { "what the first read returned" } else { "the first write" };
         match missing {
@@ -257,7 +258,7 @@ impl Phrases<'_, '_, '_> {
         }
     }
 
-    /// A chain of causes, from its first operation on.
+    /// Describes a causal chain: a clause for each operation, joined by words that say how it follows the one before.
     fn chain(&self, steps: &[CausalStep]) -> String {
         let step = |step: &CausalStep| {
             let link = match step.link {

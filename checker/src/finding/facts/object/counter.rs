@@ -53,7 +53,7 @@ impl CounterFault {
 }
 
 impl CounterCause {
-    /// The sentence that follows the violated rule, with a space before it.
+    /// The sentences that name this cause, each with a space before it. They follow the sentence about the violated rule.
     pub(super) fn explain(&self, text: &Narrator<'_, '_>) -> String {
         let failed =
             self.failed.map(|add| format!(" The sum includes a failed increment: {}.", text.noun(add)));
