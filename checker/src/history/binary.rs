@@ -31,7 +31,7 @@ pub fn footprint(event: &Event) -> u64 {
     2 * (size_of::<Event>() + event.value.heap_bytes() + observed + extra) as u64
 }
 
-/// Appends an event.
+/// Appends the encoding of an event to `bytes`: binary for a common event of a client, and JSON for any other.
 pub fn encode(event: &Event, bytes: &mut Vec<u8>) {
     let mut out = Writer(bytes);
     let is_common = event.extra.is_none() && event.value.is_plain();

@@ -92,7 +92,7 @@ impl HistoryBuilder {
         self.fail(process).edit(|event| event.error = Some("condition-failed".into()))
     }
 
-    /// Fails the process's open operation on its condition, which observed `observed`.
+    /// Fails the process's open operation because its condition was false. `observed` is the value that the server reported.
     #[must_use]
     pub fn condition_met(self, process: u64, observed: impl Into<Value>) -> Self {
         let observed = observed.into();

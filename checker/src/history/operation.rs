@@ -123,7 +123,7 @@ impl<'h> Operation<'h> {
         }
     }
 
-    /// The value that it writes to a register. Null is a delete.
+    /// The value that a `write` or `cas` tries to store, whatever its outcome. Null is a delete. None for other functions.
     pub(crate) fn written(&self) -> Option<&'h Value> {
         match self.f() {
             "write" => Some(self.argument()),
@@ -220,7 +220,7 @@ impl<'h> Operation<'h> {
         completed.or(self.invocation.partition.as_deref())
     }
 
-    /// The access path, from either event.
+    /// How it was sent, such as `query` or `gsi`: the `via` of the completion, else of the invocation. Never `final`.
     #[must_use]
     pub fn via(&self) -> Option<&'h str> {
         // `final` is a marker, not an access path.
@@ -317,7 +317,8 @@ ids! {
 }
 
 impl<'v> CustomCall<'v> {
-    /// Reads an operation, with its result if it is `ok`.
+    /// The call that an operation records, with its result if it has one. None unless the invocation's value has the form
+    /// `{"argument": …}`.
     #[must_use]
     pub fn of_operation(operation: &Operation<'v>) -> Option<Self> {
         let invoked = Self::of(&operation.invocation.value).filter(|call| call.result.is_none())?;

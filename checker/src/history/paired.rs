@@ -37,7 +37,8 @@ impl<'h> History<'h> {
         Ok(Self { events, operations: pair(events)?.into(), ..Self::default() })
     }
 
-    /// A history of only these operations. Their positions still refer to the complete list of `events`.
+    /// A history of only these operations. Their positions still refer to the complete list of `events`. `initial_process`
+    /// is the process, if any, whose operations only state initial values.
     pub(crate) fn of_operations(
         events: &'h [Event],
         operations: Vec<Operation<'h>>,

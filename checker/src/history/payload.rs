@@ -100,7 +100,7 @@ impl<'v> CustomCall<'v> {
         (fields.len() == 1 + usize::from(call.result.is_some())).then_some(call)
     }
 
-    /// The value of its event.
+    /// The call as an event's value: `{"argument": …}`, with `"result"` if it has one.
     #[must_use]
     pub fn to_value(self) -> Value {
         let fields = [("argument", Some(self.argument)), ("result", self.result)];

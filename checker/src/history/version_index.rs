@@ -434,7 +434,7 @@ impl<'h> VersionIndex<'h> {
         entry
     }
 
-    /// Parses `{"n1/3": 5, …}`. None for any other shape.
+    /// Appends the dots of a clock such as `{"n1/3": 5}` to `self.dots`, and returns their range. None for any other shape.
     fn read_clock(&mut self, key: KeyId, context: &'h CausalContext) -> Option<Span> {
         let start = self.dots.len();
         for &(ref name, counter) in context.clock()? {
@@ -447,7 +447,8 @@ impl<'h> VersionIndex<'h> {
         Some(Span::since(start, &self.dots))
     }
 
-    /// Parses `n1/3:5|n2/1:2` or the empty string. None for any other shape.
+    /// Appends the dots of a version such as `n1/3:5|n2/1:2` to `self.dots`, and returns their range. The empty string has
+    /// no dots. None for any other shape.
     fn read_dots(&mut self, key: KeyId, version: &'h Version) -> Option<Span> {
         let text = version.as_str()?;
         let start = self.dots.len();

@@ -37,7 +37,8 @@ enum State {
 }
 
 impl LazyValue {
-    /// The steps in the packer. None if it is empty or its values exceed the memory limit.
+    /// A value that holds the packer's steps, which are counted against `room`. None if the packer is empty or its values
+    /// exceed the memory limit.
     #[must_use]
     pub fn packed(packer: &StepPacker, room: &mut Room) -> Option<Self> {
         let bytes = packer.bytes.as_slice();

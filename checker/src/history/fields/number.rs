@@ -11,7 +11,7 @@ use serde::{Serialize, Serializer};
 pub struct Number(NonZeroU64);
 
 impl Number {
-    /// None for `u64::MAX`.
+    /// Wraps a number. None for `u64::MAX`.
     #[must_use]
     pub fn new(number: u64) -> Option<Self> {
         number.checked_add(1).and_then(NonZeroU64::new).map(Self)

@@ -30,7 +30,7 @@ pub struct Observation {
 }
 
 impl Observation {
-    /// None unless `api` is one of DynamoDB's calls.
+    /// An observation made through `api`, with its recorded `calls`. None unless `api` is one of DynamoDB's calls.
     pub(crate) fn new(api: &str, calls: Option<Box<RawValue>>) -> Option<Self> {
         Some(Self { api: APIS.into_iter().find(|known| *known == api)?, calls })
     }

@@ -67,7 +67,7 @@ impl StepPacker {
         (self.values, self.last) = (0, 0);
     }
 
-    /// Begins a step.
+    /// Begins a step with the function `act` on `key`. None if `act` is not in `ACTS` or the key cannot be packed.
     pub fn step(&mut self, act: &str, key: Scalar<'_>) -> Option<()> {
         self.bytes.push(u8::try_from(ACTS.iter().position(|known| *known == act)?).ok()?);
         self.values += 4;

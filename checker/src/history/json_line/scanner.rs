@@ -99,7 +99,7 @@ impl<'t> Scanner<'t> {
         })
     }
 
-    /// A string without escapes that does not look like a big integer.
+    /// Consumes a string and returns its content. None if no string comes next, or it has escapes or looks like a big integer.
     #[inline(always)]
     fn text(&mut self) -> Option<&'t str> {
         if self.peek() != b'"' {
@@ -173,7 +173,7 @@ impl<'t> Scanner<'t> {
         Some(())
     }
 
-    /// A request or response of the model `api`, as text.
+    /// Consumes a request or response of the model `api`, and keeps it as JSON text. None unless `f` is a request function.
     #[inline(never)]
     fn api_value(&mut self, f: &str) -> Option<LazyValue> {
         is_request(f).then_some(())?;
@@ -196,7 +196,8 @@ impl<'t> Scanner<'t> {
         }
     }
 
-    /// The steps of a transaction, or a pair such as that of a `cas`.
+    /// Consumes the steps of a transaction, or a pair of scalars such as that of a `cas`. None for any other shape, or if it
+    /// exceeds the memory limit.
     #[inline(always)]
     fn list(&mut self, names: &mut Names) -> Option<LazyValue> {
         self.mark(b'[')?;

@@ -47,7 +47,7 @@ impl<'h> OperationKinds<'h> {
     /// The index of the `write` kind.
     const WRITE: u16 = 0;
 
-    /// The index of an operation's kind. There are few, so a linear search is enough.
+    /// The index of an operation's kind, which is added if it is new. Anything but a read has the kind `WRITE`.
     pub(super) fn of(&mut self, operation: &Operation<'h>, act: Action) -> u16 {
         if act != Action::Read {
             return Self::WRITE;

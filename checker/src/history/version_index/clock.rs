@@ -63,7 +63,7 @@ pub(crate) struct Stamp<'h> {
 }
 
 impl<'h> Stamp<'h> {
-    /// None unless the timestamp is `[ns, "node"]`.
+    /// Converts a recorded timestamp. None unless it has the form `[ns, "node"]`.
     pub(crate) fn read(timestamp: &'h Timestamp) -> Option<Self> {
         timestamp.parts().map(|(ns, node)| Self { ns, node })
     }

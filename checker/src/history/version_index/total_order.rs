@@ -85,7 +85,7 @@ struct Source {
     last_end: Moment,
 }
 
-/// A moment as a position in the order.
+/// A moment as a position in the real-time order. `Moment::END` becomes `ANYTHING`.
 fn after(moment: Moment) -> u64 {
     if moment == Moment::END { ANYTHING } else { u64::from(u32::from(moment)) }
 }
