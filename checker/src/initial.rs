@@ -105,7 +105,7 @@ impl Begun {
         Ok(begun)
     }
 
-    /// Whether [`Begun::process`] has any operations.
+    /// Whether any operations were prepended to the history. They belong to the extra client `Begun::process`.
     #[must_use]
     pub fn has_process(&self) -> bool {
         self.shift > 0
