@@ -99,7 +99,7 @@ impl SensitivityPlan<'_> {
     }
 }
 
-/// 95 % of a normal distribution lie within so many standard deviations.
+/// The z-score of a two-sided 95 % confidence interval.
 const Z: f64 = 1.959_964;
 
 /// What was measured with one check: a tally for each kind of fault that the history has a place for.

@@ -22,7 +22,7 @@ pub(crate) struct Sampled<T> {
 }
 
 impl<'p, T> Sampled<&'p T> {
-    /// Samples as many sites as the plan requests, evenly spread.
+    /// Samples evenly from `places`, the sites at which the fault `name` could be injected. The plan says how many to take.
     pub(crate) fn of(name: &str, places: &'p [T], plan: &SensitivityPlan<'_>) -> Self {
         Self::of_stream(0, name, places, plan)
     }
@@ -64,7 +64,8 @@ pub(crate) fn tallies<T: Send + Sync>(
     take_turns(series, plan, &|kind, site| *known[kind][site].get_or_init(|| outcome(&sites[kind][site])))
 }
 
-/// The series of all sampled sites of a kind, and the `-at-end` series if the kind has one.
+/// The shuffled series of all sampled sites of a kind, and the `-at-end` series if the kind has one. `kind` is the kind's
+/// index, `places` its number of sites, and `sampled` how many of them were sampled.
 fn series_of(kind: usize, name: &str, places: u64, sampled: usize, seed: u64) -> Vec<Series> {
     let mut sites: Vec<usize> = (0..sampled).collect();
     Rng::new(seed, SHUFFLES + kind as u64).shuffle(&mut sites);
