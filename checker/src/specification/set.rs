@@ -44,7 +44,7 @@ impl Elements {
         self.0.capacity() * size_of::<u64>()
     }
 
-    /// Whether the two sets are equal, ignoring the elements of `others`.
+    /// Whether `self` equals `set`, ignoring every element that is in one of `others`.
     #[must_use]
     pub fn is_but_for(&self, others: &[&Self], set: &Self) -> bool {
         let word = |elements: &Self, at: usize| elements.0.get(at).copied().unwrap_or(0);

@@ -27,19 +27,20 @@ pub enum UnorderedQueueOp {
 }
 
 impl UnorderedQueueOp {
-    /// It took this element.
+    /// A dequeue that returned this element.
     #[must_use]
     pub fn dequeue(element: Symbol) -> Self {
         Self::Take { taken: [element].into(), emptied: false }
     }
 
-    /// It found the queue empty.
+    /// A dequeue that found the queue empty.
     #[must_use]
     pub fn empty() -> Self {
         Self::Take { taken: [].into(), emptied: true }
     }
 
-    /// Splits it into single dequeues, since a drain need not be atomic.
+    /// Splits a `Take` into single dequeues, since a drain need not be atomic. If it emptied the queue, the last dequeue
+    /// finds nothing. Any other operation is returned unchanged.
     #[must_use]
     pub fn dequeues(&self) -> Vec<Self> {
         match self {
