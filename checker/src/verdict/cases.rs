@@ -95,7 +95,7 @@ pub struct CaseFailure {
 }
 
 impl CaseFailure {
-    /// What a baseline stores of it.
+    /// The record of this failure that a baseline stores.
     #[must_use]
     pub fn record(&self) -> FailureRecord {
         FailureRecord {

@@ -117,34 +117,35 @@ impl Findings {
         self.counts.contains_key(name)
     }
 
-    /// Something that users should know, and that is no violation.
+    /// Adds a note about something that users should know, but that is not a violation.
     pub(crate) fn warning(&mut self, text: String) {
         self.report.notes.push(Note::remark(text));
     }
 
-    /// Something that the check could not see.
+    /// Adds a note about something that the check could not observe.
     pub(crate) fn blind_spot(&mut self, text: &str) {
         self.report.notes.push(Note::new(NoteKind::BlindSpot, text));
     }
 
-    /// Something that the run left out.
+    /// Adds a note about something that the run did not test.
     pub(crate) fn not_tested(&mut self, text: String) {
         self.report.notes.push(Note::new(NoteKind::NotTested, text));
     }
 
-    /// How much of the sweep of `api` ran, if not all.
+    /// Adds a note that only a part of the sweep (the fixed list of `api` cases) ran.
     pub(crate) fn partial_sweep(&mut self, text: String) {
         self.report.notes.push(Note::new(NoteKind::PartialSweep, text));
     }
 
-    /// Something that could not be decided.
+    /// Records why something could not be decided, which makes the result unknown unless there is a finding. Only the first
+    /// `REASONS` reasons are kept.
     pub(crate) fn undecided(&mut self, reason: String) {
         if self.report.unknown.len() < REASONS {
             self.report.unknown.push(reason);
         }
     }
 
-    /// Something that could not be decided for a number of keys.
+    /// Like `undecided`, for a reason that contains a count of keys. The counts are added up when batches are merged.
     pub(crate) fn undecided_for(&mut self, reason: Counted) {
         let text = self.summands.count(&reason.before.clone(), reason);
         self.undecided(text);

@@ -61,7 +61,7 @@ impl Report {
         CheckResult::undecided(why).into()
     }
 
-    /// Derives the sentences of its findings. This is done once, last.
+    /// Writes the explanation of each finding. Call this last and only once.
     pub(crate) fn explain(&mut self, history: &History<'_>) {
         if !self.findings.is_empty() {
             let text = Narrator::new(history.operations());
@@ -69,7 +69,7 @@ impl Report {
         }
     }
 
-    /// The view that `results.json` has under `checks`.
+    /// Converts the report to the form that `results.json` has under `checks`.
     #[must_use]
     pub fn view(&self) -> CheckResult {
         let mut result = CheckResult {

@@ -52,7 +52,8 @@ impl Counted {
 }
 
 impl Summands {
-    /// Records a sentence, and returns its text.
+    /// Records a sentence under `subject`, replacing any earlier one, and returns its text. When reports are merged, the
+    /// counts of sentences with the same subject are added up.
     pub(crate) fn count(&mut self, subject: &str, sentence: Counted) -> String {
         let text = sentence.text();
         self.counted.insert(subject.to_owned(), sentence);
