@@ -48,7 +48,7 @@ impl Provenance {
 }
 
 impl Begun {
-    /// Makes findings of the history as it was: its own indexes, and nothing that stands in front of them.
+    /// Maps findings back to the original history: restores its indexes and values, and drops the initial operations.
     ///
     /// This edits finished sentences, so it may alter a value that looks like part of one. Prefer
     /// [`Options::initial`](crate::Options::initial).
@@ -66,7 +66,8 @@ impl Begun {
         }
     }
 
-    /// A sentence of a history without times, which names events by their indexes: `(events 2 to 3)`.
+    /// Maps the event indexes in a sentence, such as `(events 2 to 3)`, back to the original history. Those of an initial
+    /// operation become `(initial state)`.
     fn with_own_events(&self, sentence: &str) -> String {
         let (mut edited, mut rest) = (String::new(), sentence);
         while let Some((before, after)) = rest.split_once("(event") {

@@ -304,7 +304,7 @@ pub fn checks_on_terms(
     Ok(checks)
 }
 
-/// The check that is part of every promise.
+/// The check for observed values that no write explains, which is part of every promise. `None` if the model has none.
 fn provenance(model: &Descriptor) -> Option<Box<dyn Check>> {
     model.provenance.map(|kind| Box::new(Provenance::new(kind)) as Box<dyn Check>)
 }
