@@ -142,7 +142,7 @@ pub(crate) fn can_monitor_all(spec: &TestSpec) -> bool {
     fail_fast::limit(spec).is_none()
 }
 
-/// Sets up what all runs of a process share. It may be called again.
+/// Installs the panic hook and the TLS provider, and raises the open-file limit, for the whole process. It may be called again.
 pub(crate) fn prepare_process() {
     crate::panics::watch();
     descriptors::raise();

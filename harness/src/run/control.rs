@@ -36,7 +36,7 @@ impl EarlyEnd {
 }
 
 impl Control {
-    /// With `watching`, starts the thread of the online monitor.
+    /// Creates the controls of a run. With `watching`, it also starts the thread of the online monitor.
     pub(crate) fn new(interrupt: Interrupt, watching: Option<Watching>) -> std::io::Result<Self> {
         let watcher = watching.map(Watcher::start).transpose()?;
         let signal = watcher.as_ref().map_or_else(AlarmSignal::never, Watcher::signal);
@@ -74,7 +74,7 @@ impl Control {
         &self.early_end
     }
 
-    /// Raised when a violation becomes certain.
+    /// The signal that is raised when a violation becomes certain.
     pub(crate) fn signal(&self) -> AlarmSignal {
         self.early_end.signal.clone()
     }

@@ -76,7 +76,8 @@ impl Custom {
 }
 
 impl AnyModel for Custom {
-    /// Requests an argument from the client. A generator cannot fail, so once the client has, the last argument is reused.
+    /// Requests an argument from the client. A generator cannot fail, so after a failure of the client, this returns the
+    /// function's last argument, or null if it had none.
     fn argument(&self, function: &str, unique: u64, random: u64) -> Value {
         let mut proposer = self.proposer.lock();
         proposer.propose(function, unique, random);

@@ -24,15 +24,16 @@ use crate::spec::{TestSpec, needs};
 const OF_A_PROCESS: u64 = 32;
 /// The kinds of request that a probe makes, at most ([`growler_workloads::probe::Service`]).
 const SERVICES: u64 = 3;
-/// A node keeps two connections to each of the others, and dials a new one before the old one has ended.
+/// The connections of a node to one peer: it keeps two, and dials a new one before the old one has ended.
 const PER_PEER: u64 = 4;
-/// A proxied link has a reserved port and a listener.
+/// The descriptors of a proxied link: a reserved port and a listener.
 const PER_LINK: u64 = 2;
-/// A proxied connection has two sockets.
+/// The descriptors that a proxy needs for one connection: two sockets.
 const PER_PROXIED: u64 = 2;
-/// An external client has three pipes, a process to wait for, and a socket to its watchdog. One is spare for a restart.
+/// The descriptors for one external client: three pipes, its process, a socket to its watchdog, and a spare for a restart.
 const PER_CLIENT_PROCESS: u64 = 6;
-/// Sampling a node takes its `node.times` file and its leader probe: a connection, or a command's pipes and process.
+/// The descriptors for sampling one node: its `node.times`, and its leader probe (a connection, or a command's pipes and
+/// process).
 const PER_SAMPLED: u64 = 6;
 
 /// Raises the soft limit as far as the system allows.
@@ -159,7 +160,7 @@ impl Load {
         parts
     }
 
-    /// What a node of the bundled store may have open.
+    /// The most descriptors that a node of the bundled store may have open.
     fn node(self) -> u64 {
         let Self { clients, nodes, probed, given_up, .. } = self;
         let probes = probed * SERVICES + u64::from(self.sampled);

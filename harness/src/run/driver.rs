@@ -124,7 +124,7 @@ pub(crate) trait Driver: Criteria {
         None
     }
 
-    /// The spending cap that ends the load.
+    /// The spending cap that has been reached, if any. The load must then end.
     fn cap_reached(&self) -> Option<CapReached> {
         None
     }

@@ -127,7 +127,8 @@ impl Ending {
         }
     }
 
-    /// Compares the findings with the alarm of `--fail-fast`, and with the planted bugs.
+    /// Adds the notes and errors that follow from the findings: an unconfirmed alarm of `--fail-fast`, planted bugs that were not
+    /// found, untested APIs, and data that may have been only in memory. Returns the evaluation with its history.
     fn note_findings(&mut self, evaluation: Evaluation) -> Checked {
         self.run.end.internal.extend(self.false_alarm(&evaluation));
 
@@ -364,7 +365,8 @@ impl Ending {
         self.guard.run("the exchanges are lost", step).await
     }
 
-    /// Decides the verdict, and stores it with the run's record.
+    /// Decides the verdict, and writes `test.json` and `results.json`. A failed write adds an `environment` reason to the
+    /// results.
     fn keep(&mut self, checked: &Checked) -> Results {
         let notes = self.run.test.typed_notes.iter().map(Note::to_string).collect();
         self.run.test.end = Some(RunEnd { notes, ..self.run.end.clone() });

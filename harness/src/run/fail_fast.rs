@@ -48,7 +48,7 @@ pub(crate) struct Watching {
 }
 
 impl Watching {
-    /// None without `--fail-fast`.
+    /// Prepares a monitor that runs `checks`. `None` without `--fail-fast`.
     pub(crate) fn of(spec: &TestSpec, checks: impl FnOnce() -> Vec<Box<dyn Check>>) -> Option<Self> {
         spec.fail_fast.then(|| Self::new(subject(spec), checks()))
     }
@@ -212,7 +212,7 @@ impl Watcher {
         self.shared.stop.store(true, Ordering::Relaxed);
     }
 
-    /// Stops, and waits briefly for a check that is under way.
+    /// Stops the monitor, waits up to `LAST_CHECK` for a check that is under way, and returns the result of monitoring.
     pub(crate) async fn finish(self) -> Watched {
         self.stop();
         let ended = tokio::time::timeout(LAST_CHECK, self.ended).await;

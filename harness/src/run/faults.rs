@@ -19,7 +19,7 @@ use rand::seq::IndexedRandom;
 use crate::clock::nanoseconds;
 use crate::spec::{Scenarios, Target, TestSpec, needs};
 
-/// The time that scenarios need for each kind of fault, whatever a cluster file's bound on a failover.
+/// The minimum fault window to fall back on, if a cluster file's run with scenarios is too short to be planned with its own.
 const SHORTEST_STEP: Duration = Duration::from_millis(1_500);
 
 /// The length of the main phase that [`plan`] covers, in minimum fault windows: some minutes by default. Suites and audits
@@ -107,7 +107,7 @@ pub(crate) fn plan_for(
     Ok(plan)
 }
 
-/// The faults that a run injects by the clock.
+/// The plan of the faults that a run injects at fixed times. It omits the kinds that built-in scenarios inject.
 pub(crate) fn timed(spec: &TestSpec, cluster: &dyn Cluster, main_start_ns: u64) -> anyhow::Result<Plan> {
     let mut plan = plan_for(spec, Some(cluster), main_start_ns)?;
     if let Some(Scenarios::BuiltIn) = spec.faults.scenarios {
@@ -117,7 +117,7 @@ pub(crate) fn timed(spec: &TestSpec, cluster: &dyn Cluster, main_start_ns: u64) 
     Ok(plan)
 }
 
-/// Completes drawn faults with what only the cluster file tells.
+/// Adapts randomly drawn faults to the cluster file: to its per-node custom faults, and to what its agents can inject.
 struct ClusterFit {
     target: Target,
     rng: ChaCha8Rng,

@@ -85,12 +85,13 @@ impl Outage {
 pub(crate) trait Listener: Send + Sync {
     fn window_begins(&self, number: u64, folder: &std::path::Path);
     fn completed(&self, function: &str, outcome: EventType, latency: Duration);
-    /// The online monitor is certain of a violation.
+    /// Reports a violation of which the online monitor is certain. `kind` is the anomaly's name.
     fn violation(&self, kind: &str, explanation: String);
     fn outage_begins(&self, outage: &Outage);
-    /// `is_narrowed` means that an outage of the whole system continues as outages of single endpoints.
+    /// Reports the end of an outage. `is_narrowed` means that an outage of the whole system continues as outages of single
+    /// endpoints.
     fn outage_ends(&self, outage: &Outage, is_narrowed: bool);
-    /// An endpoint has started or stopped serving this kind of request.
+    /// Reports that an endpoint has started (`serves` is true) or stopped serving this kind of request.
     fn serves(&self, endpoint: &str, access: Access, serves: bool);
 }
 

@@ -176,7 +176,8 @@ impl Load {
         Self { exchanges: Some(exchanges), ..self }
     }
 
-    /// With a step, gives each session that an executor reports its own `process` and `client`.
+    /// With a `session_step`, gives each session that an executor reports its own `process` and `client`. The step is the
+    /// difference between the `client` numbers of one client's sessions.
     #[must_use]
     pub(crate) fn numbering_sessions(self, session_step: Option<u64>) -> Self {
         Self { session_step, ..self }
@@ -304,7 +305,8 @@ impl Load {
         }
     }
 
-    /// Sends an operation whose invocation is recorded, and records its completion. False if it was not served.
+    /// Sends an operation whose invocation is recorded, records its completion, and sends any duplicate that a fault injects.
+    /// Returns whether the system served it, even if only with a failed condition.
     pub(crate) async fn complete(
         &self,
         begun: Invoked,
@@ -357,7 +359,8 @@ impl Load {
         self.end(vec![copy], unheard, executor.session(), processes);
     }
 
-    /// Takes the next operation from the generator, and records the invocations of its request.
+    /// Takes the next operation from the generator, and records the invocations of its request. In an open loop, `intended` is
+    /// when the operation was due, in nanoseconds.
     fn begin(
         &self,
         client: u64,

@@ -243,7 +243,8 @@ impl Run {
         FinalLimit { usual, overtime: self.clock.elapsed() }
     }
 
-    /// Lets the load run until `end`, or until it has no reason to continue.
+    /// Lets the load run until `end`. Returns `Continue` earlier if there is nothing more to test, a cap is reached, or
+    /// `--fail-fast` raises its alarm. Returns `Break` on an interruption, a panic or a failure of the environment.
     async fn until(
         &mut self,
         end: Duration,

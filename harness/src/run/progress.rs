@@ -149,8 +149,8 @@ impl CaseProgress {
         Self { total, owed: total, dropped: 0, began: now, elapsed: Duration::ZERO }
     }
 
-    /// Updates the counts. `owed` never grows, since repeating and shrinking a case adds no new one. `dropped` cases
-    /// leave the total.
+    /// Updates the counts from the numbers of cases that are still pending (`owed`) and that were `dropped` so far. The pending
+    /// count never grows, since repeating and shrinking a case adds no new one. Dropped cases leave the total.
     fn update(&mut self, owed: usize, dropped: usize, now: Duration) {
         self.total = self.total.saturating_sub(dropped.saturating_sub(self.dropped));
         self.dropped = dropped;

@@ -162,7 +162,7 @@ impl Run {
         }
     }
 
-    /// How early a cap ended the load.
+    /// Which spending cap ended the load, and after how much of the planned time. `None` if none did.
     fn cut(&self) -> Option<Cut> {
         let cap = self.notes.cap?;
         let timings = &self.test.timings;

@@ -264,7 +264,8 @@ impl Probes {
         Attempts { probe, obstacle: None }
     }
 
-    /// Sends one probe request, and records its outcome in `attempts`. Returns whether it was served.
+    /// Sends one probe request, and records its outcome in `attempts`. Returns whether it was served. `key` is an index into the
+    /// canary keys. Without `node`, the request goes to the cluster's entry node.
     async fn request(
         &self,
         node: Option<usize>,

@@ -77,7 +77,8 @@ impl Session {
         Ok(Self { spec: spec.clone(), system, connector, tenancy, interrupt, logs })
     }
 
-    /// Runs window `number`, counted from 1.
+    /// Runs window `number`, counted from 1, without checking it. It first retries the heals that failed in earlier windows. If a
+    /// fault still remains, this window injects none.
     pub(crate) async fn window(&self, number: u64, mut spec: TestSpec) -> Result<Unchecked, CommandError> {
         let unhealed = match self.system.own_cluster() {
             Some(cluster) => cluster.heal_again().await,
@@ -135,7 +136,8 @@ impl Session {
         tokio::join!(self.tenancy.keep_probing(), self.try_connections());
     }
 
-    /// Finds a dead endpoint while the load is slow or paused. A connection without a request costs nothing.
+    /// While some endpoint is idle, tries to connect to the endpoints, and reports to `Health` those that cannot be reached. That
+    /// finds a dead one even if the load is slow or paused, without spending requests. It never returns.
     async fn try_connections(&self) {
         let (health, nodes) = (&self.tenancy.health, self.system.nodes());
         loop {

@@ -67,7 +67,8 @@ const PATIENCE: u32 = 3;
 const AT_ONCE: usize = 8;
 /// The set-up gives up on a request after this many protocol violations by the client.
 const MOST_BREACHES: u32 = 3;
-/// Schemes whose clients verify the host name.
+/// The URL schemes that use TLS. A client checks such a URL's host name against the server's certificate, so the name cannot be
+/// replaced with the address of growler's proxy.
 const TLS: [&str; 3] = ["https", "rediss", "wss"];
 const SECOND_NS: u64 = 1_000_000_000;
 
@@ -148,7 +149,8 @@ impl External {
         self.pool.workload.probe(service, format!("{key}{}", self.probes.fetch_add(1, Ordering::Relaxed)))
     }
 
-    /// Repeats a call of the set-up until it succeeds, through these nodes in turn.
+    /// Repeats a call of the set-up until it succeeds, through these nodes in turn. `within` limits each attempt. Gives up once
+    /// the launcher's `patience` has passed, or after `MOST_BREACHES` failures of the clients themselves.
     async fn insist(
         &self,
         nodes: &[usize],

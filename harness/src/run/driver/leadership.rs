@@ -15,7 +15,8 @@ use crate::target::Leader;
 
 const SURVEY_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Calls [`Leader::find`], with the driver's probe writes as the test of leadership.
+/// Finds the leader: sends probe writes to the nodes with the indexes `members`, until one acknowledges a write. Fails with each
+/// node's last error if none does so `within` this time.
 pub(crate) async fn find(
     driver: &dyn Driver,
     leader: &Leader,
@@ -29,7 +30,7 @@ pub(crate) async fn find(
         .await
 }
 
-/// Calls [`Leader::follow`], with probe writes to the current members as the test of leadership.
+/// Keeps `leader` up to date by sending probe writes to the current members, until the future is dropped.
 pub(crate) async fn follow(driver: &dyn Driver, leader: &Leader, roster: &Roster) -> Infallible {
     leader
         .follow(|node| async move {

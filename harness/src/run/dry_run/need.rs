@@ -108,7 +108,7 @@ impl<'s> Need<'s> {
         self.contention(rate).max(self.samples.0)
     }
 
-    /// The seconds of load that it needs at this rate.
+    /// The seconds of load that the run needs at `rate` operations per second. `None` stands for a run without `--rate`.
     pub(crate) fn seconds(&self, rate: Option<f64>) -> f64 {
         rate.map_or(0.0, |given| self.operations(rate) / given).max(self.busy)
     }

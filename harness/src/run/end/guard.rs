@@ -10,7 +10,7 @@ use crate::judge::{Loaded, reading_progress};
 use crate::memory::MemoryLimit;
 use crate::run::progress::Progress;
 
-/// A smaller history is read so quickly that Ctrl-C need not interrupt it.
+/// The size from which Ctrl-C can interrupt the steps on a history. A smaller one is read too quickly to need that.
 const INTERRUPTIBLE_BYTES: u64 = 16 << 20;
 
 /// Why a step did not finish, and the verdict that follows.

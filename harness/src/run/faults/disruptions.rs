@@ -15,7 +15,7 @@ use super::{maintenance, omissions};
 use crate::spec::TestSpec;
 use crate::terminal::counted;
 
-/// For a run that lost data, and in which all nodes were dead at once.
+/// The advice for a run that lost data, and in which all nodes were dead at once.
 pub(crate) const IN_MEMORY: &str = "if this system keeps its data only in memory, killing all nodes erased it; then set \
                                     `max-unavailable` in the cluster file to a minority";
 
@@ -31,7 +31,8 @@ pub(crate) struct FaultRecord<'a> {
 }
 
 impl FaultRecord<'_> {
-    /// None if the run had no faults of nodes, no maintenance and no minimum.
+    /// Counts the run's failovers, full restarts, scenarios, crash points and successful maintenance commands. `None` if no fault
+    /// took a node out, and the run has no maintenance commands and requires neither failovers nor a crash point.
     pub(crate) fn disruptions(&self) -> Option<Disruptions> {
         let mut disruptions = Disruptions::default();
         disruptions.failovers = self.failovers();
@@ -95,7 +96,7 @@ impl FaultRecord<'_> {
         installed.filter(|fault| Outage::of(fault).is_some()).filter_map(|fault| Some((fault, fault.actual?)))
     }
 
-    /// The times at which the last of all members was killed.
+    /// The start, in nanoseconds, of each kill that left all members dead at once.
     pub(crate) fn full_restarts(&self) -> Vec<u64> {
         let mut kills: Vec<_> =
             self.outages().filter(|(fault, _)| Property::Kills.holds_for(&fault.fault)).collect();

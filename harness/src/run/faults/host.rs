@@ -42,7 +42,7 @@ pub(crate) struct Host {
 }
 
 impl Host {
-    /// None if the run has no scenarios.
+    /// Creates the scenarios' view of `run`, whose main phase begins at `main_start`. `None` if the run has no scenarios.
     pub(in crate::run) fn of(
         run: &Run,
         load: &Arc<Load>,

@@ -38,7 +38,7 @@ impl MaintenanceControl {
     }
 }
 
-/// The runs of one command.
+/// One maintenance command, and what is needed to run it repeatedly.
 struct Routine {
     name: String,
     command: Maintenance,
@@ -52,7 +52,7 @@ struct Routine {
 }
 
 impl Run {
-    /// Dropping the tasks ends the commands.
+    /// Starts a task for each maintenance command, which runs it repeatedly. Dropping the tasks ends the commands.
     pub(in crate::run) fn start_maintenance(
         &self,
         system: &System,
@@ -98,7 +98,8 @@ impl Routine {
         }
     }
 
-    /// A command for a paused node would wait until the heal, and leave the others young.
+    /// The serving members, without those whose process is known to be paused or dead. A command for a paused node would wait
+    /// until the heal, and meanwhile the other nodes would get no maintenance.
     fn running_members(&self) -> Vec<NodeName> {
         let mut members = self.roster.serving();
         if let Some(processes) = self.cluster.processes() {
@@ -118,7 +119,7 @@ pub(super) fn successes(spec: &TestSpec, log: &[NodeEvent]) -> BTreeMap<String, 
     counts
 }
 
-/// A longer error would crowd out the summary.
+/// The longest error, in bytes, that the summary shows. A longer one goes into a note that only `-v` shows.
 const ERROR_SHOWN_MAX: usize = 250;
 
 /// Names the commands that never succeeded. A single failure says nothing, since a fault may have been active.

@@ -16,7 +16,8 @@ const GOALS_NAMED: usize = 3;
 /// How many sites a note names.
 const SITES_NAMED: usize = 3;
 
-/// One line for all of them. `plan.json` has each, and a dry run names those that the choice of faults rules out.
+/// One line on the goals that the run did not reach, grouped by reason. Those that need a kind of fault which the run lacks are
+/// only counted. `None` if there is nothing to report.
 pub(super) fn note(omissions: &[Omission], topology: Option<Topology>, spec: &TestSpec) -> Option<String> {
     let (disabled, mut others): (Vec<_>, Vec<_>) =
         omissions.iter().partition(|one| missing_kind(one).is_some());
@@ -69,7 +70,8 @@ fn by_reason<'a>(
     groups
 }
 
-/// None if the nature of the target rules the goal out.
+/// Says why `obstacle` kept a goal from being reached. `None` if that needs no note, because the nodes are external, the run is
+/// brief, or there is only one node.
 fn reason(obstacle: &Obstacle, topology: Option<Topology>, spec: &TestSpec) -> Option<String> {
     match obstacle {
         Obstacle::External | Obstacle::BriefRun => None,
@@ -97,7 +99,8 @@ fn missed_condition(until: Option<Until>, has_leader: bool) -> Option<&'static s
     })
 }
 
-/// The sites for which a plan's crashes waited, and at which none struck. One that no node used may be misspelt.
+/// Notes on the disk sites (disk calls at which a node is to crash) that planned crashes waited for, but at which none happened.
+/// A site that no node used may be misspelt.
 pub(super) fn site_notes(sites: &[SiteTally]) -> Vec<String> {
     let missed = sites.iter().filter(|tally| tally.not_reached > 0 && tally.strikes == 0);
     let (late, unused): (Vec<_>, Vec<_>) = missed.partition(|tally| tally.under_load);
@@ -123,7 +126,7 @@ pub(super) fn site_notes(sites: &[SiteTally]) -> Vec<String> {
     notes
 }
 
-/// `used` are the sites that the nodes used under load.
+/// The note on a disk site that no node used under load. It may suggest one of `used`, the sites that the nodes did use.
 fn unused_site_note(tally: &SiteTally, used: &[&str]) -> String {
     let site = tally.site.to_string();
     if tally.before_load {

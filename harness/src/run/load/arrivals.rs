@@ -30,7 +30,7 @@ impl Arrivals {
         }
     }
 
-    /// The next arrival; none once the load has ended.
+    /// Takes the next arrival, and returns the time at which it is due. `None` once `end` has been called.
     pub(crate) fn take(&mut self) -> Option<Duration> {
         if self.ended {
             return None;

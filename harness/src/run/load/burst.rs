@@ -179,7 +179,8 @@ impl Bursts {
         }))
     }
 
-    /// Divides one burst among these nodes.
+    /// Starts one burst, with its clients divided among these nodes. Each client sends `operations`. `is_early` means that the
+    /// nodes have not returned yet.
     fn order(&self, nodes: &[usize], operations: usize, is_early: bool) {
         for (place, node) in nodes.iter().enumerate() {
             let clients = self.settings.clients.saturating_sub(place).div_ceil(nodes.len());
@@ -234,7 +235,7 @@ impl Observer for Bursts {
     }
 }
 
-/// One session, with one operation open at a time.
+/// One of a node's burst clients. It has one operation open at a time.
 struct Client {
     load: Arc<Load>,
     executor: Box<dyn Executor>,

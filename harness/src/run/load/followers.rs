@@ -22,7 +22,7 @@ const TICK: Duration = Duration::from_millis(50);
 const PAUSE: Duration = Duration::from_millis(250);
 const PAUSE_MAX: Duration = Duration::from_secs(16);
 
-/// How many such clients a run has.
+/// The number of these clients in a run: one for each node, or none.
 pub(crate) fn clients(spec: &TestSpec) -> usize {
     if spec.is_leader_only() && !judges_errors(spec.workload) { spec.target.nodes().len() } else { 0 }
 }

@@ -24,7 +24,7 @@ const PART: [f64; 2] = [0.4, 0.9];
 /// Enough clients to sustain the noise at latencies of up to half a second.
 const CLIENTS: usize = 256;
 
-/// The clients that a run's noise needs.
+/// The number of clients that send the noise. Zero for other workloads.
 pub(crate) fn clients(spec: &TestSpec) -> usize {
     if spec.workload.name == NAME { CLIENTS } else { 0 }
 }

@@ -11,13 +11,13 @@ use tokio::sync::{oneshot, watch};
 
 use super::{Load, Mode};
 
-/// How long a worker waits for its rival. It then goes alone.
+/// How long the first worker of a race waits for the second, before it sends its operation alone.
 const RIVAL_WAIT: Duration = Duration::from_millis(250);
 
 /// How many kinds of race a note names.
 const NAMED: usize = 2;
 
-/// How a worker goes on.
+/// How a worker's wait for the second worker of a race ended: it did not wait, it waited, or the load was paused or stopped.
 pub(super) enum Start {
     AtOnce,
     AfterWaiting,
@@ -34,7 +34,8 @@ impl Load {
         }
     }
 
-    /// Returns the signal of a second worker, if this is the first one of a race. A second one releases the first.
+    /// Pairs up the workers of a race that is due. The first gets a receiver to wait on. The second wakes the first, and gets
+    /// `None`, as does any worker while no race is due.
     fn line_up(&self) -> Option<oneshot::Receiver<()>> {
         let mut source = self.source.lock();
         if source.is_ending || !source.generator.races().is_some_and(RaceSource::is_next) {

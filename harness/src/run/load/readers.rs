@@ -39,7 +39,7 @@ const DRAWS: usize = 4;
 /// A shorter fault gets no note about an unread node, because it may fall between two reads.
 const SHORTEST_NS: u64 = 500_000_000;
 
-/// The readers that a run needs.
+/// The number of readers: one for each endpoint, if the run has a cluster file and faults that affect nodes.
 pub(crate) fn clients(spec: &TestSpec) -> usize {
     let has_readers =
         spec.target.cluster().is_some() && spec.faults.kinds.iter().any(|kind| hits_nodes(kind));
@@ -111,7 +111,7 @@ fn draw(load: &Load, node: usize, rng: &mut ChaCha8Rng) -> Option<Invocation> {
     Some(Invocation { node: Some(node), ..ops.find(|op| is_read(&op.f, &op.value))? })
 }
 
-/// Records the invocation of a read.
+/// Records the invocation of a read. `None` if the load is not running, or `node` is known to be unreachable.
 fn begin(
     load: &Load,
     op: Invocation,
@@ -143,7 +143,8 @@ fn is_reached(reads: &[(u64, u64)], from: u64, to: u64) -> bool {
     later.first().is_some_and(|&(start, _)| start <= to) || earlier.iter().rev().any(|&(_, end)| end >= to)
 }
 
-/// A note for each node that clients could reach during a fault, and that no read did. `written` is `plan` as stored.
+/// One note that lists the nodes which no read reached during a fault, although clients could reach them. `None` if there are
+/// none, or the history has no reads. `written` is `plan` as stored.
 pub(crate) fn unread_nodes(plan: &Plan, written: &PlanFile, operations: Operations<'_>) -> Option<String> {
     let mut has_reads = false;
     // A fault that was never healed lasts as long as the load.

@@ -51,7 +51,7 @@ impl Load {
         }
     }
 
-    /// When the workers sent only writes, in nanoseconds.
+    /// The intervals of long lag, in nanoseconds, during which the workers preferred writes. An open one ends at `u64::MAX`.
     pub(crate) fn long_lags(&self) -> Vec<std::ops::Range<u64>> {
         self.source.lock().long_lags.clone()
     }

@@ -299,7 +299,7 @@ impl Client {
         self.keys.lock().open_sweep_reads -= 1;
     }
 
-    /// Returns whether the operation succeeded.
+    /// Sends and records one operation. Returns whether it was sent and succeeded.
     async fn send(&mut self, op: &Invocation) -> bool {
         let Self { load, number, processes, executor, .. } = self;
         load.prepare(&**executor).await;

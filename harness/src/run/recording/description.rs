@@ -9,7 +9,8 @@ use serde_json::{Map, Value, json};
 use crate::spec::ORDERED_WRITES;
 use crate::spec::{PLAN_SCENARIOS, TestSpec, UserClient, stored, stored_text};
 
-/// Options that concern one invocation, not the test. `plan.json` holds the faults of `--plan`.
+/// The options that `test.json` omits, because they concern one invocation, not the test. `plan.json` holds the faults of
+/// `--plan`.
 const NOT_SETTINGS: [&str; 6] = ["wait", "allow-remote", "cacert", "plan", "out", "json"];
 
 /// The key of `versions` that identifies the build (`harness/build.rs`). Earlier releases lack it.

@@ -33,7 +33,7 @@ pub(crate) struct LeaderSampler {
 }
 
 impl LeaderSampler {
-    /// Without probes it does nothing, and writes no file.
+    /// Starts a sampling task for each probe. `leaders.jsonl` goes into `directory`. Without probes, no file is written.
     pub(crate) fn start(probes: Vec<LeaderProbe>, directory: &Path, log: NodeLog, clock: RunClock) -> Self {
         let file = LineFile::new(directory.join("leaders.jsonl"));
         let record = Arc::new(Mutex::new(Record { file, log, clock, claims: BTreeSet::new() }));

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 
 use super::line_file::LineFile;
 
-/// Clones share one log.
+/// The events of a run's nodes. Clones share one log.
 #[derive(Clone)]
 pub(crate) struct NodeLog(Arc<Mutex<Entries>>);
 

@@ -18,7 +18,7 @@ use self::servers::{Ports, Search};
 use crate::clock::{RunClock, nanoseconds};
 use crate::target::System;
 
-/// The kernel counts in hundredths of a second, so much shorter intervals are mostly rounding.
+/// The time between two samples. The kernel counts in hundredths of a second, so much shorter intervals are mostly rounding.
 const INTERVAL: Duration = Duration::from_millis(500);
 
 /// After each this many busy periods, the gap across which two are merged doubles. That bounds the size of `test.json`.
@@ -32,7 +32,7 @@ pub(crate) struct CpuSampler {
 }
 
 impl CpuSampler {
-    /// `None` if a node is on another machine, or no thread can start.
+    /// Starts sampling on a thread of its own. `None` if a node is on another machine, or no thread can start.
     pub(crate) fn start(system: &System, clock: RunClock) -> Option<Self> {
         let ports = Ports::of(system)?;
         let (stop, stopped) = channel();
@@ -40,7 +40,7 @@ impl CpuSampler {
         Some(Self { stop, thread: sampler.spawn(move || sample(&ports, clock, &stopped)).ok()? })
     }
 
-    /// `None` if nothing could be measured.
+    /// Stops sampling, and returns the measurements. `None` if nothing could be measured.
     pub(crate) fn stop(self) -> Option<OutsideCpu> {
         drop(self.stop);
         // The panic hook reports a panic.

@@ -10,7 +10,7 @@ use std::time::Duration;
 use growler_workloads::workload::Service;
 use parking_lot::Mutex;
 
-/// A shorter stall may be a request in flight, or a stray error.
+/// The shortest stall that counts as a failure before a fault. A shorter one may be a request in flight, or a stray error.
 const STALL_MIN: Duration = Duration::from_millis(500);
 
 /// A kind of request whose stalls are tracked, with the node's index. `None` stands for the cluster as a whole.
@@ -27,7 +27,7 @@ impl Demand {
     }
 }
 
-/// Clones share their state. Times count from the start of the run.
+/// Tracks since when each `Demand` has gone unserved. Clones share their state. Times count from the start of the run.
 #[derive(Clone, Default)]
 pub(crate) struct Stalls(Arc<Mutex<HashMap<Demand, Stall>>>);
 

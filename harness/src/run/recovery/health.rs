@@ -156,7 +156,7 @@ impl HealthChecks {
         [&[Step::Process], &self.fallbacks[..]].concat()
     }
 
-    /// False if nothing shows this node's state.
+    /// Whether this node has a health probe: its own, or a fallback.
     pub(crate) fn covers(&self, node: usize) -> bool {
         self.probes.covers(&self.nodes[node]) || !self.fallbacks.is_empty()
     }

@@ -16,7 +16,7 @@ use crate::run::phases::Scene;
 use crate::run::recovery::HealthChecks;
 use crate::target::System;
 
-/// How long nodes may reject writes before a long run, unless `deadline` is longer.
+/// How long starting nodes may reject writes, unless the cluster file's `deadline` is longer or the whole run is shorter.
 const START_PATIENCE: Duration = Duration::from_secs(60);
 
 impl Run {
@@ -54,7 +54,7 @@ impl Run {
         advice.map_or(outcome, |advice| Err(SetUpFailure::Environment(advice)))
     }
 
-    /// How long a node may reject writes because it is still starting. It is at most the run's length: such a run could not pass.
+    /// How long a node may reject writes because it is still starting. It is at most the time of the load plus `--recovery`.
     fn start_patience(&self) -> Duration {
         let whole_run = self.spec.load.time.saturating_add(self.spec.recovery);
         let deadline = self.spec.target.cluster().map_or(Duration::ZERO, |file| file.deadline);

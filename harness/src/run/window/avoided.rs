@@ -16,7 +16,7 @@ use crate::run::control::Control;
 use crate::run::load::{self, Load};
 use crate::run::recovery::Probes;
 
-/// The longest hold of the final reads. It equals the time for which they are otherwise retried without a success.
+/// The longest pause of the final reads. It equals the time for which they are otherwise retried without a success.
 const HOLD_MAX: Duration = Duration::from_secs(10);
 
 impl Run {
@@ -76,8 +76,8 @@ impl Run {
         }
     }
 
-    /// Whether the final reads can do without the avoided endpoints. Under eventual consistency they cannot: those may
-    /// hold the only copy of a write.
+    /// Whether the final reads can do without the avoided endpoints. Under eventual consistency they cannot: those may hold the
+    /// only copy of a write. If any endpoint is avoided, this also records a warning (true) or an `environment` reason (false).
     pub(crate) fn can_end_without(&mut self, probes: &Probes) -> bool {
         let names: Vec<_> =
             probes.driver.avoided().into_iter().map(|node| probes.nodes[node].as_str()).collect();

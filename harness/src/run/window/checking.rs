@@ -49,7 +49,7 @@ pub(crate) struct Unchecked {
 }
 
 impl Unchecked {
-    /// Closes the window's files.
+    /// Closes the window's files, writes its `test.json`, and keeps what is needed to check it.
     pub(super) fn of(mut run: Run, had_outage: bool) -> Self {
         let has_closed = run.close_files();
         let mut record = run.take_record();

@@ -71,7 +71,8 @@ impl Prober {
         self.served.each_ref().map(|count| count.swap(0, Ordering::Relaxed))
     }
 
-    /// Sends one probe, and returns its failure. Sends nothing before the first set-up.
+    /// Sends one probe, reports its outcome to `Health`, and returns its failure, if any. Before the first set-up, it sends
+    /// nothing and returns `None`.
     pub(super) async fn probe(&self, node: usize, access: Access) -> Option<Failure> {
         if !self.has_begun.load(Ordering::Relaxed) {
             return None;

@@ -63,7 +63,8 @@ impl DynamoDb {
     }
 }
 
-/// The values of `--endpoint` for `growler clean`. A follower would reject its requests.
+/// The values of `--endpoint` for `growler clean`: the URL of the node with the index `leader`, since a follower would reject the
+/// requests, or without a leader one value for each region.
 pub(super) fn to_clean(endpoints: &Endpoints, leader: Option<usize>) -> Vec<String> {
     let of_leader = leader.and_then(|leader| endpoints.urls.get(leader));
     of_leader.map_or_else(|| endpoints.value_per_region(), |url| vec![url.clone()])

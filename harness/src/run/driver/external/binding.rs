@@ -21,7 +21,7 @@ use crate::run::driver::Criteria;
 /// Translates a workload's operations into client calls, and the replies into completions. The methods mirror those of
 /// [`ExternalWorkload`].
 pub(super) trait Binding: Criteria {
-    /// `functions` are those that the client lists.
+    /// Creates the workload's generator of operations. `functions` are those that the client lists.
     fn generator(&self, functions: &[String]) -> Box<dyn Generator>;
     fn services(&self) -> &'static [Service];
     fn probe(&self, service: Service, key: String) -> Call;

@@ -39,7 +39,7 @@ pub(super) enum Trouble {
 }
 
 impl Trouble {
-    /// Its name in the history.
+    /// The error name under which the history records this trouble.
     pub(super) fn name(self) -> &'static str {
         let failure = match self {
             Self::Breach(Breach::Silence) => ClientFailure::Timeout,
@@ -54,7 +54,7 @@ impl Trouble {
     }
 }
 
-/// A [`Trouble`], described.
+/// A failure of a client: its kind, and its descriptions for messages.
 #[derive(Debug, Clone)]
 pub(super) struct ClientError {
     pub(super) trouble: Trouble,
@@ -90,7 +90,7 @@ impl Launcher {
         self.timeout.saturating_add(self.timeout.max(Duration::from_secs(1)))
     }
 
-    /// A note for each kind of trouble.
+    /// A note for each kind of client failure that occurred, with its count, its effect and its first report.
     pub(super) fn notes(&self) -> Vec<String> {
         let note = |(trouble, (count, first)): (&Trouble, &(u64, String))| {
             let effect = match trouble {
@@ -211,7 +211,8 @@ impl Client {
         &self.functions
     }
 
-    /// Sends one call, once.
+    /// Sends one call without a retry, and redacts secrets from the reply's error. Starts a process first if the client needs
+    /// one. `within` limits the wait for a process's response. A linked client has the launcher's time limits instead.
     pub(super) async fn call(&mut self, call: &Call, within: Duration) -> Result<Reply, ClientError> {
         let reply = match &mut self.linked {
             Some(linked) => {

@@ -41,7 +41,8 @@ impl Log {
         Self { path, secrets, state: Mutex::default() }
     }
 
-    /// Reads until the stream ends, also when the log is full: a client must never block on it.
+    /// Copies `stderr` into the log, with secrets redacted and long lines cut. It reads to the end even when the log is full, so
+    /// that the client never blocks.
     pub(super) async fn follow(self: Arc<Self>, stderr: ChildStderr) {
         self.state.lock().tail.clear();
         let (mut stderr, mut line, mut is_new_line) = (BufReader::new(stderr), Vec::new(), true);
@@ -65,7 +66,8 @@ impl Log {
         }
     }
 
-    /// Appends a line. A full disk is noticed, and reported, by the history's writer.
+    /// Appends a line without redacting it, unless the log is full. Errors are only traced: the history's writer reports a full
+    /// disk.
     pub(super) fn write(&self, line: &str) {
         let mut state = self.state.lock();
         if state.size <= LARGEST {

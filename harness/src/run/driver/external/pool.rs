@@ -35,7 +35,7 @@ pub(super) struct Pool {
 }
 
 impl Pool {
-    /// Adds a client, which lives as long as the caller keeps it.
+    /// Creates a client of `node` that others may borrow. It stays in the pool as long as the caller keeps it.
     pub(super) fn add(&self, node: usize) -> Shared {
         let client = Arc::new(Mutex::new(Client::new(&self.launcher, node)));
         let mut workers = self.workers.lock();

@@ -17,7 +17,7 @@ const OUTSIDE_MIN: f64 = 0.25;
 const IDLE_MAX: f64 = 0.5;
 const IDLE_CORES_MAX: f64 = 2.0;
 
-/// CPU times so far.
+/// A snapshot of the CPU time that the processes, the cores and the cgroup have used so far.
 pub(super) struct CpuTimes {
     pub(super) processes: Processes,
     cores: Cores,
@@ -35,7 +35,7 @@ struct Cores {
 }
 
 impl CpuTimes {
-    /// From `proc` and `sys` under `root`. `None` if procfs is not mounted, or counts no time.
+    /// Takes a snapshot from `proc` and `sys` under `root`. `None` if procfs is not mounted, or counts no time.
     pub(super) fn read(root: &Path) -> Option<Self> {
         let proc = root.join("proc");
         let processes = Processes::read(&proc)?;

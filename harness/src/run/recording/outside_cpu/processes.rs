@@ -14,7 +14,7 @@ pub(super) struct Processes {
 }
 
 impl Processes {
-    /// `None` if procfs is not mounted at `proc`.
+    /// Reads the status of every process. `None` if procfs is not mounted at `proc`.
     pub(super) fn read(proc: &Path) -> Option<Self> {
         let own_id = fs::read_link(proc.join("self")).ok()?.to_str()?.parse().ok()?;
         let process = |entry: fs::DirEntry| {

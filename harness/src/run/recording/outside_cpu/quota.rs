@@ -10,7 +10,7 @@ pub(super) struct Quota {
 }
 
 impl Quota {
-    /// `None` if the files under this root set none.
+    /// Reads the tightest quota of this process's cgroups from `proc` and `sys` under `root`. `None` if there is no quota.
     pub(super) fn read(root: &Path) -> Option<Self> {
         let mount = root.join("sys/fs/cgroup");
         let mut quotas = Vec::new();
@@ -44,7 +44,7 @@ impl Quota {
     }
 }
 
-/// `None` for `max` and `-1`, which mean no limit.
+/// Parses a number from a cgroup file. `None` for anything else, such as `max` and `-1`, which mean no limit.
 fn number(text: &str) -> Option<f64> {
     text.trim().parse::<u64>().ok().map(|number| number as f64)
 }

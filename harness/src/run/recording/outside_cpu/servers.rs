@@ -71,7 +71,8 @@ pub(super) struct Ports {
 }
 
 impl Ports {
-    /// `None` if a node is on another machine.
+    /// Collects the ports of the system's endpoints. `None` if a node that does not descend from growler has no loopback
+    /// endpoint.
     pub(super) fn of(system: &System) -> Option<Self> {
         // Containers do not descend from growler either.
         let is_foreign =
