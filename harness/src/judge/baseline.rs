@@ -48,8 +48,8 @@ pub(crate) fn update(
     Ok(())
 }
 
-/// None for an older baseline, which stays one. Only `--plan` replaces the `earlier` planner, so that one update with a cap does not
-/// take the scenarios from later runs.
+/// The planner to store in the baseline: the `earlier` one, or the run's if there is none or `--plan` was given. So an update
+/// with a cap does not take the scenarios from later runs. `None` for an older baseline (`is_older`), which stays one.
 pub(crate) fn planner_to_record(earlier: Option<Planner>, test: &TestFile) -> Option<Planner> {
     if test.baseline.as_ref().is_some_and(|gate| gate.is_older) {
         return None;

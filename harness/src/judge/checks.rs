@@ -65,7 +65,7 @@ fn search_bytes(memory: Option<&MemoryLimit>) -> u64 {
     memory.map_or(u64::MAX, |memory| memory.left().saturating_sub(OVERHEAD) / 2)
 }
 
-/// The counterpart of `Reporter` for a long history, which is checked in batches.
+/// Publishes the progress of checking a long history in batches, as `Reporter` does for a history that is checked whole.
 struct Publisher {
     standing: watch::Sender<Standing>,
     memory: Option<&'static MemoryLimit>,

@@ -33,7 +33,8 @@ pub(crate) fn matters(checked: &Checked, run: &RecordedRun) -> bool {
     passed && checked.expectations.expect.is_empty() && !is_skipped_for_tests(checked, run)
 }
 
-/// Growler's own tests skip the measurement, but only where it cannot change the verdict.
+/// Whether to skip the measurement because growler's own tests set `GROWLER_TEST_SKIP_SENSITIVITY`. False if the measurement
+/// could change the verdict.
 fn is_skipped_for_tests(checked: &Checked, run: &RecordedRun) -> bool {
     let has_minimum = run.end.coverage.min_sensitivity > 0.0;
     // A run is also vacuous if it allows every anomaly that it could detect.

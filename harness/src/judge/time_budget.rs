@@ -36,7 +36,7 @@ impl Pace {
         Self { began: Instant::now(), computed: computed(), allowed: LEAST.max(ran / 3) }
     }
 
-    /// Raises the default limit for a run whose recorded cases, or whole sweep, take long to check however fast they ran.
+    /// With `has_many_cases`, raises the limit to at least a minute: test cases take long to check, however fast they ran.
     pub(crate) fn with_cases(self, has_many_cases: bool) -> Self {
         const FOR_CASES: Duration = Duration::from_secs(60);
         if has_many_cases { Self { allowed: self.allowed.max(FOR_CASES), ..self } } else { self }

@@ -144,7 +144,7 @@ impl Connection {
         }
     }
 
-    /// The possible states after each question.
+    /// Sends the questions to the program, and returns the possible next states for each, in the same order.
     pub(super) fn ask(&mut self, questions: &[Question]) -> Result<Vec<Vec<State>>, String> {
         let answers = self.pipeline(questions)?;
         questions.iter().zip(answers).map(|(question, states)| self.successors(question, states)).collect()
@@ -216,7 +216,7 @@ impl Connection {
         self.process.quote(format!("[{}]", states.join(",")).as_bytes())
     }
 
-    /// Kills the program, and returns a sentence on what it did at a question.
+    /// Kills the program, and returns an error message: `what` it did wrong, and at which question.
     pub(super) fn fail(&self, (state, call): &Question, what: &str) -> String {
         let question = self.process.quote(format!("{{{}}}", call.fields(state)).as_bytes());
         self.process.fail(&format!("{what} at {question}"))
