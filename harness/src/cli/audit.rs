@@ -189,7 +189,8 @@ impl AuditCommand {
         }
     }
 
-    /// The option for which all runs are short and timed, if there is one. Gates with these were made under such runs.
+    /// Names the option or baseline, if any, that keeps all runs short and timed instead of letting them pursue goals. Existing
+    /// gates that use these were set up with such runs.
     fn keeps_runs_short(&self, baseline: Option<&BaselineFile>) -> Option<&'static str> {
         let causes = [
             (self.time.is_some(), "--time"),

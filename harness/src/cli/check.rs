@@ -178,7 +178,8 @@ impl CheckCommand {
         super::inspect::destination::check_page_of(&self.history, page)
     }
 
-    /// Reads and checks the history, decides the verdict, and writes the page.
+    /// Reads and checks the history, decides the verdict, and writes the HTML report of `--page`. Also returns the history, if it
+    /// could be read. Fails if the program of `--model-command` misbehaved.
     fn results(
         &'static self,
         run: Option<&'static RecordedRun>,

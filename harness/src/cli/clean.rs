@@ -149,7 +149,7 @@ impl CleanCommand {
         }
     }
 
-    /// Deletes the leftover if that is safe and `--yes` was given. Returns the line to print.
+    /// Deletes the leftover if that is safe and `--yes` was given. Returns the line to print, as `Err` if the deletion failed.
     async fn settle(&self, scope: Scope<'_>, leftover: &Leftover, status: &Status) -> Result<String, String> {
         match status {
             Status::Abandoned { age, .. } if !self.yes => {

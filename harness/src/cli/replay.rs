@@ -189,7 +189,8 @@ impl ReplayCommand {
         runs
     }
 
-    /// Prints the overall result, with the summary of one run: preferably one that reproduced the anomaly.
+    /// Prints the overall result, with the summary of one run: preferably one that reproduced the anomaly. `meaning` is a
+    /// sentence on what it means that all runs passed. Returns `runs` unchanged.
     fn report(
         &self,
         runs: Vec<Replayed>,

@@ -104,7 +104,7 @@ fn size(candidate: &Candidate) -> Value {
     })
 }
 
-/// The exit code, and a sentence that explains it.
+/// The verdict that gives the exit code, and a sentence that explains it. It is a pass if a fresh run reproduced `anomaly`.
 fn conclusion(shrunk: &Shrunk, trials: &Trials<'_>, anomaly: &str) -> (Verdict, String) {
     let (reproduced, fresh, runs) = (shrunk.fresh.reproduced, shrunk.fresh.runs, trials.runs);
     let [low, high] = shrunk.fresh.interval().map(|rate| rate * 100.0);

@@ -159,7 +159,8 @@ impl StoreCommand {
             && !self.data.as_deref().is_some_and(Manifest::is_missing)
     }
 
-    /// Checks and migrates a data directory, before any node starts.
+    /// Checks and migrates a data directory, before any node starts. If a store `has_started` there before, this reports lost
+    /// data. Otherwise it writes the manifest.
     fn prepare(
         &self,
         data: &Path,

@@ -18,7 +18,7 @@ pub(super) fn advice(model: &str, loaded: Loaded) -> Option<Note> {
 /// The longest value that is practical to copy from a terminal.
 const SHOWN: usize = 200;
 
-/// Advice for values that were read before any write.
+/// Advice to pass `held`, the values that were read before any write, as `--initial`.
 fn said_at_first(held: &Value) -> String {
     let held = held.to_string();
     let held = if held.len() <= SHOWN {

@@ -13,7 +13,8 @@ use growler_results::{RecordedRun, TestFile};
 use crate::judge::Loaded;
 use crate::spec::check_operations;
 
-/// Measures a run, or a bare history for which objectives are `given`.
+/// Measures the figures and objectives of a run, or of a history without a run if objectives are `given`. These replace the run's
+/// own. Nothing is measured if only a part of the history fits in memory.
 pub(super) fn assess(
     given: &[Objective],
     loaded: Loaded,

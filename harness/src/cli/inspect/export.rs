@@ -135,7 +135,7 @@ impl ExportCommand {
         })
     }
 
-    /// What a trace shows beside the history.
+    /// Reads the run's annotations for a Perfetto trace. Empty for other formats, and for a history without a run.
     fn annotations(&self, events: &[Event]) -> Result<Annotations, CommandError> {
         match self.source_run() {
             Some(run) if self.format == Format::Perfetto && run.test_json().is_file() => {

@@ -141,7 +141,7 @@ impl Connection {
         Ok(Self { data: Some(data), cells: cells.collect_tree(), nodes })
     }
 
-    /// `region` or `cell`.
+    /// The word for a group of this store's nodes in messages: `region` if it has regions, or else `cell`.
     fn noun(&self) -> &'static str {
         if self.nodes.iter().any(|status| status.node.region.is_some()) { "region" } else { "cell" }
     }
@@ -151,7 +151,8 @@ impl Connection {
         cell.as_ref().map(|cell| format!("{} {cell}: ", self.noun())).unwrap_or_default()
     }
 
-    /// Waits until a cell has settled and `is_done` holds for its map and the store's nodes.
+    /// Waits until a cell has settled and `is_done` holds for its map and the store's nodes, and returns that map. Prints the
+    /// progress meanwhile, and fails after `wait`.
     async fn settle(
         &self,
         cell: &Option<String>,

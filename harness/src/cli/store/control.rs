@@ -73,8 +73,8 @@ pub(super) struct Listener {
 }
 
 impl Listener {
-    /// Binds the socket, replacing any that exists. The caller's nodes hold the directory's locks, so that one is a
-    /// killed store's.
+    /// Binds the control socket in `data`, for this user only. It replaces an existing socket: the caller's nodes hold the
+    /// directory's locks, so only a killed store can have left one.
     pub(super) fn bind(data: &Path) -> io::Result<Self> {
         let socket = data.join(SOCKET);
         let _ = fs::remove_file(&socket);

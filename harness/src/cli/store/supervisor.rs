@@ -34,7 +34,7 @@ impl<'a> Supervisor<'a> {
         Ok(supervisor)
     }
 
-    /// Returns when no node is left.
+    /// Reports crashes, serves the control socket and stops removed nodes. Returns when a node has crashed and none is running.
     pub(super) async fn run(&self) {
         tokio::select! {
             () = self.report_crashes() => (),
@@ -233,7 +233,8 @@ impl<'a> Supervisor<'a> {
     }
 }
 
-/// The zone or cell of a new node: the wanted one if the roster has it, else the one with the fewest `members`.
+/// Chooses the zone or cell (`noun`) of a new node: the `wanted` one, or by default the one with the fewest `members`. `group`
+/// gives a node's zone or cell. Fails if no node of `roster` is in the wanted one. `None` if the store has none.
 fn choose(
     noun: &str,
     wanted: Option<String>,
