@@ -14,7 +14,7 @@ const BODY_CHARS: usize = 240;
 /// How many of the last lines of the command's output the terminal shows.
 const OUTPUT_LINES: usize = 8;
 
-/// How many failures the terminal explains, and with how many frames.
+/// The most failures that the terminal explains (`FAILURES`), and the most stack frames that it shows of each (`FRAMES`).
 const FAILURES: usize = 3;
 const FRAMES: usize = 5;
 
@@ -265,7 +265,8 @@ impl AppFinding {
     }
 }
 
-/// Such as `3 of 3 runs with this deviation, and in 0 of 1 run without any`.
+/// Says how often the command failed with and without the deviations, which the phrase `deviations` names:
+/// `3 of 3 runs with this deviation, and in 0 of 1 run without any`.
 fn failure_counts(with: Tally, deviations: &str, without: Tally) -> String {
     let mut counts = Vec::new();
     for (tally, which) in [(with, format!("with {deviations}")), (without, "without any".to_owned())] {
