@@ -184,7 +184,7 @@ impl Audit {
         }
     }
 
-    /// All findings of all causes, without their evidence.
+    /// One diagnostic for each finding of each cause, with its count and baseline status, but without its evidence.
     fn counts(&self) -> Vec<Diagnostic> {
         let mut all = Vec::new();
         for group in &self.causes {
