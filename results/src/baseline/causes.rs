@@ -10,10 +10,11 @@ use super::changes::Change;
 use super::record::{case_outcomes, failure_of};
 use crate::text::words::grouped;
 
-/// So many new failures are few enough to be read one by one.
+/// The most new failures that are left ungrouped, because they can be read one by one.
 const UNGROUPED_MAX: usize = 6;
 
-/// Puts the failures with one cause together, and the largest group first. A crash still precedes all.
+/// Reorders `new` so that failures with one cause are adjacent: crashes first, then the largest groups. Sets `same_cause_as` on
+/// all but the first of each group. Does nothing if there are at most `UNGROUPED_MAX` failures.
 ///
 /// Cases have one cause if they have the same anomaly, and the checker has put them into one finding. Warnings have no finding, so
 /// their wrong result must be the same too.

@@ -253,13 +253,13 @@ fn notes(runs: &[Changes]) -> Vec<String> {
     notes
 }
 
-/// `counter`, or `some runs of counter` if others were recorded.
+/// Names the runs of `workload` that were not written to the baseline: `counter`, or `some runs of counter` if others were.
 fn unwritten_part(workload: &str, runs: &[Changes]) -> String {
     let is_partly_written = runs.iter().any(|run| run.workload == workload && run.written);
     if is_partly_written { format!("some runs of {workload}") } else { workload.to_owned() }
 }
 
-/// How to bring the baseline up to date.
+/// Notes that tell the user how to record this run's fixes and lost support, and what to do about undecided cases and features.
 fn advice(run: &Changes) -> Vec<String> {
     let has_fixes = !run.fixed.is_empty() || !run.gained_features.is_empty();
     let has_losses = !run.unsupported.is_empty() || !run.lost_features.is_empty();

@@ -101,8 +101,9 @@ impl Gate {
         self.recorded &= !recorded.is_empty() || are_left_out;
     }
 
-    /// Whether only the recorded cases can change the run's verdict or the file. Other failures would pass as unrecorded, unless the
-    /// baseline is strict. `may_be_withheld` selects the cases that a whole baseline may lack.
+    /// Whether the run can omit the cases of `sweep` that the baseline lacks, because their failures would pass as unrecorded.
+    /// False for an update, and for an empty or strict baseline. `may_be_withheld` selects the cases that even a strict one may
+    /// lack.
     #[must_use]
     pub fn needs_only_recorded(
         &self,

@@ -130,7 +130,8 @@ impl Record {
         self.absorb_crashes(later);
     }
 
-    /// Adds only what a later run showed about crashes.
+    /// Merges in only the lists `skip` and `suspects` of a later run. An earlier suspect is cleared if that run has an outcome
+    /// for it.
     pub fn absorb_crashes(&mut self, later: &Self) {
         self.skip.extend(later.skip.iter().cloned());
         self.suspects.retain(|id| !later.recorded.contains(id) && !later.unsupported.contains(id));
