@@ -114,7 +114,8 @@ fn regressions(comparison: &Comparison, pairs: &[Pair<'_>]) -> Vec<String> {
     reasons
 }
 
-/// The first of a row's figures with this outcome, and the number of the others.
+/// Describes one of the row's figures with this outcome, preferably a headline figure, and counts the others. `None` if no figure
+/// has the outcome.
 fn summary(row: &RowComparison, outcome: Outcome) -> Option<String> {
     let figures = row.figures.iter().filter(|figure| figure.outcome == outcome);
     let first = figures.clone().min_by_key(|figure| !figure.is_headline)?.describe();

@@ -97,7 +97,8 @@ pub(super) struct AnomalySummary {
 }
 
 impl Input {
-    /// Reads a directory, `<out>/latest`, or the directory of a file.
+    /// Reads one side from a result directory, `<out>/latest`, or a file in such a directory. If `is_baseline` (side A), the
+    /// figures of runs with many failed requests are excluded.
     pub(super) fn read(path: &Path, is_baseline: bool) -> Result<Self, InputError> {
         let mut input = Self::of_path(path)?;
         for row in &mut input.rows {

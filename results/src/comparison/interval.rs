@@ -13,7 +13,7 @@ use super::file::Basis;
 /// The confidence with which all intervals of a comparison hold together.
 pub(super) const CONFIDENCE: f64 = 0.95;
 
-/// The standard normal quantile of 90 %.
+/// The standard normal quantile of 90 %, which is the statistical power that `detectable` assumes.
 const POWER_QUANTILE: f64 = 1.2816;
 
 /// The minimum number of slices from which a spread is estimated.
@@ -82,7 +82,7 @@ impl Variance {
 }
 
 impl Difference {
-    /// The difference between independent runs. Neither side may be empty.
+    /// The difference between independent runs. Neither side may be empty. `floor` is the noise floor.
     pub(super) fn independent(a: &Sample, b: &Sample, floor: f64) -> Self {
         let (of_a, of_b) = (Variance::of(a, floor), Variance::of(b, floor));
         let variance = Variance {
@@ -93,7 +93,8 @@ impl Difference {
         Self::new(mean(&b.runs) - mean(&a.runs), &variance, floor)
     }
 
-    /// The difference between two or more pairs of runs. Noise that a pair shares cancels.
+    /// The difference between two or more pairs of runs `(a[i], b[i])`. Noise that a pair shares cancels. `floor` is the noise
+    /// floor of one run.
     pub(super) fn paired(a: &[f64], b: &[f64], floor: f64) -> Self {
         let runs = a.iter().zip(b).map(|(a, b)| b - a).collect();
         let differences = Sample { runs, slices: Vec::new() };

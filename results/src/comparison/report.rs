@@ -164,7 +164,8 @@ impl RowComparison {
         }
     }
 
-    /// The comparable figures that are shown first, and the others.
+    /// The comparable figures in two tables: the headline figures and notable changes, then the rest. With `all`, the first table
+    /// has them all.
     fn tables(&self, all: bool) -> [Vec<FigureView>; 2] {
         let compared = self.figures.iter().filter(|figure| figure.outcome != Outcome::NotComparable);
         let (first, others): (Vec<_>, Vec<_>) = compared.partition(|figure| all || figure.is_notable());

@@ -77,7 +77,8 @@ fn settings(input: &Input, row: &Row) -> Option<BTreeMap<String, String>> {
     Some(flat)
 }
 
-/// `None` for an option that is off, so that it equals an option that an earlier release did not have.
+/// Formats a setting's value without secrets. `None` for an option that is off, so that it equals an option that an earlier
+/// release did not have.
 fn text(value: &Value) -> Option<String> {
     match value {
         Value::Null | Value::Bool(false) => None,
