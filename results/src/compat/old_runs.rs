@@ -40,7 +40,8 @@ pub(crate) fn recheck(events: &[Event], test: Option<&TestFile>, results: &Resul
     found
 }
 
-/// Prepares a stored finding for a new diagnosis, if today's checker merges it into another with the same cause.
+/// Prepares a `stored` finding for a new diagnosis, when the repeated checks have no match for it in `found`. It gets its last
+/// general name back, and a repeated append gets the facts of the finding that now covers it.
 fn prepare_merged(stored: &mut Finding, found: &[Finding]) {
     let Anomaly { kind, context, .. } = &mut stored.anomaly;
     // Each read that repeated one append was a finding of its own. Its diagram needs only the facts.
