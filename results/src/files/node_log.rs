@@ -59,7 +59,8 @@ impl Logs {
     }
 }
 
-/// Finds the logs in the subdirectory `parent`. `log_of` maps the name of an entry to its log's path, relative to `parent`.
+/// Finds at most `logs_max` logs in the subdirectory `parent`, and adds a note if some are omitted or unreadable. `log_of` maps
+/// the name of an entry to its log's path, relative to `parent`.
 fn find(
     directory: &Path,
     parent: &str,

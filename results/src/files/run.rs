@@ -367,7 +367,8 @@ pub fn check_name(name: &str) -> Result<(), RunError> {
     folder_name(name).map(drop)
 }
 
-/// A directory name, in which unsafe characters become `-`.
+/// Turns `name` into a directory name, in which unsafe characters become `-`. Fails if the result has no letter or digit, starts
+/// with a dot, or is `latest`.
 pub(crate) fn folder_name(name: &str) -> Result<String, RunError> {
     let clean: String =
         name.chars().map(|c| if is_name_character(c) || "-_.".contains(c) { c } else { '-' }).collect();

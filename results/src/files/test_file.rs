@@ -346,7 +346,8 @@ impl SystemUnderTest {
 }
 
 impl TestFile {
-    /// The command that runs this test again, quoted for a POSIX shell. For a run of `Test::run` it is that call.
+    /// The command that runs this test again, without its output options, redacted and quoted for a POSIX shell. For a run of
+    /// `Test::run` it is that call instead.
     #[must_use]
     pub fn command_line(&self) -> String {
         if self.command.is_empty() {
@@ -408,7 +409,8 @@ pub(crate) fn rerun_line(arguments: &[String]) -> String {
     command_line(&without_output(arguments))
 }
 
-/// `growler` with these arguments, quoted for a POSIX shell.
+/// The command line that runs `growler` with these arguments, or the user's program if `PROGRAM` is set. Each word is redacted
+/// and quoted for a POSIX shell.
 #[must_use]
 pub fn command_line(arguments: &[String]) -> String {
     shell_line(PROGRAM.get().map_or("growler", String::as_str), arguments)
@@ -434,7 +436,7 @@ fn shell_line(program: &str, arguments: &[String]) -> String {
     line
 }
 
-/// Quotes a word for a POSIX shell, if necessary.
+/// Redacts the registered secrets in a word, and then quotes it for a POSIX shell if necessary.
 pub(crate) fn shell_quoted(word: &str) -> String {
     let word = &*masked(word);
     let plain = |c: char| c.is_ascii_alphanumeric() || "-_=+./:,@%".contains(c);

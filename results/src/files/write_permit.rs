@@ -43,7 +43,7 @@ impl Drop for WritePermit {
     }
 }
 
-/// Calls `write`, unless this thread's permit has been revoked. A thread without a permit may always write.
+/// Calls `write`, or returns an error if this thread's permit has been revoked. A thread without a permit may always write.
 pub(crate) fn if_permitted<T>(write: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
     CURRENT.with_borrow(|state| {
         let _writing = state.writing.lock();

@@ -6,12 +6,12 @@ use super::items::items_in;
 use crate::text::visible::visible;
 use crate::text::words::clip;
 
-/// A longer run of one character is padding.
+/// The longest repetition of one character that is kept as it is. A longer one counts as padding.
 const RUN_MAX: usize = 80;
-/// A longer page keeps only its ends and the entries about the finding's key.
+/// The largest page of results that is kept whole. A larger one keeps only its ends and the entries around the finding's key.
 const PAGE_BYTES_MAX: usize = 16 << 10;
 const BODY_CHARS_MAX: usize = 64 << 10;
-/// DynamoDB's limit for an item.
+/// The largest count that is accepted in an abbreviation of padding. It is DynamoDB's size limit for an item.
 const PADDING_MAX: usize = 400 << 10;
 
 /// Replaces padding by `⟨1000×-⟩`, without loss.
@@ -34,7 +34,8 @@ pub(crate) fn split_padding(text: &str) -> Option<(&str, &str, usize, &str)> {
     Some((before, character, count.parse().ok().filter(|count| *count <= PADDING_MAX)?, after))
 }
 
-/// Bounds a body's length. Returns whether it left anything out.
+/// Shortens a long body in place: a page keeps its ends and the entries around `key`, and any body is cut to `BODY_CHARS_MAX`
+/// characters. Returns whether the body changed.
 pub(super) fn shorten(body: &mut String, key: Option<&str>) -> bool {
     if body.len() <= PAGE_BYTES_MAX {
         return false;

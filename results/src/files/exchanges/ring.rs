@@ -69,7 +69,7 @@ impl Ring {
         Ok(())
     }
 
-    /// Forgets the frames that start in the next `size` bytes.
+    /// Drops the frames that writing `size` more bytes would overwrite, and adds their operations to `evicted`.
     fn evict(&mut self, size: u64) {
         let needed = self.next_offset..self.next_offset + size;
         while let Some(frame) = self.tail.pop_front_if(|frame| needed.contains(&frame.offset)) {
