@@ -275,12 +275,13 @@ fn guess(head: &[u8], file: &Path) -> Format {
     }
 }
 
-/// In Jepsen's `history.txt`, the second word of each line is the type.
+/// Whether `head`, the start of a file, looks like Jepsen's `history.txt`: its second word is an event type such as `:invoke`.
 fn is_jepsen_txt(head: &[u8]) -> bool {
     porcupine::TYPES.contains(&porcupine::second_word(head))
 }
 
-/// Porcupine's key-value histories are EDN with a `:key` and their own functions.
+/// The format of an EDN file that starts with `head`: Porcupine's key-value format if it has `:key` and one of the functions
+/// `get`, `put` and `append`, and otherwise Jepsen's.
 fn edn_dialect(head: &[u8]) -> Format {
     let has_function = [":f :get", ":f :put", ":f :append"].iter().any(|f| contains(head, f));
     if has_function && contains(head, ":key ") { Format::PorcupineKv } else { Format::JepsenEdn }

@@ -70,7 +70,8 @@ impl Interpretation {
         importer.finish_whole(history, allowance.is_spent())
     }
 
-    /// [`crate::locate::event`] in bounded memory. None unless the history is a file of JSON Lines in line order.
+    /// Returns `file:line` for the event with this index, like [`crate::locate::event`] but in bounded memory. `None` unless the
+    /// history is a file of JSON Lines in line order.
     #[must_use]
     pub fn locate(self, path: &Path, index: u64) -> Option<String> {
         // Opening a pipe again would block.

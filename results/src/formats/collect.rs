@@ -65,7 +65,7 @@ impl Collector {
         Self { omits_fields: true, ..Self::default() }
     }
 
-    /// Adds the next event of the file, if it fits.
+    /// Adds the next event of the file if `allowance` has room, and otherwise records in `allowance` that it was skipped.
     pub(super) fn push_within(
         &mut self,
         allowance: &mut Allowance,

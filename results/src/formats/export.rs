@@ -151,7 +151,7 @@ pub fn export_annotated(
     Ok(Exported { events: chosen.len() as u64, left_out: 0 })
 }
 
-/// The events of one object, and those of the nemesis.
+/// The events of the object whose key prints as `asked`, and those of the nemesis. Fails unless exactly one key matches.
 fn of_key(events: &[Event], asked: &str) -> Result<Vec<Event>, ExportError> {
     let keys: BTreeSet<&Key> = events.iter().filter_map(|event| event.key.as_ref()).collect_tree();
     let mut fitting = keys.iter().filter(|key| key.to_string() == asked);

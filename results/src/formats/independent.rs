@@ -19,7 +19,7 @@ use growler_checker::history::{Event, EventType, Key, Names, Process};
 use growler_checker::internal::is_request;
 use serde_json::Value;
 
-/// Moves keys out of values, if the history is one of independent objects.
+/// Moves keys out of values, if the history is one of independent objects. Returns whether it is.
 pub(super) fn split(events: &mut [Event]) -> bool {
     if !recognised(events) {
         return false;

@@ -61,7 +61,7 @@ impl Dialect {
 /// The number of events after which the total is estimated, in order to reserve memory.
 const SAMPLE: usize = 4_096;
 
-/// Reads a history to its end. `size` is the number of bytes expected, or 0.
+/// Reads a history to its end, and keeps the events that `allowance` admits. `size` is the number of bytes expected, or 0.
 pub(super) fn read(
     input: impl Read,
     size: u64,

@@ -68,7 +68,8 @@ struct Splitter {
 }
 
 impl Splitter {
-    /// Reads until a chunk gives no event. `size` is the number of bytes expected, or 0.
+    /// Parses `input` chunk by chunk, and appends to `events` those that `allowance` admits. Stops when a chunk gives no event,
+    /// and leaves the unparsed bytes in `self.text`. `size` is the number of bytes expected, or 0.
     fn read(
         &mut self,
         input: &mut impl Read,

@@ -56,7 +56,8 @@ impl Converter {
         self.convert(form, None)
     }
 
-    /// `depth` is the nesting depth in a value that checks compare. Without it, words are not recorded.
+    /// Converts a form to JSON. `depth` is its nesting depth in a value that checks compare, or `None` in a value that is only
+    /// shown, whose words are not recorded.
     fn convert(&mut self, form: Form, depth: Option<usize>) -> Result<Value, ParseError> {
         let at = form.at;
         let inner_depth = depth.map(|depth| depth + 1);
@@ -112,7 +113,7 @@ impl Converter {
         })
     }
 
-    /// JSON's keys are strings.
+    /// Converts a map's key to a string, as JSON requires. A key that does not convert to a string becomes its JSON text.
     fn key_text(&mut self, key: Form) -> Result<String, ParseError> {
         Ok(match self.plain(key)? {
             Value::String(text) => text,

@@ -104,7 +104,7 @@ impl<R: Read> Reader<R> {
         Err(self.cut_or(at, "`\\u` gives an unpaired surrogate"))
     }
 
-    /// The `u`, and four hexadecimal digits.
+    /// Consumes the `u` and the four hexadecimal digits of a `\u` escape, and returns their value.
     fn four_digits(&mut self, at: Position) -> Result<u32, ParseError> {
         self.bump()?;
         let began = self.position().column;
@@ -211,7 +211,7 @@ fn parse(word: &str) -> Result<Node, String> {
     Ok(Node::Symbol(word.to_owned()))
 }
 
-/// A number: `word` with its sign, `digits` without.
+/// Parses a number. `word` is the whole token, and `digits` is the token without its sign. `None` if it is not a valid number.
 fn number(word: &str, digits: &str) -> Option<Node> {
     let negative = word.starts_with('-');
     if let Some((above, below)) = digits.split_once('/') {

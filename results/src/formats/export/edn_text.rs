@@ -13,7 +13,7 @@ pub(super) fn name(out: &mut String, word: &str) {
     }
 }
 
-/// A value of the function `f`, whose transactions are lists of steps such as `[:append 1 2]`.
+/// Appends a value of the function `f` to `out` as EDN. For `txn`, the name of each step becomes a keyword: `[:append 1 2]`.
 pub(super) fn value(out: &mut String, f: &str, value: &Value) {
     match value {
         Value::Array(steps) if f == "txn" => sequence(out, steps, |out, step| match step.as_array() {

@@ -80,7 +80,8 @@ pub(super) fn translated(events: &[Event]) -> Result<Translated, ExportError> {
     Ok(Translated { events: written, recorded, left_out })
 }
 
-/// An operation for Knossos: its function, its argument, and the result of a read.
+/// Translates an operation for Knossos, and returns its function, its argument, and the result if it is a read. `absent` replaces
+/// null. Fails for functions other than `read`, `write` and `cas`.
 fn rewritten(
     operation: &Operation<'_>,
     absent: &Value,

@@ -20,7 +20,8 @@ const OTHER_KEYS: usize = 8;
 /// Vectors other than steps may be nested this deep.
 const DEPTH_MAX: usize = 3;
 
-/// The event at the start of `bytes`, and its length.
+/// Parses the event at the start of `bytes`. Returns it with the fields for the collector and its length in bytes, or `None` if
+/// the general reader must parse it.
 pub(super) fn event(
     bytes: &[u8],
     words: &mut Converter,

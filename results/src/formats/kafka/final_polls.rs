@@ -74,7 +74,7 @@ pub(super) fn implied_rewinds(operations: &[Operation<'_>]) -> Vec<usize> {
     rewinds
 }
 
-/// Marks the final polls.
+/// Marks the final polls in `translated`. `rewinds` has the sorted positions of the assigns that seek to the beginning.
 pub(super) fn mark(operations: &[Operation<'_>], rewinds: &[usize], translated: &mut [Translated<'_, '_>]) {
     let mut consumers = late_consumers(operations);
     consumers.retain(|consumer| rewinds.binary_search(&consumer.assigned_at).is_ok());

@@ -89,7 +89,7 @@ impl<'w> Writer<'w> {
         self.event(format_args!(r#""ph":"C","ts":{}"#, Micros(time_ns)), self.pid, name, values)
     }
 
-    /// Adds a thread to the track that begins with `first_tid`.
+    /// Adds a thread to the track whose first thread has the id `first_tid`, and returns the new thread's id.
     fn thread(&mut self, track: &str, first_tid: u64) -> io::Result<u64> {
         self.last_id += 1;
         let name = match self.last_id - first_tid {
