@@ -24,7 +24,7 @@ pub struct Limits {
 }
 
 impl Limits {
-    /// No history is long.
+    /// Unbounded limits, under which every history stays in memory.
     pub const NONE: Self = Self {
         short_events: usize::MAX,
         short_bytes: u64::MAX,

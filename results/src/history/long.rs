@@ -23,7 +23,7 @@ pub(crate) use self::writer::{WriteError, Writer};
 use super::requests::Requests;
 use super::tape::Tape;
 
-/// The top byte of a group's hash is its bucket.
+/// The right shift that turns a key group's hash into its bucket, which is the top byte.
 const BUCKET_SHIFT: u32 = 24;
 const BUCKET_BLOCK_BYTES: usize = 8 << 10;
 

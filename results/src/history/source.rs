@@ -107,9 +107,9 @@ struct Decompressor<R: BufRead> {
     text: u64,
 }
 
-/// Any file may expand to this size.
+/// The size to which any compressed file may expand, however small it is.
 const TEXT_BYTES: u64 = 8 << 20;
-/// Beyond that, it may expand by this factor.
+/// The bytes of text that each compressed byte may give, in addition to `TEXT_BYTES`.
 const TEXT_PER_BYTE: u64 = 32;
 
 impl<R: BufRead> Decompressor<R> {

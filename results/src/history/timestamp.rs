@@ -7,7 +7,7 @@ use growler_checker::history::{Event, Number};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 
-/// 292 years, which also allows histories whose times count from 1970.
+/// The latest valid time: 292 years, which also allows histories whose times count from 1970.
 const LATEST_NS: u64 = i64::MAX.unsigned_abs();
 
 /// Checks that a time is within the limit.

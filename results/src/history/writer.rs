@@ -373,7 +373,8 @@ fn count_lines(written: &mut Written, lines: &[u8]) {
     written.bytes += lines.len() as u64;
 }
 
-/// Removes the incomplete last line, and returns the error.
+/// Cleans up after a write that failed with `e` once it had stored `appended`: counts the complete lines in `written`, tries to
+/// remove the incomplete last line, and returns `e`.
 fn cut_back(sink: &mut dyn Sink, written: &mut Written, appended: &[u8], e: io::Error) -> io::Result<()> {
     let whole = appended.iter().rposition(|&b| b == b'\n').map_or(0, |i| i + 1);
     count_lines(written, &appended[..whole]);

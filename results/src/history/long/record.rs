@@ -21,7 +21,8 @@ pub(super) struct Record<'b> {
     pub(super) whole: &'b [u8],
 }
 
-/// Replaces `bytes` with an event's record, and returns its footprint.
+/// Replaces `bytes` with an event's record, and returns the event's footprint in memory. `operation` (the index of its operation)
+/// and `hash` go into the header.
 pub(super) fn write(event: &Event, operation: u64, hash: u32, bytes: &mut Vec<u8>) -> u64 {
     bytes.resize(HEADER_BYTES, 0);
     encode(event, bytes);

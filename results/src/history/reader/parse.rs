@@ -85,7 +85,7 @@ struct Worker {
 }
 
 impl Worker {
-    /// `None` if no more threads can be started.
+    /// Starts a thread that parses blocks. `None` if the thread cannot be started.
     fn start<'scope>(scope: &'scope Scope<'scope, '_>) -> Option<Self> {
         let (blocks, inbox) = sync_channel::<ParsedBlock>(AHEAD);
         let (outbox, results) = sync_channel(AHEAD);
