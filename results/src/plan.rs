@@ -163,7 +163,7 @@ impl FaultEntry {
         format!("{}{targets}{}", self.name(), self.reach())
     }
 
-    /// The disk call at which it struck: `before sync wal/*.log on n1`.
+    /// For a crash at a disk call, a description of that call: `before sync wal/*.log on n1`.
     pub(crate) fn crash_point(&self) -> Option<String> {
         self.facts().strike.map(|strike| strike.to_string())
     }
@@ -173,7 +173,7 @@ impl FaultEntry {
         self.facts().killed.contains(&node)
     }
 
-    /// Whether the disk of this node, or without one of any node, lost changes through it.
+    /// Whether this fault made the disk of `node` lose changes. With `None`, any node counts.
     pub(crate) fn has_undone(&self, node: Option<&str>) -> bool {
         self.facts().undone.into_iter().any(|undone| node.is_none_or(|node| node == undone))
     }
@@ -188,8 +188,8 @@ impl FaultEntry {
         self.actual.map(|(start, end)| (start, end.unwrap_or(run_end_ns).max(start)))
     }
 
-    /// When operations could test it. A lasting fault may be over in an instant, so its window extends to the next
-    /// invocation.
+    /// The period in which operations could test the fault, or `None` if it was never active. If its effect outlasts its heal, as
+    /// a restart's does, the period extends at least to the first client invocation after its start.
     pub(crate) fn tested_window(&self, events: &[Event]) -> Option<(u64, u64)> {
         let (start, end) = self.window(u64::MAX)?;
         if !self.facts().outlasts_heal {

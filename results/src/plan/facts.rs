@@ -98,7 +98,7 @@ fn are_client_links(links: &Map<String, Value>) -> bool {
     !links.is_empty() && links.iter().all(has_client_end)
 }
 
-/// The keys of an object by node whose values are wanted.
+/// The names of the nodes whose values `is_wanted` accepts, in a JSON object that is keyed by node.
 fn nodes_where(by_node: &Value, is_wanted: impl Fn(&Value) -> bool) -> Vec<&str> {
     let entries = by_node.as_object().into_iter().flatten();
     entries.filter(|(_, value)| is_wanted(value)).map(|(node, _)| node.as_str()).collect()
