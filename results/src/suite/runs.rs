@@ -87,7 +87,7 @@ impl SuiteRuns {
         found.into_iter().flatten().filter(|finding| !finding.is_accepted()).collect()
     }
 
-    /// What the faults of all runs caused. Empty without faults.
+    /// Describes the disruptions, such as failovers, that the faults of all runs caused. `None` if no run recorded them.
     pub(crate) fn provoked(&self) -> Option<String> {
         self.disruptions.as_ref().map(Disruptions::describe).filter(|sentence| !sentence.is_empty())
     }

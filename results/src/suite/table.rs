@@ -45,7 +45,7 @@ pub(super) fn promises(suite: &SuiteFile) -> Vec<String> {
     grouped(all).into_iter().map(|(promise, _)| promise).collect()
 }
 
-/// What a row counts as, in a word.
+/// The label for a row's result: its verdict, or `not started`, `unfinished`, `measured` or `skipped`.
 pub(super) fn counts_as(row: &Row) -> String {
     match row.verdict {
         None => "not started".to_owned(),
@@ -56,7 +56,8 @@ pub(super) fn counts_as(row: &Row) -> String {
     }
 }
 
-/// How often a measured consistency model held in a row.
+/// The table cell for the measured consistency model `promise` in a row: `held`, `broken (2 of 3)`, `unknown (1 of 3)`, or a dash
+/// if no run measured it.
 pub(super) fn measured(row: &Row, promise: &str) -> String {
     let answers: Vec<Validity> =
         row.runs.iter().filter_map(|run| run.measured.get(promise)).map(|measured| measured.valid).collect();
