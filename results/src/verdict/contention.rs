@@ -51,7 +51,7 @@ pub struct Raced {
     pub acknowledged: u64,
 }
 
-/// A load at a fixed rate with fewer concurrent operations than this cannot be expected to cause contention.
+/// The mean number of concurrent operations that a load at a fixed rate must reach before contention is required of it.
 #[doc(hidden)]
 pub const OPEN_MIN: f64 = 2.0;
 
@@ -132,7 +132,7 @@ impl Exposure {
         [self.conditional, self.blind, self.deletes].iter().map(|raced| raced.acknowledged).sum()
     }
 
-    /// A one-line summary.
+    /// Says how many writes of each kind overlapped another write, in one line: `40 of 90 writes (35 ok), 2 of 9 deletes (2 ok)`.
     #[must_use]
     pub fn words(&self) -> String {
         let sorts = [

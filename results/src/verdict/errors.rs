@@ -162,7 +162,7 @@ impl Occurrences {
     }
 }
 
-/// Messages that differ only in words with digits, such as keys and request ids, count as one.
+/// Whether two messages are equal apart from words with digits, such as keys and request ids.
 fn are_alike(one: &str, other: &str) -> bool {
     fn fixed_words(text: &str) -> impl Iterator<Item = &str> {
         text.split_whitespace().filter(|word| !word.contains(|c: char| c.is_ascii_digit()))

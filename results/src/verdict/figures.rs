@@ -167,13 +167,13 @@ pub const CHECK: &str = "objectives";
 /// The name of the check that goodput recovers after a surge.
 pub(crate) const GOODPUT: &str = "goodput";
 
-/// The quiet table before the noise.
+/// In `noisy-neighbour`, the group of requests to the quiet table before the noise.
 pub(crate) const BASELINE: &str = "baseline";
-/// The quiet table during the noise.
+/// The group of requests to the quiet table during the noise.
 pub(crate) const QUIET: &str = "quiet";
-/// The noisy table during the noise.
+/// The group of requests to the noisy table during the noise.
 pub(crate) const NOISY: &str = "noisy";
-/// The tables of the other cells while one is down.
+/// The group of requests to the tables of the other cells while one cell is down.
 pub(crate) const SURVIVOR: &str = "survivor";
 
 /// The groups of requests that have figures in a run of `noisy-neighbour`. Their names replace the operation's.

@@ -314,7 +314,8 @@ fn violations(
     reasons
 }
 
-/// The requirements of coverage that a run missed.
+/// A sentence for each coverage requirement that a run missed. If it found an anomaly that passes the baseline (`has_known`), the
+/// requirements on contention, sensitivity and excluded observations are waived.
 fn gaps_of_run(input: &VerdictInput, has_known: bool, admits: Admits<'_>) -> Vec<String> {
     let mut gaps = Vec::new();
     let ok = input.stats.ok;

@@ -254,7 +254,7 @@ impl Results {
         self.verdict == verdict || self.also.contains(&verdict)
     }
 
-    /// ` (allowed)` for a kind of mutation that the run need not detect, or else nothing.
+    /// The suffix for a kind of mutation in reports: ` (allowed)` if the run need not detect it, or else an empty string.
     #[must_use]
     pub fn allowance(&self, kind: &str) -> &'static str {
         if self.sensitivity_allowed.iter().any(|allowed| allowed == kind) { " (allowed)" } else { "" }

@@ -30,8 +30,8 @@ pub fn by_kind(measured: &BTreeMap<String, Sensitivity>) -> BTreeMap<&str, &Tall
     kinds
 }
 
-/// A reason for each kind whose fraction is below the floor. Kinds whose anomaly is allowed (`permits`) are exempt. If all
-/// are, that is itself a reason, because the run could not have failed.
+/// A reason for each kind of mutation whose detected fraction is below `floor` (`--min-sensitivity`). Kinds whose anomaly is
+/// allowed (`permits`) are exempt. If all are, that is itself a reason, because the run could not have failed.
 pub(super) fn shortfalls(
     measured: &BTreeMap<String, Sensitivity>,
     floor: f64,

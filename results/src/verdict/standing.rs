@@ -18,8 +18,8 @@ pub(crate) enum Standing {
 }
 
 impl Standing {
-    /// The standing of a finding. If the baseline accepts it and it is also allowed, the baseline's status wins, because it is
-    /// more informative.
+    /// Classifies a finding as forbidden, allowed, or by its baseline status. If the baseline accepts it and it is also allowed,
+    /// the baseline's status wins, because it is more informative.
     pub(crate) fn of(baseline: Option<BaselineStatus>, is_allowed: bool) -> Self {
         let standing = baseline.map_or(Self::Forbidden, Self::Baseline);
         if is_allowed && !standing.is_accepted() { Self::Allowed } else { standing }

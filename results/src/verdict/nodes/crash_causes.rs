@@ -11,7 +11,8 @@ pub(super) enum Cause {
     Reported(String),
 }
 
-/// Each distinct cause once, and one reference to the log at the end.
+/// Joins the distinct causes of a node's crash into one sentence. If the log explains a cause and none is `Reported`, the
+/// sentence ends with the log's path.
 pub(super) fn sentence(node: &str, causes: &[Cause]) -> String {
     let mut observed = Vec::new();
     let mut reported = Vec::new();

@@ -35,14 +35,14 @@ use crate::verdict::node_events::{
 
 const MAY_HAVE_CRASHED: &str = "a node may have crashed unseen";
 
-/// How long after a command its new process may be found.
+/// How long after a command ends the node's new process may appear, for the command to still explain the old one's exit.
 const RETURN_LAG: Duration = Duration::from_secs(5);
 
-/// A child's exit is timed by the thread that reaps it, which may be this late. If a restarted process dies so soon, the
-/// nemesis finds it down.
+/// The tolerance for the recorded exit time of a node that growler runs, which the thread that reaps the process may take late.
+/// An exit this long after a disk fault is still allowed, unless the nemesis found the node down within this time of the exit.
 const REAPED_WITHIN: Duration = Duration::from_millis(250);
 
-/// A supervised server is polled, so its end may be reported this late.
+/// How late the end of a supervised server may be reported, because the server is polled.
 const SERVER_END_LAG: Duration = Duration::from_secs(1);
 
 /// What one event means for its run.
@@ -70,7 +70,8 @@ struct Failure {
     judgement: Judgement,
 }
 
-/// Adds the crashes to the verdict, and an excuse for each undecided exit.
+/// Adds each node's crashes, possible crashes and notes to `verdict`, and an excuse for each undecided exit to `excuses`. Returns
+/// the periods for which crashes kept nodes down.
 pub(super) fn judge<'a>(
     log: &Log<'a>,
     excuses: &mut Vec<Excuse>,
@@ -141,7 +142,7 @@ pub(super) fn judge<'a>(
     downtimes
 }
 
-/// None unless the event is a failure of the node `name`.
+/// Classifies an event that is an exit, a failed start or an alarm of the node `name`. `None` for any other event.
 fn failure(event: &NodeEvent, name: &str, interventions: &[&Intervention], log: &Log<'_>) -> Option<Failure> {
     match event {
         NodeEvent::Exit(exit) if exit.node == name => {
@@ -219,7 +220,7 @@ fn judge_exit(exit: &Exit, interventions: &[&Intervention], log: &Log<'_>) -> Ju
     }
 }
 
-/// Whether the nemesis, which knows when it restarted the node, has reported this exit.
+/// Whether the nemesis found the node down within `REAPED_WITHIN` of this exit.
 fn was_found_down(exit: &Exit, log: &Log<'_>) -> bool {
     let is_close = |at: Time| at.since(exit.time()).max(exit.time().since(at)) <= REAPED_WITHIN;
     log.events.iter().any(
@@ -251,12 +252,14 @@ fn judge_server_end(at: Time, program: &str, cause: &EndCause, interventions: &[
     }
 }
 
-/// A custom fault may send any signal, and a node that changes its membership may refuse to run.
+/// Whether this action can explain the death of a supervised server: a custom fault may send any signal, and a node that changes
+/// its membership may refuse to run.
 fn may_end_server(action: &Action) -> bool {
     matches!(action, Action::CustomFault(_) | Action::Join | Action::Replace | Action::Leave)
 }
 
-/// The manager has `deadline` to replace a process, once no fault is in its way.
+/// Classifies the exit of one of a node's other processes. It can be a crash only if the node's main process has not replaced it
+/// within `deadline` of the exit or of the last heal, whichever is later.
 fn judge_process_end(end: &ProcessEnd, interventions: &[&Intervention], log: &Log<'_>) -> Judgement {
     if end.replaced.is_some() {
         return Judgement::Restart;
@@ -288,7 +291,8 @@ fn judge_process_end(end: &ProcessEnd, interventions: &[&Intervention], log: &Lo
     }
 }
 
-/// `later` are the interventions between the exit and the node's return.
+/// Classifies the exit of a node that growler does not run itself. `during` are the interventions that were active when it
+/// exited, and `later` those that began between the exit and the node's return.
 fn judge_remote_exit(
     exit: &Exit,
     during: &[&Intervention],
@@ -319,7 +323,8 @@ fn ended_fault(intervention: &Intervention) -> Option<(&str, Time)> {
     Some((name, intervention.period.until?))
 }
 
-/// `fault` is the custom fault during which it exited, with its end.
+/// Classifies the unexplained exit of a remote node that growler started. `fault` is the name and end of the custom fault during
+/// which it exited, if any. It is a crash, unless the run ended with the node down less than `deadline` after that fault.
 fn judge_started_node(exit: &Exit, fault: Option<(&str, Time)>, log: &Log<'_>) -> Judgement {
     let Some((name, ended)) = fault else {
         return Judgement::Crash(Cause::Seen("it exited although growler had not stopped it".to_owned()));
@@ -340,7 +345,7 @@ fn judge_foreign_node(exit: &Exit, fault: Option<&str>) -> Judgement {
     }
 }
 
-/// Whether the node did not have to run then.
+/// Whether the intervention is a membership change during which the node did not have to run, so that its exit is expected.
 fn expects(intervention: &Intervention, exit: &Exit) -> bool {
     match (&intervention.action, intervention.period.until) {
         (Action::Join | Action::Leave, None) => true,
@@ -350,7 +355,7 @@ fn expects(intervention: &Intervention, exit: &Exit) -> bool {
     }
 }
 
-/// None unless the intervention may have caused the exit.
+/// Classifies an exit that this intervention may have caused, as undecided or as a note. `None` if it does not explain the exit.
 fn explain(exit: &Exit, intervention: &Intervention, deadline: Duration) -> Option<Judgement> {
     match (&intervention.action, intervention.period.until) {
         (Action::Replace, None) => {
@@ -382,7 +387,8 @@ fn add_possible_crash(verdict: &mut NodeVerdict, node: &str, what: &str) {
     verdict.add_environment(format!("{node} {what}, so growler cannot tell whether it crashed"));
 }
 
-/// What disk faults have allowed the node.
+/// A note that lists the node's failures that disk faults have `allowed`, and says if it was corrupted. `None` if neither
+/// applies.
 fn note_on_disk(node: &str, interventions: &[&Intervention], allowed: &[String]) -> Option<String> {
     const SHOWN: usize = 4;
     let mut failures = allowed[..allowed.len().min(SHOWN)].join("; ");

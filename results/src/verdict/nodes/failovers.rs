@@ -125,7 +125,7 @@ struct Succession {
 }
 
 impl FailoverCount {
-    /// Ignores the changes before this time.
+    /// Creates a counter that ignores the changes of leader before `since`.
     #[must_use]
     pub fn since(since: Time) -> Self {
         Self { since, ..Self::default() }
