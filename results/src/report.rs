@@ -267,7 +267,7 @@ pub(crate) fn render_template(
     environment.get_template(templates[0].0).and_then(|template| template.render(data)).map_err(failed)
 }
 
-/// JSON that cannot end the script element that holds it.
+/// Serializes `data` as JSON for a script element. Each `<` is escaped, so that no value can end the element.
 fn script_safe<T: Serialize>(data: &T) -> Result<String, ReportError> {
     let json = serde_json::to_string(data)
         .map_err(|e| ReportError::Render { what: "the timeline", reason: e.to_string() })?;

@@ -84,7 +84,7 @@ impl LogScale {
         Self { low: powers.clone().min().unwrap_or(5), high: powers.max().unwrap_or(6) + 1 }
     }
 
-    /// With one more decade at the top.
+    /// The same scale with one more decade at the top.
     pub(super) fn extended(self) -> Self {
         Self { high: self.high + 1, ..self }
     }

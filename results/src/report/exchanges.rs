@@ -34,7 +34,7 @@ fn has_exchanges(contents: &Contents<'_>) -> bool {
     contents.test.as_ref().is_some_and(|test| !test.has_external_client())
 }
 
-/// The `growler repro` command for a finding, which needs the exchanges.
+/// The `growler repro` command for finding `number`. `None` if growler's own client did not send the run's requests.
 pub(super) fn command(contents: &Contents<'_>, folder: &str, number: usize) -> Option<String> {
     has_exchanges(contents).then(|| format!("growler repro {} --finding {number}", shell_quoted(folder)))
 }

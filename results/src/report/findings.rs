@@ -37,7 +37,7 @@ const PICTURED_MAX: usize = 300;
 /// How many findings are on the page at all. With more, it would take many seconds to open.
 const LISTED_MAX: usize = 3_000;
 
-/// With more incidents, a list by name is easier to read.
+/// The most incidents by which findings are grouped. With more, a list by name is easier to read.
 const INCIDENTS_MAX: usize = 20;
 
 #[derive(Debug, Serialize)]
@@ -297,7 +297,8 @@ fn by_kind(
     groups
 }
 
-/// How many findings have this name, and how many of them `results.json` lists.
+/// How many findings are named `kind`, and how many of them `results.json` lists. The first number is `usize::MAX` if the
+/// results have no total for that name.
 fn counts(contents: &Contents<'_>, kind: &str) -> (usize, usize) {
     let mut totals = contents.results.iter().flat_map(Results::totals);
     let total = totals.find(|(name, _)| *name == kind).and_then(|(_, total)| usize::try_from(total).ok());
@@ -445,7 +446,7 @@ fn precedence(two: &Precedence) -> String {
     format!("{before} preceded {after}: operation {ended} completed before {began} started")
 }
 
-/// The first few excluded observations, and the number of the others.
+/// Describes the first few observations that the check excluded, and counts the others.
 fn all_set_aside(dropped: &[Dropped]) -> String {
     const LISTED: usize = 8;
     let mut parts: Vec<String> = dropped.iter().take(LISTED).map(set_aside).collect();

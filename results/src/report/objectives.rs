@@ -12,7 +12,7 @@ use crate::text::words::duration;
 use crate::verdict::figures::{BASELINE, SURVIVOR};
 
 const PERIODS_MAX: usize = 60;
-/// A short history gets fewer periods, so that each has about this many operations.
+/// The approximate minimum of operations in a period of a chart. A short history therefore gets fewer periods.
 const OPERATIONS_PER_PERIOD: usize = 20;
 
 type Periods = Vec<(Range<u64>, Performance)>;

@@ -74,7 +74,7 @@ struct Callout {
     text: String,
 }
 
-/// From the end of one bar to the start of another.
+/// An arrow from the end of one bar to the start of another.
 #[derive(Debug, Serialize)]
 struct Arrow {
     path: String,
@@ -354,7 +354,8 @@ fn gap(ns: u64) -> f64 {
     (8.0 + 4.0 * (1.0 + ns as f64 / 1e6).log2()).min(48.0)
 }
 
-/// Labels as many times as fit. At the right edge, a label is left of its position.
+/// The ticks of the time axis, at as many of the marks in `places` as have room for a label. `stretch` scales the marks'
+/// positions. A label that would pass the right edge, `end`, is put left of its tick.
 fn ticks(story: &Story<'_>, places: &[(Mark, u64, f64)], stretch: f64, end: f64) -> Vec<Tick> {
     if story.span.1 == 0 {
         // The history has no times.

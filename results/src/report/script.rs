@@ -3,7 +3,7 @@
 //! The modules share one scope. So an `import` takes one line and renames nothing, `export` only prefixes a
 //! declaration, and no two modules declare the same name.
 
-/// Each module comes after those that it imports.
+/// The source code of the page's modules. Each comes after those that it imports.
 const MODULES: [&str; 19] = [
     include_str!("page/history.js"),
     include_str!("page/explorer/dom.js"),

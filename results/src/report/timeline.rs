@@ -40,7 +40,8 @@ pub(super) struct Data {
     history: String,
 }
 
-/// The data, and a sentence that says which operations it holds. `anomalies` are in the order of their numbers.
+/// Builds the data for the page's scripts, and a sentence that says which operations it holds. `anomalies` are in the order of
+/// their numbers.
 pub(super) fn data(
     contents: &Contents<'_>,
     anomalies: &[&Anomaly],

@@ -81,7 +81,7 @@ fn phases(contents: &Contents<'_>, axis: Axis) -> Value {
     contents.phases().iter().filter(|phase| phase.end_ns > phase.start_ns).map(bar).collect()
 }
 
-/// The findings in reverse order, so that the most important are drawn on top.
+/// A mark for each finding that has a time. They are in reverse order, so that the most important are drawn on top.
 fn anomalies(findings: &Findings) -> Value {
     let marks = findings.periods().into_iter().rev().map(|(finding, kind, period)| {
         let (from, to) = (seconds(period.from_ns), seconds(period.to_ns));
@@ -91,7 +91,7 @@ fn anomalies(findings: &Findings) -> Value {
     marks.collect()
 }
 
-/// The wrong responses of the findings that the page only counts. Each part of the axis has at most one mark.
+/// Marks for the wrong responses of the findings that the page only counts. Each 500th of the axis has at most one.
 fn unlisted_anomalies(contents: &Contents<'_>, findings: &Findings, axis: Axis) -> Value {
     const PARTS: u64 = 500;
 
@@ -235,7 +235,7 @@ fn recoveries(contents: &Contents<'_>, axis: Axis) -> Value {
     measured.collect()
 }
 
-/// A track for each partition, `p2` before `p10`.
+/// A track of leaders for each partition, `p2` before `p10`.
 fn leader_tracks(tenures: &[Tenure], axis: Axis) -> Value {
     let mut partitions: BTreeMap<_, Vec<&Tenure>> = BTreeMap::new();
     for tenure in tenures {

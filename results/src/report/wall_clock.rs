@@ -17,7 +17,7 @@ pub(super) fn wall_clock(started: Timestamp) -> Value {
     }
 }
 
-/// `03:04:05.678`, with `digits` decimals.
+/// Formats the time of day `ns` after `started`, with `digits` decimals: `03:04:05.678`.
 fn time(started: Timestamp, ns: u64, digits: u8) -> String {
     formatted(started, ns, &format!("%H:%M:%S%.{digits}f"))
 }

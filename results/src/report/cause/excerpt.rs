@@ -10,7 +10,8 @@ use crate::files::node_log::{Line, Log, TAIL_BYTES, Times};
 /// How many preceding distinct messages are searched for a repetition. It is more than one, because a retry loop often
 /// logs several messages in turn.
 const FOLD_DISTANCE: usize = 4;
-/// When lines are ranked by their distance from a marker, that of a line that is not notable is multiplied by this.
+/// Lines are ranked by their distance from a marker. The distance of an ordinary line is multiplied by this, which favours
+/// those that `Line::is_notable` selects by their words.
 const NOTABLE_WEIGHT: usize = 8;
 /// How many lines of a crashed node's log are shown before the fatal line, from that line on, and at the very end.
 const TAIL_LINES: (usize, usize, usize) = (8, 20, 4);
@@ -29,7 +30,7 @@ pub(super) enum Entry {
     Gap { lines: Option<u64>, bytes: u64 },
 }
 
-/// Entries with their offsets in the log.
+/// The lines shown of a log and the gaps between them, each with its byte offset.
 pub(super) type Excerpt = Vec<(u64, Entry)>;
 
 /// How much of a log a finding may read and show.

@@ -100,7 +100,7 @@ fn by_age(ages: &[AgeHistogram<'_>]) -> Table {
     }
 }
 
-/// The position of a time on the logarithmic axis.
+/// The base-2 logarithm of a time in microseconds, which is its unscaled position on the axis.
 fn place(us: u64) -> f64 {
     (us.max(1) as f64).log2()
 }

@@ -138,7 +138,8 @@ fn reused_token(anomaly: &Anomaly, members: &[Transaction<'_>]) -> Option<String
     Some(format!("{} reused another transaction’s ClientRequestToken, and was acknowledged", reused.title()))
 }
 
-/// Describes a cycle by the kinds of its edges. `members` has the source of each dependency, in the same order.
+/// Describes a cycle by the kinds of its edges. `members` has the source of each dependency, in the same order. If `assumed`,
+/// the cycle holds for only one possible order of the writes, and the headline presents it as an example.
 fn cycle_headline(anomaly: &Anomaly, members: &[Transaction<'_>], assumed: bool) -> String {
     use DependencyKind::{Anti, Item, Read, RealTime, Session, Update, Write};
 

@@ -313,7 +313,7 @@ impl Bar {
         Self { class, state, link, time, span, row: 0 }
     }
 
-    /// A period in which no write of the item began.
+    /// The bar for a period in which no write of the item began. `from` and `to` are positions in the history.
     fn quiet(from: usize, to: usize) -> Self {
         Self { class: QUIET, state: "no later write".to_owned(), span: [from, to], ..Self::default() }
     }

@@ -85,7 +85,7 @@ fn marked_pages(violation: &Violation) -> Vec<usize> {
     places.map(|(page, _)| page).chain(violation.members.iter().map(|(page, _)| *page)).collect()
 }
 
-/// The members of a request that decide which items it returns, and in which order.
+/// Formats the members of a page's request that decide which items it returns, and in which order. Each is preceded by ` · `.
 fn request(page: &Page) -> String {
     let plain = ["IndexName", "ConsistentRead", "ScanIndexForward", "TotalSegments"]
         .map(|name| Some((name, json(page.request.get(name)?))));

@@ -224,7 +224,7 @@ fn change(write: &Write) -> Change {
     if write.is_delete { Change::Delete(write.value) } else { Change::Write(write.value) }
 }
 
-/// A record that is lost, repeated or out of order.
+/// Describes a record that is overdue, lost, repeated or out of order. `None` for other facts.
 fn delivery_violation(subject: Subject<'_>, facts: &StreamFacts, key: &str) -> Option<Violation> {
     let one_record = |write: &Write| format!("one record of {}", write.noun());
     Some(match facts {
@@ -280,7 +280,7 @@ fn delivery_violation(subject: Subject<'_>, facts: &StreamFacts, key: &str) -> O
     })
 }
 
-/// A record that is wrong in itself.
+/// Describes a record that no applied write explains, or that has the wrong `eventName` or `OldImage`. `None` for other facts.
 fn record_violation(facts: &StreamFacts, key: &str) -> Option<Violation> {
     let phantom = |record: &Record, why: &str| {
         let words = [

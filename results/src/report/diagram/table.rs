@@ -44,7 +44,7 @@ pub(super) fn find<'a>(subject: Subject<'a>, op: Op) -> Option<&'a Operation<'a>
     subject.contents.operation(op.index()?)
 }
 
-/// The API call, or else the function.
+/// The name of the operation's API call, or else of its function, shortened and escaped.
 pub(super) fn api(operation: &Operation<'_>) -> String {
     text(operation.api().unwrap_or(operation.f()))
 }
@@ -66,7 +66,7 @@ pub(super) fn text(text: &str) -> String {
     displayed(text, TEXT_CHARS_MAX)
 }
 
-/// A value as JSON, or `none`.
+/// A value as JSON, shortened and escaped. Null becomes `none`.
 pub(super) fn json(value: &Value) -> String {
     if value.is_null() { "none".to_owned() } else { text(&value.to_string()) }
 }

@@ -72,7 +72,7 @@ pub(super) fn condition(required: &Value) -> String {
     if required.is_null() { "absent".to_owned() } else { format!("value = {}", text(required)) }
 }
 
-/// The result, or else the argument.
+/// The operation's result if it succeeded with one that is not null, and otherwise its argument.
 fn payload<'h>(op: &Operation<'h>) -> &'h Value {
     returned(op).filter(|value| !value.is_null()).unwrap_or_else(|| op.argument())
 }

@@ -112,7 +112,7 @@ impl<'h> PicturedFinding<'_, 'h> {
         self.all.iter().find(|op| op.index == index)
     }
 
-    /// `GetItem on k7`.
+    /// Names an operation's call, with the finding's key if it has one: `GetItem on k7`.
     fn call(&self, op: &Operation<'_>) -> String {
         if self.anomaly.key.is_some() { format!("{} on {}", name(op), self.key) } else { name(op) }
     }

@@ -53,7 +53,8 @@ impl Missing {
     }
 }
 
-/// Describes the writes that a finding lists.
+/// Builds a row for each write in `compared`, with its status on each replica. `of_key` has the key's operations, sorted by
+/// index.
 pub(super) fn missing(
     anomaly: &Anomaly,
     compared: &Replicas,

@@ -146,7 +146,8 @@ impl Scale {
     }
 }
 
-/// Draws the key between two times of a run that lasted `run_ns`. `answers` are its final reads, and `held` their values as text.
+/// Draws the key's operations, `of_key`, between two times of a run that lasted `run_ns`. `answers` are its final reads, and
+/// `held` their values as text. `wrong` is the index of the read to mark as wrong.
 pub(super) fn draw(
     of_key: &[Operation<'_>],
     (answers, held): (&[Operation<'_>], &[ReplicaValue]),

@@ -18,7 +18,8 @@ const ATOM: char = '\u{1}';
 const KEY: char = '\u{2}';
 const LIST: char = '\u{3}';
 const SAME_AS_ARGUMENT: char = '=';
-/// Shorter arrays, such as the pair of a `cas`, are part of the form.
+/// The minimum length of an array that fills one slot as a list. Shorter ones, such as the pair of a `cas`, are part of the
+/// form.
 const LIST_LENGTH_MIN: usize = 3;
 
 /// Everything about an operation except its times, client, node, keys and values. An empty string means that a field is

@@ -98,7 +98,7 @@ impl Ranking {
         positions
     }
 
-    /// The sentence that says what the report leaves out if it keeps `kept` operations.
+    /// The sentence that says what the report leaves out if it keeps `kept` operations. `limit` is the size limit in bytes.
     pub(super) fn sentence(&self, kept: usize, limit: usize) -> String {
         let tiers = self.ranks[kept..].chunk_by(|one, other| one.tier == other.tier);
         let omitted: Vec<String> = tiers.map(|tier| self.describe(tier)).collect();

@@ -16,7 +16,7 @@ use serde_json::Value;
 use super::form::Slot;
 
 const RECENT_ATOMS: usize = 4;
-/// Larger integers are words, so that every code is exact as a JavaScript number.
+/// Integers of this magnitude or more are encoded as words, so that every code is exact as a JavaScript number.
 const INTEGER_MAX: u64 = 1 << 48;
 /// How many consecutive elements a list may have lost and still be matched with its predecessor.
 const SKIP_MAX: usize = 16;

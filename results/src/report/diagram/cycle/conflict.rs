@@ -80,7 +80,8 @@ impl<'h> Boxes<'_, 'h> {
         }
     }
 
-    /// Marks a lost write, and shows its transaction's other writes.
+    /// Marks a lost write, shows its transaction's other writes, and returns the headline. `was_seen` says whether the write
+    /// was read before it was lost.
     pub(super) fn unapplied(&mut self, write: &Write, was_seen: bool) -> Option<String> {
         self.write(write)?.mark(None, if was_seen { "lost" } else { "never seen" }.to_owned());
         let outcome = if self.name == PARTIAL_TRANSACTION {

@@ -27,7 +27,8 @@ pub(super) struct Edge {
 }
 
 impl Edge {
-    /// Describes a dependency from `before` to `after`. Returns `None` if they lack the steps that it names.
+    /// Describes a dependency from `before` to `after`. Returns `None` if they lack the steps that it names. `witness` is a
+    /// third transaction whose read proves the order of two writes.
     pub(super) fn new(
         dependency: &Dependency,
         before: &mut Transaction<'_>,
@@ -73,7 +74,8 @@ impl Edge {
     }
 }
 
-/// Shows the steps of a write-write (`ww`) dependency, and returns its sentence.
+/// Shows the steps of a write-write (`ww`) dependency, and returns its sentence. `has_witness` says whether a third
+/// transaction's read proves the order. If no read proves it, the sentence only supposes it.
 fn overwrote(
     before: &mut Transaction<'_>,
     after: &mut Transaction<'_>,

@@ -41,7 +41,7 @@ impl<'h> MicroOp<'h> {
         matches!(self.function, "r" | "read")
     }
 
-    /// The verb of a write.
+    /// The verb for this write: `appended` or `wrote`.
     pub(super) fn wrote(&self) -> &'static str {
         if self.function == "append" { "appended" } else { "wrote" }
     }

@@ -23,7 +23,8 @@ pub(super) struct LifecycleEvent {
     class: &'static str,
 }
 
-/// The events in time order.
+/// The writes, reads and faults that show how `element` went wrong, in time order. Empty unless `read` lacks an element that
+/// was added, or has one that was removed.
 pub(super) fn steps<'h>(
     contents: &Contents<'h>,
     element: &Element,

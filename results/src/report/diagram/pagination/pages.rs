@@ -145,7 +145,7 @@ impl Pages {
         Self { list, is_truncated: calls["truncated"] == true }
     }
 
-    /// The page that a call returned, with its position.
+    /// The page that the operation's call number `call` returned, with its index in `list`.
     pub(super) fn of_call(&self, call: usize) -> Option<(usize, &Page)> {
         self.list.iter().enumerate().find(|(_, page)| page.call == call)
     }

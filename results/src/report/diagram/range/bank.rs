@@ -81,7 +81,8 @@ fn parts(transfer: &Operation<'_>) -> [String; 3] {
     ["amount", "from", "to"].map(|part| text(&unquoted(&transfer.argument()[part])))
 }
 
-/// Draws a read whose balances lack a transfer, include one too many, or are negative.
+/// Draws a read whose balances lack a transfer, include one too many, or are negative. `bounds` names an account and the range
+/// that its transfers allow. `compared` has the data for the table of accounts.
 pub(in crate::report::diagram) fn draw_balances(
     subject: Subject<'_>,
     bounds: Option<&(String, Box<Bounds>)>,

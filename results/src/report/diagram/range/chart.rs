@@ -43,7 +43,7 @@ pub(super) struct Chart {
     times: [String; 2],
 }
 
-/// A response, from its invocation to its completion.
+/// The position of a response in the chart: a line from its invocation to its completion, at the height of its value.
 #[derive(Debug, Serialize)]
 struct Mark {
     from: f64,
