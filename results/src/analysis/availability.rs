@@ -176,7 +176,7 @@ impl<'d> AvailabilitySum<'d> {
     }
 }
 
-/// All nodes or all partitions.
+/// The tallies of operations in flight, for either all nodes or all partitions.
 struct Parts<'d> {
     /// For each part's name, a tally of all operations and a tally of those outside disturbances.
     tallies: FxHashMap<String, [InFlight; 2]>,

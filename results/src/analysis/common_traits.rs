@@ -39,7 +39,9 @@ enum Trait<'a> {
 
 type Traits<'a> = BTreeSet<Trait<'a>>;
 
-/// Such as `10 of 11 wrong responses were served by n1, just after it resumed, but only 2 % of all responses`.
+/// Says what the wrong responses have in common, such as
+/// `10 of 11 wrong responses were served by n1, just after it resumed, but only 2 % of all responses`.
+/// `None` if they are too few or share nothing significant, or if the history is abridged.
 pub(crate) fn sentence(contents: &Contents<'_>) -> Option<String> {
     // An excerpt is a biased sample, because it has mostly the operations near the findings.
     if contents.abridged.is_some() {

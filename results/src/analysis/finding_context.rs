@@ -191,7 +191,8 @@ impl<'a> Situation<'a> {
         Vec::from_iter(first.into_iter().chain(events).chain(self.detail_clauses())).join("; ")
     }
 
-    /// The faults and the changes. What stands out against the rest of the run comes first.
+    /// The clauses about faults and changes: first the changes that are rare in the run, then the faults, then the other
+    /// changes.
     fn event_clauses(&self) -> impl Iterator<Item = String> {
         let (striking, usual) = self.changes.split_at(self.striking_changes);
         let clause = |change: &Change| change.clause.clone();
@@ -260,7 +261,7 @@ impl<'a> Situation<'a> {
         ))
     }
 
-    /// The scenarios of the faults in its span, or else that of the last fault before it.
+    /// A clause that names the scenarios of the active faults, or else that of the last fault before the finding.
     fn scenario_clause(&self) -> Option<String> {
         let before = self.healed.first().filter(|_| self.active.is_empty()).map(|(fault, _)| fault);
         let names = self.active.iter().chain(before).filter_map(|fault| fault.facts().scenario);

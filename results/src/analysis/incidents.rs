@@ -7,8 +7,8 @@ use crate::plan::TOLD;
 /// Moments that are less than this far apart belong to one incident.
 const GAP_NS: u64 = 1_000_000_000;
 
-/// Whether grouping a run's findings by time means anything. Without faults or maintenance, a bug that strikes at random has any
-/// number of incidents.
+/// Whether the run had faults or maintenance, so that grouping its findings by time means something. Without them, a bug that
+/// strikes at random has any number of incidents.
 pub(crate) fn has_incidents(contents: &Contents<'_>) -> bool {
     contents.faults().any(|fault| fault.fault != TOLD) || !contents.maintenance.is_empty()
 }
@@ -46,7 +46,7 @@ impl Incidents {
         &self.0
     }
 
-    /// The index of the incident that has the moment which begins at this time.
+    /// The index of the incident that contains the moment beginning at `from_ns`.
     pub(crate) fn index_at(&self, from_ns: u64) -> usize {
         self.0.partition_point(|incident| incident.to_ns < from_ns)
     }

@@ -54,7 +54,7 @@ pub struct Assessment {
 }
 
 impl Assessment {
-    /// Measures a run, or without `run` a bare history.
+    /// Measures a run, or without `run` a bare history, and evaluates the objectives and surges.
     #[must_use]
     pub fn new(
         objectives: &[Objective],
@@ -151,7 +151,8 @@ impl Assessment {
         self.performance.as_ref()
     }
 
-    /// Decides the verdict, with two more checks: the objectives, and goodput after surges.
+    /// Decides the verdict, with two more checks: the objectives, and goodput after surges. `admits(parent, child)` says
+    /// whether allowing the anomaly `parent` also allows `child`.
     #[doc(hidden)]
     #[must_use]
     pub fn decide(&self, input: VerdictInput, admits: &dyn Fn(&str, &str) -> bool) -> Results {
@@ -270,7 +271,7 @@ impl Objective {
         &self.figure
     }
 
-    /// In the figure's unit.
+    /// The limit, in the figure's unit.
     pub(crate) fn limit(&self) -> f64 {
         self.limit
     }
@@ -358,7 +359,7 @@ impl FromStr for Objective {
 /// See [`Metric::min_samples`].
 const FAILURES_EXPECTED: f64 = 3.0;
 
-/// No number of samples can prove an availability of 100 %, so that limit needs as many samples as this one.
+/// The limit that sets the number of samples needed for an availability of 100 %, which no number of samples can prove.
 const NEARLY_ALL: f64 = 0.9999;
 
 /// A system keeps up with a load if it serves this fraction of it.

@@ -3,8 +3,8 @@
 use growler_checker::internal::Stat;
 use serde_json::Value;
 
-/// An upper bound in nanoseconds, from the last write or heal of the whole history. `stat` looks up a stat of the check
-/// `convergence`. None if no key converged, and for the results of earlier releases.
+/// An upper bound on the time from the history's last write or heal until the replicas agreed. `stat` looks up a stat of the
+/// check `convergence`. `None` if no key converged, and for the results of earlier releases.
 pub(crate) fn time_to_converge_ns<'v>(stat: impl Fn(Stat) -> Option<&'v Value>) -> Option<u64> {
     let agreed = stat(Stat::AGREED_AT_NS)?.as_u64()?;
     let quiet = stat(Stat::QUIET_AT_NS)?.as_u64()?;

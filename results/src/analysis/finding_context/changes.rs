@@ -12,7 +12,7 @@ use crate::plan::FaultEntry;
 use crate::text::visible::visible;
 use crate::text::words::{grouped, join_and};
 
-/// A change stands out only if it would meet at most one moment in so many by chance.
+/// A change stands out only if the probability that it overlaps a moment by chance is at most one in this many.
 const RARITY_MIN: u64 = 4;
 
 /// The start and the end, in nanoseconds since the run began.
@@ -32,7 +32,8 @@ pub(crate) struct Change {
 }
 
 impl Change {
-    /// Whether it would seldom meet a moment by chance, and less often than each of the moment's faults would.
+    /// Whether this kind of change would seldom overlap a moment as long as `span` by chance, and less often than each kind of
+    /// fault in `faults` would.
     pub(super) fn stands_out(&self, contents: &Contents<'_>, faults: &[&FaultEntry], span: Span) -> bool {
         let end_ns = contents.end_ns();
         if self.coverage > end_ns / RARITY_MIN {
@@ -78,8 +79,8 @@ fn overlaps(one: Span, other: Span) -> bool {
     one.0 <= other.1 && other.0 <= one.1
 }
 
-/// For how long a moment with the length of `span` could begin, and overlap one of the periods. The less it is, the less
-/// likely the overlap is a coincidence.
+/// The total length of the start times at which a moment as long as `span` would overlap one of `periods`, in nanoseconds. The
+/// smaller it is, the less likely an overlap is a coincidence.
 fn coverage(periods: impl Iterator<Item = Span>, span: Span) -> u64 {
     let length = |(from, to): Span| to.saturating_sub(from);
     periods.map(|period| length(period).saturating_add(length(span))).fold(0, u64::saturating_add)
@@ -92,7 +93,8 @@ fn describe(name: &str, runs: &[&MaintenanceRun]) -> String {
     visible(&format!("the maintenance command `{name}` ran{times} on {nodes}")).into_owned()
 }
 
-/// From the request for a new index until a response showed it as active, or else until the end of the run.
+/// The period from the request for a new index until a response showed it as active, or else until the end of the run. `None`
+/// if no index was requested.
 fn backfill(contents: &Contents<'_>) -> Option<Span> {
     let has_status = |op: &Operation<'_>, status: &str| {
         op.result().and_then(Value::as_str).is_some_and(|found| found.eq_ignore_ascii_case(status))

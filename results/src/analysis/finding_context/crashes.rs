@@ -95,7 +95,7 @@ fn crashes_until<'a>(
     crashes
 }
 
-/// The crashes from `since_ns` on, or else the last series that ended no sooner than `earliest_ns`.
+/// The crashes from `since_ns` on. If there are none, `last_series` of those that ended no sooner than `earliest_ns`.
 fn between_or_last(crashes: Vec<&FaultEntry>, since_ns: u64, earliest_ns: u64) -> Vec<&FaultEntry> {
     let (mut crashes, later): (Vec<_>, Vec<_>) =
         crashes.into_iter().partition(|crash| time_of_loss(crash) < since_ns);

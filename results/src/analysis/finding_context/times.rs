@@ -8,7 +8,8 @@ use crate::text::words::seconds;
 const PERIODS_MAX: usize = 3;
 
 impl Situation<'_> {
-    /// Such as `partition n1 9.100 to 12.045 s, move 9.870 to 9.921 s`. `None` if the moment has no fault and no change.
+    /// Lists the periods of the moment's faults and changes: `partition n1 9.100 to 12.045 s, move 9.870 to 9.921 s`. `None` if
+    /// there are none.
     pub(crate) fn times(&self) -> Option<String> {
         let just_healed = self.healed.first().filter(|(_, ns)| self.active.is_empty() && *ns <= RECENT_NS);
         let faults = self.active.iter().chain(just_healed.map(|(fault, _)| fault));

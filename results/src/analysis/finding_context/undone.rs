@@ -62,7 +62,7 @@ impl Rarity {
         self.0.get(&(change.call.clone(), change.site.clone())).copied().unwrap_or(0)
     }
 
-    /// A sentence for each of these faults that lost anything on `node`, or without one on any node. Each names at most
+    /// A sentence for each of `faults` that lost anything on `node`, or on any node if that is `None`. Each names at most
     /// `named_max` changes. The rarest come first, in each sentence and among the sentences.
     pub(crate) fn sentences(
         &self,

@@ -17,7 +17,7 @@ pub(super) struct Observations<'r, 'h> {
     pub(super) is_interrupted: bool,
 }
 
-/// The requests that are too slow for a limit on latency, or that failed.
+/// The number of requests that exceeded a limit on latency, or that failed.
 pub(super) struct Beyond {
     pub(super) observed: u64,
     /// The number of them that neither growler's own delay nor a busy machine can explain.

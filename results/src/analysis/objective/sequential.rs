@@ -191,7 +191,7 @@ impl SequentialTest {
     }
 }
 
-/// A window as measured, and without what may not be the system's fault.
+/// Two sums for one window: as measured, and without what may not be the system's fault.
 fn sums(counts: &WindowCounts) -> [Sum; 2] {
     [counts.observed, counts.certain].map(|observed| Sum {
         samples: counts.samples as f64,

@@ -5,7 +5,8 @@ use super::sequential::{Decision, SequentialTest};
 use super::{Objective, describe, low_load};
 use crate::verdict::figures::{Evaluation, Measurement, Metric, Performance, Status, WindowCounts};
 
-/// Turns the result of a single run into that of a window: its counts, and what they prove without any other window.
+/// Revises an `evaluation`, made as for a single run, for a window of a watch. It adds the window's counts, and sets the status
+/// to what those prove alone. Nothing changes if the window was interrupted or has no measurement.
 pub(super) fn reconsider(evaluation: &mut Evaluation, objective: &Objective, seen: &Observations<'_, '_>) {
     // The signal that ends a watch cuts requests short.
     let found = seen.performance.zip(evaluation.measured).filter(|_| !seen.is_interrupted);

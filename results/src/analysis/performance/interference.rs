@@ -42,7 +42,8 @@ impl BusyTime {
         best
     }
 
-    /// Whether a request was affected. A lack of CPU does not cause throttling.
+    /// Whether the machine was busy between a request's due time and its end. A throttled request never counts, because a lack
+    /// of CPU does not cause throttling.
     pub(super) fn affects(&self, request: &Request) -> bool {
         !request.is_throttled && overlaps(&self.windows, request.due_ns, request.end_ns)
     }

@@ -141,7 +141,8 @@ fn tallies(load: &Load<'_>, period: &Range<u64>) -> Vec<[Tally; 2]> {
     tallies
 }
 
-/// The longest recovery. One that the next fault cut short gives a lower bound, but does not count as a sample.
+/// The longest recovery after `heals`, in the probes of `operation` if one is given. A recovery that the next fault cut short
+/// gives a lower bound, but does not count as a sample.
 fn recovery<'r>(heals: impl Iterator<Item = &'r Recovery>, operation: Option<&str>) -> Option<Measurement> {
     let (mut longest, mut samples) = (None, 0);
     for heal in heals {

@@ -67,7 +67,7 @@ impl<'a> Load<'a> {
         })
     }
 
-    /// The requests that were sent, and then the backlog.
+    /// The requests that were sent, and then those synthesized for unsent arrivals. `adjust` is applied to each, if it is set.
     pub(super) fn requests(&self) -> impl Iterator<Item = Request> {
         self.sent
             .iter()
@@ -80,7 +80,7 @@ impl<'a> Load<'a> {
         overlaps(&self.fault_windows, request.due_ns, request.end_ns)
     }
 
-    /// The fault windows without some of the faults and their recoveries.
+    /// The windows of the faults and their recoveries, without the faults that `is_left_out` selects.
     pub(super) fn disturbances_except(
         &self,
         plan: &PlanFile,
