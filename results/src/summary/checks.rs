@@ -61,7 +61,8 @@ fn outcome(results: &Results, check: &CheckResult) -> String {
     format!("{word}{}{}{}", on_keys(check), if is_known { excuse } else { "" }, time_to_converge(check))
 }
 
-/// What follows the outcome of the check `convergence` if it passed. Empty otherwise.
+/// A clause for the line of the check `convergence`: `, converged within 1.20 s of the last write or heal`. Empty unless the
+/// check passed and measured that time.
 fn time_to_converge(check: &CheckResult) -> String {
     let time_ns = time_to_converge_ns(|stat| check.stats.value(stat));
     let time_ns = time_ns.filter(|_| CheckStatus::of(check) == CheckStatus::Passed);

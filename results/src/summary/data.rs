@@ -123,7 +123,7 @@ impl Summary {
     }
 }
 
-/// `under kill and partition`, for the kinds of fault that took effect.
+/// A phrase for the kinds of fault that took effect: `under kill and partition`, or `without faults`.
 pub(crate) fn under_faults(kinds: &[String]) -> String {
     if kinds.is_empty() {
         return "without faults".to_owned();

@@ -52,12 +52,13 @@ impl Diagnostic {
         self.standing.is_accepted()
     }
 
-    /// Whether the two have the same kind, title and standing, so that they can be merged.
+    /// Whether a suite's summary can merge the two diagnostics: they have the same anomaly name, the same title, and the same
+    /// status (forbidden, allowed, or how they compare with the baseline). Keys and evidence may differ.
     pub(crate) fn is_like(&self, other: &Self) -> bool {
         self.kind == other.kind && self.title == other.title && self.standing == other.standing
     }
 
-    /// `lost-write on k6 (new): an acknowledged write disappeared (4 more like it)`.
+    /// The diagnostic's first line: `lost-write on k6 (new): an acknowledged write disappeared (4 more like it)`.
     pub(crate) fn heading(&self) -> String {
         let mut heading = self.subject.clone();
         if let Some(label) = self.standing.label() {
@@ -106,7 +107,7 @@ impl Diagnostic {
         wrapped(&self.heading(), "", "    ", width)
     }
 
-    /// The heading and the gist.
+    /// The heading, followed by the one-line form of the evidence if there is one. Both are wrapped at `width`.
     pub(crate) fn brief_lines(&self, width: usize) -> Vec<String> {
         let mut lines = self.heading_lines(width);
         if !self.gist.is_empty() {

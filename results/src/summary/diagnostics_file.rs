@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::diagnostic::Diagnostic;
 use crate::files::run::{RunError, RunFolder};
 
-/// This limit and the next three reject implausible files. Growler's own diagnostics are far below them.
+/// The most diagnostics in a file. This limit and the next three reject implausible files; growler's own are far below them.
 const DIAGNOSTICS_MAX: usize = 500;
 const LINES_MAX: usize = 20;
 const CELLS_MAX: usize = 5;

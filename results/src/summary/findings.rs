@@ -51,8 +51,8 @@ pub(super) fn diagnostics(contents: &Contents<'_>) -> Vec<Diagnostic> {
     diagnostics
 }
 
-/// The key by which findings are grouped into one diagnostic: their name and standing, and for `api` also the headline,
-/// which names the features involved.
+/// The key by which findings are grouped into one diagnostic: their name, their status (such as forbidden, allowed or known to
+/// the baseline), and for `api` also the headline, which names the features involved.
 fn group_of<'c>(
     contents: &Contents<'_>,
     results: &Results,

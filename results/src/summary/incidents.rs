@@ -9,10 +9,11 @@ use crate::files::contents::Contents;
 use crate::text::words::{counted, seconds};
 use crate::verdict::Results;
 
-/// How many findings are dated. The others are only counted.
+/// The most findings that are examined to form incidents.
 const DATED_MAX: usize = 3_000;
 
-/// Marks each diagnostic whose incidents all have an earlier diagnostic, and tells the first how many incidents there are.
+/// Sets `is_symptom` on each failing diagnostic whose incidents all belong to earlier diagnostics too. If there are several
+/// incidents, adds a note with their number to the first diagnostic.
 pub(super) fn mark(diagnostics: &mut [Diagnostic], contents: &Contents<'_>, results: &Results) {
     if !has_incidents(contents) {
         return;
@@ -36,7 +37,7 @@ pub(super) fn mark(diagnostics: &mut [Diagnostic], contents: &Contents<'_>, resu
     }
 }
 
-/// The name and the moment of each finding that fails the run, and is dated closely.
+/// The name and the period, in nanoseconds, of each finding that fails the run and whose time says when something went wrong.
 fn moments<'r>(contents: &Contents<'_>, results: &'r Results) -> Vec<(&'r str, (u64, u64))> {
     if !contents.has_times() {
         return Vec::new();

@@ -9,7 +9,7 @@ use crate::files::phase_kind::PhaseKind;
 use crate::files::test_file::{TestFile, check_line, command_line};
 use crate::verdict::{Results, Verdict};
 
-/// What to do next, given the `first` finding. `folder` is the run's directory.
+/// The command to suggest for the run's verdict, if any. `first` is its first finding, and `folder` its directory.
 pub(super) fn next(contents: &Contents<'_>, first: Option<&Diagnostic>, folder: &str) -> Vec<Command> {
     let (Some(test), Some(results)) = (&contents.test, &contents.results) else { return Vec::new() };
     let step = match results.verdict {

@@ -77,7 +77,8 @@ pub(super) fn excerpt(contents: &Contents<'_>, check: &str, anomaly: &Anomaly) -
     Some(Excerpt { rows, is_complete: omitted == 0 })
 }
 
-/// The operations to show, in the order of their invocations. Of a long proof, the latest matter most.
+/// At most `ROWS_MAX` operations to show, in the order of their invocations. Those in `roles` take priority, then the latest of
+/// the proof, then the writes that the chosen reads saw.
 fn selected<'h>(contents: &Contents<'h>, anomaly: &Anomaly, roles: &Roles) -> Vec<&'h Operation<'h>> {
     let decisive = roles
         .wrong
@@ -153,7 +154,8 @@ fn snapshot(op: &Operation<'_>) -> Option<String> {
     Some(format!("{} → a total of {}", op.api().unwrap_or(op.f()), total(balances)?))
 }
 
-/// What follows the name of a read, a write or a transaction. None for other operations.
+/// The text after the call's name in the row of a read, a write or a transaction: `→ 12`, `17 if 12`. `None` for other
+/// operations.
 fn arguments(op: &Operation<'_>) -> Option<String> {
     if CustomCall::of_operation(op).is_some() {
         return None;
@@ -252,7 +254,7 @@ fn remark(op: &Operation<'_>, shown: &[&Operation<'_>], roles: &Roles) -> Option
     })
 }
 
-/// The value of the read among those `shown` that the read `op` contradicts.
+/// The number that another read in `shown` returned, if the read `op` contradicts that read.
 fn contradicted_read<'h>(op: &Operation<'_>, shown: &[&Operation<'h>], roles: &Roles) -> Option<&'h Value> {
     let other =
         shown.iter().find(|other| roles.contradicted == Some(other.index) && other.index != op.index)?;
@@ -275,7 +277,7 @@ fn has_replaced_what_it_saw(write: &Operation<'_>, op: &Operation<'_>) -> bool {
     is_same_value && (is_before || is_acknowledged_write(op))
 }
 
-/// `the write of 17`, or `the delete`.
+/// Names a write in a remark: `the write of 17`, or `the delete`.
 fn write_name(write: &Operation<'_>) -> String {
     let value = written(write).filter(|value| !value.is_null());
     value.map_or_else(|| "the delete".to_owned(), |value| format!("the write of {}", brief(value)))

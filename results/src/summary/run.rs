@@ -110,7 +110,8 @@ impl Summary {
         self.details.extend(checks::sensitivity(results));
     }
 
-    /// Beside a violation, it is only a detail that another check is undecided.
+    /// Sets the verdict's reasons to those that no diagnostic shows. If the verdict is a violation, the reasons for an
+    /// undecided check become detailed notes instead.
     fn add_reasons(&mut self, results: &Results) {
         let undecided = results.typed_reasons.iter().filter(|reason| reason.verdict == Verdict::Unknown);
         let is_minor = |text: &String| {
@@ -172,7 +173,7 @@ fn is_minor(note: &Note, results: &Results) -> bool {
     }
 }
 
-/// Whether a test of more could have changed the verdict.
+/// Whether broader test coverage could have changed the verdict.
 fn depends_on_coverage(results: &Results) -> bool {
     match results.verdict {
         Verdict::Environment => false,

@@ -144,7 +144,8 @@ impl Summary {
     }
 }
 
-/// Shows as many findings in full as fit, but at least the first, and the others by their headings.
+/// Shows the first findings in full, and the others by their headings. It shows as many in full as fit in `room` lines, but at
+/// least one and at most `DETAILED_MAX`.
 fn short_findings(findings: &[&Diagnostic], width: usize, room: usize) -> Vec<String> {
     let mut detailed = findings.len().min(DETAILED_MAX);
     loop {

@@ -60,7 +60,7 @@ pub(crate) fn columns(rows: &[Vec<String>], indent: &str, width: usize) -> Vec<S
     lines
 }
 
-/// The position at which a wrapped row continues.
+/// The indent of a wrapped row's later lines: the start of the last column, or near `margin` if that leaves too little room.
 fn hanging_indent(widths: &[usize], margin: usize, width: usize) -> usize {
     let used = widths.iter().filter(|widest| **widest > 0);
     let before_last: usize = used.rev().skip(1).map(|widest| widest + GAP.len()).sum();
