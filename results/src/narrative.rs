@@ -90,7 +90,7 @@ impl Step<'_> {
         seconds(self.op.start_ns())
     }
 
-    /// `client 4 wrote 17 to k7 through n1: ok after 3.1 ms`.
+    /// Describes the operation and its outcome: `client 4 wrote 17 to k7 through n1: ok after 3.1 ms`.
     pub(crate) fn sentence(&self) -> String {
         let phrases = Phrases { chars_max: if self.proof { usize::MAX } else { CONTEXT_CHARS_MAX } };
         let op = &self.op;
@@ -337,7 +337,7 @@ pub(crate) fn returned<'h>(op: &Operation<'h>) -> Option<&'h Value> {
     op.result().filter(|_| op.outcome() == Outcome::Ok)
 }
 
-/// `partition of n1 (client links only), from 11.400 s to 14.000 s`.
+/// Describes a fault and its period: `partition of n1 (client links only), from 11.400 s to 14.000 s`.
 pub(crate) fn fault_sentence(fault: &FaultEntry, run_end_ns: u64) -> String {
     let of = if fault.targets.is_empty() {
         String::new()

@@ -236,7 +236,7 @@ fn differences(difference: &Difference) -> Vec<String> {
     listed.chain((more > 0).then(|| format!("and {more} more"))).collect()
 }
 
-/// The difference of two multisets.
+/// The `items` that remain after each of `others` has cancelled one equal item.
 fn without<'v>(items: &'v [Value], others: &[Value]) -> Vec<&'v Value> {
     let count = |items: &[Value], item: &Value| items.iter().filter(|one| *one == item).count();
     let left =
