@@ -14,8 +14,9 @@ use crate::{report, summary};
 
 pub mod junit;
 
-/// Writes a run's `junit.xml`, `summary.md` and `index.html`, and appends the summary to `step_summary`, the file that
-/// `GITHUB_STEP_SUMMARY` names. If one report fails, the others are still written.
+/// Writes a run's `junit.xml`, `summary.md`, `index.html` and, if it has findings, `diagnostics.json`. Appends the summary to
+/// `step_summary`, the file that `GITHUB_STEP_SUMMARY` names. If one report fails, the others are still written. Returns the
+/// errors.
 #[must_use]
 pub fn show(run: &RunFolder, history: &History<'_>, step_summary: Option<&Path>) -> Vec<ReportError> {
     write_all(run, history, None, step_summary)

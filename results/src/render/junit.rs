@@ -184,7 +184,7 @@ fn properties(results: &Results, test: &TestFile) -> Vec<(&'static str, String)>
     properties
 }
 
-/// Why a check did not run, if it did not.
+/// Why a check is reported as skipped, if it is. `cut_short` says whether the run was interrupted.
 fn not_done<'c>(name: &str, check: &'c CheckResult, cut_short: bool) -> Option<&'c str> {
     match (name, check.valid) {
         ("recovery", Validity::Valid) if cut_short => {
@@ -275,7 +275,7 @@ pub(crate) fn failed(
     status
 }
 
-/// Escapes and joins lines.
+/// Redacts and escapes lines, and joins them with newlines.
 pub(crate) fn text(lines: &[String]) -> String {
     lines.iter().map(|line| visible(line)).collect::<Vec<_>>().join("\n")
 }
