@@ -167,7 +167,8 @@ fn oracle(
     }
 }
 
-/// Keeps the single-item requests about the finding's item, or else about the first one written.
+/// Keeps only the single-item requests about one written item: that of `key` if it was written, or else the first. Fails if
+/// there is no single-item write.
 fn keep_one_item(requests: &mut Vec<Request<'_>>, key: Option<&str>) -> Result<(), &'static str> {
     let item = |request: &Request<'_>| ItemKey::of(request.params.get("Key").or(request.params.get("Item"))?);
     let written = requests.iter().filter(|request| request.is_write()).filter_map(item);
@@ -209,7 +210,8 @@ fn replayed<'a>(mut requests: Vec<Request<'a>>, table: &Value) -> Vec<(Request<'
     merged
 }
 
-/// Groups requests that overlapped in time.
+/// Turns requests, each with the times at which it was sent and completed, into the script's steps. Requests that overlapped in
+/// time share a step.
 fn steps(requests: Vec<(Request<'_>, [u64; 2])>, test: &TestFile, oracle: Oracle) -> Vec<Vec<Value>> {
     let started_ms = test.timings.started.parse().map_or(0, jiff::Timestamp::as_millisecond);
     let (mut steps, mut busy_until) = (Vec::<Vec<Value>>::new(), 0);

@@ -34,7 +34,7 @@ impl<'a> Request<'a> {
         self.is_write() || READ_APIS.contains(&self.api())
     }
 
-    /// Whether it has a condition that is no expression.
+    /// Whether the request uses PartiQL or the legacy `Expected` parameter instead of a condition expression.
     pub(super) fn is_in_other_dialect(&self) -> bool {
         self.api() == "ExecuteStatement" || self.params.get("Expected").is_some()
     }

@@ -178,8 +178,8 @@ impl Model {
         )
     }
 
-    /// What a plain read must return in the model's current state. `None` for other requests, or if the state is
-    /// uncertain.
+    /// What a GetItem or Scan without options must return in the model's current state. `None` for other requests, if `aspect`
+    /// is not the returned item or items, or if an earlier write had an unspecified effect.
     fn stored(&self, read: &Request, aspect: Aspect) -> Option<Value> {
         let table = self
             .database
