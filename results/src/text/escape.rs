@@ -58,7 +58,8 @@ pub(crate) fn code_block(language: &str, text: &str) -> String {
     format!("{fence}{language}\n{text}\n{fence}\n")
 }
 
-/// Text without the characters that XML forbids. The writer escapes the markup.
+/// Redacts text and escapes its invisible characters, including those that XML forbids. Line breaks stay. The XML writer
+/// escapes the markup.
 pub(crate) fn xml_text(text: &str) -> XmlString {
     lines(text).into()
 }

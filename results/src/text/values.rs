@@ -89,7 +89,7 @@ pub fn is_name_character(c: char) -> bool {
     c.is_alphanumeric() || (!is_plain(c.to_string()) && is_plain(format!("a{c}")))
 }
 
-/// `text` without `suffix`, in upper or lower case.
+/// `text` without `suffix`, which is matched ignoring ASCII case. `None` if `text` does not end with it.
 pub(crate) fn strip_suffix_in_any_case<'t>(text: &'t str, suffix: &str) -> Option<&'t str> {
     let (rest, end) = text.split_at_checked(text.len().checked_sub(suffix.len())?)?;
     end.eq_ignore_ascii_case(suffix).then_some(rest)

@@ -47,7 +47,7 @@ pub(super) fn one_line(text: &str) -> Cow<'_, str> {
     })
 }
 
-/// A value as indented JSON, with invisible characters escaped.
+/// A value as indented JSON, with registered secrets redacted and invisible characters escaped.
 ///
 /// # Errors
 /// When the value cannot be written as JSON.

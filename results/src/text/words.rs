@@ -49,7 +49,7 @@ pub(crate) fn count(n: u64) -> String {
     out
 }
 
-/// A fraction as a percentage that never rounds up to 100: `99.97 %`.
+/// A fraction as a percentage, rounded down: `99.97 %`. A dash if `whole` is 0.
 pub(crate) fn share(part: u64, whole: u64) -> String {
     if whole == 0 {
         return "–".to_owned();
@@ -81,7 +81,7 @@ pub(crate) fn join_and<S: AsRef<str>>(words: &[S], and: &str) -> String {
 /// The most characters of a value or a name that a label shows.
 pub(crate) const LABEL_CHARS_MAX: usize = 48;
 
-/// Shortens text to `chars_max` characters and an ellipsis.
+/// Redacts registered secrets, and then cuts longer text to `chars_max` characters and an ellipsis.
 pub(crate) fn clip(text: &str, chars_max: usize) -> String {
     // Redact first, because a truncated secret might not be recognized later.
     let text = masked(text);
@@ -116,7 +116,7 @@ pub(crate) fn abridged(names: &[String]) -> String {
     join_and(&listed, "and")
 }
 
-/// Shortens and escapes untrusted text.
+/// Redacts untrusted text, cuts it to `chars_max` characters, and then escapes it, which can make it longer again.
 pub(crate) fn displayed(text: &str, chars_max: usize) -> String {
     visible(&clip(text, chars_max)).into_owned()
 }

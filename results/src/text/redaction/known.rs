@@ -46,7 +46,7 @@ impl fmt::Debug for SecretSet {
 }
 
 impl SecretSet {
-    /// Adds a secret.
+    /// Adds a secret, and each of its lines as a secret of its own.
     pub fn add(&mut self, secret: &str) {
         // Logs are quoted line by line.
         for part in secret.lines().map(str::trim).chain([secret]) {
@@ -99,7 +99,7 @@ impl SecretSet {
         }
     }
 
-    /// Whether any secret is long enough to be redacted wherever it occurs.
+    /// Whether any secret has at least `CHARS_MIN` characters, so that it is searched for in arbitrary text.
     #[must_use]
     pub fn has_long(&self) -> bool {
         !self.long.is_empty()
@@ -110,7 +110,8 @@ impl SecretSet {
         REGISTERED.write().add_all(self);
     }
 
-    /// Redacts these secrets in a program's output.
+    /// Redacts these secrets in a program's output. One shorter than `CHARS_MIN` is redacted only after a name such as
+    /// `password`, or as a URL's password.
     #[must_use]
     pub fn redact(&self, text: &str) -> String {
         replaced(text, self.places(text)).into_owned()

@@ -34,7 +34,7 @@ impl Pattern {
         Self { secret: secret.to_owned(), anchor: anchor.to_owned() }
     }
 
-    /// All occurrences, which may overlap.
+    /// The byte ranges of the secret's occurrences, including fragments that an ellipsis cuts off. They may overlap.
     pub(super) fn find(&self, text: &str) -> Vec<Range<usize>> {
         let mut places = self.find_from_beginning(text);
         for start in starts_after_ellipses(text) {
