@@ -141,7 +141,7 @@ pub(super) fn holds_as_expected(condition: &Condition, item: &Item) -> Option<bo
     }
 }
 
-/// Whether `contains` can find anything in it.
+/// Whether `contains` can search `value`: it is a string, a binary, a list or a set.
 fn is_container(value: &AttributeValue) -> bool {
     matches!(value, S(_) | B(_) | L(_)) || value.kind().is_set()
 }

@@ -8,7 +8,7 @@ use super::value::{AttributeValue, Item, sorted};
 const ITEM_BYTES_MAX: usize = 400 * 1024;
 const PAGE_BYTES_MAX: usize = 1024 * 1024;
 
-/// An attribute's own value is on level 1.
+/// The deepest nesting that DynamoDB allows in an item. An attribute's own value is on level 1.
 const LEVELS_MAX: usize = 32;
 
 const NUMBER_BYTES_MIN: usize = 1;
@@ -46,7 +46,7 @@ pub(super) fn is_too_large(bytes: usize) -> bool {
     bytes > ITEM_BYTES_MAX
 }
 
-/// An item's entries in local indexes count towards its limit.
+/// Whether an upper bound on the item's size exceeds the limit. The item counts once more for each local index.
 pub(super) fn may_be_too_large(item: &Item, schema: &Schema) -> bool {
     let copies = 1 + schema.indexes.iter().filter(|index| !index.is_global).count();
 

@@ -16,7 +16,7 @@ pub(super) struct Number {
 }
 
 impl Number {
-    /// None if it is no decimal, or DynamoDB cannot store it.
+    /// Parses a decimal with an optional sign and exponent. None if `text` is malformed, or DynamoDB cannot store the number.
     pub(super) fn parse(text: &str) -> Option<Self> {
         let (mantissa, exponent) = match text.split_once(['e', 'E']) {
             Some((mantissa, exponent)) => (mantissa, i64::from(exponent.parse::<i32>().ok()?)),

@@ -62,7 +62,8 @@ pub(super) fn check(tables: &Tables, request: &Request, response: &Response) -> 
     }
 }
 
-/// The items that BatchGetItem returned for one table.
+/// Compares the items that BatchGetItem returned for `table` with the model's, skipping unprocessed keys. None if they agree, or
+/// if the model does not know one of the items.
 fn check_table(tables: &Tables, request: &Request, response: &Response, table: &Text) -> Option<Difference> {
     let unprocessed = response.unprocessed_keys.get(table).into_iter().flat_map(|keys| &keys.keys);
     let unprocessed: Vec<Item> = unprocessed.map(canonical).collect();

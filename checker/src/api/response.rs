@@ -74,7 +74,8 @@ impl Response {
         items.iter().filter(|item| item.is_empty()).count()
     }
 
-    /// Whether the server evaluated the request: it succeeded, or failed by a condition.
+    /// Whether the server evaluated the request: it succeeded, failed by a condition, or was a transaction that was cancelled for
+    /// any reason.
     #[must_use]
     pub fn is_served(&self) -> bool {
         matches!(self.error(), None | Some(CONDITION_FAILED | DUPLICATE_ITEM | CANCELED))

@@ -297,7 +297,8 @@ impl Snapshot {
         Self { entries, wrong, lagging }
     }
 
-    /// Its difference from the table, without the items that are uncertain.
+    /// The entries that `index` should hold for the known items of `table` (expected), and this snapshot's entries (actual), both
+    /// sorted. Items whose content the model does not know for certain are left out. The two lists may be equal.
     pub(super) fn difference(&self, table: &Table, index: &Index) -> Difference {
         let expected = table.items().filter_map(|item| table.schema.entry(index, item)).collect();
         let is_certain = |entry: &&Item| table.content(&table.schema.key.extract(entry)).certain().is_some();

@@ -145,7 +145,7 @@ impl Stream {
         self.items.entry(key.clone()).or_default().pending.push_back((expected, origin.cloned()));
     }
 
-    /// The model was wrong about this item, so its pending records may be anything.
+    /// Makes the pending records of this item optional, with any content. Call it when the model was wrong about the item.
     pub(super) fn doubt(&mut self, key: &Item) {
         for (expected, _) in self.items.get_mut(key).into_iter().flat_map(|log| &mut log.pending) {
             *expected = ExpectedRecord { record: None, is_optional: true };
@@ -222,7 +222,7 @@ impl Stream {
     }
 }
 
-/// Sequence numbers are decimal integers of any length.
+/// A key that sorts sequence numbers, which are decimal integers of any length, by their value.
 fn numeric(sequence: &str) -> (usize, &str) {
     let digits = sequence.trim_start_matches('0');
     (digits.len(), digits)

@@ -30,7 +30,7 @@ impl Support {
         }
     }
 
-    /// The requests that were served with each feature.
+    /// For each feature, the number of requests with it that the server served. Features that were never served are left out.
     #[must_use]
     pub fn served(&self) -> BTreeMap<Feature, u64> {
         let mut all = BTreeMap::new();

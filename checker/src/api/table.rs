@@ -105,7 +105,8 @@ impl Table {
         self.is_stale || self.has_unknown_item
     }
 
-    /// Whether the item with this canonical key must not be written again.
+    /// Whether the item with this canonical key had an indeterminate write or condition check, or has an invalid key. Any
+    /// further write makes its content unknown to the model.
     #[must_use]
     pub fn is_frozen(&self, key: &Item) -> bool {
         self.cells.get(key).is_some_and(|cell| cell.is_frozen)

@@ -298,7 +298,7 @@ impl Validation {
             && has_literal(condition, |kind| kind != Type::N);
     }
 
-    /// The rules of a single operator or function.
+    /// Validates the operands of the outermost operator or function of `condition`.
     fn operator(&mut self, condition: &Condition, syntax: Syntax) {
         let is_unordered = has_literal(condition, |kind| !kind.is_ordered());
         let has_legacy_list = syntax == Syntax::Legacy && has_literal(condition, |kind| kind == Type::L);

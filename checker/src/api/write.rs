@@ -62,7 +62,7 @@ impl<'a> Prediction<'a> {
         Self { write, syntax, validation, before, holds, after }
     }
 
-    /// Why it must be rejected even if its condition holds.
+    /// Why the write must be rejected even if its condition holds, if there is such a reason.
     pub(super) fn invalid(&self) -> Option<Invalid> {
         if let Err(Obstacle::Invalid(reason)) = self.after { Some(reason) } else { None }
     }
@@ -160,12 +160,13 @@ impl<'a> Prediction<'a> {
     }
 }
 
-/// What an image has at these paths, if anything.
+/// The projection of the item `image` onto `paths`. None if there is no item, no path, or nothing at the paths.
 fn part_of(image: Option<&Item>, paths: &[&Path]) -> Option<Item> {
     Some(project(image?, paths.iter().copied())).filter(|part| !part.is_empty() && !paths.is_empty())
 }
 
-/// The item that a write leaves, if DynamoDB can store it.
+/// Returns `Ok(Some(item))` if DynamoDB can store the item. Fails if it has a bad index key, or is too deep or too large. The
+/// error is `Unspecified` if the item is only possibly too large.
 fn storable(item: Item, schema: &Schema) -> Result<Option<Item>, Obstacle> {
     if has_bad_index_key(schema, &item) {
         Err(Invalid::IndexKey.into())

@@ -258,7 +258,7 @@ fn outline(difference: &Difference) -> (Aspect, &str) {
     (difference.aspect, word)
 }
 
-/// In which direction a list or a count is wrong.
+/// How the size of a wrong list or count compares with the expected one: "too few", "too many", or "different" if equal.
 fn deviation(difference: &Difference) -> &'static str {
     match size(&difference.actual).cmp(&difference.expected.first().map_or(0, size)) {
         Ordering::Less => "too few",
@@ -283,7 +283,7 @@ fn abridged(mut text: String) -> String {
     text
 }
 
-/// Baselines store this hash, so it must never change.
+/// The 32-bit FNV-1a hash of `text`. Baselines store it, so it must never change.
 fn fnv1a(text: &str) -> u32 {
     text.bytes().fold(0x811c_9dc5, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193))
 }

@@ -52,7 +52,8 @@ impl Outage {
         }
     }
 
-    /// Returns an attempt that ran alone, once it is certain that the server did not survive it.
+    /// Updates the state of the outage from one exchange. Returns an attempt that ran alone, once it is certain that the server
+    /// did not survive it, and then forgets all suspects.
     pub(super) fn observe(&mut self, exchange: &Exchange<'_>) -> Option<Suspect> {
         if exchange.is_answered() || !exchange.is_calm {
             self.suspects.retain(|suspect| exchange.is_calm && !suspect.is_cleared_by(exchange));

@@ -26,7 +26,7 @@ const PASSES_MAX: f64 = 4.0;
 const MIXED_PASSES_MAX: f64 = 0.5;
 /// The most failures that serve as seeds in the search for one rule. Candidate rules are subsets of a seed's traits.
 const SEEDS: usize = 32;
-/// More rules would only describe chance. The remaining failures are grouped by their symptom.
+/// The most rules to search for, since more would only describe chance. The remaining failures are grouped by their symptom.
 const RULES_MAX: usize = 80;
 
 pub(super) struct Failing<'a> {
@@ -182,7 +182,7 @@ impl<'a> Search<'_, 'a> {
     }
 }
 
-/// The bits that say which of the cases are the failures.
+/// The number of bits needed to say which of `failures + passes` cases are the failures.
 fn selection_bits(failures: f64, passes: f64) -> f64 {
     [failures, passes]
         .into_iter()

@@ -97,14 +97,14 @@ impl Database {
         }
     }
 
-    /// The verdict on a read whose data is right.
+    /// The verdict on a read whose data is right: a `WrongResponseShape` mismatch if there is a `difference`, or else agreement.
     fn verdict_on_shape(&self, request: &Arc<Request>, difference: Option<Difference>) -> Verdict {
         difference.map_or(Verdict::Agrees, |difference| {
             Verdict::Mismatch(self.mismatch(request, (Kind::WrongResponseShape, difference)))
         })
     }
 
-    /// Checks a plain GetItem after an invalid write that was accepted.
+    /// The mismatch, if a plain GetItem shows that an accepted invalid write destroyed data. The write is then forgotten.
     fn check_damaged_item(&mut self, read: &Arc<Request>, response: &Response) -> Option<Box<Mismatch>> {
         let get = read.gets().first().filter(|_| read.is_plain_read())?;
         let key = canonical(&get.key);
@@ -120,7 +120,8 @@ impl Database {
         Some(self.damage(&get.table, &write, read, difference))
     }
 
-    /// Checks the items of a plain Scan after an invalid write that was accepted.
+    /// The mismatch, if the `items` of a plain Scan of table `name` show that an accepted invalid write destroyed data. The write
+    /// is forgotten in either case.
     fn check_damaged_table(
         &mut self,
         read: &Arc<Request>,

@@ -32,7 +32,7 @@ impl Database {
     }
 }
 
-/// Whether different records have the same `eventID`, or lack one alike. A record that was delivered twice is one record.
+/// Whether two different records have the same `eventID`, or both lack one. A record that was delivered twice counts once.
 fn share_an_id(records: &[Delivery]) -> bool {
     let mut positions: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
     for record in records {

@@ -39,7 +39,8 @@ impl Tokens {
     }
 }
 
-/// After a commit, the same transaction succeeds without being evaluated, and any other is rejected.
+/// Checks the response to a `request` that reuses the token of the `committed` transaction. The same transaction must succeed,
+/// and any other must be rejected. None if the response is right, or is a transient cancellation.
 pub(super) fn check_repetition(
     committed: &Request,
     request: &Request,

@@ -46,7 +46,8 @@ impl Database {
         }
     }
 
-    /// A transaction that must have no effect, because its token was used before.
+    /// Records a transaction that must have no effect, because its token was used before, and returns the verdict for `defect`.
+    /// If the server wrongly accepted it, its items become unknown.
     fn write_nothing(&mut self, op: u64, request: &Arc<Request>, defect: Option<Defect>) -> Verdict {
         let keys: Vec<Item> = request.writes().iter().map(Write::canonical_key).collect();
         let is_accepted = matches!(defect, Some((Kind::InvalidRequestAccepted(_), _)));
@@ -269,7 +270,7 @@ impl Database {
     }
 }
 
-/// A PartiQL batch, whose statements succeed or fail one by one.
+/// Whether the request is a PartiQL batch of writes, whose statements succeed or fail one by one.
 fn is_statement_batch(request: &Request) -> bool {
     request.syntax == Syntax::Partiql && matches!(request.call, Call::BatchWrite(_))
 }

@@ -26,7 +26,7 @@ pub enum StreamQuestion {
 }
 
 impl StreamQuestion {
-    /// What the probe does, as it follows `GetRecords`.
+    /// Describes the probe, as a phrase to print after the word `GetRecords`.
     #[must_use]
     pub fn describe(self) -> &'static str {
         match self {

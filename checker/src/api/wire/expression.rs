@@ -88,7 +88,8 @@ pub(super) trait Language {
         }
     }
 
-    /// The clauses come in the order of their first actions, unless an SDK has its own.
+    /// Writes the text of an update. Its clauses come in the order of their first actions, except in the styles `Go` and `Java`,
+    /// which have fixed orders.
     fn update(&mut self, actions: &[Action]) -> String {
         let mut clauses: Vec<(&str, Vec<String>)> = Vec::new();
         for action in actions {
