@@ -152,7 +152,7 @@ pub(crate) struct Diagnoser<'a, 'h> {
 }
 
 impl<'a, 'h> Diagnoser<'a, 'h> {
-    /// None if no operation records its API call.
+    /// Indexes the operations by key. None if no operation records its API call.
     pub(crate) fn new(operations: &'a [Operation<'h>]) -> Option<Self> {
         operations.iter().find_map(Operation::api)?;
         Some(Self { operations, by_key: by_key(operations) })

@@ -43,7 +43,8 @@ impl ErrorClass {
         self == Self::Throttled
     }
 
-    /// Whether the user's client is to blame. A busy one was only waiting for the system.
+    /// Whether the error is a failure of the user's client. `Busy` does not count, since that client was only waiting for the
+    /// system.
     #[must_use]
     pub fn is_protocol_error(self) -> bool {
         matches!(self, Self::Client(failure) if failure != ClientFailure::Busy)

@@ -269,7 +269,8 @@ impl Check for Indexes {
         report
     }
 
-    /// Drops an entry of the local index, or replaces it with the version before.
+    /// Measures how many mutations the check detects. Each drops an entry of the local index, or replaces it with the previous
+    /// version.
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
         let table = Table::new(history).ok()?;
         let local =

@@ -177,7 +177,7 @@ pub(super) struct Item<'v>(pub(super) &'v Value);
 pub(super) type PrimaryKey<'v> = (Option<&'v str>, Option<&'v str>);
 
 impl<'v> Item<'v> {
-    /// A key attribute of the table or of an index.
+    /// The string in the key attribute `name`, of the table or of an index. None if it is missing or not a string.
     pub(super) fn text(self, name: &str) -> Option<&'v str> {
         match (self.0, name) {
             (Value::Array(_), "pk") => self.0[0].as_str(),

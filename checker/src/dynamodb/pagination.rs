@@ -38,7 +38,8 @@ impl Pagination {
     }
 }
 
-/// The checks of sets and banks find unwritten items themselves.
+/// Whether this check must be given the written keys, to find items that nobody wrote. False for sets and banks, whose own checks
+/// find them.
 pub(crate) fn needs_written_keys(model: &str) -> bool {
     !matches!(model, "set" | "bank")
 }
@@ -103,7 +104,7 @@ fn phantoms(inspection: &mut Inspection<'_>, call: &Call, written: [&FxHashSet<K
     }
 }
 
-/// The rules that need nothing but the calls of one operation.
+/// Checks the pages of one operation by the rules that need no other operation: repeats, conditions, order, counts and cursors.
 pub(super) fn inspect(inspection: &mut Inspection<'_>) {
     let (mut seen, mut pages) = (BTreeMap::new(), BTreeMap::new());
     inspection.each(|inspection, call| {
@@ -166,7 +167,9 @@ fn membership(inspection: &mut Inspection<'_>, call: &Call, position: usize, ite
     }
 }
 
-/// The comparison that an item fails. Growler's conditions compare key attributes with `=` and `<`, joined by `AND`.
+/// The first comparison that `item` fails in the expression `request[member]`, such as the `KeyConditionExpression`. None if it
+/// fails none, or the request has no such expression. Only growler's own conditions are understood: `=` and `<` on strings,
+/// joined by `AND`. A comparison of an attribute that the item lacks is skipped.
 fn failed_clause(request: &Value, member: &str, item: Item<'_>) -> Option<Comparison> {
     request[member].as_str()?.split(" AND ").find_map(|clause| {
         let mut words = clause.split(' ');

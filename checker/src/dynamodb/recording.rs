@@ -23,7 +23,8 @@ use super::rule::Inspection;
 use super::{description, pagination, responses};
 use crate::history::Observation;
 
-/// Well below the longest line that readers of histories accept.
+/// The most bytes of JSON to record for one operation's calls; later calls are dropped until the rest fit. It is well below the
+/// longest line that readers of histories accept.
 const CALLS_BYTES_MAX: usize = 2 << 20;
 
 /// What the history should record of one operation's calls. None if there are no calls.

@@ -2,13 +2,15 @@
 
 const REDACTED: &str = "(redacted)";
 
-/// A shorter credential is a placeholder such as `test`, and would match ordinary text.
+/// The shortest secret that is redacted. A shorter one is a placeholder such as `test`, and would match ordinary text.
 const SECRET_CHARS_MIN: usize = 12;
 
-/// A SigV4 signature has 64 hex digits. An escaped `=` before it (`\u003d`, `%3D`) adds up to four.
+/// The lengths of a run of hex digits that counts as a signature. A SigV4 signature has 64. An escaped `=` before it (`\u003d`,
+/// `%3D`) adds up to four.
 const SIGNATURE_CHARS: std::ops::RangeInclusive<usize> = 64..=68;
 
-/// Returns `text` without `secrets` and without anything that has the form of a signature.
+/// Returns `text` with a placeholder for each of the `secrets`, and for anything that has the form of a signature. The
+/// alphanumeric parts of a secret are replaced too. Secrets and parts shorter than `SECRET_CHARS_MIN` are kept.
 #[must_use]
 pub fn redact(text: &str, secrets: &[String]) -> String {
     // JSON, HTML and URLs each escape a secret's punctuation differently, but none escapes letters and digits. So also

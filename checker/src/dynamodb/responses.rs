@@ -215,7 +215,8 @@ fn return_values(inspection: &mut Inspection<'_>, call: &Call) {
     }
 }
 
-/// `UPDATED_NEW` returns the updated attributes with their new values, and no others.
+/// Checks that `returned`, the result of `UPDATED_NEW`, has the updated attributes with their new values, and no others. A
+/// missing attribute, or an added key attribute, is only a note.
 fn updated_attributes(inspection: &mut Inspection<'_>, request: &Value, returned: &Value) {
     let (layout, target) = (inspection.table.layout, attributes::target(request));
     let mut returned = Item(returned).expand(layout);

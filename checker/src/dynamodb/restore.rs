@@ -62,7 +62,8 @@ fn window<'h>(request: &Request, history: &History<'h>) -> Result<(Window, Optio
     Ok((Window { from: from.saturating_sub(tolerance), to: to.saturating_add(tolerance) }, backup))
 }
 
-/// Checks a successful restore, and returns its row for the report.
+/// Checks a successful restore, adds its violations to `findings`, and returns its row for the report. The error says why the
+/// restore cannot be checked.
 fn check<'h>(
     operation: &Operation<'h>,
     history: &History<'h>,

@@ -72,7 +72,8 @@ impl<'c> Inspection<'c> {
     }
 }
 
-/// Applies rules to the recorded calls of these operations.
+/// Applies `rules` to the recorded calls of these operations, and returns the violations as findings. Calls that are unreadable
+/// or truncated make the result undecided.
 pub(super) fn apply<'o, 'h: 'o>(
     operations: impl Iterator<Item = &'o Operation<'h>>,
     mut rules: impl FnMut(&Operation<'h>, &mut Inspection<'_>),

@@ -74,7 +74,7 @@ impl<'h> Log<'h> {
         }
     }
 
-    /// A failed poll still lists the records that it received before the failure.
+    /// Adds the records of a poll, including those that a failed poll received before its failure. Fails if they are malformed.
     fn add_poll(&mut self, poll: &Operation<'h>) -> Result<(), String> {
         self.final_polls.extend((!poll.is_eventual() || deadline::is_unbounded(poll)).then_some(poll));
         let Some(records) = poll.result().filter(|records| !records.is_null()) else { return Ok(()) };
@@ -185,7 +185,8 @@ impl Check for Stream {
         Self::find(history, Findings::new())
     }
 
-    /// Drops a record, repeats it, or swaps it with the item's record before.
+    /// Measures how many mutations the check detects. Each drops a record, repeats it, or swaps it with the item's previous
+    /// record.
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
         let log = Log::new(history).ok()?;
         let is_violated = |writes: &Writes<'_>, records: &[&Delivery<'_>]| {

@@ -24,7 +24,8 @@ pub(super) enum Expiry {
 }
 
 impl Expiry {
-    /// None unless the operation writes an item that can expire.
+    /// Reads the effect on the expiry time from the recorded request. None unless `write` is a PutItem or UpdateItem of an item
+    /// that can expire.
     pub(super) fn of(write: &Operation<'_>) -> Option<Self> {
         let is_put = write.api().filter(|api| ["PutItem", "UpdateItem"].contains(api))? == "PutItem";
         let calls = Calls::of(write)?.ok().filter(|calls| calls.table.layout == Layout::Expiring)?;

@@ -291,13 +291,13 @@ fn token(grant: &Operation<'_>) -> Option<u64> {
     grant.result()?.as_u64()
 }
 
-/// Real time orders grants, and tokens order those that overlap.
+/// Whether the lock was granted to `first` before `second`: in real time or, if the two overlap, by their fencing tokens.
 fn is_granted_before(first: &Operation<'_>, second: &Operation<'_>) -> bool {
     let has_lower_token = token(first).zip(token(second)).is_some_and(|(one, other)| one < other);
     first.ret < Some(second.call) || (has_lower_token && Some(first.call) < second.ret)
 }
 
-/// A release frees the grant whose token it names. Without a token, it may free any earlier one.
+/// Whether `release` may have freed `grant`: it names the grant's token, or has no token and was invoked after the grant was.
 fn may_free(release: &Operation<'_>, grant: &Operation<'_>) -> bool {
     Some(release.argument()) == grant.result() || (release.argument().is_null() && release.call > grant.call)
 }

@@ -10,7 +10,8 @@ use crate::finding::wording::{clipped, listed, shown};
 use crate::history::Key;
 use crate::verdict::collector::Findings;
 
-/// Compares the last final read of each region. True if there is one in every region, and all agree.
+/// Compares the last final read of each region. Returns true if every region has one, and all agree. Otherwise adds a divergence
+/// or an undecided result to `findings`.
 pub(super) fn check(
     key: &Key,
     accesses: &[Access<'_>],

@@ -30,7 +30,7 @@ pub(crate) const LOSSES_LISTED: usize = 50;
 /// The number of equal periods in which the longest lag is recorded.
 const PERIODS: usize = 60;
 
-/// Reads only sample a region, so a write's lag lies between the last read that missed it and the first that showed it.
+/// Bounds on the replication lag of puts. A put's lag lies between the last read that missed it and the first that showed it.
 /// Each entry is the time of a put's acknowledgement, and a bound of its lag.
 #[derive(Default)]
 struct Lag {

@@ -17,7 +17,8 @@ use crate::finding::facts::copies::CopyFacts;
 use crate::history::Key;
 use crate::verdict::collector::Findings;
 
-/// Reports every reversal of one key. `failed` has the writes that failed, and `all` the other operations.
+/// Reports every reversal of one key. `failed` has the writes that failed, and `all` the other operations. If the search budget
+/// `steps` runs out, the key is reported as undecided.
 pub(super) fn check<'h>(
     key: &Key,
     all: &[Access<'h>],

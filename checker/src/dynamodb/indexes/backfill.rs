@@ -10,13 +10,13 @@ use crate::verdict::features::{Attempts, FeatureSupport, TRIES};
 /// The name of the feature.
 pub const ADDED_INDEX: &str = "a global index that is added under load";
 
-/// The status of an index that the server will not add is an object with the error in this field.
+/// The field that holds the error, in the status of an index that the server will not add.
 pub const REJECTED: &str = "rejected";
 
 /// The status of an index that the node did not show, and then agreed to add.
 pub const REQUESTED: &str = "requested";
 
-/// The feature's status, if the run has tried it.
+/// Whether the server supports adding a global index under load. Empty if the run ended too early to show that.
 pub(super) fn support(history: &History<'_>) -> FeatureSupport {
     let requests = requests(history);
     let attempts = attempts(&requests);
@@ -45,7 +45,7 @@ fn requests<'a, 'h>(history: &'a History<'h>) -> Vec<&'a Operation<'h>> {
     history.operations().iter().filter(|operation| operation.f() == INDEX_STATUS).collect()
 }
 
-/// Whether the run ended after a few requests, none of which failed.
+/// Whether there were fewer than `TRIES` requests, and all succeeded.
 fn ended_early(requests: &[&Operation<'_>]) -> bool {
     requests.len() < TRIES && requests.iter().all(|request| request.outcome() == Outcome::Ok)
 }
@@ -54,7 +54,8 @@ fn status<'h>(request: &Operation<'h>) -> Option<&'h Value> {
     request.result().filter(|_| request.outcome() == Outcome::Ok)
 }
 
-/// The server has served the request once it shows the index, however long the backfill takes.
+/// Counts the `index-status` requests as served, rejected or failed. A request is served if the server shows the index, even
+/// during its backfill.
 fn attempts(requests: &[&Operation<'_>]) -> Attempts {
     let mut attempts = Attempts::default();
     // Set once a request may have added the index. After that, a rejection may only mean that the index exists.

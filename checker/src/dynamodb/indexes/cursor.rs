@@ -21,7 +21,7 @@ pub(super) struct Skip<'h> {
 }
 
 impl<'h> Skip<'h> {
-    /// None if no entry is missing.
+    /// Collects the missing entries among the `differences` of `read`. None if no entry is missing.
     pub(super) fn of(read: &IndexRead<'h>, differences: &[(&str, IndexRule)]) -> Option<Self> {
         let entries = differences.iter().filter_map(|(key, rule)| match rule {
             IndexRule::MissingEntry { write } => Some(((*key).to_owned(), write.value?)),

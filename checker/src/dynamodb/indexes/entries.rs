@@ -26,7 +26,7 @@ pub(super) fn is_successful(operation: &&Operation<'_>) -> bool {
 }
 
 impl<'h> IndexRead<'h> {
-    /// `None` if its result is malformed, or it names no index.
+    /// Parses an `index-read`. `None` if its result is missing or malformed, or it names no index.
     pub(super) fn new(operation: &Operation<'h>) -> Option<Self> {
         let pages = operation.result()?.as_array()?;
         let mut entries: BTreeMap<_, Vec<_>> = BTreeMap::new();
@@ -49,7 +49,8 @@ fn state(key: &str, operation: &Operation<'_>) -> ItemState {
     ItemState { operation: operation.into(), is_read, value, index_key }
 }
 
-/// An entry that no write explains. No index may have one, however far behind it is.
+/// The rule that an entry with this `value` breaks, however far the index lags: the value was never written, was written after
+/// the read, or belongs in no index. None if it breaks none of these.
 pub(super) fn phantom(
     read: &IndexRead<'_>,
     key: &str,
@@ -104,7 +105,8 @@ impl Comparison<'_, '_> {
         Some(if belongs { Rule::StaleEntry { write, later } } else { Rule::OrphanedEntry { write, later } })
     }
 
-    /// Two entries of one item are wrong if both writes were acknowledged before the read began.
+    /// The rule `TwoEntries`, if two different `values` of the item come from writes that were acknowledged before the read
+    /// began.
     fn doubled(&self, values: &[i64]) -> Option<Rule> {
         let versions = values.iter().filter_map(|value| self.versions.find(*value));
         let mut settled = versions.filter(|version| version.acknowledged < self.read.operation.call);

@@ -46,7 +46,8 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>, call: &Call) {
     }
 }
 
-/// Pairs each action of the request with its entry in a member of the response.
+/// Pairs each action of the request with its entry in the response's list `member`. If their numbers differ, reports a violation,
+/// and pairs each entry that has an item with the action on its key, or else with the first action.
 fn positions<'c>(
     inspection: &mut Inspection<'_>,
     call: &'c Call,

@@ -210,7 +210,8 @@ impl<'a, 'h> Restored<'a, 'h> {
         sources
     }
 
-    /// If an item certainly shows a transaction, its other items must show it too, or a write that can have followed it.
+    /// Reports torn transactions. If an item certainly shows a transaction, the transaction's other items must show it too, or a
+    /// write that can have followed it.
     fn check_transactions(&mut self, sources: &BTreeMap<&str, Sources<'a, 'h>>) {
         let mut torn = BTreeSet::new();
         for (&key, own) in sources {

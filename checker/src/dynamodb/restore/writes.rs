@@ -56,7 +56,7 @@ pub(crate) fn changes<'h>(operation: &Operation<'h>) -> Option<BTreeMap<String, 
 pub(super) struct Writes<'h>(pub(super) BTreeMap<String, Vec<Write<'h>>>);
 
 impl<'h> Writes<'h> {
-    /// The error is the index of an operation that is malformed or repeats a value.
+    /// Groups the history's writes by key. The error is the index of an operation that is malformed or repeats a key's value.
     pub(super) fn new(history: &History<'h>) -> Result<Self, u64> {
         let (mut by_key, mut values) = (BTreeMap::<_, Vec<_>>::new(), BTreeSet::new());
         for &operation in history.operations() {

@@ -83,7 +83,8 @@ fn is_awaited(write: &Operation<'_>) -> bool {
 }
 
 impl<'h> Writes<'h> {
-    /// Checks the item's records, in the order of delivery. `last_poll` had to drain the stream.
+    /// Checks the item's `records`, which are in order of delivery, and adds violations to `findings`. `last_poll` is the poll by
+    /// which every record had to arrive, if there is one.
     pub(super) fn check(
         &self,
         records: &[&Delivery<'h>],

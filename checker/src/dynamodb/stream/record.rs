@@ -46,7 +46,7 @@ pub enum Change {
 }
 
 impl Change {
-    /// What a `write` of a value or a `cas` of `[value, null]` does.
+    /// The change made by a `write` of an integer, or by a `cas` of `[integer, null]`, with this `argument`. None for any other.
     #[must_use]
     pub fn of(argument: &Value) -> Option<Self> {
         match argument.as_array().map(Vec::as_slice) {
