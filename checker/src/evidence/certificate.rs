@@ -228,7 +228,8 @@ pub fn verify_with<M: Model>(
     prove(operations, members, true, can_be_ordered, steps)
 }
 
-/// The positions of the members among the operations of their key.
+/// The positions in `object`, the operations of one key, of the operations with the invocation indexes `members`. Fails if
+/// `members` is empty, repeats an index, or names an operation outside `object`.
 fn places(
     all: &[Operation<'_>],
     object: &[Operation<'_>],

@@ -32,7 +32,7 @@ impl Rewritten {
     }
 }
 
-/// Replaces an excluded condition. No operation writes this value.
+/// A value that no operation writes, to stand in place of an excluded condition.
 fn something_else() -> Value {
     json!({ "set aside": "whatever it asked for" })
 }

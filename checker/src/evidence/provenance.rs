@@ -112,7 +112,7 @@ fn brings<'h>(model: &str, operation: &Operation<'h>) -> Vec<(Option<&'h Value>,
     }
 }
 
-/// The values in a response that need a writer.
+/// The values in a response that need a writer, each with its register if the object has several.
 fn shows<'h>(model: &str, answer: &Operation<'h>) -> Vec<(Option<&'h Value>, &'h Value)> {
     let result = ok_result(answer);
     let is_there = |value: &&'h Value| !value.is_null();

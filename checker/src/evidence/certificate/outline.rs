@@ -33,7 +33,7 @@ use super::symbols::{ABSENT, Symbol, Symbols};
 use crate::evidence::register_semantics::{self, Effect, Need};
 use crate::history::{Operation, Outcome};
 
-/// After every moment.
+/// A moment later than every event of a history.
 pub(super) const END: usize = usize::MAX;
 
 /// A node of the graph: an abstract state of the register.

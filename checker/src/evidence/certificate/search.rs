@@ -75,7 +75,7 @@ impl State {
         self
     }
 
-    /// How often `id` was used.
+    /// How often this partial linearization has used the weak write `id`.
     fn uses(&self, id: u32) -> usize {
         self.used.iter().filter(|&&used| used == id).count()
     }
@@ -252,7 +252,7 @@ impl Search<'_> {
         })
     }
 
-    /// Whether uncounted edges alone lead to `goal`.
+    /// Whether `goal` can be reached from `here`, or from a blind write, using only non-members' edges that are `is_plentiful`.
     fn is_free(&mut self, goal: Node, here: Node) -> Result<bool, Exhausted> {
         let mut seen = HashSet::from([goal]);
         let mut open = vec![goal];

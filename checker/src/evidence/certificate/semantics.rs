@@ -70,7 +70,8 @@ impl<O> Interpretation<O> {
         Self { full, weak: Some(Weak { op: weak, is_free: false, brings: Vec::new() }) }
     }
 
-    /// A write whose response carries no observation, and whose weak form is free.
+    /// A write whose response carries no observation, and whose weak form may apply at any moment. `brings` is the value that it
+    /// writes.
     pub(super) fn free(op: O, brings: WrittenValue) -> Self
     where
         O: Clone,
@@ -91,7 +92,8 @@ pub(super) struct Excluded {
     pub(super) repeated: Vec<u64>,
 }
 
-/// The operations of an object that have an effect or an observation, after exclusions, and their indexes.
+/// The full and weak forms of the operations of `object` that have an effect or an observation after exclusions, and their
+/// invocation indexes. The first list ends with an optional copy of each operation that was applied twice; these have no index.
 pub(super) fn strengths<'h, O: Clone + Eq>(
     object: &[Operation<'h>],
     excluded: &'h Excluded,
@@ -143,7 +145,8 @@ impl<O: Eq> Interpretation<O> {
         if has_answer { Facet::Reads } else { Facet::Acknowledgements }
     }
 
-    /// Attaches intervals to both forms.
+    /// Attaches intervals to the full and the weak form. A free weak form spans the whole run if each of its values `is_alone`,
+    /// that is, has no other writer.
     fn strength(self, operation: &Operation<'_>, is_alone: impl Fn(&WrittenValue) -> bool) -> Strength<O> {
         let must = operation.outcome() != Outcome::Info;
         let (call, ret) =

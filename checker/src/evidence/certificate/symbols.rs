@@ -7,7 +7,7 @@ use serde_json::Value;
 
 pub(crate) use crate::specification::register::{ABSENT, Symbol};
 
-/// The numbers of values. JSON null is [`ABSENT`].
+/// A table that gives each distinct value an integer, its symbol. JSON null is [`ABSENT`].
 #[derive(Debug)]
 pub(super) struct Symbols<'h> {
     /// An integer is its own key, which saves a cache miss at each lookup.

@@ -35,7 +35,7 @@ impl Closure {
         }
     }
 
-    /// Whether some total order extends this relation and has one pair of every choice.
+    /// Whether some total order extends this relation and has one pair of every choice. Fails if the step budget runs out.
     pub(super) fn can_satisfy(self, choices: Vec<[Before; 2]>) -> Result<bool, CertificateFault> {
         // Copies are charged too, which bounds the memory.
         let mut steps = 50_000_000_usize;

@@ -104,7 +104,8 @@ struct Execution<'t, 'a, 'h> {
 }
 
 impl Execution<'_, '_, '_> {
-    /// Adds the order that the level respects, and the constraint that writers of one key do not overlap.
+    /// Adds the constraints between the members `one` and `other`: their real-time order, if the level respects it, and that
+    /// writers of one key do not overlap. `within` is the order that `level` returns.
     fn pair(&mut self, one: usize, other: usize, within: usize) {
         let (first, second) = (self.members[one], self.members[other]);
         let mut shared = steps(first);
@@ -119,7 +120,8 @@ impl Execution<'_, '_, '_> {
         }
     }
 
-    /// A list holds the appends that committed before the reader started, in commit order.
+    /// Adds the constraints of a read in which member `reader` saw the list `seen`. The list holds the appends that committed
+    /// before the reader started, in commit order.
     fn list(&mut self, reader: usize, key: &Value, seen: &Value) {
         let appended = |(at, member)| writes(member, key).into_iter().map(move |element| (at, element));
         let appends: Vec<_> = self.members.iter().copied().enumerate().flat_map(appended).collect();
@@ -142,7 +144,8 @@ impl Execution<'_, '_, '_> {
         }
     }
 
-    /// The member whose write a register read returned, or `Some(None)` for the initial state. None if that is not certain.
+    /// The member whose write a register read returned, or `Some(None)` for the initial state. None if that is not certain. Also
+    /// adds the constraint that this member commits before `reader` starts.
     fn source(&mut self, reader: usize, key: &Value, seen: &Value) -> Option<Option<usize>> {
         if seen.is_null() {
             return self.history.writers(key, seen).is_empty().then_some(None);

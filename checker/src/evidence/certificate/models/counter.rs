@@ -179,7 +179,7 @@ impl Search<'_> {
         Ok(false)
     }
 
-    /// The successor states if this look comes next, at this moment.
+    /// The successor states if the look at position `at` comes next, at `moment`. `is_last` says that no other look remains.
     fn look(
         &self,
         here: &Configuration,

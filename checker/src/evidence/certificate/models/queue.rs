@@ -266,7 +266,7 @@ impl Search<'_> {
         Configuration { entered: here.entered.and(at), back, ..here.clone() }
     }
 
-    /// Passes an element that a member enqueued and an optional dequeue removed.
+    /// Adds to `open` each successor state in which a member enqueues the next element, and a weak dequeue removes it.
     fn waste(
         &self,
         here: &Configuration,

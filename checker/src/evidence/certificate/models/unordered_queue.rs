@@ -230,7 +230,8 @@ impl Search<'_> {
         })
     }
 
-    /// The successor states if this member comes next.
+    /// The successor states if the member at position `at` comes next. Weak operations that it needs must take effect by
+    /// `deadline`.
     fn place(&self, here: &Configuration, at: usize, deadline: Moment) -> Vec<Configuration> {
         let RequiredOp { act, call, .. } = self.musts[at];
         let mut next = Configuration { placed: here.placed.and(at), now: here.now.max(call), ..here.clone() };

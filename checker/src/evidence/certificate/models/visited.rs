@@ -31,7 +31,8 @@ impl<P> Default for Visited<P> {
 }
 
 impl<P: Hash + Eq> Visited<P> {
-    /// Records a state and returns true, unless an earlier visit dominates it.
+    /// Records a visit to the state `place` and returns true, unless an earlier visit dominates it. That visit must be no later
+    /// in either of the `moments`, and have used no operation outside `used`, except those that have ended (`is_over`).
     pub(super) fn is_new(
         &mut self,
         place: P,
