@@ -81,7 +81,8 @@ pub(super) fn examine(operations: &[Operation<'_>], initial: Option<&Balances>) 
     findings.report()
 }
 
-/// The anomaly name and the possible range, if the transfers invoked before `end` cannot lead from `first` to `balance`.
+/// The anomaly name and the possible range, if an account's transfers invoked before `end` cannot lead from its initial balance
+/// `first` to `balance`. `moved` is the account's entry in the result of `transfers`.
 fn unreachable(
     first: i128,
     moved: Option<&(Sums, Sums)>,

@@ -61,7 +61,8 @@ pub(crate) enum Exclusion<'h> {
 }
 
 impl Cause<'_> {
-    /// A cause whose first response is wrong by itself, and which excludes nothing yet.
+    /// A cause with one `response`, which is wrong by itself, and no exclusions yet. `culprit` and `response` are positions of
+    /// operations.
     pub(crate) fn new(name: &'static str, facts: impl Into<Facts>, culprit: usize, response: usize) -> Self {
         Self {
             name,

@@ -119,15 +119,16 @@ impl<'o, 'h> Report<'o, 'h> {
         self.add(cause);
     }
 
-    /// Reports a string that no puts and appends can produce. `first` is the earliest read of the same phantom, whose
-    /// string is a prefix of this one.
+    /// Reports that the read at position `place` returned a string that no puts and appends can produce. `first` is the position
+    /// of the earliest read of the same phantom, whose string is a prefix of this one.
     pub(super) fn unwritten_string(&mut self, place: usize, first: usize) {
         let facts = ProvenanceFacts::NoWritesOfString { read: self.cite(place) };
         let cause = Cause::new(PHANTOM_VALUE, facts, first, place);
         self.add(Cause { exclusions: vec![Exclusion::Whole(place)], hides_rest: place != first, ..cause });
     }
 
-    /// Reports a string that needs these writes, which all failed or all came too late. The last one is the culprit.
+    /// Reports that the read at position `place` returned a string that needs these `writes`, which all failed or all came too
+    /// late. The last one is the culprit.
     pub(super) fn string_of(&mut self, place: usize, writes: Vec<usize>) {
         let Some(&last) = writes.last() else { return };
         let has_failed = self.operations[last].outcome() == Outcome::Fail;

@@ -56,7 +56,7 @@ impl<'h> Sources<'h> {
         Self { numbers, others: HashMap::default(), failed: HashMap::default() }
     }
 
-    /// Records a write. Writes must be added in invocation order.
+    /// Records that the operation at position `place` writes `item`. Writes must be added in invocation order.
     pub(super) fn add(&mut self, item: Item<'h>, place: OpId, has_failed: bool) {
         if has_failed {
             self.failed.entry(item).or_insert(place);

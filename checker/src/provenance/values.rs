@@ -85,7 +85,8 @@ impl<'h> Notes<'h> {
         Self { kind, sources, parts: HashMap::default(), claims, versions: Versions::new(operations) }
     }
 
-    /// Records the next operation.
+    /// Records what the next operation, at position `place`, writes and observes. An observed value that an earlier write
+    /// explains is counted in `report` at once; the others are queued.
     fn take(&mut self, report: &mut Report<'_, 'h>, key: KeyId, operation: &Operation<'h>, place: OpId) {
         let Self { kind, sources, parts, claims, versions } = self;
         let mut item = |(part, value): PartValue<'h>| {

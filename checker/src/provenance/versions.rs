@@ -163,8 +163,8 @@ impl<'h> Versions<'h> {
         }
     }
 
-    /// Queues a read for checking, unless it reports no version or, like nearly all reads, the version of `source`, the
-    /// value's first write.
+    /// Queues the read of `item` at position `place` for checking, unless it reports no version or, like nearly all reads, the
+    /// version of `source`, the value's first write.
     pub(super) fn look(&mut self, item: Item<'h>, place: OpId, source: Option<OpId>) {
         let beside = &self.reported[place];
         let own = source.map_or(&ReportedVersion::Nothing, |source| &self.reported[source]);

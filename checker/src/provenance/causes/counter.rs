@@ -37,7 +37,7 @@ const MOST_PROOFS: usize = 128;
 /// How many later responses are searched for a sign that a wrong sum was temporary.
 const LOOKAHEAD: usize = 64;
 
-/// An integer. A counter that does not exist is 0.
+/// The integer in a counter's value. Null, an absent counter, is 0. `None` for any other value.
 pub(crate) fn sum(value: &Value) -> Option<i128> {
     match value {
         Value::Null => Some(0),

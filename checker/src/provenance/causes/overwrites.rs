@@ -50,7 +50,7 @@ struct Response {
 }
 
 impl Write<'_> {
-    /// The moment by which it had taken effect.
+    /// The moment by which the write had taken effect: the end of the operation that proves it.
     fn known(&self, operations: &[Operation<'_>]) -> Moment {
         end(&operations[self.proof])
     }

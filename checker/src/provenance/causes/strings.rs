@@ -8,7 +8,7 @@ use rustc_hash::FxHashMap;
 
 use crate::history::Moment;
 
-/// Which operations count.
+/// Which writes may explain the string in a response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum By {
     /// Those that were invoked before the response and did not definitely fail.
@@ -43,7 +43,7 @@ impl<'h> Pieces<'h> {
         if by == By::Attempt && call >= end { failed } else { call }
     }
 
-    /// The lengths of the pieces that are prefixes of `text`.
+    /// The lengths of the pieces that are prefixes of `text`, among the writes that `by` selects for a response at `end`.
     fn at<'t>(&'t self, text: &'t [u8], end: Moment, by: By) -> impl Iterator<Item = usize> + 't {
         let fitting = self.lengths.iter().copied().take_while(|&length| length <= text.len());
         fitting.filter(move |&length| {

@@ -62,7 +62,7 @@ impl Totals {
     }
 }
 
-/// Lower bounds. With the sign -1, all numbers are negated, which gives upper bounds.
+/// Computes lower bounds on the sums that responses show. With the `sign` -1, all numbers are negated, which gives upper bounds.
 pub(crate) struct Floor {
     pub(crate) sign: i128,
     /// The acknowledged increments that raise the sum, in order of their invocations.
@@ -91,7 +91,7 @@ impl Floor {
         Self { sign, raised: totals(&raises), lowered: totals(&lowers), raises }
     }
 
-    /// The bound on what a response shows.
+    /// The least sum that the response `seen` may show, judging by the increments alone. With the sign -1, the greatest.
     pub(crate) fn of(&self, seen: &Span) -> i128 {
         self.sign * self.since_start(seen)
     }

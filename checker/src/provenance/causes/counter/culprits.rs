@@ -173,7 +173,8 @@ impl<'o, 'h> Increments<'o, 'h> {
         origin.is_some_and(|origin| origin.faults[0] == CounterFault::FutureRead)
     }
 
-    /// Increments that close a gap, among the `candidates` of each sign.
+    /// The positions of one or more increments whose amounts account for `gap`. `candidates` lists the increments to try for a
+    /// sign, 1 or -1. `None` if the bounded search finds none.
     fn closing<I>(&self, gap: &Gap, candidates: impl Fn(i128) -> I) -> Option<Vec<usize>>
     where
         I: Iterator<Item = Increment> + Clone,
@@ -190,7 +191,8 @@ impl<'o, 'h> Increments<'o, 'h> {
         [1, -1].into_iter().find_map(one).map(|(add, _)| vec![add]).or_else(several)
     }
 
-    /// False if no selection of all increments, failed ones included, has this sum.
+    /// Whether some selection of all increments, failed ones included, may add up to `total`. False is certain. True is not, if
+    /// there are too many sums to enumerate.
     fn may_sum_to(&self, total: i128) -> bool {
         let selections = self.selections.get_or_init(|| {
             let adds = self.operations.iter().filter(|add| is_sent_increment(add));
@@ -205,14 +207,16 @@ impl<'o, 'h> Increments<'o, 'h> {
         }
     }
 
-    /// The first increments with one outcome and sign that were invoked after a response.
+    /// The first `SUMS` increments of this `sign` that were invoked after the response `seen` completed. `list` selects their
+    /// outcome: 0 acknowledged, 1 indeterminate, 2 failed.
     fn after(&self, list: usize, sign: i128, seen: Span) -> impl Iterator<Item = Increment> + Clone {
         let all = &self.by_outcome[list][usize::from(sign > 0)];
         let invoked = all.partition_point(|&(add, _)| call(&self.operations[add]) < seen.ret);
         all[invoked..].iter().copied().take(SUMS)
     }
 
-    /// The increments with one outcome and sign that were invoked before a response, the latest first.
+    /// The other increments of this `sign` that were invoked before the response `seen` completed, the latest first. `list`
+    /// selects their outcome: 0 acknowledged, 1 indeterminate, 2 failed.
     fn before(&self, list: usize, sign: i128, seen: Span) -> impl Iterator<Item = Increment> + Clone {
         let all = &self.by_outcome[list][usize::from(sign > 0)];
         let invoked = &all[..all.partition_point(|&(add, _)| call(&self.operations[add]) < seen.ret)];

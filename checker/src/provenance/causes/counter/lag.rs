@@ -122,7 +122,7 @@ fn steady_lag_ns(reads: &[EarlierSum], operations: &[Operation<'_>]) -> Option<u
     early.lag_ns.min(late.lag_ns)
 }
 
-/// The record of the read that is furthest behind.
+/// The `Absence` with the longest lag among these reads, each measured from the oldest increment that the read misses.
 fn longest_lag<'r>(
     reads: impl Iterator<Item = &'r EarlierSum>,
     operations: &[Operation<'_>],

@@ -84,7 +84,7 @@ pub(crate) struct Namer<'o, 'h> {
 }
 
 impl<'o, 'h> Namer<'o, 'h> {
-    /// `operations` are those of one counter.
+    /// Scans the `operations` of one counter, and remembers the causes of its wrong sums.
     pub(crate) fn new(operations: &'o [Operation<'h>]) -> Self {
         let (by_response, firsts) = Default::default();
         let (increments, shifts) = (Increments::new(operations), Default::default());
@@ -116,7 +116,8 @@ impl<'o, 'h> Namer<'o, 'h> {
         self.known.push(known);
     }
 
-    /// The cause of a wrong sum. `facts` states the rule that it breaks.
+    /// The cause of a wrong sum. `facts` turns the diagnosed `CounterCause` into the facts of the finding, which state the broken
+    /// rule.
     pub(crate) fn cause(
         &mut self,
         wrong: WrongSum,
