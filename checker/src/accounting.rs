@@ -68,7 +68,8 @@ pub fn event_of(error: &HistoryError) -> Option<u64> {
     }
 }
 
-/// Adds the operation counts and the blind spots to the result of the named check.
+/// Adds the operation counts to the result of the named check. A valid result becomes unknown if an operation is not understood.
+/// Otherwise it gains its blind spots, or the reason why the check could not have failed.
 pub fn account(check: &str, model: &str, history: &History<'_>, result: &mut CheckResult) {
     let mut report = Report::from(result.clone());
     account_for(check, model, history, &mut report);

@@ -326,7 +326,7 @@ impl FinalCoverage {
         self.is_required && (self.failed + self.not_attempted) * ONE_IN > self.keys
     }
 
-    /// Whether the failed final reads alone are too many.
+    /// Whether the final reads failed for more than one in `ONE_IN` written objects.
     #[must_use]
     pub fn has_many_failures(&self) -> bool {
         self.failed * ONE_IN > self.keys

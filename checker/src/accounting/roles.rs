@@ -60,12 +60,12 @@ fn any(operation: &Operation<'_>, access: Access) -> Role {
     }
 }
 
-/// For checks of a model's objects.
+/// The role in checks of a model's objects: like `any`, but index operations are ignored.
 pub(super) fn data(operation: &Operation<'_>, access: Access) -> Role {
     if operation.is_on_index() { INDEX } else { any(operation, access) }
 }
 
-/// Keeps failed writes as context: a value that only a failed write wrote is an aborted read.
+/// Like `data`, but failed writes are context: a value that only a failed write wrote is an aborted read.
 pub(super) fn with_failed_writes(operation: &Operation<'_>, access: Access) -> Role {
     match data(operation, access) {
         FAILED if access != Access::Read => Context,
@@ -73,12 +73,12 @@ pub(super) fn with_failed_writes(operation: &Operation<'_>, access: Access) -> R
     }
 }
 
-/// Only the writes of an eventually consistent transaction are used.
+/// The role of an eventually consistent transaction: context if it writes, and otherwise ignored.
 fn eventual_transaction(operation: &Operation<'_>) -> Role {
     if objects_of(operation.argument()).any(|(_, writes)| writes) { Context } else { EVENTUAL }
 }
 
-/// For checks of strongly consistent operations.
+/// The role in checks of strongly consistent operations: like `data`, but replica reads and eventual reads are not examined.
 pub(super) fn strong(operation: &Operation<'_>, access: Access) -> Role {
     match data(operation, access) {
         Examined if operation.is_replica_read() => REPLICA,
@@ -97,7 +97,7 @@ pub(super) fn linearizable(operation: &Operation<'_>, access: Access) -> Role {
     }
 }
 
-/// For checks of what clients see.
+/// The role in checks of what clients see: like `data`, but replica reads are ignored.
 pub(super) fn of_clients(operation: &Operation<'_>, access: Access) -> Role {
     if operation.is_replica_read() { REPLICA } else { data(operation, access) }
 }
@@ -129,7 +129,7 @@ pub(super) fn log(operation: &Operation<'_>, access: Access) -> Role {
     if operation.outcome() == Outcome::Ok { Examined } else { with_failed_writes(operation, access) }
 }
 
-/// A poll that failed still lists records.
+/// The role in the check of a stream: a poll with a result is examined, even if it failed. Everything else is context.
 pub(super) fn stream(operation: &Operation<'_>, _: Access) -> Role {
     if operation.f() == POLL && operation.result().is_some() { Examined } else { Context }
 }
@@ -148,7 +148,7 @@ pub(super) fn availability(operation: &Operation<'_>, _: Access) -> Role {
     if operation.is_replica_read() { REPLICA } else { Examined }
 }
 
-/// For checks of the API calls behind operations.
+/// The role in checks of API calls: an operation is examined if it names its call, and otherwise ignored.
 pub(super) fn api_calls(operation: &Operation<'_>, _: Access) -> Role {
     if operation.api().is_some() { Examined } else { OTHER }
 }

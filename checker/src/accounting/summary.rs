@@ -24,7 +24,7 @@ impl Pass<'_, '_> {
         self.count(stat) == Some(0)
     }
 
-    /// The sentence with its count, unless that is zero.
+    /// `sentence`, followed by a colon and the value of `stat`. None if that is zero or missing.
     fn counted(&self, stat: Stat, sentence: &str) -> Option<String> {
         self.count(stat).filter(|&count| count > 0).map(|count| format!("{sentence}: {count}"))
     }
