@@ -244,8 +244,8 @@ impl TestSpec {
         }
     }
 
-    /// Whether the cluster file declares a shared endpoint, so that it is unknown which node gets a request. A file that merely
-    /// repeats one endpoint keeps its nodes' names: a user's client may route by them, and `--min-availability` counts by them.
+    /// Whether the cluster file declares a shared endpoint, so that it is unknown which node gets a request. False for a file
+    /// that merely repeats one endpoint: a user's client may route by the nodes' names, and `--min-availability` counts by them.
     pub(crate) fn hides_nodes(&self) -> bool {
         let shared = self.target.cluster().and_then(|file| file.shared_endpoint.as_ref());
         shared.is_some_and(|shared| shared.is_declared)
@@ -295,7 +295,8 @@ impl TestSpec {
         self.external_model.as_ref().or_else(|| self.linked()?.model_named(self.workload.name))
     }
 
-    /// Registers the secrets that a client or a node may know: those in these commands and URLs, the environment and the cluster file.
+    /// Collects the secrets that a client or a node may know, and registers them for redaction. They come from `texts` (commands
+    /// and URLs), the environment and the cluster file.
     pub(crate) fn secrets<'t>(&self, texts: impl Iterator<Item = &'t str>) -> Secrets {
         let mut secrets = Secrets::of(texts);
         let Some(file) = self.target.cluster() else { return secrets };

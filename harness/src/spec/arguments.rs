@@ -152,7 +152,8 @@ impl Arguments {
         Ok(arguments)
     }
 
-    /// The options of a recorded run, with its seed and consistency model.
+    /// The options that repeat a recorded run, with its seed and consistency model, but without those that choose output files or
+    /// verbosity. Fails unless it was a run of `growler test`.
     pub(crate) fn recorded(test: &TestFile) -> anyhow::Result<Self> {
         let mut words = without_output(&test.command);
         words.retain(|word| !is_verbosity(word));
@@ -286,7 +287,7 @@ impl Arguments {
         }
     }
 
-    /// Whether `--plan` brings its own kinds of fault.
+    /// Whether `--plan` names a file or a built-in fault schedule, and not a planner. Such a plan has its own kinds of fault.
     fn has_fixed_plan(&self) -> bool {
         self.get("plan").is_some_and(|plan| ![PLAN_RANDOM, PLAN_SCENARIOS].contains(&plan))
     }

@@ -133,7 +133,8 @@ pub(crate) struct Node {
 }
 
 impl Node {
-    /// `ready`, or else the health check. A log never retracts a line, so a log probe cannot show the node's current state.
+    /// The probe that shows whether the node is ready now: `ready`, or else its container's health check. A `ready` that is a log
+    /// probe is skipped, since a log never retracts a line.
     pub(crate) fn live_ready(&self) -> Option<&Condition> {
         self.ready.as_ref().filter(|ready| !matches!(ready, Condition::Log(_))).or(self.health_check.as_ref())
     }
@@ -243,7 +244,7 @@ impl Text<'_> {
         format!("{}:{}", self.name, toml_file::line_of(self.text, what))
     }
 
-    /// Checks that a template renders.
+    /// Checks that the template of the key `what` renders with a node's variables, `place`. Returns it unrendered.
     fn template(
         &self,
         what: &str,
@@ -255,7 +256,8 @@ impl Text<'_> {
         Ok(Some(text.into_inner()))
     }
 
-    /// Checks that a probe is valid for this node.
+    /// Checks that the probe of the key `what` is valid with a node's variables, `place`, and returns it. `has_log` means that
+    /// growler keeps the node's log.
     fn condition(
         &self,
         what: &str,

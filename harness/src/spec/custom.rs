@@ -25,7 +25,7 @@ pub(super) fn is_wanted(options: &TestOptions) -> bool {
     options.workload == CUSTOM.name || options.model_command.is_some()
 }
 
-/// The workload, if the options have all its parts.
+/// Returns the workload `custom`. Fails unless the run has `--workload custom`, `--model-command` and an external client.
 pub(super) fn workload(
     options: &TestOptions,
     client: Option<&UserClient>,

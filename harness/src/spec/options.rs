@@ -26,12 +26,12 @@ use crate::linked::{self, Linked};
 pub(super) const MIN_OK_DEFAULT: u64 = 500;
 const CONCURRENCY_DEFAULT: usize = 24;
 
-/// The length of a run without `--time`, or its least length.
+/// The default of `--time`. The planner may lengthen a run that has no `--time`.
 pub(crate) const TIME_DEFAULT: Duration = Duration::from_secs(30);
 const TIMEOUT_DEFAULT: Duration = Duration::from_secs(2);
 const API_TIMEOUT_DEFAULT: Duration = Duration::from_secs(10);
 
-/// The planners that `--plan` can name.
+/// The values of `--plan` that name a planner: this one and `PLAN_SCENARIOS`.
 pub(crate) const PLAN_RANDOM: &str = "random";
 pub(crate) const PLAN_SCENARIOS: &str = "scenarios";
 
@@ -41,8 +41,8 @@ const FAULTS: &str = "Faults";
 const VERDICT: &str = "Verdict";
 const OUTPUT: &str = "Output";
 
-/// The options that, when a replay overrides them, displace the recorded options that are declared to conflict with them,
-/// and these.
+/// Pairs of an option and the recorded options that a replay drops when it overrides that option. The replay then also drops
+/// those that are declared to conflict with it.
 pub(super) const DISPLACES: [(&str, &[&str]); 6] = [
     ("case", &[]),
     ("endpoint", &["bug", "min-failovers", "streams-endpoint"]),
@@ -402,7 +402,8 @@ impl TestOptions {
         self.concurrency.unwrap_or(if self.workload == API { LOCAL_SESSIONS } else { CONCURRENCY_DEFAULT })
     }
 
-    /// Without faults, a timeout only leaves a case of `api` undecided, and a busy emulator takes seconds for the largest.
+    /// The request timeout: `--timeout`, or its default. That is longer for `api` without faults, where a timeout only leaves a
+    /// case undecided, and a busy emulator takes seconds for the largest.
     pub(super) fn timeout_or_default(&self, has_faults: bool) -> Duration {
         let is_patient = self.workload == API && !has_faults;
         self.timeout.unwrap_or(if is_patient { API_TIMEOUT_DEFAULT } else { TIMEOUT_DEFAULT })

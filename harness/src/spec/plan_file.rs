@@ -19,7 +19,7 @@ use super::options::{PLAN_RANDOM, PLAN_SCENARIOS};
 use super::target::Target;
 use crate::mechanism::Mechanism;
 
-/// A plan that ends within this range was not written in nanoseconds. It excludes 1, since `[0, 1]` is a way to write "at once".
+/// The end times at which a plan is rejected, as not written in nanoseconds. 1 is allowed, since `[0, 1]` means "at once".
 pub(crate) const WRONG_UNIT_NS: Range<u64> = 2..1_000_000;
 
 const PLAN_FIELDS: [&str; 8] =
@@ -158,7 +158,7 @@ fn ignored_fields(plan: &Value) -> Vec<String> {
     warnings
 }
 
-/// A warning for each field of this object that is not known.
+/// A warning for each field of `object` that is not among `known`. `place` names the object in the warnings.
 fn unknown_fields(object: &Value, known: &[&str], place: &str) -> Vec<String> {
     let mut warnings = Vec::new();
     for (name, _) in object.as_object().into_iter().flatten() {

@@ -137,7 +137,7 @@ fn without_spares(target: Target) -> Target {
     }
 }
 
-/// The recipe or the file that `--plan` names.
+/// The value of `--plan` if it names a file or a built-in fault schedule, and not a planner. Fails if `--faults` is given too.
 fn fixed_plan(options: &TestOptions) -> anyhow::Result<Option<&Path>> {
     let fixed = options.plan.as_deref().filter(|_| planner::named(options).is_none());
     if fixed.is_some() && !options.faults.is_empty() {
@@ -264,7 +264,7 @@ fn read_cluster_and_client(
     Ok((file, client))
 }
 
-/// The user's own model comes before a built-in workload of its name.
+/// Finds the workload that `--workload` names. A linked model takes precedence over a built-in workload of the same name.
 fn choose_workload(
     options: &TestOptions,
     linked: Option<&Linked>,

@@ -12,10 +12,12 @@ use growler_workloads::workload::Description;
 use super::options::TestOptions;
 use super::target::Target;
 
-/// AWS documents that a backup is consistent to within a minute.
+/// The default of `--restore-tolerance`, except on the bundled store. AWS documents that a backup is consistent to within a
+/// minute.
 const TOLERANCE: Duration = Duration::from_secs(60);
 
-/// The bundled store is exact. This covers rounding, and the conversion from the run's clock to wall time.
+/// The default of `--restore-tolerance` on the bundled store. That store is exact, so this only covers rounding, and the
+/// conversion from the run's clock to wall time.
 const BUNDLED_TOLERANCE: Duration = Duration::from_millis(100);
 
 /// The guarantees of a restore.

@@ -275,7 +275,8 @@ impl Store {
         Ok(Self { topology, ..self })
     }
 
-    /// Whether it can make backups. A restored table might belong to another cell than its source.
+    /// Whether the store can make backups: only in leader mode without cells, since a restored table might belong to another cell
+    /// than its source.
     pub(crate) fn has_archive(&self) -> bool {
         self.style == Style::Leader && self.topology.cells.is_none()
     }

@@ -10,10 +10,11 @@ use anyhow::{Context, bail, ensure};
 use super::{ClusterFile, Lifecycle, Node};
 
 const DEFAULT_LEASE: Duration = Duration::from_secs(5);
-/// A lease must span several heartbeats.
+/// The valid values of `lease`. A lease must span several heartbeats.
 const LEASES: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(600);
 
-/// All commands are templates. `command` runs here, and the others on the node's host.
+/// The settings of a node with an agent. All commands are templates. `command` starts the agent and runs on growler's machine,
+/// and the others run on the node's host.
 #[derive(Debug, Clone)]
 pub(crate) struct AgentKeys {
     pub(crate) command: String,
@@ -37,7 +38,8 @@ impl Node {
         }
     }
 
-    /// The variable `ip`, outside growler's own namespaces.
+    /// The value of the template variable `ip` outside growler's own namespaces: the first IPv4 address of the node's `ip`
+    /// setting, or else 127.0.0.1.
     pub(crate) fn ip(&self) -> Ipv4Addr {
         let mut addresses = self.agent().into_iter().flat_map(|keys| &keys.addresses);
         match addresses.find(|address| address.is_ipv4()) {
@@ -69,7 +71,8 @@ pub(super) fn parse_addresses(text: &str) -> anyhow::Result<Vec<IpAddr>> {
     Ok(addresses)
 }
 
-/// Checks the nodes against each other, and returns the length of a lease.
+/// Checks that all nodes or none have an agent, that no `ip` is repeated, and that `lease` is valid. Returns `lease` or its
+/// default.
 pub(super) fn check(nodes: &BTreeMap<String, Node>, lease: Option<Duration>) -> anyhow::Result<Duration> {
     if !have_agents(nodes) {
         ensure!(lease.is_none(), "`lease` needs nodes with `agent`");

@@ -11,14 +11,16 @@ use std::time::Duration;
 use super::agent::AgentKeys;
 use super::{ClusterFile, Node, Variables};
 
-/// Nobody else depends on the stack, so a lease need only outlast the stalls of a busy machine.
+/// The default `lease` with `compose`. Nobody else depends on the stack, so it need only outlast the stalls of a busy machine.
 pub(super) const LEASE: Duration = Duration::from_secs(60);
 
 const AGENT: &str = "exec docker exec --interactive {{ project }}_helper growler agent";
 const PID: &str = "docker container inspect --format {% raw %}'{{.State.Pid}}'{% endraw %} {{ container }}";
-/// `docker start` does nothing until the engine has noticed the container's death.
+/// The command template that starts a service's container. It first waits for the container to exit, because `docker start` does
+/// nothing until the engine has noticed that.
 const START: &str = "docker wait {{ container }} && docker start {{ container }}";
-/// `docker logs` ends with its container, so it runs once now, and once for each later start. The filter also matches longer names.
+/// The command template that streams a container's log across restarts. `docker logs` ends with its container, so it runs once
+/// now, and once for each later start. Names are compared because the event filter also matches longer ones.
 const LOGS: &str = "{
   echo {{ container }}
   docker events --filter container={{ container }} --filter event=start --format {% raw %}'{{.Actor.Attributes.name}}'{% endraw %}
@@ -43,7 +45,7 @@ impl ComposeFile {
     }
 }
 
-/// The commands of a service's agent. They run in the helper container.
+/// The agent settings of a Compose service. The agent, and so its commands, run in the helper container.
 pub(super) fn agent_keys() -> AgentKeys {
     AgentKeys {
         command: AGENT.to_owned(),
@@ -72,7 +74,8 @@ impl Variables {
 }
 
 impl ClusterFile {
-    /// An endpoint as the checks for remote hosts must see it. That of a stack is always on this machine, whatever service it names.
+    /// With `compose`, replaces the host of `url` by 127.0.0.1, so that the checks for remote hosts accept a service's name.
+    /// Otherwise returns `url` unchanged.
     pub(super) fn as_local(&self, url: String) -> String {
         let on_loopback = || with_host(&url, Ipv4Addr::LOCALHOST);
         self.compose.as_ref().and_then(|_| on_loopback()).unwrap_or(url)

@@ -45,7 +45,8 @@ struct Table {
 }
 
 impl Condition {
-    /// Checks that it is valid for this node. `has_log`: growler keeps the node's log.
+    /// Checks that the probe's templates render with a node's variables, `place`. A log probe is valid only with `has_log`, which
+    /// means that growler keeps the node's log.
     pub(super) fn check(&self, place: &Variables, has_log: bool) -> anyhow::Result<()> {
         match self {
             Self::Log(_) if !has_log => {
@@ -69,12 +70,13 @@ impl fmt::Display for Condition {
 }
 
 impl HttpProbe {
-    /// Any successful response matches.
+    /// A probe of `url` that any successful response satisfies.
     pub(crate) fn of_url(url: &str) -> Self {
         Self { url: url.to_owned(), expected: Expected::Line(Vec::new()) }
     }
 
-    /// Whether this response body matches, for this node.
+    /// Whether the response body `text` has the expected line or JSON value. That value is a template, and is rendered with the
+    /// node's variables, `place`.
     pub(crate) fn matches(&self, place: &Variables, text: &str) -> anyhow::Result<bool> {
         let (at, is) = match &self.expected {
             Expected::Line(texts) => {

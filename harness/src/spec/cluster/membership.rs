@@ -9,7 +9,7 @@ use serde::Deserialize;
 
 use super::{ClusterFile, Node, Variables};
 
-/// The commands, all templates.
+/// The section `[membership]`. Its commands are templates.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct MembershipCommands {
@@ -29,7 +29,7 @@ pub(crate) struct MembershipCommands {
 }
 
 impl MembershipCommands {
-    /// Checks that the templates render.
+    /// Checks that the commands render with a node's variables, `place`.
     pub(super) fn check(&self, place: &Variables) -> anyhow::Result<()> {
         let changes = [("join", &self.join), ("leave", &self.leave), ("replace", &self.replace)];
         let others = [("split", &self.split), ("members", &self.members), ("placement", &self.placement)];
@@ -65,7 +65,8 @@ impl ClusterFile {
         file
     }
 
-    /// What the file lacks for a fault that changes or follows the cluster's shape.
+    /// What the file lacks for `need`, if that concerns membership, replacement, splits, zones, cells or regions. `None` if it
+    /// lacks nothing, and for any other capability.
     pub(super) fn lacks_for_shape(&self, need: Capability) -> Option<&'static str> {
         let commands = &self.membership;
         let can_lose_one = |labels: BTreeMap<String, String>| {

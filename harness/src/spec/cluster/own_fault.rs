@@ -72,7 +72,8 @@ impl OwnFault {
         }
     }
 
-    /// Checks that its templates render for this node. `has_log`: growler keeps the node's log.
+    /// Checks that the fault's commands and probes are valid with a node's variables, `place`. `has_log` means that growler keeps
+    /// the node's log.
     pub(super) fn check(&self, place: &Variables, has_log: bool) -> anyhow::Result<()> {
         let place = &place.with_duration(1);
         place.fill(&self.begin)?;

@@ -65,7 +65,8 @@ pub(crate) fn judges_errors(workload: &Description) -> bool {
 }
 
 impl Written {
-    /// Validates the top-level `endpoint`.
+    /// Validates and returns the top-level `endpoint`, if there is one. It must render with the example variables `place`, and
+    /// use none that depends on the node.
     pub(super) fn shared_endpoint(
         &self,
         text: &Text<'_>,
@@ -85,7 +86,9 @@ impl Written {
 }
 
 impl ClusterFile {
-    /// Decides whether the cluster has one endpoint, and which nodes have their own.
+    /// Sets `shared_endpoint` if the file declares one or all nodes have the same endpoint. A node whose endpoint is the shared
+    /// one then gets its client port instead, if growler runs it and it has that port. With a shared endpoint, `leader-only` is
+    /// cleared if that endpoint leads to the leader, and is an error otherwise.
     pub(super) fn settle_endpoints(&mut self) -> anyhow::Result<()> {
         self.shared_endpoint = self.shared_endpoint.take().or_else(|| self.common_endpoint());
         let Some(SharedEndpoint { template, leads_to_leader, .. }) = self.shared_endpoint.clone() else {

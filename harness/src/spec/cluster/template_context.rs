@@ -103,7 +103,7 @@ impl Variables {
         }
     }
 
-    /// The variables of a custom fault.
+    /// A copy with the variable `duration`, which the commands of a custom fault may use.
     pub(crate) fn with_duration(&self, seconds: u64) -> Self {
         Self { duration: Some(seconds), ..self.clone() }
     }

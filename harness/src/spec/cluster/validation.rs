@@ -73,7 +73,7 @@ impl Written {
         Ok(commands)
     }
 
-    /// The mechanisms that the file opts into, if its nodes can have them.
+    /// The mechanisms that the file opts into: namespaces, clocks and disks. Fails if its nodes cannot have them.
     pub(super) fn mechanisms(
         &self,
         text: &Text<'_>,

@@ -20,7 +20,7 @@ use crate::spec::hint::proposal;
 /// A number with fewer digits is not treated as a secret even if its name suggests one, as `num_tokens` does.
 const SECRET_DIGITS_MIN: usize = 6;
 
-/// A parameter keeps the type of its default, so that `{% if vars.NAME %}` is false after `--var NAME=false`.
+/// The value of a parameter. It keeps the type of its default, so that `{% if vars.NAME %}` is false after `--var NAME=false`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(untagged, expecting = "a variable's default must be a string, a number or a boolean")]
 enum Var {

@@ -105,7 +105,8 @@ impl WrittenNode {
         }
     }
 
-    /// The lifecycle of a node without `agent`.
+    /// Validates the commands of a node without `agent`, and returns how it is started and stopped. The parameters are as in
+    /// `checked`.
     fn lifecycle(&self, text: &Text<'_>, at: &str, place: &Variables) -> anyhow::Result<Lifecycle> {
         let node = &place.own.node;
         if [&self.pid, &self.cgroup, &self.ip, &self.logs].iter().any(|key| key.is_some())
@@ -183,7 +184,8 @@ impl WrittenNode {
         })
     }
 
-    /// The keys of the agent that controls a Compose service.
+    /// The agent settings of a node that is a Compose service. Fails if the node has commands of its own to control it, or lacks
+    /// its port inside the container.
     fn service_keys(&self, at: &str, place: &Variables) -> anyhow::Result<AgentKeys> {
         let node = &place.own.node;
         let replaced = [
@@ -215,7 +217,8 @@ impl WrittenNode {
         Ok(AgentKeys { listen_port: self.listen_port.map(NonZeroU16::get), ..compose::agent_keys() })
     }
 
-    /// Validates the node. `at` is its position in the file.
+    /// Validates the node, and fills in its defaults. `at` is its position in the file, for errors, and `place` holds the example
+    /// variables with which its templates must render.
     pub(super) fn checked(self, text: &Text<'_>, at: &str, place: &Variables) -> anyhow::Result<Node> {
         let (node, ports) = (&place.own.node, self.ports());
         let of = |what: &str, command| text.template(what, command, place);

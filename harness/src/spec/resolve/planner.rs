@@ -30,10 +30,10 @@ use crate::mechanism::Mechanism;
 use crate::spec::options::{PLAN_RANDOM, PLAN_SCENARIOS};
 use crate::spec::{API, ClusterFile, Faults, Scenarios, Target, TestOptions, TestSpec};
 
-/// The longest run without `--time`.
+/// The default limit up to which a run without `--time` may be lengthened.
 pub(crate) const LONGEST: Duration = Duration::from_secs(300);
 
-/// What each kind of fault needs if some move replicas.
+/// The least `--time` per kind of fault for scenarios to be the default, if some kind moves replicas.
 const TIME_PER_KIND: Duration = Duration::from_secs(20);
 
 /// The planner that `--plan` names, unless there is such a file.
@@ -42,7 +42,8 @@ pub(super) fn named(options: &TestOptions) -> Option<&'static str> {
     [PLAN_RANDOM, PLAN_SCENARIOS].into_iter().find(|name| Path::new(name) == plan)
 }
 
-/// Completes a spec whose faults are those of its file or recipe, if it has one.
+/// Decides whether the run uses the built-in scenarios, and may lengthen a run without `--time`. `spec` must already have the
+/// faults of any plan that `--plan` names. Fails if the run has scenarios that its other options rule out.
 pub(super) fn choose(spec: &mut TestSpec) -> anyhow::Result<()> {
     let kept_for = keeps_random_planner(spec);
     let is_default = spec.options.plan.is_none() && kept_for.is_none();
@@ -69,8 +70,8 @@ pub(super) fn choose(spec: &mut TestSpec) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Gives a run with crash points the file's disks, even if none of its kinds needs them. Where those do not work, the built-in
-/// scenarios kill by the clock.
+/// Enables the cluster file's `disks` for a run that may have crash points, even if none of its kinds of fault needs them. If
+/// this machine does not support them, the built-in scenarios kill by the clock.
 pub(super) fn enable_crash_points(spec: &mut TestSpec) {
     let is_wanted = may_have_crash_points(&spec.faults);
     if let Target::Cluster(file) = &mut spec.target
@@ -97,7 +98,8 @@ fn may_have_crash_points(faults: &Faults) -> bool {
     }
 }
 
-/// The sentence that explains why a run has no scenarios, although some apply to it. None if it has them.
+/// The sentence that explains why a run has no scenarios, although some apply to it. `None` if nothing rules them out. `timed` is
+/// the result of `needs_timed_plan`, and `kept_for` that of `keeps_random_planner`.
 fn why_timed(spec: &TestSpec, timed: Option<&str>, kept_for: Option<&str>) -> Option<String> {
     const INTRODUCTION: &str = "faults come by the clock, not from scenarios";
     if let Some(why) = timed {
@@ -111,7 +113,8 @@ fn why_timed(spec: &TestSpec, timed: Option<&str>, kept_for: Option<&str>) -> Op
     ))
 }
 
-/// The option for which a run keeps the random planner, if it has one. Their thresholds and budgets were chosen under that planner.
+/// The first option that makes a random plan the default, if any. Such options' thresholds and budgets were chosen under the
+/// random planner.
 fn keeps_random_planner(spec: &TestSpec) -> Option<&'static str> {
     let options = &spec.options;
     let causes = [
@@ -148,7 +151,8 @@ fn needs_timed_plan(spec: &TestSpec) -> Option<&'static str> {
     }
 }
 
-/// Scenarios run one after the other, and a move of replicas cannot be cut short. In too little time, a kind would get no turn.
+/// Whether some kind of fault moves replicas, and `--time` is too short to give each kind a turn in scenarios. Those run one
+/// after the other, and a move cannot be cut short.
 fn must_overlap_changes(spec: &TestSpec) -> bool {
     let kinds = &spec.faults.kinds;
     Property::ChangesPlacement.holds_for_any(kinds)

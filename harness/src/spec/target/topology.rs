@@ -87,13 +87,13 @@ impl Topology {
         Ok(())
     }
 
-    /// The founders of all cells or regions together.
+    /// The number of founders (initial members) in all cells or regions together, with `nodes` in each.
     pub(crate) fn founders(self, nodes: usize) -> usize {
         nodes.saturating_mul(self.cells.or(self.regions).unwrap_or(1))
     }
 
-    /// The node at this position: the founders cell by cell, then spares dealt to the cells in turn. Within a cell, nodes
-    /// are dealt to the zones in turn.
+    /// The node at `index`, from 0, with `nodes` founders in each cell or region. The founders come first, cell by cell, and then
+    /// the spares, which go to the cells in turn. Within a cell, nodes go to the zones in turn.
     pub(crate) fn node(self, nodes: usize, index: usize) -> StoreNode {
         let cells = self.cells.unwrap_or(1);
         let spare = index.checked_sub(self.founders(nodes));
