@@ -152,7 +152,7 @@ impl System {
         }
     }
 
-    /// Who controls each node, and whether growler sees its exits. This begins the node log.
+    /// The header of the node log: who controls each node, and whether growler sees its exits.
     pub(crate) fn setting(&self) -> Setting {
         let controller = match self {
             Self::Bundled(_) => Controller::Local,

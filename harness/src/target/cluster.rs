@@ -291,7 +291,7 @@ impl Nodes {
         }
     }
 
-    /// Records every node as joining, so that an early exit is no crash: agents watch their nodes before those are
+    /// With agents, records every node as joining, so that an early exit is no crash: agents watch their nodes before those are
     /// ready, and `set-up` may restart them.
     fn expect_first_starts(&self) {
         if self.file.has_agents() {
@@ -368,7 +368,8 @@ impl Nodes {
     }
 }
 
-/// Faults that can outlive this process need a journal. This heals what an earlier run left in it, before anything starts.
+/// Creates the command runner, with a journal if faults can outlive this process. It heals what an earlier run left in that
+/// journal, and fails if a fault remains.
 async fn open_runner(
     file: &Arc<ClusterFile>,
     node_variables: &BTreeMap<NodeName, Variables>,

@@ -17,7 +17,7 @@ pub(crate) struct Connector {
 }
 
 impl Connector {
-    /// Gets the first credentials, which may run the AWS CLI.
+    /// Resolves the AWS settings of `access`, and fetches the first credentials, which may run the AWS CLI.
     pub(crate) async fn new(access: &Endpoints) -> anyhow::Result<Self> {
         let settings = access.settings()?;
         let credentials = settings.credentials().await?;

@@ -63,7 +63,7 @@ impl DiskFaults {
         self.faults.during(node, now, now).iter().any(|fault| fault.action == Action::Corruption)
     }
 
-    /// The faults and failed starts of a run, or of a window of a watch.
+    /// Takes the disk faults and failed starts of a run, or of a window of a watch, as events for the node log.
     pub(super) fn take_events(&self, clock: RunClock) -> Vec<NodeEvent> {
         let mut events = self.faults.take_events(clock, Instant::now(), &[]);
         for FailedStart { node, time, reason } in self.failed_starts.lock().drain(..) {

@@ -46,7 +46,8 @@ impl Intervention {
 pub(super) struct Interventions(Mutex<Vec<Intervention>>);
 
 impl Interventions {
-    /// Does nothing if the same action is under way.
+    /// Records the start of an intervention on `node`, or on all nodes if that is `None`. Does nothing if the same one is under
+    /// way.
     pub(super) fn begin(&self, node: Option<&str>, action: Action, began: Instant) {
         let mut all = self.0.lock();
         if !all.iter().any(|known| known.is_open(node, &action)) {

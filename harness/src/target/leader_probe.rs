@@ -19,7 +19,8 @@ pub(crate) struct LeaderProbe {
 }
 
 impl LeaderProbe {
-    /// Probes at least once a second if the run has scenarios, which must learn of a new leader well within a fault's window.
+    /// Returns the probe with an interval of at most a second if the run has scenarios, which must learn of a new leader well
+    /// within a fault's window.
     pub(crate) fn paced_for(self, spec: &crate::spec::TestSpec) -> Self {
         let longest = if spec.faults.scenarios.is_some() { Duration::from_secs(1) } else { self.interval };
         Self { interval: self.interval.min(longest), ..self }

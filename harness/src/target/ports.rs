@@ -8,7 +8,7 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 
 use rand::RngExt;
 
-/// The kernel's default range for source ports begins at 32768.
+/// The ports that may be handed out. They are below the kernel's default range for source ports, which begins at 32768.
 const RANGE: std::ops::Range<u16> = 15_000..32_000;
 
 const BLOCK: u16 = 100;

@@ -11,14 +11,14 @@ pub(super) struct ProbeClient {
 }
 
 impl ProbeClient {
-    /// With `source`, it connects from that address of a private network, in which there is no proxy.
+    /// Creates a client. With `source`, it connects to other hosts from that address of a private network, and uses no proxy.
     pub(super) fn new(source: Option<IpAddr>) -> Self {
         let private = reqwest::Client::builder().no_proxy().local_address(source);
         let proxied = if source.is_some() { private } else { reqwest::Client::builder() };
         Self { direct: direct(), proxied: proxied.build().expect("the HTTP client cannot be set up") }
     }
 
-    /// For containers on this machine, whose addresses a proxy could not reach.
+    /// Creates a client that never uses a proxy, for containers on this machine, whose addresses a proxy could not reach.
     pub(super) fn without_proxy() -> Self {
         Self { direct: direct(), proxied: direct() }
     }

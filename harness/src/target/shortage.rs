@@ -26,7 +26,7 @@ const SHORT: [Errno; 4] = [Errno::EMFILE, Errno::ENFILE, Errno::ENOSPC, Errno::E
 /// A shortage may strike this long before growler notices it: a large write fails before the disk is full.
 const UNNOTICED_NS: i64 = 10_000_000_000;
 
-/// A shortage of this node, or of the machine, that was noticed at this time.
+/// The event for a shortage on `node`, or on the machine if that is `None`. It is dated `UNNOTICED_NS` before `noticed`.
 pub(crate) fn shortage_event(node: Option<&str>, noticed: Time, reason: String) -> NodeEvent {
     NodeEvent::Shortage { node: node.map(str::to_owned), at: Time(noticed.0 - UNNOTICED_NS), reason }
 }

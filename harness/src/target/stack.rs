@@ -84,7 +84,8 @@ impl Stack {
         Ok(file)
     }
 
-    /// Refuses any host outside the copy. `localhost`, for example, would lead to the user's own stack.
+    /// Replaces the service name in `url` by that service's address in the copy. Fails for any host outside the copy:
+    /// `localhost`, for example, would lead to the user's own stack.
     fn resolve(&self, url: &str) -> anyhow::Result<String> {
         let parsed = reqwest::Url::parse(url).context("an `endpoint` is no URL")?;
         let host = parsed.host_str().unwrap_or_default();
@@ -142,7 +143,8 @@ impl Stack {
         anyhow!("{error:#}{}", readiness::save_failures(&self.name, logs).await)
     }
 
-    /// The project goes to Compose through a pipe, since its environment may hold secrets.
+    /// A `docker compose` command for the copy, without a subcommand yet. It reads `project` from a pipe, since the project's
+    /// environment may hold secrets.
     fn compose(&self, project: &Value) -> Docker {
         let command = docker("compose --file - --project-name").args([&self.name]);
         command.input(project.to_string().into_bytes()).showing_progress()
@@ -166,7 +168,8 @@ impl Drop for Stack {
     }
 }
 
-/// Docker's message about a failed pull may name only the registry.
+/// Adds to `error` the first of the project's images that is not on this machine, if any. Docker's message about a failed pull
+/// may name only the registry.
 async fn naming_missing_image(error: anyhow::Error, project: &Value) -> anyhow::Error {
     for image in services(project).filter_map(|(_, service)| service["image"].as_str()).unique() {
         if docker("image inspect").args([image]).run().await.is_err() {

@@ -64,7 +64,7 @@ impl Cluster for LocalCluster {
         Some(self)
     }
 
-    /// The quorum store's ring has a fixed number of partitions.
+    /// The interface for splitting partitions. `None` for a quorum store, whose ring has a fixed number of them.
     fn splits(&self) -> Option<&dyn Splits> {
         (self.store.style == Style::Leader).then_some(self)
     }
@@ -85,7 +85,7 @@ impl Cluster for LocalCluster {
         self.clocks.as_ref().map(|c| c as &dyn Clocks)
     }
 
-    /// A quorum store has no leaders.
+    /// The interface for finding leaders. `None` for a quorum store, which has none.
     fn roles(&self) -> Option<&dyn Roles> {
         (self.store.style == Style::Leader).then_some(self)
     }
@@ -241,8 +241,8 @@ impl Membership for LocalCluster {
         self.renew(node).await.map_err(|why| error("replace", node, format!("{why:#}")))
     }
 
-    /// Lists the members of all cells. For a cell that does not respond, its last known members are used, unless no
-    /// cell responds.
+    /// Fetches each cell's cluster map, and returns the members of all cells, never `None`. A cell that does not respond
+    /// contributes its last known members. Fails if no cell responds, or if one does not and has no known map yet.
     async fn members(&self) -> Result<Option<Vec<NodeName>>, ClusterError> {
         let cells = self.cell_names();
         let responses = join_all(cells.iter().map(|cell| self.map(cell))).await;

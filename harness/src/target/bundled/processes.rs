@@ -115,7 +115,7 @@ impl NodeProcesses {
 }
 
 impl Node {
-    /// Notes the state that a joining node should be in. False if it is not joining.
+    /// Records the state that a joining node should be in. Returns false, and does nothing, if the node is not joining.
     fn want(&self, state: ProcessState) -> bool {
         self.joining.lock().as_mut().map(|wanted| *wanted = state).is_some()
     }

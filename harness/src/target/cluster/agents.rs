@@ -140,7 +140,8 @@ impl Attempt {
         Ok(self.agents)
     }
 
-    /// Heals the hosts that were reached. Any other may have faults, and so counts as unhealed.
+    /// Heals the faults on the hosts that were reached, adds the outcome to `report`, and returns their agents. Any other host
+    /// may have faults, and so is reported as unhealed.
     pub(super) async fn clean(self, report: &mut HealReport) -> Agents {
         report.extend(heal::all(&[&self.agents], self.agents.patience()).await);
         report.unhealed.extend(self.sentences());
@@ -268,8 +269,8 @@ impl Agents {
         (!sentences.is_empty()).then(|| self.redact(&sentences.join("; ")))
     }
 
-    /// Finds the nodes whose `pid` is wrong. It also warns if `pid` names several unrelated processes, since only the
-    /// user can tell whether those are one node.
+    /// The nodes whose `pid` is wrong, each with the reason. It also warns if `pid` names several unrelated processes, since only
+    /// the user can tell whether those are one node.
     async fn check_pids(&self) -> BTreeMap<NodeName, String> {
         let wrong = self.find_wrong_pids().await;
 

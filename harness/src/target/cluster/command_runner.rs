@@ -307,7 +307,8 @@ impl CommandRunner {
         Ok(())
     }
 
-    /// A node's state for the nemesis, which takes any state but running as evidence of a fault or a crash.
+    /// The state in which a verified fault has put the node, or else running. It probes nothing, because the nemesis takes any
+    /// other state than running as evidence of a fault or a crash.
     pub(super) fn state(&self, node: &str) -> ProcessState {
         self.record(node).faulted.unwrap_or(ProcessState::Running)
     }
@@ -340,8 +341,7 @@ impl CommandRunner {
         }
     }
 
-    /// Tries the endpoint that the file repeats for every node, if it does. Where nothing shows more, it counts as the
-    /// node's own.
+    /// Tries the endpoint that the file gives to every node alike. `None` if there is no such endpoint.
     async fn contact_repeated(&self, node: &str) -> Option<Contact> {
         Some(self.contact_at(node, self.file.repeated_endpoint()?).await)
     }

@@ -68,7 +68,8 @@ impl HealTracker {
     }
 }
 
-/// Heals one fault. The error is that of the last attempt.
+/// Retries the heal of one fault until it succeeds, or until `patience` is over and `ATTEMPTS_MIN` attempts have failed. The
+/// error is that of the last attempt.
 async fn one(source: &dyn Heal, name: &str, patience: Duration) -> Result<(), String> {
     let began = Instant::now();
     let mut backoff = FIRST_BACKOFF;

@@ -53,7 +53,8 @@ pub(super) fn choose_ports(
     Ok(all)
 }
 
-/// Each node's template context: its own addresses, and the other nodes' through its proxies.
+/// Creates each node's directory under `data`, and returns its template variables: its own addresses, and the other nodes'
+/// through its proxies.
 pub(super) fn node_variables(
     file: &ClusterFile,
     stack: Option<&Stack>,

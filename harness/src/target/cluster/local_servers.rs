@@ -17,7 +17,7 @@ use crate::spec::{CLIENT, ClusterFile, Lifecycle, Variables};
 
 const WRAPPER: &str = "its port kept responding, so `run` is probably a wrapper, such as Docker's client; start the server \
                        itself with `exec`, or use `compose` or `agent`";
-/// A socket may outlast its killed process for a moment.
+/// The wait before a killed node's port is probed again. A socket may outlast its process for a moment.
 const CLOSE_TIME: Duration = Duration::from_millis(100);
 
 /// Where a node itself listens.
@@ -101,7 +101,7 @@ impl LocalServers {
         all
     }
 
-    /// Keeps a crash since the last poll, which a stop of the node would hide.
+    /// Records a crash of the node's server since the last poll. Call it before stopping the node, which would hide that crash.
     pub(super) fn note_crash(&self, node: &str) {
         let Some(mut observed) = self.observed.get(node).map(|observed| observed.lock()) else { return };
         let crash = observed.watch.take_crash();
@@ -135,7 +135,8 @@ impl LocalServers {
     }
 }
 
-/// The reference to the processes is weak, since dropping them is what kills them.
+/// Polls the node's server and updates `observed`, until `processes` is dropped. That reference is weak, since dropping the
+/// processes is what kills them.
 async fn watch(
     node: NodeName,
     port: Option<u16>,

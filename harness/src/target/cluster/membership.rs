@@ -43,7 +43,8 @@ impl Nodes {
         self.variables(node.ok_or_else(|| error(action, "cluster", "no member is running"))?)
     }
 
-    /// Runs the command that adds, removes or replaces `node`, and returns the variables that it was rendered with.
+    /// Runs the command that adds, removes or replaces `node`, and returns the variables that it was rendered with. `action`
+    /// names the command in errors, and `others` are the other members.
     async fn change(
         &self,
         action: &'static str,

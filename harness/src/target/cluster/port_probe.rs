@@ -33,7 +33,8 @@ impl Reply {
         self == Self::Response || (port == PortKind::Assigned && self != Self::Refusal)
     }
 
-    /// The kernel accepts connections for a paused process, so silence shows nothing.
+    /// Whether this reply shows that the server still runs after a pause. Silence does not, since the kernel accepts connections
+    /// for a paused process.
     pub(super) fn survives_pause(self, port: PortKind) -> bool {
         self != Self::Silence && self.survives_kill(port)
     }

@@ -38,7 +38,8 @@ impl OwnCluster {
         self.nodes.heal_all(Duration::ZERO).await
     }
 
-    /// Heals the faults that the nemesis left, given its heal `errors`. `None` if it had healed everything in time.
+    /// Heals the faults that remain, and rolls back upgrades. `errors` are those of the nemesis' own heals. Returns what was not
+    /// healed in time, now or by the nemesis, or `None` if everything was.
     pub(crate) async fn finish_heals(&self, errors: &[ClusterError]) -> Option<FailedHeals> {
         self.nodes.finish_heals(errors).await
     }

@@ -279,7 +279,7 @@ impl Transport for Shell {
     }
 }
 
-/// Keeps cutting off what will not be read, so that a command that floods its output cannot fill the disk.
+/// Repeatedly truncates the files to `OUTPUT_MAX` bytes, so that a command that floods its output cannot fill the disk.
 async fn keep_short(outputs: [&File; 2]) -> Infallible {
     loop {
         tokio::time::sleep(TRIM_EVERY).await;

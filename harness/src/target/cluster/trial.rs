@@ -53,7 +53,7 @@ impl Trial {
 }
 
 impl OwnCluster {
-    /// Injects each kind of fault once, on the first node.
+    /// Injects each kind of fault once, on the first node, and returns the outcomes. A kind that cannot be tried gets a reason.
     pub(crate) async fn try_out(&self) -> Vec<Trial> {
         if let Some(agents) = self.nodes.agents.get() {
             agents.list_settled_processes().await;

@@ -84,7 +84,8 @@ impl Leader {
         }
     }
 
-    /// Probes these nodes until one acknowledges a write. The error has each node's last error.
+    /// Probes the nodes at the indexes `members` with `write` until one acknowledges it, and records the outcomes, which steers
+    /// the clients. Fails after `within`, with each node's last error.
     pub(crate) async fn find<F: Future<Output = Result<(), String>>>(
         &self,
         members: &[usize],

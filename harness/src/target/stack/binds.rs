@@ -56,7 +56,7 @@ fn without_links(path: &Path) -> PathBuf {
     }
 }
 
-/// False for a path that this user may not see, but the engine may.
+/// Whether the path is known not to exist. False for one that this user may not see, since the engine may.
 fn is_missing(path: &Path) -> bool {
     matches!(path.try_exists(), Ok(false))
 }

@@ -28,12 +28,14 @@ const HOST_PATHS: [&str; 9] = [
     "/etc/protocols",
 ];
 
-/// The agents enter the nodes' network namespaces, signal their processes, and patch their clocks.
+/// The options of `docker run` that let the agents enter the nodes' network namespaces, signal their processes, and patch their
+/// clocks.
 const RIGHTS: &str = "--pid=host --userns=host --cap-add=SYS_ADMIN --cap-add=NET_ADMIN --cap-add=SYS_PTRACE \
                       --security-opt=apparmor=unconfined --security-opt=label=disable";
 const PATH: &str = "/growler:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
-/// Fails on any error except a file that has vanished, as files do while the user's own stack runs.
+/// The script that copies `/source` to `/copies/$1`. It fails on any error except a file that has vanished, as files do while the
+/// user's own stack runs.
 const COPY: &str = "! cp -a /source /copies/$1 2>&1 | grep -v 'No such file or directory' >&2";
 
 /// A tar archive without files.
@@ -52,7 +54,8 @@ pub(super) fn helper_name(project: &str) -> String {
 }
 
 impl Helper {
-    /// `is_growler` says whether this executable has the command `agent`.
+    /// Creates the helper's image, and starts its container. With `is_growler`, the agents run this executable, which must have
+    /// the command `agent`. Otherwise they run the installed `growler`.
     pub(super) async fn start(project: &str, is_growler: bool) -> anyhow::Result<Self> {
         let name = helper_name(project);
         let growler = if is_growler { std::env::current_exe()? } else { find_program("growler")? };
@@ -87,7 +90,8 @@ impl Helper {
         })
     }
 
-    /// Copies a file or directory of the host, with its owners and modes. The user may not be allowed to read it.
+    /// Copies a file or directory of the host to `/copies/INDEX` in the helper's volume, with its owners and modes. A container
+    /// does that, since the user may not be allowed to read it.
     pub(super) async fn copy(&self, source: &Path, index: usize) -> anyhow::Result<()> {
         let name = helper_name(&self.project);
         let command = docker("run --rm --network=none --security-opt=label=disable")

@@ -40,7 +40,7 @@ pub(super) fn isolate(project: &mut Value, name: &str, nodes: &[&str]) -> anyhow
     Ok(())
 }
 
-/// A node must be one container, with a network of its own.
+/// Checks that `node` is a service with one container and its own network. `network_mode: host` is left to `shared_resource`.
 fn check_node(project: &Value, node: &str) -> anyhow::Result<()> {
     let settings = project["services"].get(node).with_context(|| {
         let known = services(project).map(|(name, _)| name).join(", ");
@@ -124,7 +124,8 @@ pub(super) fn mounts_mut(project: &mut Value) -> impl Iterator<Item = &mut Value
     lists.flatten()
 }
 
-/// The copy builds its images anew, so that it tests the current source, and under its own tags.
+/// Gives the images that the project builds new tags that begin with `name`, the copy's project name. The copy then builds them
+/// anew from the current source, and leaves the user's tags alone.
 fn rename_built_images(project: &mut Value, name: &str) {
     let mut renamed = BTreeMap::new();
     for (index, (_, service)) in entries_mut(project, "services").enumerate() {
@@ -149,7 +150,8 @@ fn rename_built_images(project: &mut Value, name: &str) {
     }
 }
 
-/// Peers may address a service by the name of its original container, which is `default_name` unless the file sets one.
+/// Adds the name of the service's original container as a network alias, since peers may use it. That name is `default_name`
+/// unless the file sets one. It also moves a service from Docker's default bridge to the project's default network.
 fn keep_host_names(service: &mut Value, default_name: &str) {
     // Docker's default bridge is shared with other containers, and has no fixed addresses.
     if service["network_mode"] == "bridge" {

@@ -14,7 +14,8 @@ use crate::docker::{Docker, docker};
 /// How often to ask for a free subnet, which a concurrent run may take first.
 const ATTEMPTS: usize = 5;
 
-/// Returns the address of each service in its first network.
+/// Creates the networks of the copy called `name`, and rewrites `project` to use them with fixed addresses. Returns the address
+/// of each service in its first network.
 pub(super) async fn create(project: &mut Value, name: &str) -> anyhow::Result<BTreeMap<String, Ipv4Addr>> {
     let mut pools = BTreeMap::new();
     for (network, settings) in entries_mut(project, "networks") {
@@ -65,8 +66,8 @@ fn create_command(network: &str, project: &str, settings: &Value, ranges: &[Valu
     docker("network create").args([network]).args(options)
 }
 
-/// Only Docker knows which subnets are free, but it allows fixed addresses only in one that was named. So the network is created
-/// twice.
+/// Creates `network` with an explicit free subnet. `command` builds its `docker network create`. Only Docker knows which subnets
+/// are free, but it allows fixed addresses only in an explicit one, so the network is created, removed and created again.
 async fn create_with_free_subnet(network: &str, command: impl Fn() -> Docker) -> anyhow::Result<()> {
     let mut attempts = 1;
     loop {

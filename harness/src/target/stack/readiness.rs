@@ -86,7 +86,8 @@ async fn inspect(project: &str) -> anyhow::Result<Vec<Container>> {
     Ok(all.into_iter().map(Container).filter(|container| container.service().is_some()).collect())
 }
 
-/// Waits until no health check is undecided. That needs no deadline, since each has a number of retries.
+/// Waits until no health check is still starting, and returns the containers. Fails if one is unhealthy, or a node's has exited.
+/// It needs no deadline, since each check has a limited number of retries.
 pub(super) async fn await_health(project: &str, file: &ClusterFile) -> anyhow::Result<Vec<Container>> {
     let is_node =
         |container: &Container| container.service().is_some_and(|name| file.nodes.contains_key(name));

@@ -6,7 +6,8 @@ use super::LABEL;
 use super::helper::{HELPER_LABEL, helper_name};
 use crate::docker::docker;
 
-/// After an interruption, the engine may still be creating a container, which keeps its network or its volume in use.
+/// The most attempts to remove a stack. After an interruption, the engine may still be creating a container, which keeps its
+/// network or its volume in use.
 const ATTEMPTS: usize = 4;
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
@@ -20,7 +21,8 @@ pub(super) async fn remove(project: &str) -> anyhow::Result<()> {
     remove_once(project).await
 }
 
-/// The helper goes last, since it is what marks a stack as abandoned.
+/// Tries once to remove the project's containers, networks, volumes and images. The helper goes last, since it is what marks a
+/// stack as abandoned.
 async fn remove_once(project: &str) -> anyhow::Result<()> {
     let by_label = [format!("--filter=label={LABEL}={project}")];
     let helper = helper_name(project);

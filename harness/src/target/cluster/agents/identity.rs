@@ -102,8 +102,8 @@ impl AgentNode {
         ))
     }
 
-    /// Checks that connections to the endpoint reach the node's processes. `strangers` carries across attempts the most
-    /// connections that other clients opened and closed in one round.
+    /// Checks that connections to the endpoint reach the node's processes. `delay` is the time that a forwarder gets to pass them
+    /// on. `strangers` carries across attempts the most connections that other clients opened and closed in one round.
     async fn check_arrival(&self, delay: Duration, strangers: &mut usize) -> Result<(), String> {
         if matches!(self.trace_connections(CONNECTIONS, delay).await?, Arrival::Direct) {
             return Ok(());

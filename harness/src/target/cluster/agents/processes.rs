@@ -249,8 +249,8 @@ impl Agents {
         }
     }
 
-    /// Passes the agents' view of the nodes to the runner before it reserves the outage. The runner sees only
-    /// endpoints, which may accept connections for a dead node.
+    /// Tries once to count `target` as unavailable within `max-unavailable`. It first passes the agents' view of the nodes to the
+    /// runner, which sees only endpoints, and those may accept connections for a dead node.
     async fn try_reserve_outage(&self, runner: &CommandRunner, target: &str) -> Result<(), String> {
         let unhealthy = self.unhealthy_without_endpoint(target).await;
         self.report_states(runner);

@@ -176,7 +176,8 @@ impl CommandRunner {
         }
     }
 
-    /// Waits up to `deadline` for a fault without a heal, such as a reboot, to pass, so that its time does not count as recovery.
+    /// Waits for a custom fault that has no real `end`, such as a reboot, to pass, so that its time does not count as recovery.
+    /// Returns once `proof` fails or `may_be_under_way` is false, or without an error after the cluster file's `deadline`.
     async fn await_event(&self, name: &str, variables: &Variables) {
         let began = Instant::now();
         while began.elapsed() < self.file.deadline
@@ -187,7 +188,8 @@ impl CommandRunner {
         }
     }
 
-    /// Whether such a fault may still be active: it expires by itself, or an external node that it may have hit is unavailable.
+    /// Whether a custom fault without a real `end` may still be active: its `begin` uses `duration`, or an external node that it
+    /// may have hit is unavailable.
     async fn may_be_under_way(&self, name: &str, node: &str) -> bool {
         if self.file.faults[name].expires() {
             return true;

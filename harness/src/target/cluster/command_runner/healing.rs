@@ -1,7 +1,9 @@
-//! Single attempts to heal the journal's faults, for the [heal loop](heal).
+//! Heals the faults that the journal lists, by running its commands: resumes and restarts nodes, rolls back upgrades, and ends
+//! custom faults. `try_heal` makes one attempt, and the [heal loop](heal) repeats it. `restore`, `end_custom` and
+//! `heal_inherited` run that loop, and so retry by themselves.
 //!
-//! A command that timed out or lost its connection may still arrive. Its heal therefore first waits for its effect, for one
-//! `deadline` at most.
+//! A fault's command that timed out or lost its connection may still take effect. Its heal therefore first waits for that effect,
+//! for one `deadline` at most.
 
 mod pending_start;
 
@@ -84,7 +86,8 @@ impl CommandRunner {
         report
     }
 
-    /// Keeps an external node's upgrade in the journal, in case growler is killed.
+    /// Records in the journal how to roll back an external node's upgrade, in case growler is killed. Removes that entry if
+    /// `is_upgraded` is false. Does nothing for other nodes.
     pub(in crate::target::cluster) fn note_upgrade(
         &self,
         node: &str,
@@ -110,8 +113,8 @@ impl CommandRunner {
         self.is_own_upgrade(&name).then_some(OpenFault { name, command })
     }
 
-    /// Whether this run made the upgrade. It then rolls it back as it made it, within `max-unavailable`, not by the
-    /// journal's command.
+    /// Whether this journal entry is an upgrade that this run made. The run rolls that back itself, within `max-unavailable`, and
+    /// not by the journal's command.
     fn is_own_upgrade(&self, entry: &str) -> bool {
         matches!(self.subject(entry), Subject::Upgrade(node) if self.node_variables[node].upgraded().exists())
     }
@@ -149,7 +152,9 @@ impl CommandRunner {
         self.restore(node).await
     }
 
-    /// Undoes what faults did to a node's process.
+    /// Resumes or restarts a node that the journal lists as paused, killed or shut down, and otherwise does nothing. It retries
+    /// until the heal is verified or `deadline` is over. It fails even after a successful retry if the node stayed down after an
+    /// earlier `start`, since that may have been a crash.
     pub(in crate::target::cluster) async fn restore(&self, node: &str) -> Result<(), String> {
         let Some(entry) = self.open_entry(node) else { return Ok(()) };
         self.record(node).has_failed_to_start = false;
@@ -198,7 +203,8 @@ impl CommandRunner {
         Outage::ALL.iter().try_for_each(|outage| self.close(&outage.entry(node)))
     }
 
-    /// Heals all of a node's entries together: after a kill that failed, it may still be paused.
+    /// Tries once to resume and restart a node, as its journal entries require, and then removes them. They are healed together
+    /// because a node may still be paused after a kill that failed.
     async fn heal_node(&self, node: &str) -> Result<(), String> {
         let mut in_flight = self.turn(node).await;
         let recorded = |outage: Outage| self.journal.command(&outage.entry(node));

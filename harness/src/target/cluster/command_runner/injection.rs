@@ -13,7 +13,9 @@ use crate::target::cluster::error;
 use crate::target::cluster::node_state::Observation;
 
 impl CommandRunner {
-    /// Kills, stops or pauses a node, and verifies that.
+    /// Kills, stops or pauses a node, after recording the heal in the journal, and verifies the effect. Fails without acting if
+    /// the node is already down by itself, or if `max-unavailable` would be exceeded. After another error, the fault may be
+    /// active.
     pub(in crate::target::cluster) async fn take_away(
         &self,
         variables: &Variables,

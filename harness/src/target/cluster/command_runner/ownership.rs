@@ -99,7 +99,8 @@ impl CommandRunner {
         Ok(())
     }
 
-    /// Starts a node that has no probe, unless the cluster as a whole responds.
+    /// Starts a node that has no probe, unless its clients' endpoint already responds. It then waits up to `deadline` for a
+    /// response, and succeeds even without one.
     async fn start_unobserved(
         &self,
         node: &str,
