@@ -73,7 +73,7 @@ impl ObjectBudget {
         Limits { steps: most.min(self.for_search().steps / TRIAL_SHARE), ..self.limits }
     }
 
-    /// The limits for shrinking one proof, whatever the others took.
+    /// The limits for shrinking one proof, regardless of the steps that other proofs took.
     pub(crate) fn for_one_proof(&self) -> Limits {
         let steps = shrinking_steps(self.first_search.unwrap_or(0), self.operations, self.cost);
         Limits { steps: steps.min(self.limits.steps), ..self.limits }

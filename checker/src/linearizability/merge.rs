@@ -202,7 +202,8 @@ fn merge_all(objects: &[&dyn CheckedObject], reports: Vec<ObjectReport>) -> Repo
     result
 }
 
-/// How much of an invalid object's history can be ordered.
+/// How much of an invalid object's history can be ordered, and the operation at which its earliest counterexample ends.
+/// `None` if no finding cites an operation of the object.
 fn reach(object: &dyn CheckedObject, report: &ObjectReport) -> Option<Reach> {
     let spans: Vec<Span> = object.spans().collect();
     let end = |index: &u64| {

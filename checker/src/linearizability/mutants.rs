@@ -29,13 +29,15 @@ impl<F: Sync> Candidates<F> {
         self.0.is_empty()
     }
 
-    /// Adds the next candidate in the order of the history. For `amid_writes`, see [`AMID_WRITES`].
+    /// Adds a candidate; call this in history order. If `amid_writes`, the fault overlaps another write, and is counted
+    /// under `kind` with the suffix [`AMID_WRITES`].
     pub(crate) fn add(&mut self, kind: &str, amid_writes: bool, fault: F) {
         let kind = if amid_writes { format!("{kind}{AMID_WRITES}") } else { kind.to_owned() };
         self.0.entry(kind).or_default().push(fault);
     }
 
-    /// Checks as many candidates as the plan requests. `copy` returns the mutated history of the affected objects.
+    /// Runs `check` on as many mutations as the plan requests, and counts by kind those that it detects. `copy` returns
+    /// the mutated history of the affected objects. `None` if there is nothing to count.
     pub(crate) fn measure(
         self,
         check: &impl Check,

@@ -162,7 +162,8 @@ fn judge(
     }
 }
 
-/// Blames only the suspected kind, if it is among the wrong ones: other keys implicate it and no other kind.
+/// Narrows `wrong`, the validity of each kind in `FACETS`, so that only the `suspected` kind is invalid. Returns `wrong`
+/// unchanged if that kind is not invalid in it.
 fn blamed(wrong: [Validity; 3], suspected: Option<Facet>) -> [Validity; 3] {
     match suspected.and_then(|suspected| FACETS.iter().position(|&sort| sort == suspected)) {
         Some(at) if is_refuted(wrong[at]) => {
@@ -191,7 +192,8 @@ impl CheckProgress {
         Self { budget, denied: Vec::new(), lags: false, same_until: Unaffected::ALL }
     }
 
-    /// Records the observations that an anomaly blamed.
+    /// Records the facet that a finding denied, and limits `same_until` to what its exclusions cannot affect. Does not
+    /// change `object`.
     fn exclude(&mut self, object: &Object<'_>, found: &Classified) {
         for &Denied { op, facet } in &found.excluded {
             // An observation matters only from the operation's return, but a condition also determines its effect.
@@ -226,7 +228,7 @@ impl CheckProgress {
         matches!(solution.answer, Answer::Not { .. })
     }
 
-    /// Finds out whether the object [lags](Self::lags).
+    /// Sets [`lags`](Self::lags) to whether trial searches show that stale reads alone explain the object.
     fn look_for_lag(&mut self, object: &Object<'_>, engine: Engine) {
         self.lags = object.entries.iter().any(|entry| entry.says(Facet::Reads))
             && stale_reads::problems(object).any(|problem| {
@@ -236,8 +238,8 @@ impl CheckProgress {
             });
     }
 
-    /// Checks the history once for each kind of observation, ignoring every `other` for which `is_untold(kind, other)`
-    /// holds. Each check may use a fraction of the remaining budget.
+    /// Checks the history once for each kind of observation, ignoring every `other` for which `is_ignored(kind, other)`
+    /// holds. Returns the results in the order of `FACETS`. Each check may use a fraction of the remaining budget.
     fn judge_each(
         &mut self,
         object: &Object<'_>,
@@ -259,7 +261,8 @@ impl CheckProgress {
     }
 
     /// Builds the counterexample for a violation detected `at` this moment, and picks the observation to blame: one of
-    /// kind `sort`, if the counterexample depends on one.
+    /// kind `sort`, if the counterexample depends on one. `recorded` is the object before any exclusion. `None` if this
+    /// is not the first finding and its certificate could not be made irreducible.
     fn finding(
         &mut self,
         (recorded, object): (&Object<'_>, &Object<'_>),

@@ -94,7 +94,7 @@ pub(crate) fn measure(
     Sensitivity { kinds: tallies(kinds.into(), plan, outcome) }
 }
 
-/// As many faults as the plan requests, or fewer if its budget requires.
+/// Samples the faults to inject: as many as the plan requests, or fewer if checking them would exceed `plan.operations`.
 fn affordable(subjects: &[Subject<'_, '_>], plan: &SensitivityPlan<'_>) -> Vec<SelectedFault> {
     let wanted = picks(subjects, plan.injections, plan.seed);
     let cost: u64 = wanted.iter().map(|pick| subjects[pick.subject].whole.jobs.len() as u64).sum();
@@ -126,7 +126,7 @@ fn picks(subjects: &[Subject<'_, '_>], count: u64, seed: u64) -> Vec<SelectedFau
 }
 
 impl<'o, 'h> Subject<'o, 'h> {
-    /// `None` if the engine finds no linearization of the key.
+    /// Linearizes a key and finds the positions for each kind of fault. `None` if the engine finds no linearization.
     fn new(object: &'o Object<'h>, engine: Engine, limits: Limits) -> Option<Self> {
         let whole = Problem::whole(object);
         let linearization = Linearization::new(&object.entries, whole.solve(engine, limits).order?);

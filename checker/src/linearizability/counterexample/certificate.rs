@@ -81,7 +81,8 @@ struct Search<'o, 'h, P> {
 }
 
 impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Search<'_, '_, P> {
-    /// A smaller certificate near the violation, or else `found`.
+    /// Looks for a certificate smaller than `found`: first one or two operations near `at`, then other orders of removal
+    /// from `enough`, the set that `found` was reduced from. Returns `found` if none is smaller.
     fn smaller(&mut self, at: Moment, enough: &[usize], found: Core) -> Core {
         if found.members.len() <= 1 {
             return found;
@@ -102,8 +103,8 @@ impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Search<'_, '_, P> {
         best
     }
 
-    /// A certificate of one or two nearby operations. Pairs are tried only if `others`, the size of the best
-    /// certificate so far, is more than two.
+    /// A certificate of one or two operations, chosen from those near `at` and the first few of `enough`. Pairs are tried
+    /// only if `others`, the size of the best certificate so far, is more than two.
     fn one_or_two(&mut self, at: Moment, enough: &[usize], others: usize) -> Option<Core> {
         let mut near = self.nearest(at, NEAREST);
         near.extend(enough.iter().copied().take(NEAREST));
@@ -138,7 +139,8 @@ impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Search<'_, '_, P> {
         nearest.into_iter().map(|(_, place)| place).collect()
     }
 
-    /// Entries that prove the violation with all others weakened.
+    /// Selects entries near `at`, or on the values in `clues`, that prove the violation with all others weakened. Returns
+    /// all entries if no smaller set is shown to suffice.
     fn enough(&mut self, at: Moment, clues: &[Symbol]) -> Vec<usize> {
         let all = self.object.entries.len();
         let mut order = self.by_nearness(at, clues, VICINITY);

@@ -146,7 +146,8 @@ impl<P: FnMut(&[usize], Limits) -> (Answer, u64)> Minimiser<P> {
         others.truncate(before);
     }
 
-    /// Tries once more to remove each member. An undecided attempt clears `irreducible`.
+    /// Tries once more to remove each member, and returns those that remain. The result is marked irreducible only if
+    /// every attempt was decided.
     fn confirmed(&mut self, mut members: Vec<usize>) -> Core {
         let mut irreducible = true;
         for at in (0..members.len()).rev() {

@@ -19,7 +19,8 @@ use crate::linearizability::register::object::{Action, Entry, Object};
 use crate::specification::register::ABSENT;
 use crate::verdict::{Dropped, Facet};
 
-/// How many findings of one item and facet are searched for individually in each round.
+/// The length of a round: each time this many more findings have denied one facet of a register, similar responses are
+/// excluded in bulk. It does not cap the number of findings.
 pub(crate) const MOST: usize = 64;
 
 /// The rounds after which a whole facet is excluded.
@@ -139,7 +140,8 @@ impl<'o, 'h> Remainder<'o, 'h> {
         self.findings.is_empty()
     }
 
-    /// Adds a finding, and excludes what it explains.
+    /// Adds a finding, or merges it into an earlier one with the same cause, and excludes what it explains. If the
+    /// finding ends a round of `MOST`, similar responses are excluded too.
     pub(crate) fn add(&mut self, classified: Classified) {
         let Classified { mut finding, denied, excluded, rollback, is_local, .. } = classified;
         self.left.to_mut().set_aside(excluded.iter().map(|one| (one.op, one.facet)));
@@ -182,7 +184,8 @@ impl<'o, 'h> Remainder<'o, 'h> {
         }
     }
 
-    /// Excludes all responses of the kinds that were found wrong, or all of the facet in the last round.
+    /// Excludes this facet from all responses of the kinds that were found wrong. Excludes it from every response in the last
+    /// round (`is_last`), or if no other kind remains. Marks the facet as unchecked if the exclusion may hide other anomalies.
     fn exclude_alike(&mut self, facet: Facet, is_last: bool) {
         let kinds = ValueFacts::new(self.recorded);
         let recorded = &self.recorded.entries;
@@ -224,7 +227,8 @@ impl<'o, 'h> Remainder<'o, 'h> {
         self.left.to_mut().set_aside(alike.into_iter().map(|op| (op, facet)));
     }
 
-    /// The findings, and the remaining history.
+    /// Returns the findings and the remaining history. If any reads were excluded in bulk, all reads are excluded now,
+    /// and the last finding records that.
     pub(crate) fn finish(mut self) -> (Vec<Finding>, Cow<'o, Object<'h>>) {
         if let Some((last, _)) = self.findings.last_mut().filter(|_| self.has_fewer_reads) {
             last.anomaly.dropped.push(Dropped::whole(None, Facet::Reads));

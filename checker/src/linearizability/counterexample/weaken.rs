@@ -69,7 +69,7 @@ pub(crate) struct Weakening<'o, 'h> {
     ignored: Option<(usize, Facet)>,
 }
 
-/// The state of a value, valid only in `round`.
+/// How a value is used in the problem being built. `round` numbers that problem; a state from an earlier round counts as unset.
 #[derive(Debug, Clone, Copy, Default)]
 struct ValueState {
     round: u32,
@@ -121,7 +121,8 @@ impl<'o, 'h> Weakening<'o, 'h> {
         if self.wanted.iter().any(is_open) { self.within(members, (Moment::START, to)) } else { problem }
     }
 
-    /// The problem with only the timed writes of this window.
+    /// Builds the problem for `members`, with only the timed writes that overlap `window`. The values that earlier timed
+    /// writes can leave become possible initial values.
     fn within(&mut self, members: &[usize], window: (Moment, Moment)) -> Problem {
         self.round += 1;
         self.named.clear();
@@ -200,7 +201,7 @@ impl<'o, 'h> Weakening<'o, 'h> {
         &self.window[from..from + count]
     }
 
-    /// Gives a value a name in the problem.
+    /// Assigns a value its *name*, the symbol that stands for it in the problem being built, unless it has one.
     fn name(&mut self, value: Symbol) {
         if self.is_named(value) {
             return;
@@ -266,7 +267,8 @@ impl<'o, 'h> Weakening<'o, 'h> {
         next
     }
 
-    /// Follows a chain down from `need`, to a wanted value or to its end.
+    /// Follows the conditions of weakened writes backwards from `need`, and marks the values passed. The first value that
+    /// is already marked, or has no `source`, becomes wanted.
     fn pass(&mut self, mut need: Need) {
         while let Need::Is(value) = need {
             self.work += 1;
@@ -359,7 +361,7 @@ fn is_timed(writers: &Buckets, value: Symbol) -> bool {
 }
 
 impl Timed {
-    /// Takes O(n log n).
+    /// Indexes an object's timed writes, in O(n log n).
     fn new(object: &Object<'_>, writers: &Buckets) -> Self {
         let values = object.values.len();
         let mut timed = Self {

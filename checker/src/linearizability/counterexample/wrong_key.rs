@@ -10,7 +10,8 @@ use crate::finding::{Facts, Finding, Op};
 use crate::history::Operation;
 use crate::linearizability::register::object::Object;
 
-/// Adds to each phantom value the write of it on another key. Looks once at every write, if there are such findings.
+/// Adds to each `phantom-value` finding the write of that value on another key, if it is the value's only write and did
+/// not fail. Scans all writes once, and only if there are such findings.
 pub(crate) fn note(objects: &[Object<'_>], findings: &mut [Finding]) {
     let phantoms = findings.iter_mut().filter(|finding| finding.name() == PHANTOM_VALUE);
     let phantoms: Vec<_> = phantoms

@@ -22,7 +22,7 @@ pub(super) struct Layout {
 }
 
 impl Layout {
-    /// Words of a row.
+    /// The number of words in a row.
     pub(super) fn stride(self) -> usize {
         1 + self.mask + self.counts
     }
@@ -77,7 +77,7 @@ pub(super) fn path(row: &[u64]) -> Link {
     halves(row[0])[1]
 }
 
-/// A row's first word.
+/// Packs a state's number and a path into the first word of a row.
 pub(super) fn head(state: u32, path: Link) -> u64 {
     u64::from(state) | u64::from(path) << 32
 }

@@ -27,7 +27,8 @@ impl ConfigurationSet {
         self.heads.clear();
     }
 
-    /// Adds a row and returns its index, or returns `None` if an existing row dominates it.
+    /// Adds a row, marks the rows that it dominates as dead, and returns its index. Returns `None` instead if an existing
+    /// row dominates it.
     pub(super) fn insert(&mut self, row: &[u64], roles: &Roles) -> Option<usize> {
         let (layout, rows) = (self.layout, &self.rows);
         let row_at = |at: u32| &rows[at as usize * layout.stride()..][..layout.stride()];

@@ -5,7 +5,7 @@
 /// An odd number without a pattern: 2^64 divided by the golden ratio.
 const SPREAD: u64 = 0x9E37_79B9_7F4A_7C15;
 
-/// The hash of what came so far and one more word.
+/// Combines a running hash with one more word.
 pub(super) fn mix(hash: u64, word: u64) -> u64 {
     (hash.rotate_left(23) ^ word).wrapping_mul(SPREAD)
 }
@@ -35,7 +35,8 @@ impl Index {
         }
     }
 
-    /// The slot and number for which `is` holds, or the free slot where such a number belongs.
+    /// Looks up the stored number for which `is` holds. Returns its slot and the number, or else the free slot where it
+    /// belongs and `None`.
     pub(super) fn find(&self, hash: u64, is: impl Fn(u32) -> bool) -> (usize, Option<u32>) {
         let last = self.places.len() - 1;
         let mut place = finish(hash) & last;
@@ -51,7 +52,7 @@ impl Index {
         }
     }
 
-    /// Sets the number at a place that [`Index::find`] named.
+    /// Stores a number in the slot `place`, which [`Index::find`] returned.
     pub(super) fn set(&mut self, place: usize, number: u32) {
         self.taken += usize::from(self.places[place].0 != self.generation);
         self.places[place] = (self.generation, number);

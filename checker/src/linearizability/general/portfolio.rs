@@ -97,7 +97,8 @@ struct Portfolio<'a, M: Model> {
 }
 
 impl<M: Model> Portfolio<'_, M> {
-    /// Lets each search run. Returns the outcome if there is an answer, or a limit is reached.
+    /// Gives each search a turn. `turn` sets how many steps a sweep may have taken in total by the end of it. Returns the
+    /// outcome if there is an answer or a limit is reached, and `None` if more turns are needed.
     fn take_turns(&mut self, turn: u64) -> Option<Outcome<M::State>> {
         if let Some(order) = self.run_witness_searches(turn) {
             return Some(Outcome {

@@ -12,7 +12,7 @@ use super::{Input, JobId};
 use crate::collections::ids::Id;
 use crate::specification::{Model, NextSteps};
 
-/// Where an operation leads.
+/// The successor states of applying an operation in a state, by their numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Next {
     /// It cannot happen.
@@ -58,7 +58,8 @@ impl<'a, M: Model> States<'a, M> {
         &self.states[number as usize]
     }
 
-    /// Where `op`, whose number is `name`, leads from a state.
+    /// The successors of `state` under `op`, from the cache if possible. `name` is the operation's number, which equal
+    /// operations share.
     pub(super) fn next(&mut self, state: u32, op: &M::Op, name: u32) -> Next {
         let at = finish(mix(mix(0, u64::from(state)), u64::from(name))) & (self.steps.len() - 1);
         let (known, of, next) = self.steps[at];
@@ -70,7 +71,8 @@ impl<'a, M: Model> States<'a, M> {
         next
     }
 
-    /// Announces that these jobs are about to be tried in these states.
+    /// Announces the `(state, job)` pairs that are about to be tried, so that a model in another process can compute them
+    /// in one batch. Does nothing for other models, or for a single pair.
     pub(super) fn prefetch(&self, input: &Input<'_, M>, steps: impl Iterator<Item = (u32, JobId)>) {
         let Some(prefetch) = input.prefetch else { return };
         let steps: Vec<_> =
@@ -112,7 +114,7 @@ impl<'a, M: Model> States<'a, M> {
         }
     }
 
-    /// Whether the operation can happen in this state and leaves it as it is.
+    /// Whether `op`, whose number is `name`, can take effect in `state` and leave it unchanged.
     pub(super) fn stays(&mut self, state: u32, op: &M::Op, name: u32) -> bool {
         self.leads(state, op, name, state)
     }
@@ -147,7 +149,7 @@ impl<'a, M: Model> States<'a, M> {
         self.states.len() >= FEW.max(2 * self.kept)
     }
 
-    /// Keeps only these states, and renumbers them.
+    /// Frees all states but those in `numbers`, and overwrites each of these with its state's new number. Clears the cache.
     pub(super) fn collect<'r>(&mut self, numbers: impl Iterator<Item = &'r mut u32>) {
         let mut moved = vec![NO_STATE; self.states.len()];
         let mut old: Vec<Option<M::State>> = self.states.drain(..).map(Some).collect();

@@ -269,7 +269,7 @@ impl<'a, M: Model> Sweep<'a, M> {
         }
     }
 
-    /// Widens the rows to the current layout.
+    /// Widens the frontier's rows from the layout `before` to the current one.
     fn fit(&mut self, before: Layout) {
         let layout = self.open_jobs.layout;
         if layout != before {
@@ -384,7 +384,7 @@ impl<'a, M: Model> Sweep<'a, M> {
         }
     }
 
-    /// Tries each job that can take effect next.
+    /// Extends the row `base` by each job that can take effect next. `target` is the slot of the returning job.
     ///
     /// Of equal open jobs, the one that returns first goes first (and a mandatory one before an optional one that returns
     /// no earlier): in any other run they can be swapped.
@@ -427,7 +427,8 @@ impl<'a, M: Model> Sweep<'a, M> {
         }
     }
 
-    /// Applies `job` to the row `base` and stores the results. The caller must already have marked the job in `next`.
+    /// Applies `job`, whose operation has the number `op`, to the row `base`. Stores each result in `reached` if it has
+    /// applied the slot `target`, and otherwise in `seen`. The caller must already have marked the job in `next`.
     fn place(&mut self, job: JobId, op: u32, now: Moment, target: u32) {
         self.steps += 1;
         let from = configuration::state(&self.base);
@@ -460,7 +461,7 @@ impl<'a, M: Model> Sweep<'a, M> {
         }
     }
 
-    /// Applies every closed job and its reads, which costs nothing just before a blind job.
+    /// Applies every closed job (see `Guide::is_closed`) and its reads to the row `next`, before a blind job overwrites `before`.
     fn absorb(&mut self, before: u32, now: Moment) {
         for at in 0..self.open_jobs.writes.len() {
             let OpenWrite { job, op, slot, .. } = self.open_jobs.writes[at];

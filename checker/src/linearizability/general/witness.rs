@@ -109,7 +109,7 @@ impl<'a, M: Model> WitnessSearch<'a, M> {
         self.candidates.bytes()
     }
 
-    /// Continues until it has been stuck for `patience` steps, or exceeds a limit.
+    /// Continues the search until it finds an order, runs out of tasks, has been stuck for `patience` steps, or exceeds a limit.
     pub(super) fn run(&mut self, patience: u64, limits: Limits) -> Progress {
         loop {
             self.steps += std::mem::take(&mut self.candidates.steps);

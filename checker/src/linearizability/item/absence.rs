@@ -131,7 +131,7 @@ impl Start {
     pub(super) const EMPTY: Self = Self { absent: true, open: Vec::new() };
 }
 
-/// Places all tasks, from the beginning.
+/// Sweeps a whole history, in which the item is absent at first. Returns an order of the tasks, or why none was found.
 pub(super) fn sweep(tasks: &Tasks, limits: Limits) -> SweepResult {
     let mut sweep = Sweep::new(tasks, &[Start::EMPTY]);
     match sweep.run(None, limits) {

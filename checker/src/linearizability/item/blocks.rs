@@ -134,7 +134,7 @@ pub(super) fn links(facts: &Facts<'_>, first: Symbol, chain: &mut Vec<Link>) {
     }
 }
 
-/// The block of a longer chain.
+/// Builds the block of a chain with several links. Fails if a later job of the chain returned before an earlier one was called.
 fn chained(facts: &Facts<'_>, chain: &[Link], on_absence: bool) -> Result<Block, Conflict> {
     // Check L_i ≤ U_i: the upper bounds are suffix minima of returns, the lower bounds prefix maxima of calls.
     let mut upper: Vec<Moment> = chain.iter().rev().map(Link::first_ret).collect();

@@ -63,8 +63,8 @@ pub(super) fn is_refusal(job: &Job<RegisterOp>) -> bool {
     job.must && matches!(job.op.need, Need::Not(_))
 }
 
-/// Inserts the refusals, given a moment for every other job. Also returns the unsatisfied refusals, which are placed at
-/// the start of their intervals.
+/// Inserts the refusals into `order`, whose jobs take effect at `moments`. Returns the new order, and the refusals that
+/// it does not satisfy, which are placed at the start of their intervals.
 fn with_moments(jobs: &[Job<RegisterOp>], order: &[JobId], moments: &[Moment]) -> (Vec<JobId>, Vec<JobId>) {
     // The state before the job at each place, and after the last.
     let mut states: Vec<Symbol> = Vec::with_capacity(order.len() + 1);

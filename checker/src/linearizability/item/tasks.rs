@@ -178,7 +178,7 @@ impl Tasks {
         self.close_choice(first, choice);
     }
 
-    /// Makes a choice of the tasks from `first` on, if there are several.
+    /// Groups the tasks from `first` to the end of the list into the choice with the id `choice`, if there are several.
     fn close_choice(&mut self, first: TaskId, choice: ChoiceId) {
         let end = TaskId::new(self.all.len());
         if end.index() - first.index() > 1 {
@@ -236,7 +236,8 @@ fn bare(job: &Job<RegisterOp>) -> Option<TaskKind> {
     }
 }
 
-/// The task of a block. `delete` is the conditional delete that ends the block, if any. The caller must set `subject`.
+/// The task of a block. `delete` is the conditional delete that ends the block, if any, and `until` becomes
+/// `Task::until`. The caller must set `subject`.
 fn task(block: &Block, delete: Option<JobId>, zones: &Zones, until: Moment) -> Task {
     let leaves_absence = delete.is_some();
     let (sort, (open, close)) = if block.is_forward() {

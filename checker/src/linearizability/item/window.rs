@@ -113,7 +113,8 @@ impl Window {
         }
     }
 
-    /// Discards what is final. `open` is the first call among open operations, or the next moment.
+    /// Discards the jobs that are final, and summarises them in the carry. All values are below `values`. `open` is the first
+    /// call among open operations, or the next moment. Discards nothing after a conflict, or if the sweep exceeds `limits`.
     pub(crate) fn forget(&mut self, values: usize, open: Moment, limits: Limits) {
         let Ok(analysis) = self.analysis(values) else { return };
         let moment = analysis.certain_until(open).max(self.from);

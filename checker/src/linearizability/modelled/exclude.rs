@@ -142,7 +142,7 @@ impl<O: Clone + Eq> Object<'_, O> {
 }
 
 impl<O: Clone + Eq> Entry<O> {
-    /// The same operation, weakened.
+    /// This entry in its weakened form. `None` if weakening leaves nothing of it, as for a read.
     fn weakened(mut self) -> Option<Self> {
         let Job { op, call, ret, must } = self.weak_job()?;
         self.said.op = op;

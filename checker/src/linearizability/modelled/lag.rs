@@ -33,7 +33,8 @@ pub(super) struct LagTrial<'a, 'h, V: Vocabulary> {
 }
 
 impl<'a, 'h, V: Vocabulary> LagTrial<'a, 'h, V> {
-    /// None if the model has no reads that can be stale.
+    /// Prepares the searches in which the object's reads may lag. `None` unless the model is a built-in counter, set,
+    /// string or multi-register.
     pub(super) fn new(check: &'a Modelled<V>, object: &'a Object<'h, V::Op>) -> Option<Self> {
         match V::OBJECT_KIND? {
             ObjectKind::Counter | ObjectKind::Elements | ObjectKind::Text | ObjectKind::Registers => {}

@@ -330,7 +330,8 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         true
     }
 
-    /// The indexes of a certificate for a cause, and whether it is irreducible.
+    /// Minimises the proof of a cause. Returns the history indexes of the certificate's operations, and whether it is
+    /// irreducible. `None` if the cause's operations cannot be shown to be a proof.
     fn certify(&mut self, object: &Object<'_, V::Op>, cause: &Cause<'_>) -> Option<(Vec<u64>, bool)> {
         let mut suspects = vec![object.entry_of(cause.responses[0])?];
         let mut known = BTreeSet::from([suspects[0]]);
@@ -470,7 +471,8 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         object.set_aside(|at, _| denied.contains(&at));
     }
 
-    /// Weakens an entry, or drops its result for one part.
+    /// Weakens the entry `denied` permanently or, given a `part`, drops only that part of its result. Returns the
+    /// exclusion, for a finding's `dropped`.
     fn deny(&mut self, object: &mut Object<'_, V::Op>, denied: usize, part: Option<Symbol>) -> Dropped {
         let Some(part) = part else {
             let dropped = self.record_denial(object, denied);
@@ -485,7 +487,7 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         dropped
     }
 
-    /// Records that a whole entry is about to be weakened.
+    /// Returns the exclusion of the whole entry `denied`, and limits `same_until` accordingly. The caller must weaken the entry.
     fn record_denial(&mut self, object: &Object<'_, V::Op>, denied: usize) -> Dropped {
         let (said, operation) = (&object.entries[denied].said, object.operation(denied));
         // An operation weakened to any moment may take effect before its invocation.

@@ -13,7 +13,8 @@ use crate::history::{Event, EventType, Moment, Operation, Outcome};
 use crate::provenance::ObjectKind;
 use crate::provenance::causes::{Cause, Exclusion, call, end, invoked_at, overwrites};
 
-/// Changes the exclusions of the causes whose failed write was rolled back.
+/// For each cause whose failed write was rolled back, excludes the reads that showed the write instead of taking it as
+/// applied. `linearizable` checks an edited copy of the operations, and is called only for strings with appends.
 pub(super) fn exclude<'h>(
     kind: ObjectKind,
     operations: &[Operation<'h>],

@@ -29,7 +29,7 @@ const PATIENCE: usize = 3;
 
 /// If the past stays as recorded, successive windows begin this many entries before the stuck one.
 const LEADS: [usize; 3] = [WINDOW, 8, 0];
-/// The most steps for shrinking one of them.
+/// The most steps for shrinking the proof in one of the windows of `LEADS`.
 const ENDING_STEPS: u64 = 200_000;
 
 /// A proof that consists of the first `past` entries and a few later ones.
@@ -104,7 +104,9 @@ impl<V: Vocabulary> Modelled<V> {
         (core.unwrap_or_else(whole), steps + search.steps())
     }
 
-    /// Shrinks a proof as if the history began shortly before `at`.
+    /// Shrinks a proof as if the history began shortly before `at`. Returns the candidate certificate, which the caller
+    /// must check against the whole object, and the steps used. There is none if the history up to `at` is short, or no
+    /// proof is found.
     fn guess(&self, entries: &[Entry<V::Op>], at: Moment, limits: Limits) -> (Option<Core>, u64) {
         let end = called_by(entries, at);
         if end <= LONG {

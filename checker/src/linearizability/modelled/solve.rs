@@ -53,7 +53,8 @@ impl<V: Vocabulary> Modelled<V> {
         (answer, spent + steps)
     }
 
-    /// Searches with a model whose steps are slow, from any of the `initial` states.
+    /// Searches for an order of `jobs` from any of the `initial` states, and announces the model's slow steps in batches.
+    /// Returns the answer and the steps used.
     pub(super) fn solve_by_requests(
         &self,
         initial: &[V::State],

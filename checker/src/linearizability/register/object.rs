@@ -36,7 +36,7 @@ impl Action {
         }
     }
 
-    /// The value that it observed.
+    /// The value that the action observed: a read's result, an old image, or else the value that an applied condition required.
     pub(crate) fn saw(self) -> Option<Symbol> {
         match self {
             Self::Read(value) | Self::Met(value) => Some(value),
@@ -70,7 +70,7 @@ pub(crate) struct Entry {
 }
 
 impl Entry {
-    /// The value that it certainly saw.
+    /// The value that the operation observed. `None` if it observed none, or is indeterminate.
     pub(crate) fn saw(&self) -> Option<Symbol> {
         self.ret.and_then(|_| self.action.saw())
     }

@@ -126,7 +126,8 @@ impl Draft {
         Self { jobs, kept, decided: Vec::new(), facts, avoids, initial: problem.initial.clone() }
     }
 
-    /// Keeps what is needed, and finds out which optional writes must have taken effect.
+    /// Marks as kept the optional writes whose values a kept job needs. The only writer of a value that a mandatory job
+    /// needs becomes mandatory too.
     fn decide(&mut self) {
         let optional = self.optional_writers();
         let mut raised = Vec::new();

@@ -16,7 +16,8 @@ use crate::linearizability::general::Job;
 use crate::specification::register::{ABSENT, RegisterOp};
 use crate::verdict::Facet;
 
-/// Stale reads explain the history if one of these problems has an order.
+/// The search problems in which reads may be stale: one for each of the two closing reads that could be the current one,
+/// or a single problem if there are no closing reads. Stale reads explain the history if any of them has an order.
 pub(crate) fn problems<'o>(object: &'o Object<'_>) -> impl Iterator<Item = Problem> + 'o {
     let current = match closing_reads(object.entries.iter()) {
         Some([last, first]) => {

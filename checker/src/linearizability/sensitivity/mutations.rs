@@ -127,7 +127,8 @@ impl<'h> Images<'h> {
         self.on_success.contains(&write_kind(operation, new))
     }
 
-    /// Whether a rejection has an old image. If no such write was ever rejected, assumes the same as on success.
+    /// Whether this server returns an old image when it rejects `operation`, a write of `new`. If no such write was ever
+    /// rejected, assumes the same as on success.
     fn refusal(&self, operation: &Operation<'_>, new: Symbol) -> bool {
         let write_kind = write_kind(operation, new);
         if self.refused.contains(&write_kind) {
@@ -165,7 +166,7 @@ pub(super) fn places(
     (0..linearization.order.len()).map(Position::new).filter(suits).collect()
 }
 
-/// Injects a fault at one of [`places`].
+/// Injects `fault` at `place`, a position in the linearization that [`places`] returned. Returns how the responses change.
 pub(super) fn inject(
     object: &Object<'_>,
     linearization: &Linearization,

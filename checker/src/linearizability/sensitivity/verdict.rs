@@ -25,7 +25,7 @@ use crate::specification::register::RegisterOp;
 /// The budget for one mutated history. The item algorithm needs far less; this is for histories that it cannot decide.
 const LIMITS: Limits = Limits { steps: 200_000, bytes: 64 << 20 };
 
-/// Checks the mutated history.
+/// Checks the mutated history. Returns `Ok` if the fault is detected, or else the reason why not.
 pub(super) fn of(subject: &Subject<'_, '_>, mutation: &Mutation) -> Outcome {
     if mutation.changes.is_empty() {
         return Err(unseen(subject, mutation));

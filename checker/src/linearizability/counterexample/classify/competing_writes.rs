@@ -210,7 +210,8 @@ fn place(heir: usize, open: &Open, taken: &mut BTreeMap<usize, usize>, seen: &mu
     false
 }
 
-/// Shrinks the contradiction by removing each heir that has only one lifetime left, together with that lifetime.
+/// Shrinks the heirs and lifetimes that `left_over` returned, by removing each heir that has only one lifetime left,
+/// together with that lifetime. Returns the remaining heirs and lifetimes.
 fn crisp(
     (mut heirs, mut spells): (BTreeSet<usize>, BTreeSet<usize>),
     open: &Open,

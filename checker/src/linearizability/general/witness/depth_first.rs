@@ -162,7 +162,7 @@ impl<M: Model> DepthFirst<'_, M> {
         self.states.prefetch(self.input, tasks.iter().map(|task| (self.state(task.node), task.open.job)));
     }
 
-    /// A node's candidate after a job that leads to this state.
+    /// A copy of the candidate of `node`, with `job` appended to its path and `state` as its state.
     fn extended(&mut self, node: usize, job: JobId, state: u32) -> Candidate {
         let mut candidate = self.nodes[node].candidate.clone();
         candidate.state = state;
@@ -187,7 +187,9 @@ impl<M: Model> DepthFirst<'_, M> {
         }
     }
 
-    /// Moves a candidate past the returns of the jobs that it has applied or may omit, and schedules its writes.
+    /// Moves a candidate from `level` past the returns of the jobs that it has applied or may omit, and schedules a node
+    /// at each return that it has not applied. Sets `self.order` if it passes the last return. `origin` is the parent
+    /// node and the job that led from there.
     fn add(&mut self, mut level: usize, mut candidate: Candidate, origin: Option<(usize, JobId)>) {
         loop {
             self.apply_reads(level, &mut candidate);

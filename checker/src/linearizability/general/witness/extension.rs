@@ -18,14 +18,14 @@ const READS_PER_STEP: usize = 8;
 /// What makes a candidate less promising for [`Ranking::JustInTime`]. These values only affect speed, and were tuned on
 /// `tools/measure/peers/grid.py`.
 mod penalty {
-    /// A read that takes effect before it returns is rewarded: one constraint fewer remains.
+    /// The reward for a read that takes effect before it returns, which leaves one constraint fewer.
     pub(super) const EARLY_READ: i64 = -2;
-    /// A write that takes effect before it returns is penalised: one choice fewer remains.
+    /// The penalty for a write that takes effect before it returns, which leaves one choice fewer.
     pub(super) const EARLY_WRITE: i64 = 8;
     pub(super) const INDETERMINATE: i64 = 8;
-    /// Using a blind indeterminate job costs more, since it fits in any state and so is more useful later.
+    /// The penalty for using a blind indeterminate job. It is higher, since such a job fits any state and is more useful later.
     pub(super) const BLIND_INDETERMINATE: i64 = 12;
-    /// An extension by a job that the returning one does not need.
+    /// The penalty for an extension by a job that the returning job does not need.
     pub(super) const DETOUR: i64 = 12;
 }
 
@@ -210,8 +210,8 @@ impl<'a, M: Model> Candidates<'a, M> {
         }
     }
 
-    /// Adds the candidate in which the overwrite also hides the conditional writes that fit before it. Their conditions may
-    /// not hold again.
+    /// Adds the candidates in which the `Overwrite` of `from`, if it is blind, also hides the mandatory conditional
+    /// writes that fit before it. This is tried at once because their conditions may never hold again.
     fn absorb(&mut self, level: usize, from: &Candidate) {
         let Some(Overwrite { job, at, before, .. }) = from.overwrite else { return };
         if !self.guide.is_blind(job) {

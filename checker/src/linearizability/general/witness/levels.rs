@@ -21,7 +21,7 @@ pub(super) struct OpenJob {
 }
 
 impl OpenJob {
-    /// Twice the middle of its interval: the likeliest moment of its effect.
+    /// The midpoint of the job's interval, which is the likeliest moment of its effect, doubled so that it is an integer.
     pub(super) fn middle(&self) -> i64 {
         i64::from(self.call.since(Moment::START)) + i64::from(self.ret.since(Moment::START))
     }
@@ -139,7 +139,7 @@ impl Levels {
         self.levels.push_back(level);
     }
 
-    /// Forgets the levels beyond the horizon.
+    /// Drops the oldest levels until at most `horizon` remain.
     pub(super) fn trim(&mut self) {
         while self.levels.len() > self.horizon {
             self.bytes -= self.levels.pop_front().map_or(0, |level| level.bytes);
@@ -162,7 +162,7 @@ impl Levels {
         Some(index)
     }
 
-    /// Accounts for memory that is freed with a level.
+    /// Adds `bytes` to the memory counted for a level. They are subtracted again when the level is dropped.
     pub(super) fn charge(&mut self, level: usize, bytes: usize) {
         self.levels[level - self.first].bytes += bytes;
         self.bytes += bytes;
@@ -172,7 +172,8 @@ impl Levels {
         self.levels[level - self.first].tasks[source as usize].push(Reverse(task));
     }
 
-    /// Removes a level's most promising task.
+    /// Removes the task with the lowest penalty from a level's queue for `source`. Returns the index of the task's
+    /// candidate in the level, and which extensions to try. `None` if the queue is empty.
     pub(super) fn take(&mut self, level: usize, source: Source) -> Option<(u32, Reach)> {
         let Reverse((_, index, reach)) = self.levels[level - self.first].tasks[source as usize].pop()?;
         Some((index, reach))

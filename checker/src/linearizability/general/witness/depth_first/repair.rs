@@ -103,7 +103,8 @@ impl<M: Model> DepthFirst<'_, M> {
         }
     }
 
-    /// The next `length` members of each recent class that has so many left at a node.
+    /// Returns runs of `length` equal indeterminate jobs that `node` has not used and that were called in time. There is
+    /// one run for each of up to `CLASSES` classes, the most recently called first.
     fn runs(&self, node: usize, length: usize) -> Vec<Vec<JobId>> {
         let Node { target, candidate, .. } = &self.nodes[node];
         let call = |job: &JobId| self.input.jobs[job.index()].call;

@@ -13,14 +13,15 @@ use crate::specification::Model;
 
 /// The penalty for overtaking a job whose interval barely overlaps.
 const OVERTAKING: i64 = 100;
-/// A read that matches confirms the guesses before it.
+/// The reward (a negative penalty) for applying an open read, since a read that matches confirms the guesses before it.
 pub(super) const EARLY_READ: i64 = -150;
 /// Using an indeterminate job costs `INDETERMINATE`, plus `AGE` for each doubling of the time since its call.
 const INDETERMINATE: i64 = 100;
 const AGE: i64 = 50;
 
 impl<M: Model> Candidates<'_, M> {
-    /// Moves a candidate on if it has applied the returning job. Otherwise tries each job of a source after it.
+    /// Extends the candidate at `index` in `level`. If it has applied `target`, the returning job, it moves to the next
+    /// level. Otherwise each job of `source` is tried after it.
     pub(super) fn extend_by_timing(&mut self, level: usize, source: Source, index: u32, target: OpenJob) {
         let from = self.levels.get(level).candidates[index as usize].clone();
         if from.has(target.slot) {
