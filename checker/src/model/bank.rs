@@ -77,12 +77,14 @@ fn validate(history: &History<'_>) -> Result<(), HistoryError> {
     Err(VocabularyError::Shape { index, f, model, expected: TRANSFER.expected, found }.into())
 }
 
-/// Openings are exempt here: `accounting` checks them against their `Shape`, as it does for every function.
+/// Whether an operation that did not fail is neither a read, an opening nor a well-formed transfer. `accounting` checks
+/// the shape of openings.
 fn is_malformed(operation: &Operation<'_>) -> bool {
     operation.f() != OPEN_ACCOUNT && malformed(std::slice::from_ref(operation)).is_some()
 }
 
-/// A read of the initial balances, unless the bank opens its accounts itself.
+/// The call that establishes a bank's initial state: one `read` of the balances in `initial`, or no call if the bank
+/// opens its accounts itself. An error describes what `--initial` should have been.
 fn initial_read(initial: &Value, events: &[&Event]) -> Result<Calls, &'static str> {
     if events.iter().any(|event| event.f == OPEN_ACCOUNT) {
         return Ok(Vec::new());

@@ -50,7 +50,8 @@ impl Descriptor {
         self.functions.iter().find(|function| function.name == name)
     }
 
-    /// The usual `impossible_result`: the result does not have its function's shape.
+    /// If an operation's result does not have its function's shape, describes the shape that was expected. This is the
+    /// usual `impossible_result`.
     pub(super) fn misshapen_result(&self, operation: &Operation<'_>) -> Option<&'static str> {
         let shape = &self.function(operation.f())?.result;
         (!(shape.fits)(operation, operation.result()?)).then_some(shape.expected)

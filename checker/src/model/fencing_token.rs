@@ -10,12 +10,13 @@ use crate::verdict::interim::Interim;
 use crate::verdict::summands::{Counted, Summands};
 use crate::verdict::{Budget, Check, Report, Validity, judge_by_examining};
 
-/// The value of a token that can be compared.
+/// A token as an integer that can be compared. `None` unless it fits in `i64` or `u64`.
 pub(super) fn token(value: &Value) -> Option<i128> {
     value.as_i64().map(i128::from).or_else(|| value.as_u64().map(i128::from))
 }
 
-/// Whether the file had a number here. The JSON readers keep a big integer as its digits and an `N`.
+/// Whether a value was a number in the history file. That includes big integers, which the JSON readers keep as a string
+/// of digits followed by `N`.
 fn is_number(value: &Value) -> bool {
     const BIG_INTEGER_DIGITS: usize = 19;
 

@@ -102,7 +102,8 @@ fn fitting_models(events: &[Event], functions: &BTreeSet<&str>) -> Vec<&'static 
     }
 }
 
-/// With only reads, the shape of the first result decides.
+/// The model of a history with only reads, by its first non-null result: `bank` for an object, `set` for a list, and
+/// otherwise `register`.
 fn model_of_reads(events: &[Event]) -> &'static str {
     let reads =
         events.iter().filter(|event| event.kind == EventType::Ok && event.process != Process::Nemesis);
@@ -113,7 +114,8 @@ fn model_of_reads(events: &[Event]) -> &'static str {
     }
 }
 
-/// A counter's reads return numbers and a set's return lists. Failing that, adding a number twice suggests a counter.
+/// Chooses `counter` if a read returned a number, or `set` if it returned a list. Without such a read, chooses `counter`
+/// if a number was added twice to one key, and otherwise returns `None`.
 fn counter_or_set(events: &[Event]) -> Option<&'static str> {
     for read in events.iter().filter(|event| event.kind == EventType::Ok && event.f == "read") {
         match &*read.value {
@@ -128,7 +130,8 @@ fn counter_or_set(events: &[Event]) -> Option<&'static str> {
     numbers.any(|event| !added.insert((&event.key, event.value.to_string()))).then_some("counter")
 }
 
-/// A log that nobody polled has only `append`, like `kv`. But `kv` appends strings, and returns no offsets.
+/// Whether an argument or result is a number or a list. This tells a `log` that was never polled from `kv`, whose
+/// `append` takes strings and returns no offsets.
 fn has_log_values(events: &[Event]) -> bool {
     events
         .iter()
@@ -153,7 +156,8 @@ fn quoted<'n>(names: impl Iterator<Item = &'n str>) -> String {
     names.map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ")
 }
 
-/// Appends mean list-append. Writes, or only reads, mean rw-register.
+/// The names of the models that fit these transactions: `list-append` if they append, and `rw-register` if they write or
+/// do not append. Two names mean that the history is ambiguous.
 fn transactional<'e>(calls: impl Iterator<Item = &'e Event>) -> Vec<&'static str> {
     let mut steps = BTreeSet::new();
     for event in calls {

@@ -119,7 +119,7 @@ struct Coverage {
 }
 
 impl Coverage {
-    /// Adds one lock.
+    /// Adds the counts for one lock's operations and grants.
     fn add(&mut self, operations: &[Operation<'_>], grants: &[Grant<'_, '_>]) {
         let holders = grants.iter().filter(|grant| grant.acknowledged < grant.earliest_end).count();
         let tokens = grants.iter().filter(|grant| grant.token.is_some()).count();
@@ -168,7 +168,7 @@ impl Coverage {
     }
 }
 
-/// Tells when a lease may expire.
+/// The times and clock faults of a history, from which the earliest expiry of a lease is computed.
 struct Clock {
     /// The time at each position of the history, which never decreases.
     times: Vec<u64>,

@@ -28,7 +28,8 @@ use crate::provenance::ObjectKind;
 use crate::specification::mutex::{Attempt, TryLock};
 pub use crate::specification::mutex::{Lock, Mutex, MutexOp, Token};
 
-/// This lock never expires, so it would report the holder after an expired lease.
+/// The shape of an `acquire` argument: anything without a lease. This model's lock never expires, so it would report a
+/// correct grant after an expired lease as a violation.
 const NO_LEASE: Shape = Shape {
     expected: "no lease (the model `leased-mutex` has leases)",
     fits: |_, value| value.get(LEASE_MS).is_none(),
@@ -158,7 +159,8 @@ impl Vocabulary for TryLock {
         Some(Unexplained::blaming(job, vec![other], NONLINEARIZABLE, why))
     }
 
-    /// A token releases nothing once a greater one is granted, so an indeterminate release of it ends then.
+    /// Ends the interval of each indeterminate release when a greater token is granted, since its token releases nothing
+    /// after that.
     fn tighten(&self, jobs: &mut Vec<Job<Attempt>>) {
         let grants = grants(jobs);
         for job in jobs.iter_mut().filter(|job| !job.must) {

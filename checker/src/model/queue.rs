@@ -71,7 +71,8 @@ const DRAINED: Shape = Shape {
     fits: |_, value| value.is_null() || value.as_array().is_some_and(|all| !all.contains(&Value::Null)),
 };
 
-/// Drains are combined, never compared: each takes what the others left.
+/// How a test reads a queue's final state: by dequeues and drains until one finds it empty. Their results are combined,
+/// never compared, since each takes what the others left.
 pub(super) const FINAL_STATE: FinalState<'static> = FinalState::Sweep {
     reads: &["dequeue", "drain"],
     reaches_end: |reads| reads.iter().any(finds_empty),

@@ -155,8 +155,8 @@ impl Vocabulary for Set {
         never.or_else(|| precedence.violation()).or_else(|| removals::stale_read(jobs))
     }
 
-    /// A weakened add can help only if a read shows its element. A weakened remove can help only if the `strong` calls
-    /// need the element to be present at one time and absent at another.
+    /// Returns a test of whether a weakened call can help to order the `strong` calls. An add can only if a strong read shows its
+    /// element. A remove can only if the strong calls need the element to be present at one time and absent at another.
     fn can_help(&self, strong: &[&Self::Op]) -> impl Fn(&Self::Op) -> bool {
         let mut reads = 0;
         let mut shown_by: FxHashMap<Symbol, usize> = FxHashMap::default();

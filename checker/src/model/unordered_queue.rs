@@ -95,7 +95,7 @@ impl Vocabulary for UnorderedQueue {
         })
     }
 
-    /// Only enqueues of the same element have the same effect.
+    /// For each call, whether another has the same effect. That is true only of enqueues of the same element.
     fn repeated(&self, calls: &[&UnorderedQueueOp]) -> Vec<bool> {
         let mut times: FxHashMap<Symbol, u32> = HashMap::default();
         let element = |call: &UnorderedQueueOp| match call {
@@ -115,7 +115,8 @@ impl Vocabulary for UnorderedQueue {
         }
     }
 
-    /// Each occurrence in `parts` removes one occurrence of the element.
+    /// The call without the elements in `parts`, each of which removes one occurrence from its result. `NOTHING` removes
+    /// the claim that the queue was empty.
     fn without(&self, op: &UnorderedQueueOp, parts: &[Symbol]) -> UnorderedQueueOp {
         let UnorderedQueueOp::Take { taken, emptied } = op else { return op.clone() };
         let mut gone: FxHashMap<Symbol, u32> = HashMap::default();
@@ -157,8 +158,8 @@ impl Vocabulary for UnorderedQueue {
         Occupancy::of(jobs).at_fault(kind, false)
     }
 
-    /// `strong` are the calls that are not weakened. An element that none of them names can be removed from any
-    /// linearization, together with the dequeue that took it, so the calls on that element cannot help.
+    /// Returns a test of whether a weakened call names an element that a `strong` (unweakened) call names, or may take any
+    /// element. Other calls cannot help: their elements can be removed from any linearization, with the dequeues that took them.
     fn can_help(&self, strong: &[&UnorderedQueueOp]) -> impl Fn(&UnorderedQueueOp) -> bool {
         let named: FxHashSet<Symbol> =
             strong.iter().filter_map(|op| elements(op)).flatten().copied().collect();

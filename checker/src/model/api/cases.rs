@@ -16,7 +16,8 @@ use crate::verdict::Report;
 use crate::verdict::cases::{CaseFailure, CaseOutcome, CaseStatus, Cases};
 use crate::verdict::stats::Stat;
 
-/// Returns the report and the outcome of each case. An error says why the history cannot be checked.
+/// Checks a history of cases, and returns the report and the outcome of each case. With `is_exact`, warnings count as
+/// violations. An error says why the history cannot be checked.
 pub(super) fn check(history: &History<'_>, is_exact: bool) -> Result<(Report, Cases), String> {
     let mut summary = Summary::new(history, is_exact);
     let (ledger, manifest) = replay(history, &mut summary)?;

@@ -137,7 +137,8 @@ enum State {
     Anything,
 }
 
-/// Requests are compared by identity: hashing their trees would dominate the search.
+/// A request and its response, as an operation of the model. Requests are compared by identity, since hashing their trees
+/// would dominate the search.
 #[derive(Clone)]
 struct Step {
     index: u64,
@@ -195,7 +196,7 @@ impl Model for Items<'_> {
         .into_iter()
     }
 
-    /// A plain GetItem does not count as a read, since it changes [`State::Anything`] to a known state.
+    /// Whether a step never changes the state. False for a plain GetItem, which changes [`State::Anything`] to a known state.
     fn is_read(&self, step: &Step) -> bool {
         !step.may_write() && !step.request.is_plain_read()
     }

@@ -190,7 +190,8 @@ impl Replay {
         });
     }
 
-    /// For each feature that only ever got server errors, its simplest request. One request may have several such features.
+    /// For each feature that only ever got server errors: the failure of its simplest request, and the number of errors.
+    /// Removes the feature's requests from `self.errors`, so that a request with several such features is reported once.
     fn failing_features(&mut self) -> Vec<(Failure, u64)> {
         let mut failing: Vec<_> = self.summary.support.failing().collect();
         failing.index_sort_by_key(|(_, count)| std::cmp::Reverse(*count));

@@ -146,7 +146,7 @@ impl Summary {
     }
 }
 
-/// A warning is named after one request, and also counts the others that failed alike.
+/// Appends " (n like it)" to a warning's `entry` if `count`, the number of requests that failed alike, is more than one.
 fn with_others(entry: &str, count: u64) -> String {
     if count > 1 { format!("{entry} ({} like it)", count - 1) } else { entry.to_owned() }
 }

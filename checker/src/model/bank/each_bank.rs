@@ -157,7 +157,8 @@ impl EachBank {
         sum.unwrap_or_else(|| self.examine_bank(history, &[], budget, interim))
     }
 
-    /// Whether banks that pass one by one may still break the order of a session.
+    /// Whether banks that pass one by one may still break the order of a session: the consistency model orders only sessions,
+    /// there are several banks, and checking them again under `REAL_TIME` does not pass. False for any rule but `Transfers`.
     fn has_doubtful_sessions(&self, history: &History<'_>, budget: &Budget) -> bool {
         if self.rule != Rule::Transfers || !orders_only_sessions(&self.promise) {
             return false;

@@ -151,7 +151,7 @@ impl<'a, 'h> Subject<'a, 'h> {
     }
 }
 
-/// By how much a read's balance differs from the opening one.
+/// The balance that a read shows for the opening's account, minus the opening balance. 0 if the read lacks the account.
 fn change(balances: &Shown, opening: &Opening<'_>) -> i128 {
     let balance = balances.get(&opening.account).and_then(Value::as_i64).unwrap_or(opening.balance);
     i128::from(balance) - i128::from(opening.balance)

@@ -29,7 +29,7 @@ const STEPS_EACH: u64 = 150;
 /// The minimum budget in steps, for short histories.
 const LEAST_STEPS: u64 = 5_000_000;
 
-/// Linearizability. If the result is unknown but the weaker check `bounds` passes, the reason says so.
+/// The check `linearizable` for counters. If the result is unknown but the weaker check `bounds` passes, the reason says so.
 pub(super) struct LinearizableCounter;
 
 impl Check for LinearizableCounter {

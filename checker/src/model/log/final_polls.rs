@@ -59,7 +59,8 @@ impl<'l, 'h> FinalPolls<'l, 'h> {
         finals
     }
 
-    /// Replays one node's final polls. Each replaces what the earlier ones showed of its offsets.
+    /// Records in `self.holders` each record that one node finally holds, with the poll that showed it. Each final poll in
+    /// `polls` replaces what earlier ones showed of its offsets. A poll in `ends` clears all offsets from its own on.
     fn add_holders(&mut self, log: &Log<'h>, polls: &[&'l Poll<'h>], ends: &[&Poll<'h>]) {
         let ends: BTreeSet<usize> = ends.iter().map(|poll| poll.op.call).collect();
         let mut held = BTreeMap::new();

@@ -106,7 +106,8 @@ impl Rules<'_, '_> {
         }
     }
 
-    /// Reports each rule at most once for a poll.
+    /// Reports each poll that returns a record below the requested offset, a record twice, or decreasing offsets. Each of
+    /// the three is reported at most once for a poll.
     fn polls_are_in_order(&mut self) {
         let log = self.log;
         // For each value, the last poll that returned it, and as which record.
@@ -144,7 +145,7 @@ impl Rules<'_, '_> {
         }
     }
 
-    /// A value at two offsets has moved if a poll lacks it at one of them. Otherwise the log holds it twice.
+    /// Reports each value that was seen at two offsets: as moved if a poll lacks it at one of them, and otherwise as duplicated.
     fn values_have_one_offset(&mut self) {
         let log = self.log;
         for (other, record) in log.records.iter().enumerate() {
@@ -253,7 +254,8 @@ impl Rules<'_, '_> {
             || timed_out.is_some_and(|append| !quiet.is_open(append, first, shown < poll.op.call))
     }
 
-    /// Reports each record that a poll skipped, unless another finding explains the miss.
+    /// Reports each record that a poll skipped, unless another finding explains the miss. `is_lost` tells, by value,
+    /// whether it is lost; `is_shared` tells, by record, whether another record has the same offset.
     fn nothing_is_skipped(&mut self, is_lost: &[bool], is_shared: &[bool]) {
         let log = self.log;
         for (id, record) in log.records.iter().enumerate() {

@@ -176,7 +176,8 @@ impl Search {
         (Answer::Not { at: furthest }, steps)
     }
 
-    /// Opens the transactions that are invoked before the first open one ends, and lists those that can come next.
+    /// Builds the next backtracking point: adds to `open` the transactions, from index `called` on, that are invoked
+    /// before the first open one ends, and lists those that can come next.
     fn frame(&self, mut open: Vec<usize>, mut called: usize) -> Frame {
         let ret = |txn: usize| self.transactions[txn].ret;
         while let Some(next) = self.transactions.get(called)

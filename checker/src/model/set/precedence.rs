@@ -194,7 +194,7 @@ impl<'j> Precedence<'j> {
         Unexplained::blaming(job, others, NONLINEARIZABLE, NO_ORDER)
     }
 
-    /// A read shows an element that cannot have appeared before it returned.
+    /// The violation in which `self.reads[read]` shows an element that cannot have appeared before that read returned.
     fn too_early(&self, read: usize) -> Unexplained {
         let Read { job, cause, .. } = self.reads[read];
         let others = self.path(cause);
