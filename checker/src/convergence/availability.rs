@@ -167,7 +167,7 @@ impl<'h> Sides<'h> {
     }
 }
 
-/// Operations, and those of them that were served.
+/// A count of operations, and of those among them that were served.
 #[derive(Default, Clone, Copy)]
 struct Share {
     operations: u64,

@@ -244,7 +244,8 @@ impl<'b, 'h> Audit<'b, 'h> {
         self.lacking.extend(lack);
     }
 
-    /// Adds what this operation wrote or observed to its session.
+    /// Appends a successful operation to its session's past, and logs the version that it wrote or observed, so that later
+    /// operations are checked against it.
     fn absorb(&mut self, op_id: OpId) {
         let entry = self.index.entry_at(op_id);
         self.lines[entry.session].push(op_id);

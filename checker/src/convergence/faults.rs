@@ -137,12 +137,12 @@ pub fn faults(events: &[Event]) -> Vec<Fault<'_>> {
     timeline.faults
 }
 
-/// The number that growler gave a fault.
+/// The number that growler gave a fault: the field `fault` of its event's value.
 fn number(value: &Value) -> Option<&Value> {
     value.get("fault")
 }
 
-/// The faults up to some action.
+/// The state of a pass over the nemesis' actions: the faults begun so far, and what is needed to match their heals.
 #[derive(Default)]
 struct Timeline<'h> {
     faults: Vec<Fault<'h>>,
@@ -234,7 +234,7 @@ impl<'h> Timeline<'h> {
         ended
     }
 
-    /// Keeps only the faults that match, if any does.
+    /// Narrows `places`, which are indexes into `faults`, to the faults that match. Leaves it unchanged if none does.
     fn prefer(&self, places: &mut Vec<usize>, matches: impl Fn(&Fault<'_>) -> bool) {
         if places.iter().any(|&at| matches(&self.faults[at])) {
             places.retain(|&at| matches(&self.faults[at]));

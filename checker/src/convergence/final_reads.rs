@@ -157,7 +157,8 @@ impl<'h> QuietPeriods<'h> {
         }
     }
 
-    /// How long after a write a read began.
+    /// How long after the write at `written_ns` a read began, how long after both that write and the last heal, and whether
+    /// the read counts as settled.
     pub(crate) fn delay(&self, read: &Operation<'_>, written_ns: u64) -> Delay {
         let is_late = read.is_marked_final() || self.is_settled(read, written_ns);
         // A replica may have had no way to catch up before the heal.
@@ -193,7 +194,7 @@ impl<'h> QuietPeriods<'h> {
         })
     }
 
-    /// The time of the last heal before this position.
+    /// The time in nanoseconds of the last heal before this position in the history, or 0 if there was none.
     pub(super) fn healed_before(&self, position: usize) -> u64 {
         let heals = self.faults.iter().filter_map(|fault| fault.healed).filter(|&healed| healed < position);
         heals.map(|healed| self.events[healed].time).max().unwrap_or(0)

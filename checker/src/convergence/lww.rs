@@ -115,7 +115,7 @@ impl Check for Lww {
     }
 }
 
-/// The stats, under these names.
+/// The check's stats. Each field is recorded under its own name.
 #[derive(Default, serde::Serialize)]
 struct Counts {
     writes: u64,
@@ -237,7 +237,7 @@ impl<'h> KeyAudit<'h> {
         newest.is_some_and(|newest| newest.may_beat(Some(stamp)))
     }
 
-    /// The last write with a context before a moment.
+    /// The last write with a context that was invoked before `came`.
     fn sent_before(&self, came: Moment) -> Option<&Sent<'h>> {
         let begun = self.sent.partition_point(|sent| sent.call < came);
         begun.checked_sub(1).map(|last| &self.sent[last])
@@ -269,7 +269,7 @@ impl<'h> Audit<'_, 'h> {
         if stamp.is_some() || is_empty { Some(stamp) } else { None }
     }
 
-    /// When the write that a response shows completed.
+    /// The completion of the write that a response shows. `Moment::END` unless the response has one dot with a known writer.
     fn shown_end(&self, answer: OpId) -> Moment {
         match self.index.dots(answer) {
             Some(&[dot]) => {

@@ -85,7 +85,8 @@ impl<C: Hash + Eq, P> Tally<C, P> {
         self.proofs[at].1 += 1;
     }
 
-    /// Counts a response only if its cause is new, because another rule may have counted it.
+    /// Records `proof` with a count of 1 if `cause` is new. A known cause keeps its proof and its count, because another rule
+    /// may already have counted the same response.
     pub(super) fn add_if_new(&mut self, cause: C, proof: P) {
         let at = self.position(cause, proof);
         self.proofs[at].1 = self.proofs[at].1.max(1);

@@ -103,12 +103,13 @@ impl Convergence {
         Self { rules, settle: SETTLE, peers: Peers::None, has_sessions: false }
     }
 
-    /// The same check, run beside the other checks of eventual consistency, which for sets include `set-full`.
+    /// The same check, told that the other checks of eventual consistency run too, so that it names losses as they do. With
+    /// `is_set`, the objects are sets and those checks include `set-full`.
     pub(crate) fn with_peers(self, is_set: bool) -> Self {
         Self { peers: if is_set { Peers::Sets } else { Peers::Versions }, ..self }
     }
 
-    /// The same check, for a store that may also promise the session guarantees, which order some writes.
+    /// The same check, told whether the store promises the session guarantees. They order some writes that have no versions.
     pub(crate) fn with_sessions(self, has_sessions: bool) -> Self {
         Self { has_sessions, ..self }
     }
@@ -252,7 +253,8 @@ impl Audit<'_, '_> {
         })
     }
 
-    /// The acknowledged writes that are lost. `None` if the responses carry too little information.
+    /// The acknowledged writes of a key that are provably lost. Losses that only real time suggests are counted as unproved
+    /// instead. `None` if the responses carry too little information to decide.
     fn lost_writes(&mut self, key_ops: &[OpId], end: &End) -> Option<Vec<OpId>> {
         let remains = Survivors::new(self.index, key_ops, end, self.rules.lww)?;
         let lost: Vec<OpId> =

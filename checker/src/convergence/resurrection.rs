@@ -74,12 +74,12 @@ impl Resurrection {
         Self { rules, settle: SETTLE, is_set: false, has_sessions: false }
     }
 
-    /// The same check, which also looks for removed elements if the objects are sets.
+    /// The same check, which with `is_set` also looks for removed elements that are back in their sets.
     pub(crate) fn of_sets(self, is_set: bool) -> Self {
         Self { is_set, ..self }
     }
 
-    /// The same check, for a store that may also promise the session guarantees, which order some writes.
+    /// The same check, told whether the store promises the session guarantees. They order some writes that have no versions.
     pub(crate) fn with_sessions(self, has_sessions: bool) -> Self {
         Self { has_sessions, ..self }
     }
@@ -149,7 +149,7 @@ impl Check for Resurrection {
     }
 }
 
-/// The stats, under these names.
+/// The check's stats. Each field is recorded under its own name.
 #[derive(Default, serde::Serialize)]
 struct Counts {
     deletes: u64,
@@ -244,7 +244,8 @@ impl Audit<'_, '_> {
         }
     }
 
-    /// Reports a resurrected version, with the delete that had replaced it.
+    /// Reports a resurrected version that `count` responses show, citing the first of `deletes` that certainly replaced it
+    /// and that the response should have reflected. Reports nothing if there is no such delete.
     fn version_is_back(&mut self, back: DeletedRead, count: u64, deletes: &[OpId], end: Option<&End>) {
         let index = self.index;
         if self.findings.only_counts(anomaly::RESURRECTED) {

@@ -85,7 +85,8 @@ pub(super) enum Scope {
     History,
 }
 
-/// Tries mutations of these kinds. `None` if there is no site for any.
+/// Injects a sample of the mutations of these `kinds` into copies of `history`, and counts those that `check` detects. Skips
+/// the keys, or the history, that do not pass unmodified. `None` if no mutation site remains.
 pub(super) fn measure(
     check: &dyn Check,
     kinds: &[FaultKind],

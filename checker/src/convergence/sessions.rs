@@ -259,7 +259,7 @@ impl<'b, 'h> Audit<'b, 'h> {
         found
     }
 
-    /// Adds what this operation wrote or observed to its session.
+    /// Logs the version that a successful operation wrote or observed, so that later operations are checked against it.
     fn absorb(&mut self, op_id: OpId) {
         let entry = self.index.entry_at(op_id);
         let (Some(life), Some(own)) = (self.index.life(op_id), self.parts.of[op_id]) else { return };

@@ -117,7 +117,7 @@ ids! {
     ReadId;
 }
 
-/// A completion that shows an element.
+/// The position and time of a completion that proves an element's presence.
 #[derive(Clone, Copy)]
 struct Known {
     position: usize,

@@ -118,7 +118,7 @@ impl Check for Siblings {
     }
 }
 
-/// The stats, under these names.
+/// The check's stats. Each field is recorded under its own name.
 #[derive(Default, serde::Serialize)]
 struct Counts {
     answers: u64,

@@ -112,7 +112,7 @@ struct ReadLag {
     write: OpId,
 }
 
-/// How a register ended, if all its writes were acknowledged and its final reads agree.
+/// A final read and the last acknowledged write of a register whose writes were all acknowledged and whose final reads agree.
 #[derive(Debug, Clone, Copy)]
 struct FinalState {
     /// One of the final reads.
@@ -250,7 +250,8 @@ impl<'b, 'h> Audit<'b, 'h> {
         Some(ReadLag { versions, time_ns: self.time_between_ns(write, op_id), write })
     }
 
-    /// How many writes of a column a read is behind, and the first of them that it lacks.
+    /// How many writes of a column a read is behind, and the first of them to complete that it certainly lacks. `newest` is
+    /// the column's newest acknowledged write.
     fn beyond(&self, read: OpId, column: &Column, newest: OpId) -> (u64, Option<OpId>) {
         let stand = match self.index.own_dot(newest).filter(|_| self.index.order(read) == Order::Clock) {
             Some(dot) => counter(self.index.clock(read).unwrap_or_default(), dot.actor),

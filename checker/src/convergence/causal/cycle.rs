@@ -82,7 +82,8 @@ fn version_order(index: &VersionIndex<'_>, shown: &ObservedWrites<'_>) -> Supers
     Superseded::new(index.entries.len(), &steps)
 }
 
-/// Adds an edge to `write` from the greatest known write of each actor that its clock covers.
+/// For each actor in the clock of `write`, finds the latest other known write that the clock covers. Appends each to `steps`
+/// as a pair of `write` and that predecessor.
 fn covered(index: &VersionIndex<'_>, shown: &ObservedWrites<'_>, write: OpId, steps: &mut Vec<(OpId, OpId)>) {
     for &dot in index.clock(write).unwrap_or_default() {
         let minted = shown.of_actor(dot.actor);

@@ -21,7 +21,8 @@ pub(super) struct MissedCause {
     pub(super) missed: OpId,
 }
 
-/// Reports reads of values that had not been written, each with its write if that was invoked too late.
+/// Reports reads of values that had not been written, one finding per key and value. Each of `reads` is a read, and the write
+/// of its value if that was invoked after the read.
 pub(super) fn unwritten(index: &VersionIndex<'_>, reads: &[(OpId, Option<OpId>)], findings: &mut Findings) {
     findings.stat("baseless_reads", reads.len());
     if reads.is_empty() {
@@ -106,7 +107,7 @@ pub(super) fn cycles(index: &VersionIndex<'_>, cycles: &[Vec<Hop>], findings: &m
     }
 }
 
-/// The finding whose proof is a path from cause to effect.
+/// Builds a `causality-violated` finding whose proof is `way`, a path from cause to effect. `facts` wraps the path's steps.
 fn along(index: &VersionIndex<'_>, way: &[Hop], facts: fn(Vec<CausalStep>) -> EventualFacts) -> Finding {
     let step = |(at, &(link, op_id)): (usize, &Hop)| CausalStep {
         link: (at > 0).then_some(link),

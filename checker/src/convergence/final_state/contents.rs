@@ -129,9 +129,9 @@ pub(in crate::convergence) fn all_agree(index: &VersionIndex<'_>, end: &End) -> 
     differing(index, &end.answers).is_ok()
 }
 
-/// Returns a response that all agree with (arbitrary if there are none), or two that disagree. A response without versions
-/// can agree with two others that differ, so the reference is one with versions, if there is any. A response has dots, a
-/// number, or neither.
+/// Compares responses. `Ok` holds one that all agree with (a meaningless id if `answers` is empty), and `Err` two that
+/// disagree. A response without versions can agree with two others that differ, so the reference is one with dots or a
+/// version number, if there is any.
 fn differing(index: &VersionIndex<'_>, answers: &[OpId]) -> Result<OpId, (OpId, OpId)> {
     let holding = |op_id: OpId| Contents::of(index, op_id);
     let holds = |op_id: OpId| !holding(op_id).is_empty();
@@ -239,7 +239,7 @@ impl<'b, 'h> OpenWrites<'b, 'h> {
         Contents::of(self.index, op_id)
     }
 
-    /// Two responses with the same versions and different values.
+    /// Two final responses with the same dots but different values, if there are any.
     fn torn(&self) -> Option<(OpId, OpId)> {
         let mut known: BTreeMap<&[Dot], (OpId, &Value)> = BTreeMap::new();
         for &op_id in &self.end.answers {

@@ -37,7 +37,8 @@ impl<'h> Newest<'h> {
     }
 }
 
-/// A counter of an actor that an acknowledged write claims.
+/// One acknowledged write's counter in its actor's sequence, with the count and the greatest timestamp of the writes up to
+/// it.
 #[derive(Debug, Clone, Copy)]
 struct Known<'h> {
     counter: u64,

@@ -12,7 +12,7 @@ use crate::verdict::stats::Stat;
 
 const NANOSECONDS_PER_MS: u64 = 1_000_000;
 
-/// The times of the keys that converged.
+/// Collects the times to convergence of the keys whose final responses agree.
 #[derive(Default)]
 pub(in crate::convergence) struct Times {
     converged_ms: Vec<u64>,

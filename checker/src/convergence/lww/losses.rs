@@ -106,7 +106,8 @@ impl<'b, 'h> Losses<'b, 'h> {
             .map(|(spot, write)| (spot, write.op_id, write.dot, write.stamp))
     }
 
-    /// Whether a write was lost, according to the writes that cover it. `None` if no write covers it.
+    /// Whether last-writer-wins discarded this write: true if each actor's first write that covers it had already seen a
+    /// concurrent write with a greater timestamp. `None` if no write covers it.
     pub(super) fn of(&self, WritePosition(number, at): WritePosition) -> Option<bool> {
         let lost = &self.lines[number][at];
         let others =
@@ -167,7 +168,7 @@ impl<'b, 'h> Losses<'b, 'h> {
     }
 }
 
-/// What a write can have replaced.
+/// The clock that bounds the versions which a write can have replaced, lowered to exclude the write's own dot.
 fn saw<'b>(index: &'b VersionIndex<'_>, write: &Write<'_>) -> impl Iterator<Item = Dot> + use<'b> {
     let own = write.dot;
     at_most(index, write.op_id).unwrap_or_default().iter().map(move |&seen| {

@@ -221,7 +221,7 @@ impl<'b, 'h> Sets<'b, 'h> {
         }
     }
 
-    /// Counts and shows the elements that are back with an explanation.
+    /// Records the stats of removes, and one warning for each legitimate reason why removed elements are back.
     pub(super) fn summarize(self, findings: &mut Findings) {
         if self.removes > 0 {
             findings.stat(Stat::REMOVES.name(), self.removes);

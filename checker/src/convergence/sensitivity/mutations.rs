@@ -123,7 +123,7 @@ impl<'b, 'h> Subject<'b, 'h> {
         self.keys.len()
     }
 
-    /// Whether nobody read the key after its last write.
+    /// Whether no successful read of the key was invoked after its last write completed.
     pub(super) fn is_unread(&self, key: usize) -> bool {
         self.keys[key].end().is_empty()
     }
@@ -174,7 +174,8 @@ impl<'b, 'h> Subject<'b, 'h> {
         }
     }
 
-    /// All mutations of this kind for a key.
+    /// All mutations of this kind for a key. For kinds that change one read, `amid` selects the reads that overlap a write,
+    /// or else those that do not.
     pub(super) fn changes(&self, key: usize, kind: FaultKind, amid: bool) -> impl Iterator<Item = Change> {
         let seen = &self.keys[key];
         let changes = match kind {
@@ -217,7 +218,8 @@ impl<'b, 'h> Subject<'b, 'h> {
         older.map(|older| (at(), Answer::Older(older.ret))).collect()
     }
 
-    /// For a key that was written once, the mutation in which every final read returns no item.
+    /// For a key that was written once, the mutation in which every final read returns no item: the positions of their
+    /// completions, and the new response. Empty for any other key.
     fn only_write_lost(&self, seen: &Seen) -> Vec<(Vec<usize>, Answer)> {
         if !is_written_once(self.index(), &seen.key_ops) {
             return Vec::new();
@@ -269,8 +271,8 @@ impl<'b, 'h> Subject<'b, 'h> {
         changes
     }
 
-    /// The newest response before `bound` that differs from the one at `ret`, after skipping `lag` further changes of
-    /// state.
+    /// Walks back through the reads that completed before position `bound`, starting from the state of the response at
+    /// position `ret`. Returns the read at which the state changes for the (`lag` + 1)th time, if there is one.
     fn older<'s>(&self, seen: &'s Seen, ret: usize, bound: usize, lag: usize) -> Option<&'s KeyRead> {
         let mut different = ret;
         let mut left = lag + 1;

@@ -24,7 +24,7 @@ pub(in crate::convergence) struct Missing {
     pub(in crate::convergence) dot: Option<Dot>,
 }
 
-/// The least version that includes all operations of a trail up to this one.
+/// An entry of a trail: an operation, and the least version that includes all operations of the trail up to it.
 #[derive(Debug, Clone, Copy, Default)]
 struct Step {
     /// The operation's sequence number in its session.
@@ -51,8 +51,8 @@ impl<I: Id> Trails<I> {
         Self { lists: Rows::new(count, pushes), clocks: Vec::new(), scratch: Vec::new() }
     }
 
-    /// Appends an operation. A response includes it if it covers `dots` or reaches position `needs`. `number` must
-    /// increase.
+    /// Appends an operation to a trail. `number` is its sequence number in its session, and must increase. A response
+    /// includes the operation if its clock covers `dots`, or its version reaches position `needs` of a total order.
     pub(in crate::convergence) fn push(
         &mut self,
         trail: I,

@@ -61,7 +61,8 @@ pub(in crate::convergence) fn written<'h>(index: &VersionIndex<'h>, op_id: OpId)
     index.operation(op_id).written().filter(|value| !value.is_null())
 }
 
-/// The values whose writers must be looked up.
+/// The key and value of each successful read whose dot does not identify its write. Each maps to `Writers::Nobody`, for the
+/// caller to fill in.
 fn sought<'h>(index: &VersionIndex<'h>) -> FxHashMap<(KeyId, &'h Value), Writers> {
     let mut sought = HashMap::default();
     for (op_id, entry) in index.entries.pairs() {

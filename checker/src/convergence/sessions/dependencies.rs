@@ -13,7 +13,8 @@ use crate::convergence::session_view::observed_writes::{ObservedWrites, Versione
 use crate::convergence::session_view::segments::PartId;
 use crate::history::version_index::{ActorId, Dot, OpId, Order, SessionId, VersionIndex};
 
-/// A session has seen a write, and through it the past of the writer.
+/// Evidence that a session has seen a write of another session, and so must include the writer's operations before that
+/// write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Sighting {
     /// The writer's operations with sequence numbers below this one precede the write.
@@ -32,7 +33,8 @@ ids! {
 /// processed.
 type Cursor = (Option<ActorId>, WriteOffset);
 
-/// All sightings so far.
+/// Tracks, for each pair of sessions, how many operations of one the other must include. The work is limited by a step
+/// budget.
 pub(super) struct Dependencies<'b, 'h> {
     index: &'b VersionIndex<'h>,
     shown: &'b ObservedWrites<'h>,
@@ -56,7 +58,8 @@ impl<'b, 'h> Dependencies<'b, 'h> {
         }
     }
 
-    /// Deducts `steps` from the budget. Returns false once the budget is exhausted.
+    /// Deducts `steps` from the budget. Returns false once the budget is exhausted, and records the first `op_id` at which it
+    /// was.
     pub(super) fn spend(&mut self, steps: u64, op_id: OpId) -> bool {
         if self.exhausted.is_none() {
             match self.steps.checked_sub(steps) {
@@ -67,12 +70,13 @@ impl<'b, 'h> Dependencies<'b, 'h> {
         self.exhausted.is_none()
     }
 
-    /// The latest write of `other` that `session` has seen, if any.
+    /// The sighting that requires `session` to include the most operations of `other`. `None` if it need include none.
     pub(super) fn of(&self, session: SessionId, other: SessionId) -> Option<Sighting> {
         self.seen.of(session, other)
     }
 
-    /// Records the writes that a read includes and its session had not seen. `own` is the read's part, if it has one.
+    /// Records the writes that a read includes and its session had not seen. `own` is the read's part (its session in one
+    /// incarnation of its key), if it has one.
     pub(super) fn look(&mut self, read: OpId, own: Option<PartId>) {
         let seen = own.is_some_and(|own| self.take(read, own));
         if !seen && let Some(write) = self.shown.write_of(self.index, read) {
@@ -97,8 +101,9 @@ impl<'b, 'h> Dependencies<'b, 'h> {
         seen
     }
 
-    /// Advances a cursor over `writes` up to position `until`, and records them. Returns the position of the newest write
-    /// processed.
+    /// Records the `writes` with version positions up to `until` that the part `own` has not processed yet, and advances its
+    /// cursor. `line` is the actor of `writes`, or `None` for a key's numbered versions. Returns the position of the newest
+    /// write processed so far.
     fn follow(
         &mut self,
         read: OpId,
@@ -141,10 +146,11 @@ impl<'b, 'h> Dependencies<'b, 'h> {
     }
 }
 
-/// With more sessions than this, most pairs never see each other, so the table is sparse.
+/// The most sessions for which `Seen` uses a full matrix. With more, most pairs never see each other, so it uses hash maps.
 const DENSE: usize = 1_024;
 
-/// For each session, the last write that it has seen of each other session.
+/// A table of one `Sighting` per pair of a reader and a writer session. Of the writes that the reader has seen, it keeps the
+/// one with the greatest `number`: the one that the most operations of the writer precede, not the one seen last.
 enum Seen {
     /// A row for each session, of all sessions.
     Dense {

@@ -52,8 +52,9 @@ impl<'b, 'h> Violations<'b, 'h> {
         kind
     }
 
-    /// Counts an operation that was checked against a guarantee. `missing` is what it lacks, with the sighting that
-    /// requires it if it belongs to another session.
+    /// Counts an operation that was checked against a guarantee, and records its violation if it has one. `kind` comes from
+    /// the method of that name. `missing` is what the operation lacks, with the sighting that requires it if it belongs to
+    /// another session. If the order of writes does not confirm `missing`, the operation is only counted as unproved.
     pub(super) fn judged(
         &mut self,
         guarantee: Guarantee,

@@ -40,7 +40,7 @@ pub(super) struct Missing<'h> {
     doubt: Option<String>,
 }
 
-/// How many elements there were of each fate.
+/// The number of elements with each outcome, and the latencies of the stable and the lost ones.
 #[derive(Default)]
 struct Totals {
     attempts: u64,
@@ -55,7 +55,7 @@ struct Totals {
     lost_ms: Vec<u64>,
 }
 
-/// The elements of all sets.
+/// Accumulates the findings and totals of all sets.
 pub(super) struct Audit {
     pub(super) findings: Findings,
     totals: Totals,

@@ -4,10 +4,10 @@ use serde_json::{Value, json};
 
 use crate::verdict::summands::{Points, Summands};
 
-/// Ages above 2 to this power of microseconds (more than nine hours) are one bucket.
+/// The number of buckets for the time since a write. The last holds all times from 2³⁴ microseconds (almost five hours) on.
 const BUCKETS: usize = 36;
 
-/// Reads of one kind.
+/// The staleness measurements of the reads of one kind, such as `eventual`.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Distribution {
     /// The number of versions by which each stale read lags.
@@ -19,8 +19,8 @@ pub(super) struct Distribution {
 }
 
 impl Distribution {
-    /// Adds a read and its lag. `since` is the time since its key's last acknowledged write, and whether the read lacks
-    /// that write.
+    /// Adds a read that is `versions` versions and `time_ns` behind. `since` is the time in nanoseconds since its key's last
+    /// acknowledged write, and whether the read lacks that write.
     pub(super) fn push(&mut self, versions: u64, time_ns: u64, since: Option<(u64, bool)>) {
         self.reads += 1;
         if versions > 0 {

@@ -62,7 +62,7 @@ pub(super) fn all(
 }
 
 impl Column {
-    /// Inserts an acknowledged write.
+    /// Inserts an acknowledged write. `stand` is its position in the sequence of versions, as `of` returns it.
     pub(super) fn push(&mut self, stand: u64, write: OpId) {
         let arrival = self.pushed.push((stand, write));
         let size = self.stands.len();
@@ -74,7 +74,7 @@ impl Column {
         }
     }
 
-    /// The number of inserted writes beyond a position, and the first of them to complete.
+    /// The number of inserted writes with version positions greater than `stand`, and the first of them to complete.
     pub(super) fn beyond(&self, stand: u64) -> (u64, Option<OpId>) {
         let mut at = self.stands.len() - self.stands.partition_point(|&one| one <= stand);
         let (mut count, mut first) = (0_u64, None);
