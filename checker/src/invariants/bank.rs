@@ -360,7 +360,8 @@ struct Audit<'l, 'h> {
 }
 
 impl Audit<'_, '_> {
-    /// Checks one read. An error says why it cannot be checked.
+    /// Checks the accounts and balances of one read, and its total if it is a snapshot, and records any findings. Fails only
+    /// if the result is not an object of balances.
     fn read(&mut self, operation: &Operation<'_>) -> Result<(), String> {
         let Some(balances) = operation.result().and_then(Value::as_object) else {
             return Err(format!(

@@ -327,7 +327,8 @@ fn note_indeterminate(late: usize, unseen: usize, findings: &mut Findings) {
     }
 }
 
-/// Notes the transfers that were acknowledged after the `last` read began.
+/// Records as a stat how many transfers were acknowledged after position `last`, the invocation of the last read, if any
+/// were.
 fn note_unread(transfers: &[Transfer<'_>], last: Option<usize>, findings: &mut Findings) {
     let unread = transfers.iter().filter(|transfer| transfer.ended() > last).count();
     if unread > 0 {
@@ -379,7 +380,8 @@ impl<'h> Searches<'_, 'h> {
     }
 }
 
-/// Removes the faults that could be mere torn snapshots, and returns the history indexes of their reads.
+/// Removes from `swept` the faults that could be mere torn snapshots, and clears its `refuted` read. Returns the history
+/// indexes of the removed faults' reads.
 fn take_torn(problem: &Problem<'_>, swept: &mut Swept<'_>) -> BTreeSet<u64> {
     swept.refuted = None;
     let torn =

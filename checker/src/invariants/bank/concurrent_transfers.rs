@@ -32,7 +32,8 @@ impl TransferIndex {
         Self { by_amount }
     }
 
-    /// The index of the first transfer of this amount that is concurrent with the read.
+    /// The index in `transfers` of the first transfer of this amount that is concurrent with the read. `transfers` must be
+    /// the slice that was indexed.
     pub(super) fn during(
         &self,
         read: &Operation<'_>,

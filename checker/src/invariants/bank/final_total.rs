@@ -10,7 +10,7 @@ use crate::history::Operation;
 /// For how long the last snapshots must agree, in nanoseconds.
 const LASTING: u64 = 1_000_000_000;
 
-/// How the history of a bank ends.
+/// When a bank's total was last correct, and whether it ends permanently wrong.
 #[derive(Debug, Default)]
 pub(super) struct Ending {
     /// The completion of the last snapshot with the correct total. A wrong total before that may be a torn read.
@@ -20,7 +20,7 @@ pub(super) struct Ending {
 }
 
 impl Ending {
-    /// Analyses these reads, which must be sorted by completion.
+    /// Derives the ending from the snapshots among `reads`, which must be sorted by completion.
     pub(super) fn of(ledger: &Ledger<'_>, reads: &[&Operation<'_>]) -> Self {
         let Some(expected) = ledger.books.total else { return Self::default() };
         let totals = reads.iter().filter(|read| is_snapshot(read)).filter_map(|&read| {

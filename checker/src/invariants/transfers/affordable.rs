@@ -2,7 +2,7 @@
 
 use super::problem::Move;
 
-/// Bounds the recursion.
+/// The most required transfers for which a search is attempted. This bounds the depth of the recursion.
 const TRANSFERS_MAX: usize = 2_000;
 /// The limit on search nodes: a base amount, and an additional amount per required transfer.
 const NODES: (usize, usize) = (256, 8);

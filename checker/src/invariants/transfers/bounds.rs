@@ -75,7 +75,7 @@ impl<'h> Bounds<'h> {
     }
 }
 
-/// The accounts that the transfers name.
+/// For each account that the transfers name, its initial bounds and the running sums of its transfers.
 fn accounts<'t>(initial: &Balances, transfers: &'t [Transfer<'_>]) -> BTreeMap<&'t str, Account> {
     let sides = |transfer: &'t Transfer<'_>| {
         let sides = [(&*transfer.from, -transfer.amount), (&*transfer.to, transfer.amount)];

@@ -277,7 +277,9 @@ impl<'a, 'h> Causes<'a, 'h> {
             .map(|other| other.index)
     }
 
-    /// Reports what the sweeps left open as one finding, with the evidence that the bounds give.
+    /// Reports the wrong reads that no fault explains as one finding, which cites the earliest. `wrong` holds the balances that
+    /// are still outside their bounds. `is_reported` says that a fault already has a finding, which then accounts for the first
+    /// read without an order.
     fn report_rest(&self, wrong: &[OutOfBounds<'h>], is_reported: bool, findings: &mut Findings) {
         let by_read: Vec<_> = wrong.chunk_by(is_same_read).collect();
         let lasting: Vec<_> =
@@ -380,7 +382,8 @@ fn suspects(symptom: &Symptom<'_>) -> Vec<Suspect> {
     suspects
 }
 
-/// The balances of a read that are in the `proof`, or else those of these accounts.
+/// The balances of `read` for a finding to quote: the out-of-bounds ones if `proof` is about that read, or else those of
+/// `accounts`.
 fn first_reading(read: &Operation<'_>, accounts: &[&str], proof: &[OutOfBounds<'_>]) -> Reading {
     if proof.first().is_some_and(|wrong| wrong.read.index == read.index) {
         reading(proof)

@@ -11,7 +11,7 @@ use crate::invariants::bank::{Balances, Transfer};
 /// The balance of each of a problem's accounts.
 pub(super) type BalanceVector = Rc<[i128]>;
 
-/// The two accounts of a transfer, and what each gains.
+/// The effect of a transfer: two pairs of an account's index and its gain, which is negative for a debit.
 pub(super) type Sides = [(usize, i128); 2];
 
 /// Which pairs of transfers must follow real-time order.
@@ -36,7 +36,7 @@ pub(super) struct Move {
 }
 
 impl Move {
-    /// Whether it was acknowledged before this position.
+    /// Whether this transfer was acknowledged before this position in the history.
     pub(super) fn is_due(&self, position: usize) -> bool {
         self.doubt.is_none() && self.ret < position
     }
@@ -45,12 +45,13 @@ impl Move {
         self.sides.map(|(account, gain)| (account, -gain))
     }
 
-    /// Whether it overdraws none of these balances.
+    /// Whether applying this transfer to the balances `held` leaves no debited account negative.
     pub(super) fn has_funds(&self, held: &[i128]) -> bool {
         self.sides.iter().all(|&(account, gain)| gain >= 0 || held[account] + gain >= 0)
     }
 
-    /// Whether this acknowledged transfer must precede the other.
+    /// Whether real time orders this transfer before `other`: it completed before `other` was invoked and, under
+    /// `RealTime::PerAccount`, they share an account. The caller must ensure that this transfer was acknowledged.
     pub(super) fn precedes(&self, other: &Self, real_time: RealTime) -> bool {
         let shares_account = || self.sides.iter().any(|own| other.sides.iter().any(|side| side.0 == own.0));
         self.ret < other.call && (real_time == RealTime::Global || shares_account())
@@ -65,7 +66,7 @@ pub(super) struct Read<'h> {
     pub(super) balances: BalanceVector,
 }
 
-/// What must be ordered. Transfers and reads are sorted by invocation.
+/// The input of a search: the transfers and reads to order, each sorted by invocation, and the rules for the order.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Problem<'h> {
     accounts: Vec<String>,

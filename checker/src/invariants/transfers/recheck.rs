@@ -18,7 +18,8 @@ use crate::verdict::Budget;
 /// How many transfers are tried for each assumption.
 const TRIED: usize = 16;
 
-/// A simpler explanation than the sweep's, if there is one. `attempts` has all transfers, failed ones too.
+/// Looks for a simpler explanation than `swept`: lagging reads, one faulty transfer, or both. Returns the result that
+/// replaces `swept`, or `None` to keep it. `attempts` has all transfers, failed ones too.
 pub(super) fn recheck<'h>(
     problem: &Problem<'h>,
     attempts: &[Transfer<'h>],
@@ -60,7 +61,8 @@ fn doubtful_read(swept: &Swept<'_>) -> Option<usize> {
     }
 }
 
-/// Tries to explain all reads by lag alone. Returns a fault for each lagging read.
+/// Tries to explain all reads by lag alone. Returns a fault for each lagging read, or `None` if no such order is found.
+/// `refuted` is as for `faults_of`.
 fn with_lag<'h>(
     problem: &Problem<'h>,
     refuted: Option<usize>,
@@ -100,7 +102,7 @@ fn faults_of<'h>(
     faults
 }
 
-/// A suspect that explains all reads but those that lag.
+/// A suspected faulty transfer under which the history has an order, and the reads that must lag for that.
 struct Fit<'h> {
     suspect: Suspect<'h>,
     lagging: Vec<Fault<'h>>,

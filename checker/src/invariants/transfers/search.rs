@@ -49,7 +49,7 @@ pub(super) enum Order {
     GaveUp(usize),
 }
 
-/// When a search ends early.
+/// The limits at which a search ends early.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Limits {
     /// It needs to order only the reads that complete by this position.
@@ -84,7 +84,8 @@ pub(super) fn search(
     (order, search.states)
 }
 
-/// Whether it finds an order in which all transfers and reads follow real time. `false` proves nothing.
+/// Whether a search with a fraction of `budget` finds an order in which all transfers and reads follow real time, across
+/// accounts too. `false` proves nothing. Deducts the steps taken from `budget`.
 ///
 /// Each step applies a transfer together with all that completed before its invocation. So sorting each step's transfers by
 /// invocation gives a strictly serial order. If the problem needs funds, [`affordable`] orders them.
@@ -252,7 +253,8 @@ impl Search<'_, '_> {
         affordable::finds_order(&before, applied, Vec::new(), &mut self.spent.steps)
     }
 
-    /// Adds the state that results from applying a step's transfers and ordering its read.
+    /// Adds the state that results from applying a step's transfers and ordering its read. `candidates` are indexes into the
+    /// problem's moves, and those from `first_late` on are late transfers.
     fn follow(&mut self, state: &State, step: &Step, candidates: &[usize], first_late: usize) {
         let Problem { reads, moves, .. } = self.problem;
         let (read, mut next) = (&reads[step.read], state.clone());

@@ -47,7 +47,8 @@ struct Subject<'a, 'h> {
     reads: &'a [&'a Operation<'h>],
 }
 
-/// None unless the history passes.
+/// Measures how many of a sample of lost and repeated transfers `check` detects. `None` if the history does not pass, or if
+/// there is nothing to measure.
 pub(super) fn measure(
     check: &Transfers,
     history: &History<'_>,
@@ -104,7 +105,8 @@ impl<'h> Subject<'_, 'h> {
         earlier_reads.saturating_sub(NEAR_READS)..self.reads.len().min(next_read + NEAR_READS)
     }
 
-    /// Checks the mutated transfers against some reads. Only those that complete by `until` need an order.
+    /// Checks the transfers, mutated by `fault`, against the strong reads at the indexes `reads`. All are compared with their
+    /// bounds, but only those that complete by position `until` need an order.
     fn validity(&self, fault: Fault, reads: Range<usize>, until: usize) -> Validity {
         // Unless the reads start with the first one, treat the initial balances as unknown. They then absorb the
         // transfers that were acknowledged earlier.

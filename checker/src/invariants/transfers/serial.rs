@@ -153,14 +153,15 @@ impl Check for SerialOrder {
         Report { usage: Some(usage), ..findings.report() }
     }
 
-    /// Only a level with real time forbids a lost transfer.
+    /// Measures the sensitivity to lost and repeated transfers. `None` for a level without real time, which allows a lost
+    /// one.
     fn sensitivity(&self, history: &History<'_>, plan: &SensitivityPlan<'_>) -> Option<Sensitivity> {
         (self.respects == Respects::RealTime).then(|| self.transfers.sensitivity(history, plan))?
     }
 }
 
 impl SerialOrder {
-    /// The transfers and the snapshots, without those whose total the check `bank` reports.
+    /// Builds the search problem from the transfers and the snapshots, except those that a wrong total accounts for.
     fn problem<'h>(&self, operations: &[Operation<'h>], totals: &WrongTotals) -> Problem<'h> {
         let stated = reads(operations).find(|read| read.is_initial()).and_then(whole);
         let initial = self.transfers.given().cloned().or(stated).unwrap_or_default();
@@ -168,7 +169,7 @@ impl SerialOrder {
     }
 }
 
-/// The transfers and the `wanted` snapshots.
+/// Builds the search problem from the transfers and the `wanted` snapshots.
 fn problem_of<'h>(
     initial: Balances,
     operations: &[Operation<'h>],
@@ -200,7 +201,8 @@ struct Orders<'a, 'h> {
 }
 
 impl Orders<'_, '_> {
-    /// Searches for an order, and reports the snapshots that rule one out.
+    /// Searches for an order. If there is none, adds a finding whose proof is a minimised set of snapshots that rules one
+    /// out.
     fn check(&mut self, problem: &Problem<'_>, respects: Respects) -> Answer {
         // Ordering only the snapshots is much faster than ordering each transfer.
         if respects == Respects::RealTime && finds_strict_order(problem, &mut self.left) {
@@ -238,7 +240,8 @@ impl Orders<'_, '_> {
         funds::check(&problem, self.operations, respects, is_as_reported, &self.left, &mut self.findings);
     }
 
-    /// The snapshots after the total went wrong need an order among themselves, or allowing that total would hide others.
+    /// After a persistent wrong total, searches for an order of the later snapshots among themselves. Marks the check
+    /// undecided if none is found, because allowing the wrong total could then hide other anomalies.
     fn check_after_wrong_total(&mut self, totals: &WrongTotals, respects: Respects) {
         let Some(lasting) = totals.lasting else { return };
         let later = problem_of(Balances::new(), self.operations, |read| read.ret >= lasting.until);
@@ -258,7 +261,8 @@ impl Orders<'_, '_> {
         );
     }
 
-    /// Removes ever smaller runs of snapshots while the rest has no order. Returns whether each one left is necessary.
+    /// Removes ever smaller runs of snapshots from `problem`, as long as the rest still has no order. Returns true if each
+    /// remaining snapshot is necessary, and false if a search gave up.
     fn minimise(&self, problem: &mut Problem<'_>, respects: Respects, budget: &mut Budget) -> bool {
         // Remove snapshots from the end first, because a search without the early snapshots has many more states.
         [Runs::LastOnly, Runs::FromEnd].into_iter().all(|runs| {

@@ -32,7 +32,8 @@ pub(super) enum Answer {
     Unknown,
 }
 
-/// Searches within the budget, and deducts the steps from it. `operations` are those of the problem's history.
+/// Searches for a serial order of the problem that keeps the order `respects`, and deducts the steps from `budget`.
+/// `operations` are those of the problem's history.
 pub(super) fn search(
     problem: &Problem<'_>,
     operations: &[Operation<'_>],
@@ -53,7 +54,7 @@ fn pay_set_up(problem: &Problem<'_>, budget: &mut Budget) -> bool {
     budget.steps > 0
 }
 
-/// Whether an order lets each account afford its transfers.
+/// Whether some serial order overdraws no account.
 pub(super) enum Funds {
     Sufficient,
     /// Every order overdraws an account. This transfer lacked funds in the order that got furthest.
@@ -63,7 +64,8 @@ pub(super) enum Funds {
     Unknown,
 }
 
-/// Searches for an order of a problem that needs funds.
+/// Searches for a serial order that overdraws no account, and deducts the steps from `budget`. The problem must have
+/// `needs_funds` set. Without initial balances and snapshots, the result is `Sufficient`.
 pub(super) fn search_with_funds(
     problem: &Problem<'_>,
     operations: &[Operation<'_>],
@@ -117,7 +119,7 @@ pub(super) fn search_with_lag(
     None
 }
 
-/// How an attempt reached its states.
+/// The parent links of one beam search, from which the order that it found is reconstructed.
 #[derive(Default)]
 struct Trail {
     /// For each depth and each state kept there: the index of its parent at the previous depth, and the job added.
@@ -350,7 +352,8 @@ impl<'p> Search<'p> {
         self.jobs[..self.certain].get(state.done[0].first_missing()).map_or(usize::MAX, |job| job.ret)
     }
 
-    /// Which set of [`State::done`] has a job, and under which number.
+    /// Locates job `at` in [`State::done`]: the index of its set (0 for certain jobs, 1 for the others), and its number in
+    /// that set.
     fn slot(&self, at: usize) -> (usize, usize) {
         at.checked_sub(self.certain).map_or((0, at), |at| (1, at))
     }

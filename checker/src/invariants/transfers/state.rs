@@ -50,7 +50,7 @@ impl State {
         Self { position: Rc::new(Position { balances, ..Position::clone(&self.position) }), ..self.clone() }
     }
 
-    /// The same state after one more transfer.
+    /// The same state with the gains `sides` added to its balances, if those are known.
     pub(super) fn shifted(&self, sides: Sides) -> Self {
         self.holding(self.position.balances.as_ref().map(|held| gained(held, sides)))
     }

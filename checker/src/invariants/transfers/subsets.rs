@@ -7,7 +7,7 @@
 
 use super::problem::{Move, RealTime};
 
-/// Bounds the recursion.
+/// The greatest recursion depth of the subset search.
 const DEPTH_MAX: usize = 2_000;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -101,7 +101,8 @@ impl<'p> Subsets<'p> {
         }
     }
 
-    /// Takes a transfer and all that must precede it. False if one of those is excluded.
+    /// Adds candidate `at` to the chosen set, with all that must precede it in real time. Returns false if one of those is
+    /// excluded. The caller must undo the additions in either case.
     fn choose(&mut self, at: usize) -> bool {
         let mut next = self.chosen.len();
         self.take(at);
@@ -135,8 +136,9 @@ impl<'p> Subsets<'p> {
         Step { read: self.read, applied }
     }
 
-    /// Lists all sets with up to `more` further acknowledged transfers. Indeterminate transfers are skipped: before the
-    /// first read, their effect is indistinguishable from different initial balances.
+    /// Adds to `steps` the chosen set, and each extension of it by up to `more` acknowledged candidates from index `from` on,
+    /// with their predecessors. Indeterminate transfers are skipped: before the first read, their effect is indistinguishable
+    /// from different initial balances.
     fn list(&mut self, from: usize, more: usize) {
         self.steps.push(self.step());
         for at in from..self.acknowledged {

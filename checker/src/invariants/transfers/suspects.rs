@@ -27,7 +27,8 @@ pub(super) struct Suspect<'h> {
 }
 
 impl<'h> Suspect<'h> {
-    /// None if the transfer's outcome rules the assumption out.
+    /// The suspect that `transfer` has the fault `assumption`. `was_read` says that the transfer is indeterminate, and that
+    /// earlier reads showed it. `None` if the transfer's outcome rules the assumption out.
     pub(super) fn new(assumption: Cause, transfer: &Transfer<'h>, was_read: bool) -> Option<Self> {
         let effect = match (assumption, transfer.operation.outcome()) {
             (Cause::LostWrite, Outcome::Ok) => transfer.reversed(),
@@ -47,7 +48,7 @@ impl Transfer<'_> {
     }
 }
 
-/// The evidence of reads that each of these suspects explains.
+/// The evidence from which the cause is named, for wrong reads that any one of these suspects would explain.
 pub(super) fn evidence(suspects: &[Suspect<'_>], persistence: Persistence) -> Evidence {
     let assuming = |assumption| suspects.iter().filter(move |suspect| suspect.assumption == assumption);
     let was_read = assuming(Cause::RepeatedWrite).map(|suspect| suspect.was_read).max();

@@ -322,7 +322,9 @@ impl<'h> Sweep<'_, 'h> {
         all
     }
 
-    /// Finds the cause of the last fault, whose balances never existed. `seeds` are the states that skip its read.
+    /// Tries to explain the last fault, a read of balances that never existed, by a faulty transfer. Returns the states from
+    /// which to resume, which are `seeds` (those that skip the read) if no lasting fault fits, or as the error how the sweep
+    /// ends.
     fn blame(&mut self, read: usize, seeds: Vec<State>) -> Result<Vec<State>, End> {
         if self.lasting.len() == LASTING_MAX {
             return Err(self.stop(read));
@@ -420,7 +422,8 @@ impl<'h> Sweep<'_, 'h> {
         End::Unexplained { read, is_proven }
     }
 
-    /// Ends early. Stale reads that no correct read follows may be losses, so their cause stays open.
+    /// Ends the sweep early at `read`. Trailing unconfirmed faults that no correct read follows may be losses, so they are
+    /// dropped, and the sweep then ends at the first of them instead.
     fn stop(&mut self, read: usize) -> End {
         let right = self.faults.last().map(|last| last.right);
         let open = (self.confirmed..self.faults.len()).find(|&at| Some(self.faults[at].right) == right);

@@ -61,7 +61,8 @@ impl<'h> Symptom<'h> {
         causes(self.evidence()).main
     }
 
-    /// The index of the transfer that its finding cites.
+    /// The history index of the transfer that the finding cites: the one that a stale read missed, or else a suspect of the
+    /// main cause if possible. `None` if there is none.
     pub(super) fn transfer(&self) -> Option<u64> {
         if let Self::OldState { missed, .. } = self {
             return missed.map(|missed| missed.index);
