@@ -39,7 +39,7 @@ pub(crate) struct Cycles {
 }
 
 impl Cycles {
-    /// The number of wrong responses.
+    /// The number of transactions that these cycles are blamed on, and at least 1.
     pub(crate) fn count(&self) -> u64 {
         self.blamed.iter().map(|&(transaction, _)| transaction).collect::<FxHashSet<u32>>().len().max(1)
             as u64
@@ -67,7 +67,7 @@ pub(crate) struct Analysis {
 }
 
 impl Analysis {
-    /// Analyzes a history without what is already in `exclusions`.
+    /// Analyzes a history for violations of `level`, ignoring the reads and writes in `exclusions`.
     pub(crate) fn new(
         level: &'static Level,
         parsed: &ParsedHistory<'_>,
@@ -154,7 +154,7 @@ impl Analyzer<'_> {
         }
     }
 
-    /// Collects the anomalies that need no cycle.
+    /// Marks the levels that the direct anomalies `odd` refute. Excludes the reads of lost updates that the level forbids.
     fn anomalies(&mut self, odd: &[DirectAnomaly]) {
         for direct in odd {
             self.refute(direct.phenomenon(), Within::Nothing);
@@ -273,7 +273,7 @@ impl Analyzer<'_> {
         }
     }
 
-    /// The solver stops at the first contradiction, so it runs again without the culprits until it finds none.
+    /// Repeats the inference without the culprits found so far, until it finds no violation or runs out of rounds.
     fn infer_rest(&mut self, members: &[u32], is_open: &dyn Fn(Strength) -> bool, budget: &Budget) {
         let wanted = self.level.strength();
         let mut found = Vec::new();
@@ -338,7 +338,7 @@ impl Analyzer<'_> {
         }
     }
 
-    /// A read of null may have seen the initial state or a write of null. Only a serial order then proves a level.
+    /// If null was written and read, leaves the levels above read committed undecided, unless a serial order proves them.
     fn null_reads(&mut self, registers: &Registers, happened: &[bool], edges: &Edges, data: u32) {
         let (parsed, wanted) = (self.parsed, self.level);
         let Some(read) =
@@ -360,8 +360,8 @@ impl Analyzer<'_> {
         }
     }
 
-    /// Two transactions that append to one list must not overlap under snapshot isolation. If no read shows what they
-    /// appended, their order is unknown. That matters only if they are in one component.
+    /// Whether two members of a component appended to one list and no read shows either append. Their order is then unknown,
+    /// which matters because snapshot isolation forbids them to overlap.
     fn has_unordered_appends(&self, component: &Component<'_>) -> bool {
         let (Versions::Lists(lists), parsed) = (self.versions, self.parsed) else {
             return false;
@@ -403,7 +403,7 @@ impl Analyzer<'_> {
         }
     }
 
-    /// Whether an order of all transactions is found that the level allows.
+    /// Whether a greedy search finds a serial order of the committed transactions that explains every read under the level.
     fn is_explained(&self, happened: &[bool], edges: &Edges, data: u32) -> bool {
         let (parsed, versions) = (self.parsed, self.versions);
         let is_member = |node: &u32| happened.get(*node as usize).is_none_or(|happened| *happened);
@@ -483,7 +483,7 @@ fn cyclic_components(edges: &Edges, data: u32) -> Vec<(Vec<u32>, Vec<Edge>)> {
     found
 }
 
-/// The levels that no response in this history could have violated, and why.
+/// A message for each level that no response in this history could have violated, with the reason.
 fn untested(parsed: &ParsedHistory<'_>) -> Vec<&'static str> {
     if parsed.reads.is_empty() {
         return vec![NOTHING_TESTED];

@@ -69,7 +69,7 @@ impl<'c> Component<'c> {
     }
 
     /// Finds the worst kinds of cycles: for each phenomenon, the weakest orders that it needs. Where `wanted` forbids a kind,
-    /// its culprits are excluded, and the milder kinds are searched for in the rest. The budget applies to each search.
+    /// its culprits are added to `exclusions`, and the milder kinds are searched for in the rest. `steps` limits each search.
     pub(crate) fn search(&self, wanted: Strength, exclusions: &mut Exclusions, steps: u64) -> Searched {
         let mut searched = Searched::default();
         let graphs: Vec<Graph> = Within::ALL.iter().map(|&within| self.graph(within)).collect();

@@ -18,7 +18,7 @@ use serde_json::Value;
 
 use super::phenomena::{LEVELS, Level, Within};
 
-/// The stats that list levels.
+/// The name of the stat that lists the levels which hold. The next two list the violated and the undecided levels.
 pub(crate) const ALLOWED: &str = "allowed";
 pub(super) const REFUTED: &str = "refuted";
 pub(super) const UNDECIDED: &str = "undecided";

@@ -263,7 +263,8 @@ impl Reporter {
         }
     }
 
-    /// A key without a version order could hide other anomalies. Repeated values are reported by the analysis.
+    /// Marks the check undecided if a key has no version order, because it could hide other anomalies. Does nothing if values
+    /// are repeated, which the analysis reports.
     fn unchecked_keys(&mut self, parsed: &ParsedHistory<'_>, versions: &Versions) {
         let mut keys = (0..parsed.keys.len() as u32).filter(|&key| !versions.is_clear(key));
         if let Some(key) = keys.next().filter(|_| parsed.repeated.is_empty()) {

@@ -54,7 +54,7 @@ pub(crate) struct Label(u32);
 impl Label {
     const KEYS: u32 = 3;
 
-    /// Keys are truncated to 29 bits, which affects only the explanation of an edge.
+    /// Packs a relation and a key into a label. The key is truncated to 29 bits, which affects only the explanation of an edge.
     pub(crate) fn new(relation: Relation, key: u32) -> Self {
         Self(key << Self::KEYS | relation as u32)
     }

@@ -61,7 +61,8 @@ pub(crate) struct Inferred {
     pub(crate) undecided: Vec<Strength>,
 }
 
-/// Decides `wanted` for these committed transactions. Levels for which `is_open` is false are already decided.
+/// Decides `wanted`, and with a small budget the related levels, for the committed transactions `members`. Returns the weakest
+/// levels that fail and those left undecided. Skips the levels for which `is_open` is false.
 pub(crate) fn infer(
     (parsed, versions, excluded): (&ParsedHistory<'_>, &Versions, Excluded<'_>),
     members: &[u32],

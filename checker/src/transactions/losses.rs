@@ -43,7 +43,8 @@ pub(crate) struct Losses {
 }
 
 impl Losses {
-    /// Linear in the size of the responses, but for a binary search per write.
+    /// Finds the writes that disappeared, and the longest lag of a stale read. Skips keys whose reads are ambiguous. Linear in
+    /// the size of the responses, apart from a binary search per write.
     pub(crate) fn new(parsed: &ParsedHistory<'_>, versions: &Versions) -> Self {
         let reads = acknowledged_reads(parsed);
         let writes = removable_writes(parsed);

@@ -30,7 +30,7 @@ use crate::linearizability::modelled::VocabularyError;
 /// The absence of an index.
 pub(crate) const NONE: u32 = u32::MAX;
 
-/// A reported length may exceed twice the number of appends by this much.
+/// An abbreviated list is rejected if its reported length exceeds twice the number of appends by more than this.
 const SPARE: usize = 64;
 
 /// The most re-parses. In each, the conditions of newly committed transactions may prove that others committed.
@@ -81,7 +81,8 @@ impl Read {
         (self.skipped + self.list.1 - self.own) as usize
     }
 
-    /// The dependency on a write that this read missed: the reader precedes it, and so does the reader's write, if any.
+    /// The relation from this read's transaction to a write that the read missed: `Update` if the transaction also wrote the
+    /// key, or else `Anti`.
     pub(crate) fn missed(&self) -> Relation {
         if self.updates { Relation::Update } else { Relation::Anti }
     }
@@ -242,7 +243,8 @@ impl<'h> ParsedHistory<'h> {
         self.reads.iter().find(|read| read.skipped > 0 && read.length() > appended[read.key as usize])
     }
 
-    /// Adds the steps of a transaction. `list` is a scratch buffer.
+    /// Adds the reads and writes of `operation`, the transaction with index `by`. `list` is a scratch buffer. Fails if a step
+    /// is malformed.
     fn transaction(
         &mut self,
         operation: &Operation<'h>,
@@ -326,7 +328,8 @@ impl<'h> ParsedHistory<'h> {
         }
     }
 
-    /// Finds [`Write::after`], and marks the transaction's reads of the key as updates.
+    /// Marks the current transaction's reads of `key`, which start at index `first_read`, as updates. Returns the value for
+    /// [`Write::after`]: the index of the last of the longest such reads, or `NONE`.
     fn read_before(&mut self, key: u32, first_read: usize) -> u32 {
         let (mut found, mut most) = (NONE, 0);
         for (read, at) in self.reads[first_read..].iter_mut().zip(first_read as u32..) {
@@ -342,7 +345,9 @@ impl<'h> ParsedHistory<'h> {
         found
     }
 
-    /// Adds a read of `list`. `None` means malformed: it is abbreviated to fewer elements than the reader had appended.
+    /// Records a read, with the elements `list` if it is of a list. It goes to `odd` if it contradicts its transaction's own
+    /// writes, and is dropped if it adds nothing. The transaction's reads and writes start at `first_read` and `first_write`.
+    /// `None` means malformed: the list is abbreviated to fewer elements than the reader had appended.
     fn read(&mut self, mut read: Read, list: &[Atom], first_read: usize, first_write: usize) -> Option<()> {
         let own = self.writes[first_write..].iter().filter(|write| write.key == read.key);
         let is_odd = match self.objects {

@@ -56,7 +56,8 @@ impl Monitor {
         Self { check, generation, events: Vec::new(), young: 0, past }
     }
 
-    /// Takes the next event, and returns a result whenever a generation is full. No later event can undo its anomalies.
+    /// Takes the next event, and ignores those of the nemesis. When a generation is full, checks the retained events, drops the
+    /// old ones, and returns the result. No later event can undo its anomalies.
     pub fn observe(&mut self, event: Event) -> Option<CheckResult> {
         if event.process == Process::Nemesis {
             return None;
@@ -101,7 +102,7 @@ impl Monitor {
         answer
     }
 
-    /// Selects the events to retain, and returns a summary of the dropped ones.
+    /// For each held event, whether to retain it. Also returns the summary of all transactions dropped so far.
     fn retained(&self, parsed: &ParsedHistory<'_>, versions: &Versions) -> (Vec<bool>, DroppedPrefix) {
         let is_young = |by: u32| parsed.operation(by).ret.is_none_or(|ret| ret >= self.young);
         let mut is_read = vec![false; parsed.keys.len()];

@@ -163,7 +163,8 @@ fn copy(
     events
 }
 
-/// Keeps only the steps on some objects, and clears the conditions in the faulty transaction's invocation.
+/// Keeps only the steps whose key `is_kept` accepts. Clears the expected values of the reads in the event with index `wrong`,
+/// the faulty transaction's invocation.
 fn keep(events: &mut [Event], wrong: u64, is_kept: impl Fn(&Value) -> bool) {
     for event in events {
         let Some(steps) = event.value.as_array_mut() else { continue };

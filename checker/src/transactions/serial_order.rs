@@ -74,7 +74,8 @@ pub(crate) fn explained(parsed: &ParsedHistory<'_>, graph: &Graph, members: &[u3
     }
 }
 
-/// See [`Schedule::deadlines`]. `before` counts the edges that lead to each node.
+/// For each node, the earliest acknowledgement among it and its descendants, or `NONE`. `before` counts the edges that lead to
+/// each node.
 fn deadlines(parsed: &ParsedHistory<'_>, graph: &Graph, members: &[u32], before: &[u32]) -> Vec<u32> {
     let mut left = before.to_vec();
     let mut order: Vec<u32> = (0..graph.nodes() as u32).filter(|&node| before[node as usize] == 0).collect();

@@ -61,7 +61,8 @@ pub(crate) enum Decision {
     Unknown,
 }
 
-/// Writers and readers are numbered by their index in `members`.
+/// Some committed transactions (`members`), their versions, and their reads of those versions. Writers and readers are numbered
+/// by their index in `members`.
 pub(crate) struct Subhistory<'s> {
     pub(crate) parsed: &'s ParsedHistory<'s>,
     /// Sorted indexes into [`ParsedHistory::operations`].

@@ -34,13 +34,15 @@ impl Exclusions {
         (transaction, self.originals.get(key as usize).copied().unwrap_or(key))
     }
 
-    /// Excludes a transaction's reads of a key. Returns whether they were not excluded before.
+    /// Excludes a transaction's reads of a key for levels that include `strength`. Returns true if they were not yet excluded
+    /// at any strength.
     pub(crate) fn add_read(&mut self, strength: Strength, transaction: u32, key: u32) -> bool {
         let strengths = self.reads.entry(self.slot(transaction, key)).or_default();
         std::mem::replace(strengths, *strengths | bit(strength)) == 0
     }
 
-    /// Excludes the position of a transaction's writes to a key.
+    /// Excludes a transaction's writes to a key for levels that include `strength`, so that nothing is inferred from their
+    /// position in the version order.
     pub(crate) fn add_write(&mut self, strength: Strength, transaction: u32, key: u32) {
         *self.writes.entry(self.slot(transaction, key)).or_default() |= bit(strength);
     }

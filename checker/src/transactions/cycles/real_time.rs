@@ -20,14 +20,16 @@ pub(crate) struct Span {
 }
 
 impl Span {
-    /// An unacknowledged transaction has no end, because it may commit at any later time.
+    /// The span of a transaction whose graph node is `node`. An unacknowledged one has no end, because it may commit at any
+    /// later time.
     pub(crate) fn of(operation: &Operation<'_>, node: u32) -> Self {
         let end = operation.ret.filter(|_| operation.outcome() == Outcome::Ok);
         Self { node, call: operation.call as u32, end: end.map(|end| end as u32) }
     }
 }
 
-/// Adds edges from each of these transactions to those invoked after it completed. O(n log n).
+/// Adds paths through joints from each of these transactions to those invoked after it was acknowledged, labelled with
+/// `relation` and `key`. O(n log n).
 pub(crate) fn in_time(edges: &mut Edges, spans: &[Span], relation: Relation, key: u32) {
     // Packs position, node and kind of event into one integer, which sorts by position.
     let moment = |position: u32, node: u32, ends: bool| {

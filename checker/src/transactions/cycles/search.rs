@@ -106,8 +106,9 @@ impl Rule {
     }
 }
 
-/// The shortest cycle of a kind that is found within `steps`. The first nodes are `transactions`, and the rest joints.
-/// Fails if the steps run out before any cycle is found.
+/// A short cycle of this phenomenon: the shortest found within `steps`, trying up to `TRIED` edges once there is one.
+/// `Ok(None)` if there is no cycle. Nodes below `transactions` are transactions, and the rest joints. Fails if the steps run
+/// out before any cycle is found.
 pub(crate) fn shortest(
     graph: &Graph,
     transactions: u32,

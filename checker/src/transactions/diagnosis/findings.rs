@@ -16,8 +16,8 @@ use crate::transactions::losses::Missing;
 use crate::transactions::phenomena::Level;
 use crate::transactions::subhistory::CycleCase;
 
-/// The evidence about a violation in which a read misses some writes. `is_gone` says that one of those writes
-/// disappeared for good.
+/// The evidence about a violation in which a read misses some writes. `is_old_state` says that the read shows a state that once
+/// existed, and `is_gone` that one of those writes disappeared for good.
 fn evidence_of_miss(is_old_state: bool, is_gone: bool) -> Evidence {
     Evidence {
         is_old_state,
@@ -28,7 +28,7 @@ fn evidence_of_miss(is_old_state: bool, is_gone: bool) -> Evidence {
     }
 }
 
-/// The evidence about a list that holds an element twice.
+/// The evidence about a list that holds an element twice. `persists` says that the duplicate is permanent.
 fn evidence_of_duplicate(persists: bool) -> Evidence {
     Evidence {
         is_old_state: false,

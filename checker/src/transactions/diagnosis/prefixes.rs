@@ -16,7 +16,8 @@ const MOST: usize = 64;
 /// All prefixes together may have this many more reads and writes than the history.
 const SPARE: usize = 1_000_000;
 
-/// A write that was read, and then disappeared. All but the first two fields are events.
+/// A write that disappeared after it, or another write of its transaction, was read. `last_seen` and `since` are positions in
+/// the history.
 #[derive(Clone, Copy)]
 struct Vanished {
     write: u32,
@@ -88,7 +89,8 @@ impl<'h> Prefixes<'h> {
     }
 }
 
-/// Those of the lost writes that were read, sorted by key and `since`.
+/// The writes marked in `lost` that were read, sorted by key and `since`. Includes the unread writes of an unacknowledged
+/// transaction if only those reads show that it committed.
 fn vanished(whole: &ParsedHistory<'_>, losses: &Losses, lost: &[bool]) -> Vec<Vanished> {
     let seen = losses.missing.iter().filter(|one| lost[one.write as usize]).filter_map(|one| {
         let read = whole.reads[one.last_seen? as usize];

@@ -138,8 +138,8 @@ impl Prover<'_> {
         }
     }
 
-    /// The proof and the facts of transactions that have a cycle in every version order. The dependencies are those of the
-    /// first case.
+    /// Builds the anomaly `name` and its facts from `cases`, which together give a cycle for every version order. The anomaly's
+    /// dependencies are those of the first case, and the facts list at most `CASES` cases.
     pub(crate) fn cycle(&self, name: &str, cases: &[CycleCase]) -> (Anomaly, Cycle) {
         let mut anomaly = Anomaly::claim(name, &[]);
         let mut cycle = Cycle { transactions: Vec::new(), cases: Vec::new(), case_count: cases.len() };
@@ -196,7 +196,8 @@ impl Prover<'_> {
         })
     }
 
-    /// The assumed pairs of writes to a step's key in which the step's target wrote the later one.
+    /// The pairs of an earlier and a later write that `case` assumes, where the step's target made the later write to the
+    /// step's key.
     fn overwritten(&self, step: Step, case: &CycleCase) -> impl Iterator<Item = (u32, u32)> {
         case.assumptions.iter().copied().filter(move |&(_, later)| {
             let later = self.parsed.writes[later as usize];

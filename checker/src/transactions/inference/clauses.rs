@@ -95,7 +95,8 @@ impl Clauses {
         self.clauses.len() as u32 - 1
     }
 
-    /// Assigns what the learned clauses force now that a literal is true. The error is a clause with only false literals.
+    /// Assigns what the learned clauses force now that `literal` is true. The error is the number of a clause with only false
+    /// literals.
     pub(crate) fn propagate(&mut self, literal: Literal) -> Result<(), u32> {
         let (falsified, mut at) = (literal ^ 1, 0);
         while let Some(&clause) = self.watches[falsified as usize].get(at) {

@@ -67,7 +67,8 @@ impl Dag {
         }
     }
 
-    /// The edges on one side of a node, each with the node at its other end.
+    /// The outgoing edges of a node if `side` is `OUT`, or else the incoming ones. Each is a pair of the edge's index and the
+    /// node at its other end.
     fn adjacent(&self, node: u32, side: usize) -> impl Iterator<Item = (u32, u32)> {
         let mut next = self.heads[node as usize][side];
         std::iter::from_fn(move || {
@@ -142,7 +143,8 @@ impl Dag {
         true
     }
 
-    /// The nodes reachable from `start` without passing the position of `end`, in order. None if `end` is one of them.
+    /// The nodes reachable from `start` without passing the position of `end`, including `start`, in topological order. Follows
+    /// edges forwards if `side` is `OUT`, or else backwards. `None` if `end` is reachable.
     fn between(&mut self, start: u32, end: u32, side: usize) -> Option<Vec<u32>> {
         let [one, other] = [start, end].map(|node| self.position[node as usize]);
         let range = one.min(other)..=one.max(other);
@@ -167,7 +169,8 @@ impl Dag {
         (!is_reached).then_some(nodes)
     }
 
-    /// The edges of the cheapest non-empty path, which must exist. [`Relation::On`] edges cost nothing.
+    /// The edge indexes of the cheapest non-empty path from `from` to `to`, which must exist. `cost` takes an edge's index.
+    /// [`Relation::On`] edges cost nothing.
     pub(crate) fn path(&mut self, from: u32, to: u32, cost: impl Fn(u32) -> u64) -> Vec<u32> {
         let mut reached_by: FxHashMap<u32, u32> = FxHashMap::default();
         let mut queue = BinaryHeap::from([Reverse((0, from, NONE))]);

@@ -108,7 +108,7 @@ impl<'p> Polygraph<'p> {
             .chain(readers.map(move |reader| edge(reader + self.offset, writer, Relation::Anti)))
     }
 
-    /// Halfway between a version's write and its last read, given the position of each node.
+    /// The topological position halfway between a version's write and its last read, given the `position` of each node.
     pub(crate) fn centre(&self, version: u32, position: &[u32]) -> u32 {
         let written = position[self.history.writer(version) as usize];
         let reads = self.readers.of(version).iter().map(|&reader| position[(reader + self.offset) as usize]);

@@ -26,7 +26,8 @@ use crate::transactions::phenomena::Within;
 use crate::transactions::subhistory::{Decision, Subhistory};
 use crate::verdict::Budget;
 
-/// Decides snapshot isolation or serializability.
+/// Decides whether some version order satisfies snapshot isolation (with `has_snapshots`) or else serializability, while also
+/// respecting the order `within`. The result is unknown if the budget runs out.
 pub(crate) fn decide(
     history: &Subhistory<'_>,
     has_snapshots: bool,

@@ -14,7 +14,7 @@ const ROUNDS: usize = 8;
 /// The weight of an interval is this divided by its length, and at least 1.
 const WEIGHT: u32 = 1 << 16;
 
-/// For each member, a position in the history.
+/// For each member of the subhistory, the estimated position in the history at which it took effect.
 pub(crate) fn estimate(history: &Subhistory<'_>) -> Vec<u32> {
     let reads = history.reads.iter().filter(|read| read.version != NONE);
     let pairs: Vec<(usize, usize)> =

@@ -96,7 +96,8 @@ pub(crate) fn missed_appends(
     Ok((cycles, true))
 }
 
-/// Decides causal consistency of registers, or else read atomic.
+/// Decides whether a subhistory of registers satisfies causal consistency (with `is_causal`) or else read atomic. The result is
+/// unknown if the visibility graph has a cycle or the memory budget runs out.
 pub(crate) fn decide(history: &Subhistory<'_>, is_causal: bool, budget: &Budget) -> Decision {
     let Some((mut dag, inferences)) = infer(history, is_causal, budget) else { return Decision::Unknown };
     if let Some(&inference) = inferences.iter().find(|(read, _)| read.version == NONE) {

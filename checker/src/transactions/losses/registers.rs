@@ -140,7 +140,8 @@ impl<'r> Register<'r> {
             && !self.writes.iter().rev().any(is_written_after)
     }
 
-    /// A read that missed an acknowledged write, and may have come after every read that returned it.
+    /// A read that missed `write`, which was acknowledged at the event `acknowledged`, and that may have come after every read
+    /// that returned it.
     fn doubtful_miss(&self, write: u32, acknowledged: u32) -> Option<u32> {
         let last_seen = acknowledged.max(self.sightings.of(write).began);
         [last_seen, acknowledged]
@@ -177,7 +178,7 @@ impl<'r> Register<'r> {
         self.written_by(read) < Some(write_start(self.parsed, write))
     }
 
-    /// Whether a read's value certainly precedes a write.
+    /// Whether a read's value certainly precedes a write: it was written before the write began, or the write replaced it.
     fn is_older(&self, read: u32, write: u32) -> bool {
         self.is_earlier(read, write) || Some(self.read(read).seen) == replaced(self.parsed, self.order, write)
     }
@@ -235,7 +236,8 @@ pub(crate) fn completions(parsed: &ParsedHistory<'_>) -> Vec<(u32, u32, u32)> {
     writes
 }
 
-/// The reads of registers that returned a value although a later write had completed, as a transaction and a key.
+/// The reads of registers that returned a value although a later write had completed before the read began. Each is a pair of
+/// the reader's transaction and the key.
 pub(crate) fn stale_reads(parsed: &ParsedHistory<'_>, registers: &Registers) -> Vec<(u32, u32)> {
     let writes = completions(parsed);
     let mut stale = Vec::new();

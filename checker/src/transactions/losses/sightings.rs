@@ -40,7 +40,7 @@ impl Missing {
     }
 }
 
-/// The reads of a write by other transactions.
+/// A summary of when other transactions' reads returned one write.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Sighting {
     /// The last event at which one of them may have returned it.

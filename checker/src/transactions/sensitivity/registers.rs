@@ -158,7 +158,7 @@ impl<'h> Registers<'h> {
     }
 }
 
-/// Measures a history that passed.
+/// Measures how many of a sample of the mutations `check` detects. The history must have passed the check.
 pub(super) fn measure(
     check: &Isolation,
     operations: &[Operation<'_>],

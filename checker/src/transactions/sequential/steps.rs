@@ -40,7 +40,8 @@ pub(super) struct Steps {
 }
 
 impl Steps {
-    /// The writes of `initial_process` state initial values, and so precede everything.
+    /// Converts the clients' operations on `objects` to steps, in order of invocation. The writes of `initial_process` become
+    /// the initial values instead.
     pub(super) fn new(objects: &[Object<'_>], initial_process: Option<u64>) -> Self {
         let (mut all, mut initial) = (Vec::new(), vec![ABSENT; objects.len()]);
         for (key, object) in objects.iter().enumerate() {

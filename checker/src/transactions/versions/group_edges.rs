@@ -48,7 +48,8 @@ pub(crate) fn join_groups(keys: usize, pairs: &[(u32, u32)], edges: &mut Edges) 
 }
 
 impl GroupEdges {
-    /// Adds that a transaction missed the writes of all other members of a key's group.
+    /// Adds edges with the relation `missed` from transaction `who` to all other members of the group of `key`, whose writes it
+    /// missed.
     pub(crate) fn after(&self, edges: &mut Edges, who: u32, key: u32, missed: Relation) {
         let (start, end) = (self.starts[key as usize] as usize, self.starts[key as usize + 1] as usize);
         let mut miss = |joint: Option<&u32>| {

@@ -189,7 +189,8 @@ impl Lists {
         }
     }
 
-    /// A reader's own appends must follow the other elements that it read, in every read.
+    /// Checks that the reader's own appends in read `at` are not also placed among the other elements that it read. If one is,
+    /// adds a duplicate to `odd` and marks the key as having no version order.
     fn after_the_others(&mut self, parsed: &ParsedHistory<'_>, at: u32, odd: &mut Vec<DirectAnomaly>) {
         let read = &parsed.reads[at as usize];
         let own =
@@ -208,7 +209,8 @@ impl Lists {
         }
     }
 
-    /// A transaction's appends must appear in the order of its steps.
+    /// Adds to `odd` the appends that appear out of their transaction's step order, which leaves their key without a version
+    /// order, and those that their own transaction read before making them.
     fn own_orders(&mut self, parsed: &ParsedHistory<'_>, odd: &mut Vec<DirectAnomaly>) {
         for (write, at) in parsed.writes.iter().zip(0_u32..) {
             let place = self.places[at as usize];
@@ -230,7 +232,7 @@ impl Lists {
         }
     }
 
-    /// The versions of a key: writes, or [`NONE`].
+    /// The version order of a key, as indexes of writes. [`NONE`] marks a position without a known write.
     fn versions(&self, key: u32) -> &[u32] {
         &self.order[self.starts[key as usize] as usize..self.starts[key as usize + 1] as usize]
     }
@@ -250,7 +252,8 @@ impl Lists {
         self.gaps.iter().copied().filter(|&key| self.is_clear(key)).min()
     }
 
-    /// The position of a write among the versions that were read. [`NONE`] follows them all.
+    /// The position of a write in its key's version order, or [`NONE`], which is greater than any position, if no read shows
+    /// it.
     pub(crate) fn place(&self, write: u32) -> u32 {
         self.places[write as usize]
     }

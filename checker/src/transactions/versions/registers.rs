@@ -80,7 +80,8 @@ impl Registers {
         write
     }
 
-    /// A transaction that replaces a value that it read writes the next version. Two that do so are a lost update.
+    /// Records each committed write as the successor of the version that its transaction read. If two writes replace the same
+    /// version, adds a lost update to `odd`.
     fn follow(&mut self, parsed: &ParsedHistory<'_>, odd: &mut Vec<DirectAnomaly>) {
         let mut first = vec![NONE; parsed.keys.len()];
         for (write, at) in parsed.writes.iter().zip(0..) {
