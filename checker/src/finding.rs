@@ -44,23 +44,24 @@ use absence::Absence;
 use details::Details;
 use op::Cites;
 
-/// One cause of a violation.
+/// A violation with its proof and diagnosis. One finding covers all wrong responses that have the same cause.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Finding {
-    /// The check that found it.
+    /// The name of the check that found the violation.
     pub check: String,
-    /// Its name, proof and sentence.
+    /// The anomaly's name, proof and explanation.
     #[serde(flatten)]
     pub anomaly: Anomaly,
     /// The rule that was broken, with the operations and values concerned.
     #[serde(default, deserialize_with = "facts::or_unstated")]
     pub facts: Facts,
-    /// What the API calls show about its cause: the reason for its name, or for one in `also_fits`.
+    /// What the API calls reveal about the cause: the evidence for `type`, or for a name in `also_fits`. Absent if there is none.
     #[serde(default, deserialize_with = "facts::or_unstated", skip_serializing_if = "Facts::is_unstated")]
     pub diagnosis: Facts,
-    /// What reports draw: the wrong response, the writes that could explain it, and what was expected instead.
+    /// Data for the report's diagrams: the wrong response, the writes that could explain it, and the expected result. Absent if
+    /// there is none.
     #[serde(default, deserialize_with = "Details::or_empty", skip_serializing_if = "Details::is_empty")]
     #[cfg_attr(feature = "schema", schemars(with = "serde_json::Map<String, serde_json::Value>"))]
     pub(crate) details: Box<Details>,
@@ -69,26 +70,30 @@ pub struct Finding {
     pub(crate) absence: Option<Absence>,
     /// The number of wrong responses that this cause explains.
     pub count: u64,
-    /// Other causes that would explain the same responses. `--allow` and `--expect` do not match them.
+    /// The names of other anomalies that would explain the same responses. `--allow` and `--expect` do not match them. Absent if
+    /// there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub also_fits: Vec<String>,
-    /// More general names that are true of it too, the latest first. `--allow` and `--expect` match them.
+    /// More general anomaly names that also apply, the most specific first. `--allow` and `--expect` match them. Absent if there
+    /// are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub general_names: Vec<String>,
-    /// Whether a limit ended the search for its cause. It then has a general name, and may be any case of that.
+    /// True if a limit ended the search for the cause, and otherwise absent. `type` is then a general name, and a more specific
+    /// one may apply.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub undiagnosed: bool,
-    /// The operation at fault, such as the write that was lost. Findings with the same name, key and cause are one.
+    /// The operation at fault, such as the write that was lost. Absent if none was identified. Findings with the same name, key
+    /// and cause are merged.
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<Op>,
-    /// The API calls in its proof, unless its sentence names them.
+    /// The API calls that the operations of the proof made. Absent if they are unknown, or if the diagnosis already names them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub api_calls: Vec<String>,
-    /// What the independent verifier said.
+    /// The result of checking the proof with an independent verifier.
     #[serde(default)]
     pub verification: Verification,
-    /// How it compares with the run's baseline, if that has one.
+    /// How the finding compares with the baseline. Absent if no baseline applies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub baseline: Option<BaselineStatus>,
 }
@@ -99,13 +104,13 @@ pub struct Finding {
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum BaselineStatus {
-    /// The baseline rules it out.
+    /// The finding is a regression from the baseline.
     New,
-    /// It is new, and the run is an update of the baseline.
+    /// The finding is new, and `--baseline-update` accepts it.
     Accepted,
-    /// Its cases are random, or the baseline lacks a result to compare them with.
+    /// The finding cannot be compared: its cases are random, or the baseline has no result for them.
     Unrecorded,
-    /// The baseline records it.
+    /// The baseline already records the finding.
     Known,
 }
 
@@ -128,17 +133,17 @@ impl BaselineStatus {
 #[serde(tag = "result", rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Verification {
-    /// No verifier looked at it. The violation stands.
+    /// No verifier checked the proof. The finding still counts as a violation.
     #[default]
     NotRun,
-    /// The proof holds.
+    /// The verifier confirmed the proof.
     Confirmed,
-    /// The verifier could not decide. The violation stands.
+    /// The verifier could not decide. The finding still counts as a violation.
     Undecided {
-        /// Why.
+        /// Why the verifier could not decide.
         reason: String,
     },
-    /// The proof shows nothing: a bug in growler, and no violation.
+    /// The verifier rejected the proof. This is a bug in growler, and does not count as a violation.
     Refuted,
 }
 
@@ -223,7 +228,8 @@ impl Finding {
         &self.anomaly.kind
     }
 
-    /// The names by which `--allow` and `--expect` match it, without their parents: its own first.
+    /// The names by which `--allow` and `--expect` match the finding: its own, and then `general_names`. The parents of those
+    /// anomalies are not included.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         std::iter::once(self.name()).chain(self.general_names.iter().map(String::as_str))
     }

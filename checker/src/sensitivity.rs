@@ -76,7 +76,7 @@ pub fn shows_as(kind: &str) -> &str {
 /// The minimum number of faults tried per kind, if the history has that many sites.
 pub const LEAST: u64 = 20;
 
-/// What to measure, and how much work that may be.
+/// The settings and work limits of a sensitivity measurement.
 #[derive(Debug, Clone, Copy)]
 pub struct SensitivityPlan<'s> {
     /// The seed of all random choices.
@@ -102,26 +102,27 @@ impl SensitivityPlan<'_> {
 /// The z-score of a two-sided 95 % confidence interval.
 const Z: f64 = 1.959_964;
 
-/// What was measured with one check: a tally for each kind of fault that the history has a place for.
+/// The sensitivity of one check: how many mutations of the history it detected, by kind of mutation. A mutation is one simulated
+/// defect, such as a lost write. A kind is absent if the history has no place to apply it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(transparent)]
 pub struct Sensitivity {
-    /// Tallies by the name of the kind.
+    /// The counts for each kind of mutation, by its name.
     pub kinds: BTreeMap<String, Tally>,
 }
 
-/// What became of the faults of one kind.
+/// How many mutations of one kind were tried, and how many of them the check detected.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Tally {
-    /// Where in the history such a fault could have been.
+    /// The number of places in the history where such a mutation could be applied.
     pub places: u64,
-    /// Faults that were tried, each alone in a copy of the history.
+    /// The number of mutations that were tried, each in its own copy of the history.
     pub injected: u64,
-    /// Those that the check refuted.
+    /// The number of tried mutations that the check detected.
     pub refuted: u64,
-    /// The rest by its reason: names of [`reasons`].
+    /// The number of undetected mutations, by reason, such as `no-later-read` or `concurrent`.
     pub rest: BTreeMap<String, u64>,
 }
 
@@ -244,7 +245,7 @@ pub fn reasons() -> [&'static Reason; 7] {
     ]
 }
 
-/// The reason of this name.
+/// Looks up a reason by its name in `results.json`.
 #[must_use]
 pub fn reason(name: &str) -> Option<&'static Reason> {
     reasons().into_iter().find(|reason| reason.name == name)

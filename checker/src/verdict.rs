@@ -66,24 +66,26 @@ impl<'de> Deserialize<'de> for Validity {
     }
 }
 
-/// The answer of one check.
+/// The result of one check.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct CheckResult {
-    /// The answer.
+    /// Whether the history satisfies the guarantee that the check tests.
     pub valid: Validity,
-    /// The proofs, where it is invalid. Ordered, and the same for the same history.
+    /// The violations that the check found, in a deterministic order. If there are many, only some are listed, and `stats` has
+    /// the totals.
     pub anomalies: Vec<Anomaly>,
-    /// What it could not decide, and why: which window, which budget. Not empty where it is unknown; where it is
-    /// invalid, this is what could not be judged beside the proofs.
+    /// What the check could not decide, and why, such as an exhausted budget. Always present if `valid` is `"unknown"`, and
+    /// possible beside violations too. Absent if everything was decided.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unknown: Vec<String>,
-    /// Counts that help to judge the answer (keys, operations, steps). Never timings.
+    /// Statistics by name, such as the numbers of keys, operations and search steps, and the check's notes. It holds no timings.
     pub stats: BTreeMap<String, Value>,
-    /// Whether each sort of observation by itself refutes the history. Only checks of single items tell them apart.
+    /// The result for each kind of observation: reads, conditions and old images. Absent unless the check tests single registers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub facets: Option<Facets>,
-    /// How far an order gets of each object that is refuted. Only checks of linearizability look for orders.
+    /// For each object that is not linearizable, how much of its history can be linearized. Absent if there is no such object,
+    /// and for other checks than linearizability.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub reach: Vec<Reach>,
 }

@@ -8,35 +8,36 @@ use serde_json::Value;
 
 use crate::history::Key;
 
-/// One proof that a promise was broken.
+/// One violation of a guarantee, with the operations that prove it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Anomaly {
-    /// Its name in `growler list anomalies`.
+    /// The anomaly's name, as in `growler list anomalies`.
     #[serde(rename = "type")]
     pub kind: String,
-    /// The key concerned, for per-key promises.
+    /// The key on which the violation occurred. Absent if the guarantee spans keys, or the history has no keys.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<Key>,
-    /// The certificate (`docs/reference/interface.md#certificates`): indexes of invocations.
+    /// The operations that prove the violation, each as the `index` of its invocation. For linearizability, they are a minimal
+    /// counterexample (`docs/reference/interface.md#certificates`).
     pub ops: Vec<u64>,
-    /// Further operations that help a person to see it.
+    /// Other operations that help to explain the violation but are not part of the proof, each as the `index` of its invocation.
     #[serde(default)]
     pub context: Vec<u64>,
-    /// One plain sentence in terms of clients, times and values.
+    /// A description of the violation in terms of clients, times and values.
     pub explanation: String,
-    /// Where the certificate closes a circle of before and after: the circle.
+    /// The edges of a cycle in the order of a register's values. Absent if the proof is not such a cycle.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cycle: Vec<Precedence>,
-    /// Where transactions came before each other in a circle: its steps.
+    /// The edges of a dependency cycle between transactions. Absent if the proof is not such a cycle.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub dependencies: Vec<Dependency>,
-    /// Whether each operation of the certificate was shown to be necessary. False only where the budget ended first:
-    /// then they prove the violation, and some of them may not be needed for it.
+    /// False if the budget ran out before each operation in `ops` was shown to be necessary. They still prove the violation.
+    /// Absent means true.
     #[serde(default = "yes", skip_serializing_if = "Clone::clone")]
     pub irreducible: bool,
-    /// What was set aside of the object's history after this was found. Findings of the object that come later are
-    /// of the history without it.
+    /// The observations that were excluded from the object's history after this anomaly was found. Later anomalies of the object
+    /// refer to the history without them. Absent if none was excluded.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub dropped: Vec<Dropped>,
 }
@@ -63,111 +64,113 @@ impl Anomaly {
     }
 }
 
-/// One value was in force before another, since an operation that wrote or saw the first had ended before one
-/// that wrote or saw the second began. Values that conditional writes chain together count as one.
+/// An edge in a cycle of values: a register held `before` earlier than `after`, because an operation that wrote or observed
+/// `before` completed before one that wrote or observed `after` was invoked. Values that are linked by a chain of conditional
+/// writes count as one node of the cycle.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Precedence {
-    /// The value that came before.
+    /// The earlier value.
     pub before: Value,
-    /// The value that came after.
+    /// The later value.
     pub after: Value,
-    /// The `index` of the operation that had ended.
+    /// The invocation `index` of the operation that wrote or observed `before`.
     pub ended: u64,
-    /// The `index` of the operation that began after that.
+    /// The invocation `index` of the operation that wrote or observed `after`. It was invoked after `ended` completed.
     pub began: u64,
 }
 
-/// One transaction came before another, and what shows it.
+/// An edge in a dependency cycle: the transaction `before` must be ordered before the transaction `after`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Dependency {
-    /// The `index` of the one that came before.
+    /// The invocation `index` of the transaction that must come first.
     pub before: u64,
-    /// The `index` of the one that came after.
+    /// The invocation `index` of the transaction that must come second.
     pub after: u64,
-    /// Why.
+    /// The kind of dependency.
     pub kind: DependencyKind,
-    /// The key that it is about, as in the steps of the transactions.
+    /// The key that causes the dependency, as the transactions name it. Absent for `session` and `real-time`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<Value>,
-    /// What was written there: by each of the two (`ww`), by the first (`wr`), or by the second (`rw`).
+    /// The values written to `key`: by `before` and then by `after` (`ww`), by `before` (`wr`), or by `after` (`rw`, `update`).
+    /// Absent for other kinds.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub values: Vec<Value>,
-    /// The `index` of a transaction that read both values, or only the first (`ww`).
+    /// For `ww`, the invocation `index` of a transaction whose read shows the order of the two values: it saw both, or only the
+    /// first. Absent for other kinds, and if `after` itself read the value that it replaced.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub witness: Option<u64>,
-    /// The same in words.
+    /// A description of the dependency.
     pub because: String,
 }
 
-/// Why one transaction came before another.
+/// Why the first transaction of a dependency (`before`) must be ordered before the second (`after`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub enum DependencyKind {
-    /// What the second wrote came after what the first wrote.
+    /// Write dependency: the second transaction's write to the key follows the first's.
     #[serde(rename = "ww")]
     Write,
-    /// The second read what the first wrote.
+    /// Read dependency: the second transaction read a value that the first wrote.
     #[serde(rename = "wr")]
     Read,
-    /// The first did not see what the second wrote.
+    /// Anti-dependency: the first transaction read the key, and did not see the second's write.
     #[serde(rename = "rw")]
     Anti,
-    /// The first did not see what the second wrote, and wrote there itself: whoever may not write over what it has not seen
-    /// wrote first.
+    /// Like `rw`, but the first transaction also wrote the key. If lost updates are forbidden, its write must be the earlier one.
     #[serde(rename = "update")]
     Update,
-    /// One client issued both, one after the other.
+    /// One client ran both transactions, and the first completed before the second was invoked.
     #[serde(rename = "session")]
     Session,
-    /// The first had ended before the second began, and both concern the key.
+    /// Both transactions access the key, and the first completed before the second was invoked.
     #[serde(rename = "item")]
     Item,
-    /// The first had ended before the second began.
+    /// The first transaction completed before the second was invoked.
     #[serde(rename = "real-time")]
     RealTime,
 }
 
-/// A sort of observation.
+/// A kind of observation: one part of what a response reveals.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Facet {
-    /// What a read returned. In models other than registers: any answer.
+    /// The value that a read returned. In models other than registers, any response.
     Reads,
-    /// That a condition held, or was refused.
+    /// Whether the condition of a write was true or false.
     Conditions,
-    /// What a write replaced, or a refused condition met.
+    /// The old image: the value that a write replaced, or that a failed conditional write found.
     Images,
-    /// That a write happened, or certainly did not.
+    /// Whether a write was applied or definitely failed.
     Acknowledgements,
 }
 
-/// An observation that was set aside. What is left of its operation:
+/// An observation that was excluded from the history, so that the check could continue after an anomaly. For a register, the
+/// operation is then treated as follows:
 ///
-/// | facet | operation | what is left |
+/// | facet | operation | treated as |
 /// |---|---|---|
-/// | `reads` | a read | nothing |
-/// | `conditions` | an applied conditional write | an unconditional write, with its image |
-/// | `conditions` | a refused conditional write | its image, as if it had been read; nothing where it has none |
-/// | `images` | any | the same without `observed` |
-/// | `acknowledgements` | a write, also one that failed | the same as if it had never been answered |
+/// | `reads` | a read | removed |
+/// | `conditions` | an applied conditional write | an unconditional write, with its old image |
+/// | `conditions` | a failed conditional write | a read of its old image; removed if it has none |
+/// | `images` | any | the same operation without `observed` |
+/// | `acknowledgements` | a write, even a failed one | an indeterminate write |
 ///
-/// In models other than registers, what is left is always what weakening leaves
-/// (`docs/reference/interface.md#certificates`), but where an answer says something of several things: then only what it
-/// says of those that it is wrong `about` goes.
+/// In other models, the operation's response is ignored and its effect becomes optional
+/// (`docs/reference/interface.md#certificates`). If `about` is present, only those parts of the response are ignored.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Dropped {
-    /// The `index` of the invocation. None: all that are left of this facet, where there were too many findings of
-    /// it to be told one by one.
+    /// The invocation `index` of the operation. Absent if all remaining observations of this kind were excluded, because there
+    /// were too many violations to report individually.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub op: Option<u64>,
-    /// What of it.
+    /// The kind of observation that was excluded.
     pub facet: Facet,
-    /// Of an answer that says something of several things, the elements of a set or the registers of a transaction, those
-    /// that are set aside. None: all.
+    /// The elements of a set, or the registers of a transaction, that were excluded from the response. Absent if the whole
+    /// observation was excluded.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub about: Vec<Value>,
 }

@@ -4,14 +4,14 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// A remark beside a verdict. Code decides by its kind, never by its text.
+/// Information that accompanies a verdict and is not a violation. Programs should match on `kind`, not on `text`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Note {
-    /// What it is about.
+    /// The kind of note.
     pub kind: NoteKind,
-    /// The remark, without the label of its kind.
+    /// The note's text, without the prefix that its kind adds in reports, such as `not tested: `.
     pub text: String,
 }
 
@@ -21,9 +21,9 @@ pub struct Note {
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum NoteKind {
-    /// Something that a valid check could not see.
+    /// A kind of defect that a check could not have detected, although it passed.
     BlindSpot,
-    /// Something that the run left out.
+    /// Something that the run did not test.
     NotTested,
     /// Violations that no verifier confirmed.
     NotConfirmed,
@@ -33,11 +33,11 @@ pub enum NoteKind {
     LeftBehind,
     /// The workload `api` ran only some cases of its sweep.
     PartialSweep,
-    /// Some of the races that the workload provokes did not take place.
+    /// Some of the races that the workload tries to provoke did not occur.
     MissingRaces,
     /// A fault or a state that the run did not reach.
     NotReached,
-    /// How the run worked, which changes neither what to do nor what to trust.
+    /// A detail of how the run worked. It needs no action, and does not limit the verdict.
     Detail,
     /// Anything else.
     #[serde(other)]

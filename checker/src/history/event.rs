@@ -110,18 +110,18 @@ impl<'de> Deserialize<'de> for Process {
     }
 }
 
-/// What an event says about its operation.
+/// Whether an event is an invocation or a completion, and the outcome of a completion.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum EventType {
-    /// The operation begins: the line takes its place before the first byte is sent.
+    /// The operation begins. The event is recorded before the first byte of the request is sent.
     Invoke,
-    /// It happened, and the answer is in `value`.
+    /// The operation succeeded, and its result is in `value`.
     Ok,
-    /// It certainly did not happen.
+    /// The operation definitely did not take effect.
     Fail,
-    /// It may or may not have happened, now or later.
+    /// The operation is indeterminate: it may have taken effect, or may do so later.
     Info,
 }
 
@@ -149,7 +149,7 @@ pub struct Event {
     pub kind: EventType,
     /// Set for eventually consistent reads.
     pub consistency: Option<Consistency>,
-    /// The function.
+    /// The operation's function, such as `read`, `write` or `cas`.
     pub f: Name,
     /// The key, for per-key workloads.
     pub key: Option<Key>,
@@ -161,7 +161,7 @@ pub struct Event {
     pub observed: Option<Box<Value>>,
     /// Nanoseconds since the run began, for durations and display only: real time is the order of events.
     pub time: u64,
-    /// The session: survives `info`. Without it the process is the session.
+    /// The client's session, which continues after an `info` completion, unlike `process`. If `None`, the process is the session.
     pub client: Option<Number>,
     /// Why a completion is not `ok`.
     pub error: Option<Reason>,
@@ -187,7 +187,7 @@ pub struct Extra {
     pub timestamp: Option<Timestamp>,
     /// The idempotency token.
     pub token: Option<String>,
-    /// Which attempt with this token it was.
+    /// The number of this attempt among those with the same `token`.
     pub attempt: Option<u64>,
     /// The causal context: on a completion what the store returned, on an invocation what the operation was
     /// sent with.

@@ -6,28 +6,28 @@ use serde::{Deserialize, Serialize};
 
 use super::Validity;
 
-/// For each sort of observation: can these alone be explained, with all others set aside?
+/// The result for each kind of observation, when it is checked with the other kinds ignored.
 ///
-/// Where each alone can and all together cannot, two sorts are judged together, and an answer that is refuted belongs
-/// to both; or, where only one of them is refuted by itself on other keys, to that one.
+/// If on some key each kind is valid alone but their combination is not, both kinds of each invalid pair count as invalid, or all
+/// three if no pair is invalid. If other keys implicate just one of those kinds, only that one counts as invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Facets {
-    /// What was read.
+    /// The result for the values that reads returned.
     pub reads: Share,
-    /// How conditions came out.
+    /// The result for the outcomes of conditions.
     pub conditions: Share,
-    /// What writes replaced, and refused conditions met.
+    /// The result for old images: the values that writes replaced, or that failed conditional writes found.
     pub images: Share,
 }
 
-/// The answer for one sort of observation, over all keys.
+/// The result for one kind of observation, over all keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Share {
-    /// Whether these observations alone can be explained.
+    /// Whether the observations of this kind are valid on every key.
     pub valid: Validity,
-    /// On how many keys they cannot, or nobody knows.
+    /// The number of keys on which they are invalid or undecided.
     pub keys: u64,
 }
 

@@ -8,16 +8,16 @@ use serde::{Deserialize, Serialize};
 /// the write whose old image is requested.
 pub const TRIES: usize = 3;
 
-/// What a run found out about an optional feature.
+/// Whether the server supports an optional feature.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum FeatureStatus {
-    /// The server has it.
+    /// The server supports the feature.
     Supported,
-    /// The server rejects or ignores it.
+    /// The server rejects or ignores the feature.
     Missing,
-    /// Its requests failed for another reason, such as a timeout.
+    /// The run could not decide, for example because the requests for the feature timed out.
     Undecided,
 }
 

@@ -8,24 +8,25 @@ use serde::{Deserialize, Serialize};
 
 use crate::history::Key;
 
-/// How far an order of the operations of one object gets.
+/// How much of one object's invalid history can be linearized.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Reach {
-    /// Whose operations they are; none where events carry no key.
+    /// The object's key. Absent if the history has no keys.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<Key>,
-    /// How many of them say something.
+    /// The number of the object's operations that constrain the order. A failed read, for example, does not.
     pub operations: u64,
-    /// So many of them, those that ended first, can be put in an order. None where that is not known.
+    /// How many of those operations, counted in order of completion, are known to be linearizable. Absent if that is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ordered: Option<u64>,
-    /// No order goes past the end of this one: the `index` of its invocation.
+    /// The invocation `index` of the operation that ends the earliest counterexample. No linearization extends past its
+    /// completion.
     pub ends_at: u64,
 }
 
 impl Reach {
-    /// A clause that describes this, to end a sentence about the object.
+    /// Describes the reach as a clause, such as `no order of its 40 operations extends past event 17`.
     #[must_use]
     pub fn words(&self) -> String {
         let Self { operations, ordered, ends_at, .. } = self;

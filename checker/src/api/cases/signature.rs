@@ -11,11 +11,11 @@ use crate::api::mismatch::is_warning_name;
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct StepResult {
-    /// The anomaly or warning.
+    /// The name of the anomaly or warning.
     pub name: String,
-    /// The wrong result, without what differs between runs.
+    /// A description of the wrong result, without the details that vary between runs.
     pub result: String,
-    /// The step, from 1.
+    /// The step's number in the case, from 1.
     pub step: usize,
 }
 
@@ -26,10 +26,11 @@ pub struct FailureSignature {
     /// The first violation, or else the first warning.
     #[serde(flatten)]
     pub primary: StepResult,
-    /// The other steps with a warning. An attempt ends at a violation.
+    /// The other wrong steps. They are all warnings, because a case stops at its first violation. Absent if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub other_steps: Vec<StepResult>,
-    /// The steps before a violation that had no result, such as a write that timed out.
+    /// The numbers of the steps before the violation that had no result, such as a write that timed out. Absent if there are
+    /// none.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub steps_without_result: BTreeSet<usize>,
 }
@@ -38,16 +39,16 @@ pub struct FailureSignature {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct FailureRecord {
-    /// Its wrong steps.
+    /// The case's wrong steps.
     #[serde(flatten)]
     pub signature: FailureSignature,
-    /// Whether it was only a warning. For an index or a stream, that means that it did not catch up.
+    /// True if the failure is only a warning, and otherwise absent. For an index or a stream, it means that it did not catch up.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub warning: bool,
-    /// The right result of that step. It is only for the reader.
+    /// The correct result of the step `step`, if recorded. It is for information, and is not compared.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expected: Option<String>,
-    /// The maintainer's own text, such as a link to an issue. An update keeps it while the case fails.
+    /// Text that a user added, such as a link to an issue. `--baseline-update` keeps it while the case fails.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
 }
@@ -69,21 +70,24 @@ impl FailureSignature {
         (!is_warning_name(&self.primary.name)).then_some(self.primary.step)
     }
 
+    /// All wrong steps, the primary one first.
     pub fn steps(&self) -> impl Iterator<Item = &StepResult> {
         iter::once(&self.primary).chain(&self.other_steps)
     }
 
+    /// Whether one of the wrong steps has the same number, name and result as `step`.
     #[must_use]
     pub fn contains(&self, step: &StepResult) -> bool {
         self.steps().any(|own| own == step)
     }
 
+    /// The wrong steps that `other` does not have with the same number, name and result.
     #[must_use]
     pub fn steps_not_in(&self, other: &Self) -> Vec<&StepResult> {
         self.steps().filter(|step| !other.contains(step)).collect()
     }
 
-    /// The steps that lack a result in this failure, and have one in the `other`.
+    /// The numbers of the steps that have no result in this failure, but have one in `other`.
     pub fn results_only_in<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a usize> {
         self.steps_without_result.difference(&other.steps_without_result).filter(|step| other.reaches(**step))
     }
