@@ -19,10 +19,10 @@ mod wording;
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Audit {
-    /// How each run differs from the baseline.
+    /// How each run differs from the baseline. Absent without a baseline.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub changes: Vec<Changes>,
-    /// The command that reruns one failing or undecided case of `api`: a new one, if there is any.
+    /// The command that reruns one failing or undecided case of `api`, preferably a new failure. Absent if there is no such case.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rerun: Option<String>,
     /// The verdict and the guarantees.
@@ -31,46 +31,49 @@ pub struct Audit {
     /// All anomalies, grouped by cause: those with something new first, then the most severe.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub causes: Vec<CauseGroup>,
-    /// The notes and warnings of each workload's run.
+    /// The notes and warnings of each run, by workload.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub notes: BTreeMap<String, Vec<String>>,
-    /// Those of the notes that say what a run left out.
+    /// The entries of `notes` that say what a run did not test, by workload.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub not_tested: BTreeMap<String, Vec<String>>,
-    /// Those of the notes that say what a run could not remove.
+    /// The entries of `notes` that name tables or items that a run could not remove, by workload.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub left_behind: BTreeMap<String, Vec<String>>,
     /// Why the verdict is not `pass`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub reasons: Vec<String>,
-    /// The guarantees that were left out, by workload. They are not among `promises`.
+    /// The guarantees that were not tested, each as its workload's name. They are not in `promises`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub skipped: Vec<String>,
-    /// Those of `skipped` that are optional and that no option excluded, each with the reason.
+    /// The reason for each entry of `skipped` that is an optional guarantee, and that no option excluded.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub left_out: BTreeMap<String, String>,
-    /// Those of `skipped` whose runs `--fail-fast` ended, or kept from starting.
+    /// The entries of `skipped` whose runs `--fail-fast` stopped or prevented.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub not_reached: Vec<String>,
     /// What the faults of each workload's run caused, such as failovers and restarts, as a sentence.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub provoked: BTreeMap<String, String>,
-    /// The guarantees that `--expect-file` lacks, by workload. They are reported, and do not fail the audit.
+    /// The guarantees that `--expect-file` does not list, each as its workload's name. They are reported, but do not fail the
+    /// audit.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unlisted: Vec<String>,
-    /// The number of checked requests of the workload `api` that used each feature of the API.
+    /// For each feature of the API, the number of checked requests of the workload `api` that used it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub features: BTreeMap<String, u64>,
-    /// The numbers of its cases: `sweep` in all, `run`, `failed`, `undecided`, `skipped` and `unsupported` of those, and `random`.
+    /// Counts of the cases of `api`. `sweep` is the number of fixed cases; `run`, `failed`, `undecided`, `skipped` and
+    /// `unsupported` count among those; `random` is the number of random cases.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub cases: BTreeMap<String, u64>,
-    /// The operations and the features of tables that the server does not offer to `api`.
+    /// The operations and table features that the workload `api` found the server to lack.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing_features: Vec<String>,
-    /// Each run's share of the time and the caps, and the deadlines of its waits, as sentences.
+    /// Sentences that state each run's part of the audit's time and caps, and the deadlines of its waits.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub limits: Vec<String>,
-    /// The results of each workload, as the baseline for `--expect-file`. Earlier releases wrote none.
+    /// The results of each workload, so that this file can serve as a baseline or `--expect-file`. Absent in files of earlier
+    /// releases.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub baseline: Option<BTreeMap<String, Record>>,
 }
@@ -104,13 +107,13 @@ impl From<AuditFile> for Audit {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct AuditFile {
-    /// The overall verdict. Features that are not offered count only if they are required or were kept before.
+    /// The overall verdict. A feature that is not offered counts only if it is required, or its guarantee was `kept` before.
     pub verdict: Verdict,
     /// What was tested: endpoints, a cluster, or the bundled store.
     pub target: String,
-    /// When it began: UTC, RFC 3339.
+    /// When the audit began: UTC, RFC 3339.
     pub started: String,
-    /// Arguments of `growler` that repeat it.
+    /// The arguments of `growler` that repeat the audit.
     pub command: Vec<String>,
     /// The guarantees, in the order of the report.
     pub promises: Vec<Asked>,
@@ -131,31 +134,33 @@ impl AuditFile {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Asked {
-    /// What is guaranteed.
+    /// The statement of the guarantee.
     pub promise: String,
-    /// Where AWS documents it.
+    /// Where AWS documents the guarantee.
     pub source: String,
-    /// The workload that tests it.
+    /// The workload that tests the guarantee. Its name also identifies the guarantee.
     pub workload: String,
-    /// The result.
+    /// The result for the guarantee.
     pub answer: Answer,
-    /// The anomalies that contradict it, from any workload, with their counts.
+    /// The number of anomalies that violate the guarantee, by name, from any workload. Absent if there are none.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub anomalies: BTreeMap<String, u64>,
-    /// Whether the baseline or `--expect-file` covers everything that breaks it or leaves it undecided.
+    /// True if the baseline or `--expect-file` covers every anomaly that violates the guarantee or leaves it undecided, and
+    /// otherwise absent.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub known: bool,
-    /// Why it is not kept.
+    /// Why the result is not `kept`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub reasons: Vec<String>,
-    /// Successful operations of its workload's run.
+    /// The number of successful operations in the workload's run.
     pub operations: u64,
-    /// Acknowledged writes that overlapped another write to their key.
+    /// The number of acknowledged writes that overlapped another write to their key.
     pub races: u64,
-    /// The fraction of mutations of the history that the checks detected, for the kind detected least.
+    /// The fraction, from 0 to 1, of mutations of the history that the checks detected, for the kind detected least. Absent if it
+    /// was not measured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sensitivity: Option<f64>,
-    /// The report of its workload's run, relative to the audit's directory.
+    /// The path of the run's HTML report, relative to the audit's directory. Absent if there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub report: Option<String>,
 }
@@ -165,9 +170,9 @@ pub struct Asked {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Answer {
-    /// Its workload passed, and no anomaly contradicts it.
+    /// The workload passed, and no anomaly violates the guarantee.
     Kept,
-    /// An anomaly contradicts it.
+    /// An anomaly violates the guarantee.
     Broken,
     /// The server states that it lacks the feature.
     NotOffered,
@@ -184,11 +189,11 @@ pub struct CauseGroup {
     pub cause: String,
     /// What is wrong, in a line.
     pub summary: String,
-    /// The guarantees that it breaks, by workload. May be empty.
+    /// The guarantees that this cause violates, each as its workload's name. May be empty.
     pub breaks: Vec<String>,
-    /// The guarantees that it leaves undecided, by workload.
+    /// The guarantees that this cause leaves undecided, each as its workload's name.
     pub undecided: Vec<String>,
-    /// Whether the baseline or `--expect-file` covers it.
+    /// Whether the baseline or `--expect-file` covers all of its anomalies.
     pub known: bool,
     /// Its anomalies by name and workload, the clearest first.
     pub findings: Vec<FindingCount>,
@@ -199,20 +204,21 @@ pub struct CauseGroup {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct FindingCount {
-    /// Their name.
+    /// The anomaly's name.
     pub anomaly: String,
-    /// How they compare with the baseline or `--expect-file`.
+    /// How the anomalies compare with the baseline or `--expect-file`. Absent without either.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub status: Option<BaselineStatus>,
-    /// The workload.
+    /// The workload that found them.
     pub workload: String,
-    /// How many the run's `results.json` lists.
+    /// The number of these anomalies that the run's `results.json` lists.
     pub count: u64,
-    /// Whether they may be mere side effects of the cause, and so break no guarantee.
+    /// Whether they may be mere side effects of the cause, and so do not count as violating a guarantee.
     pub side_effect: bool,
     /// The explanation of the first one.
     pub example: String,
-    /// For the workload `api`, the features of the request at fault, its operation first. Other features have another entry.
+    /// For the workload `api`, the API features that the request at fault used, its operation first. Anomalies with other
+    /// features have a separate entry. Absent for other workloads.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub features: Vec<String>,
 }

@@ -27,7 +27,7 @@ pub struct Listing {
     pub index: Option<String>,
     /// The runs, suites and audits, newest first.
     pub runs: Vec<Entry>,
-    /// What was not searched, and why the index page was not written.
+    /// Notes on which directories were not searched, and on why the index page was not written.
     pub notes: Vec<String>,
     #[serde(skip)]
     directory: PathBuf,

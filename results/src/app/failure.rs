@@ -2,11 +2,11 @@
 
 use serde::{Deserialize, Serialize};
 
-/// A failed test, or the failure of a command that names none.
+/// A failed test, or a failure of the command that names no test.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct AppFailure {
-    /// The test's name, if the JUnit file or the output has one.
+    /// The test's name. Null if neither the JUnit file nor the output has one.
     pub test: Option<String>,
     /// The first lines of the error message.
     pub message: Vec<String>,

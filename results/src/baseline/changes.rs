@@ -11,44 +11,47 @@ use serde::{Deserialize, Serialize};
 #[serde(default)]
 #[non_exhaustive]
 pub struct Changes {
-    /// Anomalies that the baseline lacks, and recorded cases with a wrong result that it lacks. Those that used to
-    /// pass come first, and among them the violations. Many are grouped by cause instead, the largest group first.
+    /// The regressions: anomalies that the baseline lacks, and recorded cases with a new wrong result. Cases that used to pass
+    /// come first, and among them the violations. A long list is grouped by cause instead, the largest group first.
     pub new: Vec<Change>,
     /// Recorded cases that need a feature that the server has lost. They count as new.
     pub unsupported: Vec<String>,
     /// Features that the server had in the baseline, and now lacks. They count as new.
     pub lost_features: Vec<String>,
-    /// Recorded cases that the run did not decide. Those that it began come first.
+    /// Recorded cases that the run did not decide. Those that it started come first.
     pub undecided: Vec<String>,
-    /// Cases of the sweep that the run began but did not decide, sorted by id.
+    /// Cases of the sweep (the fixed cases of `api`) that the run started but did not decide, sorted by id.
     pub unfinished: Vec<String>,
-    /// Features that the server had in the baseline, and that it now neither served nor rejected.
+    /// Features that the server had in the baseline, and whose requests it now neither served nor rejected.
     pub undecided_features: Vec<String>,
-    /// Failures of random cases, and of cases, steps or rules that the baseline lacks. Steps come first, and then violations.
+    /// Failures that cannot be compared: those of random cases, and of cases, steps or rules that the baseline lacks. Failures of
+    /// recorded cases come first, and then violations.
     pub unrecorded: Vec<Change>,
-    /// Whether the violations among those fail the gate, because the baseline has every step of the sweep and no violation.
+    /// Whether the violations in `unrecorded` fail the run. They do if the baseline covers the whole sweep and has no violation.
     pub strict: bool,
-    /// Failures of cases or steps that an update records for the first time. They are no regressions.
+    /// Failures of cases or steps that `--baseline-update` recorded for the first time. They are not regressions.
     pub added: Vec<Change>,
-    /// Cases that failed, and now pass, have only some of their wrong steps left, or have gained a result.
+    /// Cases that failed in the baseline and have improved: they pass, have fewer wrong steps, or have a result for a step that
+    /// had none.
     pub fixed: Vec<Change>,
     /// Features that the server lacked in the baseline, and now has. They count as fixed.
     pub gained_features: Vec<String>,
-    /// Recorded anomalies that did not show. A race need not, so they may still be there.
+    /// The names of recorded anomalies that did not occur. A race does not occur in every run, so they may not be fixed.
     pub not_seen: Vec<String>,
-    /// Recorded anomalies that showed again.
+    /// The names of recorded anomalies that occurred again.
     pub known: Vec<String>,
     /// The number of cases that failed as recorded.
     pub known_cases: usize,
     /// The number of cases in the sweep; 0 for a workload without cases.
     pub sweep: usize,
-    /// How many of them the baseline lacks.
+    /// The number of cases in the sweep that the baseline lacks.
     pub lacking: usize,
-    /// How many it skips.
+    /// The number of cases that the baseline lists under `skip`.
     pub skipped: usize,
-    /// How many of its cases are not in this release's sweep.
+    /// The number of the baseline's cases that are not in this release's sweep.
     pub retired: usize,
-    /// Whether its cases were judged by earlier rules, so that it protects no result of the newer ones.
+    /// True if the baseline's cases were checked with older rules, so that regressions under newer rules go undetected. Otherwise
+    /// absent.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub outdated: bool,
     /// The workload.
@@ -57,9 +60,9 @@ pub struct Changes {
     pub recorded: bool,
     /// The baseline's path.
     pub file: String,
-    /// Whether an update was requested. Nothing that is new then fails the run.
+    /// Whether `--baseline-update` was given. New failures then do not fail the run.
     pub update: bool,
-    /// Whether the update was written.
+    /// Whether the update was written to the baseline file.
     pub written: bool,
 }
 
@@ -69,21 +72,21 @@ pub struct Changes {
 #[serde(default)]
 #[non_exhaustive]
 pub struct Change {
-    /// The anomaly or warning.
+    /// The name of the anomaly or warning.
     pub name: String,
-    /// Whether the step that changed is only a warning. A step other than the primary one counts as such.
+    /// True if the changed step is only a warning, as every step but the primary one is. Otherwise absent.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub warning: bool,
-    /// The case, if it has one.
+    /// The case's id. Absent for an anomaly that belongs to no case.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub case: Option<String>,
-    /// How the case fails now.
+    /// How the case fails now. Absent if it passes, or there is no case.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub now: Option<FailureRecord>,
-    /// How it failed in the baseline.
+    /// How the case failed in the baseline. Absent if the baseline records no failure of it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub before: Option<FailureRecord>,
-    /// For a new failure: the first case in the list that seems to have the same cause, unless that is this one.
+    /// For a new failure, the id of the first case in the list that seems to have the same cause. Absent if that is this case.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub same_cause_as: Option<String>,
 }

@@ -15,7 +15,7 @@ use super::case_set;
 pub(super) struct FailedCases {
     #[serde(flatten)]
     failure: FailureRecord,
-    /// The cases, as patterns.
+    /// The ids of the cases, as patterns: `a/{b,c}` means `a/b` and `a/c`.
     #[serde(with = "case_set")]
     #[cfg_attr(feature = "schema", schemars(with = "Vec<String>"))]
     cases: BTreeSet<String>,

@@ -32,25 +32,25 @@ pub struct Gate {
     pub file: String,
     /// The workload.
     pub workload: String,
-    /// Whether an update was requested.
+    /// Whether `--baseline-update` was given.
     pub update: bool,
-    /// Whether it was written.
+    /// Whether the update was written to the baseline file.
     pub written: bool,
-    /// Whether a release before 0.1.3 recorded the baseline.
+    /// True if a release before 0.1.3 recorded the baseline, and otherwise absent.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_older: bool,
     /// Whether the baseline had results of the workload.
     recorded: bool,
-    /// The number of cases in the sweep.
+    /// The number of cases in the sweep (the fixed cases of `api`); 0 for a workload without cases.
     sweep: usize,
-    /// The number of cases that the baseline lacks because a later release added them.
+    /// The number of cases that the baseline lacks because a later release added them. Absent if 0.
     #[serde(skip_serializing_if = "is_zero")]
     newer: usize,
     /// The number of the baseline's cases that are not in the sweep.
     retired: usize,
-    /// The number of its cases that `--case` leaves out.
+    /// The number of the baseline's cases that `--case` excludes.
     unselected: usize,
-    /// The baseline's results, without those of retired, skipped and unselected cases.
+    /// The baseline's results, without the cases that are no longer in the sweep, are skipped, or are excluded by `--case`.
     pub record: Record,
 }
 

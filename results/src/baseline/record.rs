@@ -28,7 +28,8 @@ pub(super) const CHECK_OF_CASES: &str = "api";
 #[serde(default)]
 #[non_exhaustive]
 pub struct Record {
-    /// What scheduled the faults of the run that recorded it. Later runs use the same by default. Earlier releases wrote none.
+    /// How the faults of the recording run were scheduled. Later runs use the same planner by default. Absent in files of earlier
+    /// releases.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub planner: Option<Planner>,
     /// The names of the anomalies that belong to no case.
@@ -37,7 +38,7 @@ pub struct Record {
     /// Whether the server has each optional feature that the workload tried.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub features: BTreeMap<String, bool>,
-    /// The cases that failed.
+    /// The cases that failed, grouped by how they failed.
     #[serde(with = "failures", skip_serializing_if = "BTreeMap::is_empty")]
     #[cfg_attr(feature = "schema", schemars(with = "Vec<failures::FailedCases>"))]
     pub failures: BTreeMap<String, FailureRecord>,
@@ -45,14 +46,15 @@ pub struct Record {
     #[serde(with = "case_set", skip_serializing_if = "BTreeSet::is_empty")]
     #[cfg_attr(feature = "schema", schemars(with = "Vec<String>"))]
     pub recorded: BTreeSet<String>,
-    /// The revision of the rules that judged the cases; 1 if it is absent. The results of newer rules are unrecorded.
+    /// The revision of the rules that the cases were checked with; 1 if absent. Failures that only newer rules detect count as
+    /// unrecorded.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub revision: Option<u32>,
     /// The cases that must not run. An update adds those that crash the server, and removes none.
     #[serde(with = "case_set", skip_serializing_if = "BTreeSet::is_empty")]
     #[cfg_attr(feature = "schema", schemars(with = "Vec<String>"))]
     pub skip: BTreeSet<String>,
-    /// The cases that were in flight when the server went away during an update. They run alone until an update decides them.
+    /// The cases that were in flight when the server went down during an update. Each runs alone until an update decides it.
     #[serde(with = "case_set", skip_serializing_if = "BTreeSet::is_empty")]
     #[cfg_attr(feature = "schema", schemars(with = "Vec<String>"))]
     pub suspects: BTreeSet<String>,
@@ -62,15 +64,15 @@ pub struct Record {
     pub unsupported: BTreeSet<String>,
 }
 
-/// What schedules the faults of a run.
+/// How the faults of a run are scheduled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Planner {
-    /// Scenarios, which follow what the cluster does.
+    /// By scenarios, which react to what the cluster does.
     Scenarios,
-    /// The clock.
+    /// At times that are planned in advance, whatever the cluster does.
     Random,
 }
 

@@ -16,7 +16,7 @@ pub struct Comparison {
     pub verdict: Verdict,
     /// Why the verdict is not `pass`.
     pub(super) reasons: Vec<String>,
-    /// What was compared.
+    /// Whether runs, suites or audits were compared.
     pub(super) kind: Kind,
     /// The baseline.
     pub(super) a: Side,
@@ -24,19 +24,19 @@ pub struct Comparison {
     pub(super) b: Side,
     /// The thresholds and the noise floor.
     pub(super) options: Options,
-    /// The confidence with which all intervals hold together.
+    /// The joint confidence level of all intervals, as a fraction: 0.95.
     pub(super) confidence: f64,
-    /// The number of figures that have an interval.
+    /// The number of figures that have a confidence interval.
     pub(super) compared: usize,
-    /// The builds of growler, if both sides recorded theirs and they differ.
+    /// The builds of growler on each side. Null unless both sides recorded theirs and they differ.
     pub(super) builds: Option<Builds>,
     /// The settings that differ.
     pub(super) settings: Vec<SettingChange>,
     /// The guarantees of an audit whose result changed.
     pub(super) guarantees: Vec<GuaranteeChange>,
-    /// A's rows, then those that B added. Two runs make one row.
+    /// One entry for each test: those of A, then those that only B has. A comparison of two runs has one entry.
     pub(super) rows: Vec<RowComparison>,
-    /// The method and its limits, as sentences.
+    /// Sentences that describe the statistical method and its limits.
     pub(super) notes: Vec<String>,
 }
 
@@ -49,7 +49,8 @@ pub struct Options {
     pub threshold: f64,
     /// The tolerated absolute drop in availability.
     pub availability_threshold: f64,
-    /// The least standard deviation assumed for median latency and throughput, between runs and again between sides.
+    /// The noise floor: the minimum relative standard deviation assumed for median latency and throughput. It applies between
+    /// runs, and again between A and B.
     pub noise: f64,
     /// The figures to compare; all if empty.
     #[serde(skip)]
@@ -62,7 +63,7 @@ impl Default for Options {
     }
 }
 
-/// What a directory holds.
+/// The kind of result that was compared.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
@@ -82,11 +83,11 @@ impl Kind {
     }
 }
 
-/// One of the two things compared.
+/// One side of the comparison: a run, a suite or an audit.
 #[derive(Debug, Clone, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub(super) struct Side {
-    /// Its directory.
+    /// The path of its result directory.
     pub(super) path: String,
     /// The name of the test or suite, or the target of the audit.
     pub(super) name: String,
@@ -94,7 +95,7 @@ pub(super) struct Side {
     pub(super) started: String,
     /// Its own verdict. Null if it did not finish.
     pub(super) verdict: Option<Verdict>,
-    /// Present if it is only one shard of a suite.
+    /// Which shard of a suite it is. Absent unless it is a single shard.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) shard: Option<Shard>,
 }
@@ -103,9 +104,9 @@ pub(super) struct Side {
 #[derive(Debug, Clone, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub(super) struct Builds {
-    /// Those of A.
+    /// The builds that A used.
     pub(super) a: Vec<String>,
-    /// Those of B.
+    /// The builds that B used.
     pub(super) b: Vec<String>,
 }
 
@@ -115,11 +116,11 @@ pub(super) struct Builds {
 pub(super) struct SettingChange {
     /// An option's long name, or a name such as `set.reads`, `host.cores` or `versions.growler`.
     pub(super) name: String,
-    /// Its value in A. Null if it is unset or was not recorded.
+    /// The value in A. Null if it is unset or was not recorded.
     pub(super) a: Option<String>,
-    /// Its value in B.
+    /// The value in B. Null if it is unset or was not recorded.
     pub(super) b: Option<String>,
-    /// The rows concerned. Empty if it concerns all.
+    /// The names of the rows in which the setting differs. Empty if it differs in all.
     pub(super) rows: Vec<String>,
 }
 
@@ -127,19 +128,20 @@ pub(super) struct SettingChange {
 #[derive(Debug, Clone, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub(super) struct GuaranteeChange {
-    /// The workload that tests it.
+    /// The workload that tests the guarantee.
     pub(super) workload: String,
-    /// What is guaranteed.
+    /// The statement of the guarantee.
     pub(super) guarantee: String,
-    /// The result in A. Null if it was left out.
+    /// The result in A. Null if A did not test the guarantee.
     pub(super) a: Option<Answer>,
-    /// The result in B.
+    /// The result in B. Null if B did not test the guarantee.
     pub(super) b: Option<Answer>,
-    /// What the change means.
+    /// The kind of change.
     pub(super) status: GuaranteeStatus,
 }
 
-/// `regression`: newly broken, or kept and now not offered. `undecided`: kept and now not shown.
+/// How a guarantee's result changed. `regression`: to `broken`, or from `kept` to `not-offered`. `undecided`: from `kept` to
+/// `not-shown`. `fixed`: from `broken` to `kept`. `changed`: any other change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
@@ -150,29 +152,29 @@ pub(super) enum GuaranteeStatus {
     Changed,
 }
 
-/// One test in A and B.
+/// The comparison of one test between A and B.
 #[derive(Debug, Clone, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub(super) struct RowComparison {
     /// The name by which rows are matched.
     pub(super) name: String,
-    /// Null for an added row.
+    /// The test's result in A. Null if only B has the test.
     pub(super) a: Option<RowSide>,
-    /// Null for a removed row.
+    /// The test's result in B. Null if only A has the test.
     pub(super) b: Option<RowSide>,
-    /// The workloads of A and B, if they differ. The row is then not comparable.
+    /// The workloads of A and B, if they differ; the row is then not comparable. Otherwise null.
     pub(super) workloads: Option<[String; 2]>,
     /// The anomalies of either side, new ones first.
     pub(super) anomalies: Vec<AnomalyChange>,
-    /// The figures of either side.
+    /// The performance figures of either side.
     pub(super) figures: Vec<FigureChange>,
 }
 
-/// A row on one side.
+/// The result of one test in A or in B.
 #[derive(Debug, Clone, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub(super) struct RowSide {
-    /// What it counts as. Null if no run finished.
+    /// The verdict that the test's runs count as. Null if no run finished.
     pub(super) verdict: Option<Verdict>,
     /// The number of its runs.
     pub(super) runs: usize,
@@ -180,19 +182,20 @@ pub(super) struct RowSide {
     pub(super) notes: Vec<String>,
 }
 
-/// An anomaly, by name, in one row.
+/// How the anomalies of one name differ between A and B in one test.
 #[derive(Debug, Clone, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub(super) struct AnomalyChange {
-    /// Its name; with the model in parentheses if a suite only measured it.
+    /// The anomaly's name. The consistency model follows in parentheses if a suite only measured it.
     pub(super) name: String,
     /// How it changed.
     pub(super) status: AnomalyStatus,
-    /// Whether it is no failure: allowed, expected, known or only measured. B decides, if it has the anomaly.
+    /// Whether the anomaly does not count as a failure, because it is allowed, expected, known or only measured. Taken from B if
+    /// B has the anomaly.
     pub(super) allowed: bool,
-    /// The runs of A that show it.
+    /// The number of A's runs that have the anomaly.
     pub(super) runs_a: usize,
-    /// The runs of B that show it.
+    /// The number of B's runs that have the anomaly.
     pub(super) runs_b: usize,
     /// The explanation of one instance, from B if it has one.
     pub(super) example: Option<String>,
@@ -200,7 +203,8 @@ pub(super) struct AnomalyChange {
     pub(super) run: Option<String>,
 }
 
-/// `fixed`: absent from B. `not-retested`: absent from B, which has no conclusive run of this row.
+/// How an anomaly changed. `new`: only B has it. `fixed`: only A has it. `not-retested`: only A has it, but B has no conclusive
+/// run of this test. `persists`: both have it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
@@ -211,30 +215,30 @@ pub(super) enum AnomalyStatus {
     Persists,
 }
 
-/// A performance figure in one row.
+/// How one performance figure differs between A and B in one test.
 #[derive(Debug, Clone, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub(super) struct FigureChange {
-    /// `[OPERATION.][SCOPE.]METRIC`.
+    /// The figure's name: `[OPERATION.][SCOPE.]METRIC`.
     pub(super) name: String,
-    /// What the interval or `rule` shows.
+    /// The conclusion, from the confidence interval or from `rule`.
     pub(super) outcome: Outcome,
-    /// What decided the outcome, if the interval did not.
+    /// The rule that decided the outcome instead of the interval. Null if none did.
     pub(super) rule: Option<Rule>,
-    /// For an inconclusive figure, whether more runs with such values could show a regression.
+    /// Whether more runs with similar values could show a regression. Null unless the outcome is `inconclusive`.
     pub(super) more_runs_could_decide: Option<bool>,
     /// The mean over A's runs: geometric for times (ns) and rates (per second), arithmetic for availability.
     /// Null if it is infinite or not comparable.
     pub(super) a: Option<f64>,
-    /// The same for B.
+    /// The mean over B's runs, as for `a`.
     pub(super) b: Option<f64>,
-    /// The runs of A that have enough samples.
+    /// The number of A's runs that have enough samples.
     pub(super) runs_a: usize,
-    /// The same for B.
+    /// The number of B's runs that have enough samples.
     pub(super) runs_b: usize,
-    /// Null if there is no interval.
+    /// The estimated change with its confidence interval. Null if there is no interval.
     pub(super) change: Option<Change>,
-    /// Why it is not comparable.
+    /// Why the figure is not comparable. Null if it is comparable.
     pub(super) reason: Option<String>,
     #[serde(skip)]
     pub(super) unit: Unit,
@@ -243,8 +247,9 @@ pub(super) struct FigureChange {
     pub(super) is_headline: bool,
 }
 
-/// The whole interval lies past the threshold (`regression`, `improvement`) or past zero (`worse`, `better`), or it
-/// contains zero (`no-clear-change`). `inconclusive`: as `worse`, but the estimate lies past the threshold.
+/// The conclusion for one figure. `regression`, `improvement`: the whole confidence interval is beyond the threshold. `worse`,
+/// `better`: it excludes zero. `inconclusive`: as `worse`, but the estimate is beyond the threshold. `no-clear-change`: it
+/// contains zero. `not-comparable`: see `reason`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
@@ -258,8 +263,9 @@ pub(super) enum Outcome {
     NotComparable,
 }
 
-/// `unbounded`: in every run of one side and in none of the other, a time is infinite or a rate is zero.
-/// `mostly-unbounded`: the same in most runs of B. `every-run`: B's best run is clearly worse than A's worst.
+/// A rule that decides an outcome instead of the confidence interval. `unbounded`: a time is infinite or a rate is zero in every
+/// run of one side, and in no run of the other. `mostly-unbounded`: that is so in most runs of B, and in none of A. `every-run`:
+/// B's best run is clearly worse than A's worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
@@ -277,16 +283,17 @@ pub(super) struct Change {
     pub(super) estimate: f64,
     /// The lower end of the confidence interval.
     pub(super) low: f64,
-    /// Its upper end.
+    /// The upper end of the confidence interval.
     pub(super) high: f64,
-    /// The smallest true regression that raises the alarm about nine times in ten.
+    /// The smallest true regression that the comparison would detect about nine times in ten.
     pub(super) detectable: f64,
-    /// Where the estimate of the noise comes from, besides the floor.
+    /// The data from which the noise was estimated, in addition to the noise floor.
     pub(super) basis: Basis,
 }
 
-/// The spread of `runs`, of the differences between `paired-runs` of one seed, or of `slices` of a single run; `floor` if
-/// a side has none of these.
+/// The source of a noise estimate. `paired-runs`: the differences between runs with the same seed. `runs`: the variation between
+/// runs. `slices`: the variation between time slices of a single run. `floor`: only the noise floor, because a side has none of
+/// these.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]

@@ -12,27 +12,29 @@ use super::run::{RunError, io_error, read_json, real, replace_file};
 use super::schema::Versioned;
 use crate::baseline::Record;
 
-/// What is known to be wrong with one system.
+/// A baseline: the recorded results of one system, including its known failures.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct BaselineFile {
-    /// The results of each workload.
+    /// The recorded results, by workload.
     // `audit.json` holds the same under the other name.
     #[serde(alias = "baseline")]
     pub workloads: BTreeMap<String, Record>,
-    /// The findings of `growler app`.
+    /// The known findings of `growler app`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub app: Vec<KnownFinding>,
     /// The tests that `growler app` ignores, because they fail without deviations.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub app_set_aside: BTreeSet<String>,
-    /// The exit codes that those tests gave their commands. Another one is a new failure.
+    /// The exit codes of the commands in which the tests of `app_set_aside` failed. Any other exit code is a new failure.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub app_exit_codes: BTreeSet<i32>,
-    /// The tests that its findings keep from running. Any other makes the verdict `unknown`, unless this key is absent.
+    /// The tests that the findings in `app` prevent from running. If any other test does not run, the verdict is `unknown`. If
+    /// this key is absent, that is not checked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub app_not_run: Option<BTreeSet<String>>,
-    /// The revision of the kinds of deviation at the last update with `all`, which leaves out the kinds of later ones.
+    /// The revision of growler's list of deviations at the last update with `all`; 1 if absent. With this baseline, `all`
+    /// excludes the kinds that later revisions added.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub app_revision: Option<u32>,
     /// The sections of other commands and later releases, which an update keeps.
@@ -40,19 +42,19 @@ pub struct BaselineFile {
     others: BTreeMap<String, Value>,
 }
 
-/// A kind of deviation that fails an application on one shape of request.
+/// A known finding of `growler app`: a kind of deviation that makes the application fail on one shape of request.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct KnownFinding {
-    /// A name from `growler list deviations`.
+    /// The kind of deviation, as in `growler list deviations`.
     pub kind: String,
     /// The request's operation, such as `PutItem`.
     pub operation: String,
-    /// Its tables. `*` stands for a random name.
+    /// The request's tables. `*` replaces a random name.
     pub tables: Vec<String>,
-    /// Its index, expressions and attribute names.
+    /// The request's shape: its index, expressions and attribute names.
     pub shape: String,
-    /// The tests that fail. If none is listed, any may.
+    /// The tests that are known to fail. If absent, the failure of any test is accepted.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub tests: BTreeSet<String>,
 }
@@ -70,7 +72,7 @@ impl BaselineFile {
         Ok(file)
     }
 
-    /// Whether it is an `audit.json`, which must not be updated.
+    /// Whether the file is an `audit.json`, which must not be updated.
     #[must_use]
     pub fn is_audit(&self) -> bool {
         self.others.contains_key("promises")

@@ -17,7 +17,7 @@ use super::run::{RunError, read_json, real};
 /// The reports that every kind of result directory has.
 const REPORTS: [&str; 3] = ["index.html", "junit.xml", "summary.md"];
 
-/// What a directory holds.
+/// The kind of a result directory, by the command that wrote it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
@@ -117,7 +117,7 @@ impl Kind {
 pub struct ResultDirectory {
     /// The path as the user gave it.
     pub path: PathBuf,
-    /// What it holds.
+    /// Which command wrote the directory.
     pub kind: Kind,
 }
 

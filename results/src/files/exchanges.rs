@@ -39,26 +39,26 @@ pub use log::{ExchangeLog, RawExchange};
 pub struct ExchangesFile {
     /// The calls that defined the run's tables.
     pub(crate) set_up: Vec<Exchange>,
-    /// The first findings, in the order of their numbers.
+    /// The exchanges of each finding, in the order of the findings' numbers. Findings beyond the file's size limit are omitted.
     pub(crate) findings: Vec<FindingExchanges>,
 }
 
-/// The exchanges of one finding.
+/// The exchanges (requests with their responses) of one finding.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub(crate) struct FindingExchanges {
-    /// Its number in the report and in `growler repro --finding`.
+    /// The finding's number, from 1, in the report and in `growler repro --finding`.
     pub(crate) number: usize,
-    /// The check that lists it in `results.json`.
+    /// The check that lists the finding in `results.json`.
     pub(crate) check: String,
-    /// The anomaly's `type` there.
+    /// The anomaly's `type` in `results.json`.
     #[serde(rename = "type")]
     pub(crate) kind: String,
-    /// The anomaly's `ops` there.
+    /// The anomaly's `ops` in `results.json`.
     pub(crate) ops: Vec<u64>,
-    /// In the order of their operations. Within an operation, those that concern the finding's key come first.
+    /// The exchanges, in the order of their operations. Within an operation, those that concern the finding's key come first.
     pub(crate) exchanges: Vec<Exchange>,
-    /// Which exchanges are missing, and why.
+    /// Which exchanges are missing, and why. Absent if none is.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) missing: Vec<String>,
 }
@@ -73,7 +73,7 @@ pub(crate) enum Role {
     Proof,
     /// Its operation is in the anomaly's `context`.
     Context,
-    /// A write that overlapped those operations or came just before them.
+    /// It is a write that overlapped or closely preceded the anomaly's operations.
     Nearby,
     /// It defined a table.
     SetUp,
@@ -85,38 +85,38 @@ pub(crate) enum Role {
 pub(crate) struct Exchange {
     /// The API call, such as `PutItem`.
     pub(crate) api: String,
-    /// Why it was kept.
+    /// Why the exchange was kept.
     pub(crate) role: Role,
-    /// The `index` of its operation's invocation in the history.
+    /// The `index` of its operation's invocation in the history. Absent if it belongs to no operation, as in the set-up.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) op: Option<u64>,
-    /// If the operation made several calls: this one's position, from 1, and their number.
+    /// This call's position, from 1, and the number of calls that its operation made. Absent if the operation made only one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) call: Option<[usize; 2]>,
-    /// Whether other calls of the operation are closer to the finding's key.
+    /// True if other calls of the operation are more relevant to the finding's key, and otherwise absent.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) secondary: bool,
-    /// The node that it was sent to.
+    /// The node that the request was sent to.
     pub(crate) node: String,
-    /// When it was sent, in ns since the run began.
+    /// When the request was sent, in ns since the run began.
     pub(crate) sent_ns: u64,
-    /// When the response arrived or the client gave up.
+    /// When the response arrived or the client gave up, in ns since the run began.
     pub(crate) received_ns: u64,
     /// The request's body. In both bodies, `⟨1000×-⟩` stands for 1000 times the character `-`.
     pub(crate) request: String,
-    /// The HTTP status, if a response arrived.
+    /// The HTTP status. Absent if no response arrived.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) status: Option<u16>,
-    /// The `x-amzn-RequestId` header.
+    /// The response's `x-amzn-RequestId` header. Absent if there was none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) request_id: Option<String>,
-    /// The response's body.
+    /// The response's body. Absent if none arrived, or it was not captured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) response: Option<String>,
-    /// The error as the history names it.
+    /// The error's name, as in the history. Absent if there was no error.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) error: Option<String>,
-    /// Whether part of a long body was left out.
+    /// True if part of a long body was omitted, and otherwise absent.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) shortened: bool,
 }

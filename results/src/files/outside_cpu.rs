@@ -12,6 +12,6 @@ pub use crate::verdict::busy_time::BusyPeriod;
 pub struct OutsideCpu {
     /// The length of the measurement, ns.
     pub measured_ns: u64,
-    /// When they took a quarter of the CPU or more, and little was idle. In order.
+    /// The periods, in order, in which other processes took at least a quarter of the CPU, and little of it was idle.
     pub busy: Vec<BusyPeriod>,
 }

@@ -52,21 +52,22 @@ pub struct TestFile {
     pub promise: String,
     /// The nodes' names, in order.
     pub nodes: Vec<String>,
-    /// Its number, if the run is a window of a watch.
+    /// The window's number, if the run is one window of `growler watch`. Otherwise absent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub window: Option<u64>,
     /// The times of the phases and recoveries.
     pub timings: Timings,
-    /// The outages during a window of a watch.
+    /// The outages during this window of `growler watch`. Absent if there were none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub outages: Vec<Outage>,
-    /// The failovers and full restarts, if faults took nodes out.
+    /// Counts of failovers, full restarts and other disruptions. Absent unless faults took nodes out of service.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub disruptions: Option<Disruptions>,
-    /// Whether growler failed to heal a fault in time. That excuses recovery, availability and convergence.
+    /// True if growler failed to heal a fault in time, and otherwise absent. The system is then not blamed for failing to
+    /// recover, stay available or converge.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub heal_failed: bool,
-    /// Where the replicas were after healing, if a fault changed the cluster's shape.
+    /// Where the replicas were after healing. Absent unless a fault changed the cluster's topology.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub placement: Option<FinalPlacement>,
     /// How the run ended. Absent while it is running, or if growler was killed.
@@ -76,7 +77,7 @@ pub struct TestFile {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schemars(with = "Option<Map<String, Value>>"))]
     pub service: Option<ServiceVerdict>,
-    /// Why the workload could not run, if nothing is wrong with the server or the options.
+    /// Why the workload could not run although nothing is wrong with the server or the options. Otherwise absent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limitation: Option<Limitation>,
     /// The notes of `end`, each with its kind.
@@ -85,28 +86,28 @@ pub struct TestFile {
     /// Whether the server has each optional feature that the workload probed before its load.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub features: FeatureSupport,
-    /// Growler's own delays and unsent arrivals in the main phase.
+    /// Growler's own delays in the main phase, and the scheduled requests that it did not send.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pacing: Option<Pacing>,
-    /// The CPU that other processes took. Measured on Linux, if all nodes are on this machine.
+    /// The CPU that other processes took. Absent unless growler runs on Linux and all nodes are on the same machine.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub outside_cpu: Option<OutsideCpu>,
-    /// The tables and the noise of the workload `noisy-neighbour`.
+    /// The tables and the noise of the workload `noisy-neighbour`. Absent for other workloads.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub neighbours: Option<Neighbours>,
-    /// The Rust program whose own client carried out the operations.
+    /// The Rust program whose own client executed the operations. Absent unless growler was used as a library.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub program: Option<Program>,
-    /// What `--baseline` held for the workload.
+    /// The workload's part of the `--baseline` file. Absent without a baseline.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub baseline: Option<Gate>,
-    /// Whether the nodes could learn a secret that is not stored. A rebuilt report then does not quote their logs.
-    /// Earlier releases did not record it.
+    /// Whether the nodes had access to a secret that the run does not store. A rebuilt report then does not quote their logs.
+    /// Absent in files of earlier releases.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub logs_may_hold_secrets: Option<bool>,
 }
 
-/// A time in which all or most requests to an endpoint, or to all endpoints, failed.
+/// A period of `growler watch` in which all or most requests to an endpoint, or to all endpoints, failed.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
@@ -115,10 +116,10 @@ pub struct Outage {
     /// Its start, ns since the run began. 0 if it began before this window.
     #[serde(deserialize_with = "timestamp::read")]
     pub start_ns: u64,
-    /// Its end, or the window's, ns since the run began.
+    /// Its end, ns since the run began. The end of the window if the outage continues.
     #[serde(deserialize_with = "timestamp::read")]
     pub end_ns: u64,
-    /// Its whole length up to then, with its part in earlier windows, ns.
+    /// Its total length up to `end_ns`, including earlier windows, ns.
     pub length_ns: u64,
     /// Whether it had ended by the end of the window.
     pub is_over: bool,
@@ -131,7 +132,7 @@ pub struct Outage {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Program {
-    /// What starts it, if it takes growler's commands (`Test::main`). None for `Test::run`.
+    /// The command that starts the program, if it accepts growler's commands (`Test::main`). Null for `Test::run`.
     pub command: Option<String>,
 }
 
@@ -157,7 +158,7 @@ pub struct Neighbours {
     pub noise_rate: u64,
     /// The nodes of the quiet table's cell. Empty without cells.
     pub quiet_nodes: Vec<String>,
-    /// The nodes of the noisy table's cell.
+    /// The nodes of the noisy table's cell. Empty without cells.
     pub noisy_nodes: Vec<String>,
 }
 
@@ -167,8 +168,8 @@ impl Neighbours {
     }
 }
 
-/// The facts of the load that are not in the history: growler's own delays, arrivals (`--rate`) that were never sent, and
-/// the numbering of clients.
+/// Facts about the load that are not in the history: growler's own delays, arrivals that were never sent, and the numbering of
+/// clients. An arrival is a request that `--rate` schedules.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
@@ -178,25 +179,28 @@ pub struct Pacing {
     delays_ns: BTreeMap<String, u64>,
     /// The approximate number of arrivals that were waiting for a free client at the end.
     pub backlog: u64,
-    /// How long the oldest of them had waited, ns.
+    /// How long the oldest arrival in the backlog had waited, ns.
     pub backlog_age_ns: u64,
-    /// Arrivals for which the workload had no operation ready.
+    /// The number of arrivals for which the workload had no operation ready.
     pub skipped: u64,
     /// The approximate number of arrivals that were dropped because they were still waiting when a surge ended.
     pub shed: u64,
-    /// As `delays_ns`, outside surges. Empty if there was none.
+    /// Like `delays_ns`, but only outside surges. Absent if there was no surge.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     calm_delays_ns: BTreeMap<String, u64>,
-    /// The clients from this number on are the nodes' read-only clients, which are in no figure.
+    /// The number of the first read-only client. It and all later clients are excluded from the performance figures. Absent if
+    /// there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub first_reader: Option<u64>,
-    /// With `leader-only`, the clients that keep to one node whether or not it leads. They are in no figure.
+    /// With `leader-only`, the ranges of client numbers that send to a fixed node even if it is not the leader. They are excluded
+    /// from the performance figures. Absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub deliberate_clients: Vec<std::ops::Range<u64>>,
-    /// Whether clients used a cluster's top-level `endpoint`. Operations then name their link to it, not a node.
+    /// True if clients used a cluster's top-level `endpoint`, and otherwise absent. An operation's `node` then names the link to
+    /// that endpoint, not a node.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_shared_endpoint: bool,
-    /// What each new session adds to a client's number, if the client reports sessions.
+    /// The amount by which a client's number grows with each new session. Absent if the client reports no sessions.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub session_step: Option<u64>,
 }
@@ -251,7 +255,7 @@ pub struct Timings {
     pub phases: Vec<Phase>,
     /// One entry for each heal that left no fault active.
     pub recoveries: Vec<Recovery>,
-    /// When and why the load ended early, if a violation (`--fail-fast`) or a cap ended it.
+    /// When and why the load ended early. Absent unless a violation (`--fail-fast`) or a cap ended it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stopped_early: Option<StoppedEarly>,
 }
@@ -260,10 +264,10 @@ pub struct Timings {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct StoppedEarly {
-    /// When, ns since the run began.
+    /// When the load ended, ns since the run began.
     #[serde(deserialize_with = "timestamp::read")]
     pub at_ns: u64,
-    /// Why, without a full stop.
+    /// Why the load ended, as a phrase.
     pub reason: String,
 }
 
@@ -291,12 +295,12 @@ pub struct Recovery {
     /// The deadline for serving requests again, ns since the run began.
     #[serde(deserialize_with = "timestamp::read")]
     pub deadline_ns: u64,
-    /// When every partition had served a write, and each of the workload's kinds of read, through every node. Null if that
-    /// never happened.
+    /// When every partition had served a write, and each of the workload's kinds of read, through every node, ns since the run
+    /// began. Null if that never happened.
     #[serde(default, deserialize_with = "timestamp::read")]
     pub recovered_ns: Option<u64>,
-    /// When the next fault, the user or `--fail-fast` ended the measurement, if that came first. A missing `recovered_ns` is
-    /// then inconclusive.
+    /// When the next fault, the user or `--fail-fast` ended the measurement early, ns since the run began. A null `recovered_ns`
+    /// is then inconclusive. Otherwise absent.
     #[serde(default, deserialize_with = "timestamp::read", skip_serializing_if = "Option::is_none")]
     pub cut_short_ns: Option<u64>,
     /// The recovery of each combination of node, partition and kind of request.
@@ -305,7 +309,7 @@ pub struct Recovery {
 }
 
 impl Recovery {
-    /// Whether it missed its deadline. False if the measurement ended before the deadline.
+    /// Whether the recovery missed its deadline. False if the measurement ended before the deadline.
     #[must_use]
     pub fn missed(&self) -> bool {
         match (self.recovered_ns, self.cut_short_ns) {
@@ -327,7 +331,7 @@ pub struct PartRecovery {
     /// The kind of probe: `write`, `strong read` or `eventual read`.
     #[serde(default = "write")]
     pub asked: String,
-    /// When it was served, ns since the run began; null if it never was.
+    /// When the probe first succeeded, ns since the run began. Null if it never did.
     #[serde(default, deserialize_with = "timestamp::read")]
     pub acked_ns: Option<u64>,
 }

@@ -20,7 +20,7 @@ use crate::suite::SuiteFile;
 use crate::text::words::clipped;
 use crate::verdict::{Results, Verdict, counts_by_name};
 
-/// Whether an entry is complete. If several apply, the last one here is reported.
+/// Whether an entry's results are complete. If several apply, the order of precedence is `newer`, `damaged`, `unfinished`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
@@ -33,24 +33,24 @@ pub enum Status {
     Unfinished,
     /// One of its JSON files is missing or unreadable.
     Damaged,
-    /// A newer growler wrote it.
+    /// A newer growler wrote it, with a schema version that this one cannot read.
     Newer,
 }
 
-/// A run, a suite or an audit. Suites and audits sum up their runs.
+/// A run, a suite, an audit or an application's test. A suite or audit has the totals of its runs.
 #[derive(Debug, Clone, Default, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Entry {
-    /// What it is.
+    /// The kind of result.
     pub kind: Kind,
-    /// When it began: UTC, RFC 3339.
+    /// When it began: UTC, RFC 3339. Null if unknown.
     pub started: Option<String>,
     /// The name of the test or suite, or else of its directory.
     pub name: String,
-    /// Whether it is complete.
+    /// Whether its results are complete and readable.
     pub status: Status,
-    /// Its recorded verdict.
+    /// Its recorded verdict. Null if it has none.
     pub verdict: Option<Verdict>,
     /// The number of anomalies of each type, including allowed and expected ones.
     pub anomalies: BTreeMap<String, u64>,
@@ -60,11 +60,11 @@ pub struct Entry {
     pub systems: BTreeSet<String>,
     /// The kinds of fault that were planned and not skipped.
     pub faults: BTreeSet<String>,
-    /// The number of operations.
+    /// The number of operations. Null if no run has results, and for `growler app`.
     pub operations: Option<u64>,
     /// The seeds.
     pub seeds: BTreeSet<u64>,
-    /// How long it ran, in milliseconds.
+    /// How long it ran, in milliseconds. Null if unknown.
     pub length_ms: Option<u64>,
     /// The path of its directory.
     pub directory: String,

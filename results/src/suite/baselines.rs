@@ -8,7 +8,7 @@ use crate::baseline::{Changes, Digest};
 use crate::text::words::distinct;
 use crate::verdict::Results;
 
-/// The comparisons of a suite's runs, by the name of their row.
+/// How each run of a suite differs from its baseline, by the name of the run's row.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct SuiteBaselines(BTreeMap<String, Vec<RunComparison>>);
@@ -22,7 +22,7 @@ struct RunComparison {
     seed: u64,
     /// The differences.
     changes: Changes,
-    /// The command that reruns one case that differs.
+    /// The command that reruns one case that differs. Absent if there is no such case.
     #[serde(skip_serializing_if = "Option::is_none")]
     rerun: Option<String>,
 }

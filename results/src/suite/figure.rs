@@ -13,13 +13,13 @@ use serde_json::Value;
 
 use crate::text::words;
 
-/// A value that is shown for every run. A suite file may give only its path.
+/// A value from each run's results that the suite's map shows. A suite file may give only its path.
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Figure {
-    /// Its path in a run's results: `stats.fail`.
+    /// The value's path in a run's results, such as `stats.fail`.
     pub path: String,
-    /// The path of the number that it is divided by.
+    /// The path of a number that the value is divided by. Absent unless the figure is a ratio.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub of: Option<String>,
     /// Its label.

@@ -44,15 +44,16 @@ pub struct SuiteFile {
     pub versions: BTreeMap<String, String>,
     /// The number of concurrent runs.
     pub parallel: usize,
-    /// The seeds of every row.
+    /// The seeds. Each row runs once with each seed.
     pub seeds: Vec<u64>,
-    /// The part of the suite that this is. Its rows then hold only its own runs, and its verdict covers only those.
+    /// Which shard of the suite this is. Its rows then hold only the shard's runs, and its verdict covers only those. Absent for
+    /// a whole suite.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shard: Option<Shard>,
-    /// Present if it was merged from shards.
+    /// The shards that the suite was merged from. Absent unless `growler merge` wrote it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub merge: Option<Merge>,
-    /// How the rows are drawn as a map.
+    /// How the rows are drawn as a map. Absent if the suite defines none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub map: Option<Map>,
     /// The rows, in the order of the suite file.
@@ -60,13 +61,13 @@ pub struct SuiteFile {
     /// The notes and warnings of each row's runs, by the row's name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub notes: BTreeMap<String, Vec<String>>,
-    /// Those of the notes that do not limit the verdict.
+    /// The entries of `notes` that are only details and do not limit the verdict, by the row's name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub minor_notes: BTreeMap<String, Vec<String>>,
-    /// Those of the notes that say what a run left out.
+    /// The entries of `notes` that say what a run did not test, by the row's name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub not_tested: BTreeMap<String, Vec<String>>,
-    /// How the runs differ from their baselines.
+    /// How the runs differ from their baselines. Absent if no run has one.
     #[serde(skip_serializing_if = "SuiteBaselines::is_empty")]
     pub baselines: SuiteBaselines,
 }
@@ -97,15 +98,16 @@ pub struct Row {
     pub test: String,
     /// Options of `growler test` by their long names. Store settings are in an object under `set`.
     pub options: serde_json::Map<String, Value>,
-    /// Whether the results of its checks count. Interruptions and failures of growler, usage or the environment always do.
+    /// Whether the results of the row's checks count towards the suite's verdict. The verdicts `interrupted`, `internal`, `usage`
+    /// and `environment` always count.
     pub judge: bool,
-    /// The verdict that counts as a pass for this row.
+    /// The verdict that counts as a pass for this row. Absent if the row expects no particular verdict.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expect_verdict: Option<Verdict>,
     /// Additional consistency models that the histories are checked against, for information only.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub measure: Vec<String>,
-    /// Whether those measurements treat eventually consistent reads as ordinary reads.
+    /// True if the checks of `measure` treat eventually consistent reads as ordinary reads, and otherwise absent.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub all_reads: bool,
     /// The combined verdict of its runs. Null until one has ended.
@@ -124,25 +126,26 @@ pub struct Run {
     pub seed: u64,
     /// Its own verdict. Null for a run that has not ended, or was never started.
     pub verdict: Option<Verdict>,
-    /// Other verdicts that apply to the run, or to the measurements of its history.
+    /// Other verdicts that apply to the run, or to the checks of the row's `measure`. Absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub also: Vec<Verdict>,
-    /// The verdict that it counts as.
+    /// The verdict that the run contributes to the suite, after the row's `judge` and `expect_verdict` are applied. Null until
+    /// the run has ended.
     pub counts_as: Option<Verdict>,
     /// Why it did not pass.
     pub reasons: Vec<String>,
     /// Its directory, relative to the suite's. Null if it has none.
     pub run: Option<String>,
-    /// The file with its standard error.
+    /// The path of the file with the run's standard error, relative to the suite's directory. Null if there is none.
     pub log: Option<String>,
-    /// How long it took, in milliseconds.
+    /// How long the run took, in milliseconds. Null until it has ended.
     pub took_ms: Option<u64>,
-    /// Counts of operations.
+    /// The number of operations by outcome. Null if the run has no results.
     pub stats: Option<OpCounts>,
-    /// The result for each additional consistency model.
+    /// The result for each consistency model in the row's `measure`. Absent if there is none.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub measured: BTreeMap<String, Measured>,
-    /// Its values for the map, by label.
+    /// The run's values of the map's figures, by label. Absent if there are none.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub figures: BTreeMap<String, Value>,
 }
@@ -351,7 +354,7 @@ pub struct Shard {
 pub struct Merge {
     /// The number of shards.
     pub shards: u32,
-    /// Why the suite is incomplete, such as a missing or unfinished shard. With any, it cannot pass.
+    /// Why the suite is incomplete, such as a missing or unfinished shard. The suite cannot pass unless this is empty.
     pub problems: Vec<String>,
 }
 

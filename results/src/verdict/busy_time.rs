@@ -22,7 +22,7 @@ pub struct BusyPeriod {
     pub start_ns: u64,
     /// Its end, ns since the run began.
     pub end_ns: u64,
-    /// The CPU time that the other processes took in it, ns per core.
+    /// The CPU time that the other processes took in this period, in ns, averaged over the cores.
     pub taken_ns: u64,
 }
 

@@ -21,18 +21,18 @@ use growler_checker::internal::{CollectTree, is_request};
 use growler_checker::verdict::{Dropped, Facet};
 use serde::{Deserialize, Serialize};
 
-/// `exposure` in `results.json`: contention, by kind of write.
+/// Contention: how many writes overlapped another write to the same key, by kind of write.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct Exposure {
     /// Conditional writes.
     pub conditional: Raced,
-    /// Unconditional writes.
+    /// Unconditional writes, and the objects that transactions write.
     pub blind: Raced,
     /// Unconditional deletes.
     pub deletes: Raced,
-    /// Objects that a writing transaction only checks. Not part of [`acknowledged`](Self::acknowledged).
+    /// Objects that a writing transaction only checks. They do not count towards `--min-exposure`.
     pub checks: Raced,
     /// The mean number of concurrent operations, from the first invocation to the last.
     pub open: f64,
@@ -45,9 +45,9 @@ pub struct Exposure {
 pub struct Raced {
     /// The number of writes.
     pub operations: u64,
-    /// Those that overlapped another write to their key.
+    /// The number of writes that overlapped another write to their key.
     pub overlapped: u64,
-    /// Those that overlapped and were acknowledged.
+    /// The number of overlapping writes that were acknowledged.
     pub acknowledged: u64,
 }
 
@@ -126,7 +126,7 @@ impl Exposure {
         }
     }
 
-    /// The acknowledged writes that overlapped another write to their key.
+    /// The number of acknowledged writes that overlapped another write to their key. `checks` are not counted.
     #[must_use]
     pub fn acknowledged(&self) -> u64 {
         [self.conditional, self.blind, self.deletes].iter().map(|raced| raced.acknowledged).sum()

@@ -19,25 +19,26 @@ use crate::text::words::{join_and, seconds, share};
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct Coverage {
-    /// `--min-ok`.
+    /// The minimum number of `ok` operations: `--min-ok`.
     pub min_ok: u64,
     /// Functions of the workload that were never `ok`.
     pub never_ok: Vec<String>,
-    /// The requested kinds of fault.
+    /// The coverage of each requested kind of fault, by name.
     pub faults: BTreeMap<String, FaultCoverage>,
     /// The requests that the system rejected as invalid, by function.
     pub refused: BTreeMap<String, Refused>,
-    /// What ended the load early, if a cap did.
+    /// The early end of the load. Null unless a cap ended it.
     pub cut: Option<Cut>,
     /// The coverage of the final reads. Null if none were made.
     pub ending: Option<Ending>,
     /// The contention between writes. Null if the run did not record it.
     pub exposure: Option<Exposure>,
-    /// `--min-exposure`. Null if this load cannot or need not cause contention.
+    /// The minimum number of acknowledged writes that must overlap another write: `--min-exposure`. Null if this load cannot or
+    /// need not cause contention.
     pub min_exposure: Option<u64>,
-    /// The sensitivity of each check that measured it.
+    /// The sensitivity of each check that measured it, by the check's name.
     pub sensitivity: BTreeMap<String, Sensitivity>,
-    /// `--min-sensitivity`.
+    /// The minimum fraction, from 0 to 1, of each kind of mutation that the checks must detect: `--min-sensitivity`.
     pub min_sensitivity: f64,
 }
 
@@ -46,11 +47,11 @@ pub struct Coverage {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct FaultCoverage {
-    /// Windows in which it took effect, with evidence.
+    /// The number of faults of this kind that were confirmed to take effect.
     pub installed: u64,
-    /// Operations invoked during those windows.
+    /// The number of operations that were invoked while one of those faults was active.
     pub invoked: u64,
-    /// Windows that were not reached before the run ended.
+    /// The number of planned faults of this kind that the run ended before reaching.
     pub unreached: u64,
 }
 
@@ -59,11 +60,11 @@ pub struct FaultCoverage {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct Cut {
-    /// What ended it: `the cap of 400 requests`.
+    /// What ended the load, such as `the cap of 400 requests`.
     pub by: String,
     /// How long the load ran, ns.
     pub after_ns: u64,
-    /// Its planned length, ns.
+    /// How long the load was planned to run, ns.
     pub planned_ns: u64,
 }
 

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::{Coverage, Ending, Verdict};
 use crate::history::timestamp;
 
-/// How a run ended. If `test.json` has none, the run was killed or is still running: see [`RunEnd::unrecorded`].
+/// How a run ended: everything that affects its verdict, other than the results of the checks.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
@@ -22,17 +22,18 @@ pub struct RunEnd {
     pub crashed: Vec<Crash>,
     /// Notes that do not affect the verdict.
     pub notes: Vec<String>,
-    /// Features that the test needs and the system lacks, as sentences.
+    /// Features that the test needs and the system lacks, as sentences. Absent if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub usage: Vec<String>,
     /// Failures of the environment, as sentences.
     pub environment: Vec<String>,
-    /// When the run was interrupted, as a sentence, if it was.
+    /// A sentence that says when the run was interrupted. Absent if it was not.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub interrupted: Option<String>,
     /// Defects of growler outside the checks, as sentences.
     pub internal: Vec<String>,
-    /// Verdicts of an older growler, of which only the text is known: see [`super::Results::end`].
+    /// Pairs of a verdict and its explanation, taken from the results of an older release that recorded no `end`. Otherwise
+    /// absent.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub told: Vec<(Verdict, String)>,
 }
@@ -77,7 +78,7 @@ pub struct RecoveryMiss {
     pub partition: String,
     /// The kind of probe: `write`, `strong read` or `eventual read`.
     pub asked: String,
-    /// When it finally served again, ns since the run began.
+    /// When the probe finally succeeded, ns since the run began. Null if it never did.
     #[serde(default, deserialize_with = "timestamp::read")]
     pub recovered_ns: Option<u64>,
 }
@@ -88,7 +89,7 @@ pub struct RecoveryMiss {
 pub struct Crash {
     /// The node.
     pub node: String,
-    /// When it exited, or else when that was noticed, ns since the run began.
+    /// When the node exited, or else when growler noticed it, ns since the run began.
     #[serde(deserialize_with = "timestamp::read")]
     pub at_ns: u64,
     /// Its exit status and the last line of its log, if known.

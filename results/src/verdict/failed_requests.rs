@@ -15,23 +15,23 @@ const ONE_IN: u64 = 20;
 /// The minimum number of failures that is reported.
 const FAILED_MIN: u64 = 5;
 
-/// The failures of a run's main phase outside faults. Failed conditions and conflicts are not failures.
+/// The requests of a run's main phase that failed while no fault was active. False conditions and conflicts are not failures.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct FailedRequests {
-    /// The requests outside faults.
+    /// The number of requests that were made while no fault was active.
     pub requests: u64,
-    /// Those that were not served.
+    /// The number of those requests that were not served.
     pub failed: u64,
     /// The name of the commonest error.
     pub error: String,
-    /// The requests that ended with it.
+    /// The number of requests that ended with `error`.
     pub with_error: u64,
-    /// Those of them that may have taken effect.
+    /// The number of requests that ended with `error` and may have taken effect.
     #[serde(default)]
     pub indeterminate: u64,
-    /// The requests at which a custom client exited, panicked, was silent or sent an invalid response.
+    /// The number of requests during which a custom client exited, panicked, did not respond, or sent an invalid response.
     #[serde(default)]
     pub protocol_errors: u64,
 }

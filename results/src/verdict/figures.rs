@@ -17,13 +17,14 @@ use crate::text::words::duration;
 #[serde(default)]
 #[non_exhaustive]
 pub struct Performance {
-    /// Whether requests had intended start times (`--rate`), from which their latency counts.
+    /// Whether requests had scheduled start times (`--rate`). Latency is then measured from those times.
     pub open_loop: bool,
     /// The length of the measured period, ns.
     pub duration_ns: u64,
-    /// The time in fault windows, ns. If it is 0, only overall figures are stored.
+    /// The time in fault windows, ns. Each lasts until the system has recovered. If it is 0, only overall figures are stored.
     pub faults_ns: u64,
-    /// Why the figures may describe growler's machine and not the system, if growler was short of CPU.
+    /// A warning that growler was short of CPU, so that the figures may describe its machine and not the system. Otherwise
+    /// absent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub starved: Option<String>,
     /// What else affects the figures, as sentences.
@@ -32,7 +33,7 @@ pub struct Performance {
     /// Why a good figure for the quiet table is inconclusive, if too little noise was sent. It is also among the notes.
     #[serde(skip)]
     pub(crate) weak_noise: Option<String>,
-    /// By name, `[OPERATION.][SCOPE.]METRIC`.
+    /// The figures, by name: `[OPERATION.][SCOPE.]METRIC`, such as `read.healthy.p99`.
     figures: BTreeMap<String, Measurement>,
 }
 
@@ -41,8 +42,8 @@ pub struct Performance {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Measurement {
-    /// Nanoseconds, requests per second, or a fraction from 0 to 1. Infinite (null in JSON) for a percentile that falls on
-    /// an unserved request, and if the system never recovered.
+    /// Nanoseconds for a time, requests per second for throughput, a fraction for availability and goodput, or a factor for
+    /// slowdown. Infinite (null in JSON) for a percentile that falls on an unserved request, and if the system never recovered.
     #[serde(deserialize_with = "null_as_infinite")]
     #[cfg_attr(feature = "schema", schemars(with = "Option<f64>"))]
     pub value: f64,
@@ -93,37 +94,37 @@ impl Performance {
     }
 }
 
-/// A run's result for one objective.
+/// A run's result for one service level objective (`--slo`).
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Evaluation {
-    /// The objective: `read.p99<10ms`.
+    /// The objective, such as `read.p99<10ms`.
     pub objective: String,
     /// Whether it was met.
     pub status: Status,
-    /// Its figure, if that was measured.
+    /// The measured value of the objective's figure. Absent if it was not measured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub measured: Option<Measurement>,
     /// What was measured, or why the objective is undecided.
     pub explanation: String,
-    /// What a window of a watch adds to the decision across windows.
+    /// The counts with which `growler watch` decides the objective across windows. Absent outside a watch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub counts: Option<WindowCounts>,
 }
 
-/// A window's counts for one objective.
+/// The counts for one objective in one window of `growler watch`.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct WindowCounts {
-    /// The requests, or for recovery the heals.
+    /// The number of requests, or for recovery the number of heals.
     pub samples: u64,
-    /// The samples beyond the limit. For throughput, the served requests.
+    /// The number of samples that violate the objective's limit. For throughput, the number of served requests.
     pub observed: u64,
-    /// The same, corrected in the system's favour for what an outage, a shortage of CPU or a low rate can explain.
+    /// `observed`, corrected in the system's favour for what an outage, a shortage of CPU or a low request rate can explain.
     pub certain: u64,
-    /// The count of a system that is exactly at the limit.
+    /// The value that `observed` would have for a system that is exactly at the limit.
     pub expected: f64,
 }
 
@@ -179,7 +180,7 @@ pub(crate) const SURVIVOR: &str = "survivor";
 /// The groups of requests that have figures in a run of `noisy-neighbour`. Their names replace the operation's.
 pub const NEIGHBOUR_GROUPS: &[&str] = &[BASELINE, QUIET, NOISY, SURVIVOR];
 
-/// What is measured, of which requests: `read.healthy.p99`.
+/// Identifies a performance figure by operation, scope and metric, such as `read.healthy.p99`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub struct Figure {

@@ -11,15 +11,16 @@ use serde::{Deserialize, Serialize};
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct Ending {
-    /// Keys with a successful or indeterminate write.
+    /// The number of keys with a successful or indeterminate write.
     pub keys: u64,
-    /// Those whose final reads all failed.
+    /// The number of those keys whose final reads all failed.
     pub unanswered: u64,
-    /// Those for which no final read was attempted.
+    /// The number of those keys for which no final read was attempted.
     pub unasked: u64,
-    /// The first key in either group.
+    /// The first key that is counted in `unanswered` or `unasked`. Null if there is none.
     pub first: Option<String>,
-    /// Whether growler runs and heals the system, and gave it time to respond.
+    /// Whether growler runs and heals the system, and gave it time to respond. Many failed final reads then mean that the system
+    /// did not recover.
     pub ours: bool,
 }
 

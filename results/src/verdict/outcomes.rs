@@ -33,16 +33,17 @@ const LISTED_MAX: usize = 6;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct FailureReason {
-    /// The function.
+    /// The operations' function, such as `read` or `cas`.
     pub f: String,
-    /// `fail`: they definitely failed. `info`: they are indeterminate.
+    /// `fail` if the operations definitely failed, or `info` if they are indeterminate.
     #[serde(rename = "type")]
     pub kind: EventType,
     /// The error's name.
     pub error: String,
     /// Whether the system rejected the requests as invalid.
     pub refused: bool,
-    /// The message of a rejection, or any error's codes, without the parts that vary between operations.
+    /// The message of a rejection, or any error's codes, without the parts that vary between operations. Absent if there is none,
+    /// or if the error has too many different messages.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub message: String,
     /// The number of operations.
@@ -119,11 +120,11 @@ fn message(event: &Event) -> String {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct Refused {
-    /// The number rejected.
+    /// The number of operations that were rejected.
     pub count: u64,
-    /// The number invoked.
+    /// The number of operations of this function that were invoked.
     pub of: u64,
-    /// The most frequent error.
+    /// The most frequent error, with its message.
     pub reason: String,
 }
 
@@ -150,22 +151,22 @@ impl Refused {
     }
 }
 
-/// Operations by outcome. One that is still open counts as `info`, so the three add up to `ops`.
+/// The number of operations by outcome. One that never completed counts as `info`, so `ok`, `fail` and `info` add up to `ops`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct OpCounts {
-    /// Client invocations.
+    /// The number of operations that clients invoked.
     pub ops: u64,
-    /// Those that succeeded.
+    /// The number that succeeded.
     pub ok: u64,
-    /// Those that definitely failed.
+    /// The number that definitely failed.
     pub fail: u64,
-    /// Those that are indeterminate.
+    /// The number that are indeterminate.
     pub info: u64,
 }
 
 impl OpCounts {
-    /// Counts a history.
+    /// Counts the client operations in a history.
     #[must_use]
     pub fn of(events: &[Event]) -> Self {
         let mut counts = Self::default();

@@ -20,15 +20,15 @@ use crate::text::words::seconds;
 #[serde(default)]
 #[non_exhaustive]
 pub struct FinalPlacement {
-    /// How long growler waited for it to settle, ns.
+    /// How long growler waited for the placement to settle, ns.
     pub waited_ns: u64,
     /// The nodes that may hold replicas, according to growler.
     pub members: Vec<String>,
     /// The zone of each node that has one.
     pub zones: BTreeMap<String, String>,
-    /// The placement that the cluster reported, for each cell. Empty if it gives no placement, or never responded.
+    /// The placement that the cluster reported, for each cell. Empty if the cluster reports no placement, or never responded.
     pub cells: Vec<CellPlacement>,
-    /// Why it never responded.
+    /// Why the placement could not be read. Null if there was no error.
     pub error: Option<String>,
 }
 
@@ -38,11 +38,11 @@ pub struct FinalPlacement {
 #[serde(default)]
 #[non_exhaustive]
 pub struct CellPlacement {
-    /// The cell's name.
+    /// The cell's name. Null for a cluster without cells.
     pub cell: Option<String>,
     /// How many replicas each partition should have.
     pub replication_factor: usize,
-    /// Whether a join, leave, move or split was under way or due.
+    /// Whether a join, leave, move or split was in progress or pending.
     pub is_changing: bool,
     /// The nodes that the cluster listed.
     pub nodes: Vec<String>,
@@ -58,14 +58,15 @@ pub struct CellPlacement {
 pub struct PartitionPlacement {
     /// Its name.
     pub name: String,
-    /// The first and last hash that it covers; it wraps around if the first is greater.
+    /// The first and last key hash that the partition covers. The range wraps around if the first is greater. Null if the cluster
+    /// reports no range.
     pub range: Option<[u64; 2]>,
     /// The nodes with a full replica.
     pub replicas: Vec<String>,
 }
 
 impl FinalPlacement {
-    /// The check's name and its result.
+    /// Checks the placement, and returns the check's name and its result.
     #[must_use]
     pub fn check(&self) -> (String, CheckResult) {
         let (name, report) = self.report();

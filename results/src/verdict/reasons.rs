@@ -44,9 +44,9 @@ use crate::text::words::{count, counted, join_and};
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Reason {
-    /// The verdict that it leads to.
+    /// The verdict that this reason leads to.
     pub verdict: Verdict,
-    /// The name of the findings that it reports, if it does.
+    /// The name of the anomaly that this reason reports. Absent if it is not about a finding.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub anomaly: Option<String>,
     /// The explanation.

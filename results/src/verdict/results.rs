@@ -42,13 +42,13 @@ use crate::verdict::figures::{Evaluation, Performance};
 pub struct Results {
     /// The verdict, after `--allow`, `--expect` and `--baseline`.
     pub verdict: Verdict,
-    /// How the run differs from its baseline.
+    /// How the run differs from its baseline. Absent without a baseline.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub baseline: Option<Changes>,
-    /// The command that reruns one failing or undecided case of `api`: a new one, if there is any.
+    /// The command that reruns one failing or undecided case of `api`, preferably a new failure. Absent if there is no such case.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rerun: Option<String>,
-    /// Other verdicts that apply, and that `verdict` outranks.
+    /// Other verdicts that apply, but have lower precedence than `verdict`. Absent if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub also: Vec<Verdict>,
     /// The combined result of the checks, before `--allow` and `--expect`.
@@ -59,28 +59,28 @@ pub struct Results {
     /// Notes that do not affect the verdict.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
-    /// The same reasons, each with its verdict.
+    /// The entries of `reasons`, each with its verdict.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub typed_reasons: Vec<Reason>,
-    /// The same notes, each with its kind.
+    /// The entries of `notes`, each with its kind.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub typed_notes: Vec<Note>,
-    /// Why the workload could not run, if nothing is wrong with the server or the options.
+    /// Why the workload could not run although nothing is wrong with the server or the options. Otherwise absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limitation: Option<Limitation>,
     /// The data model that was checked.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub model: String,
-    /// The consistency model that it was checked against.
+    /// The consistency model that the history was checked against: `--promise`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub promise: String,
-    /// The value that `--initial` gave.
+    /// The value of `--initial`. Absent if it was not given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub initial: Option<serde_json::Value>,
-    /// The run directory, for runs only.
+    /// The run's directory. Absent for a history without a run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run: Option<String>,
-    /// The seed, for runs only.
+    /// The run's seed. Absent for a history without a run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seed: Option<u64>,
     /// The names of the anomalies that were found, but are allowed or expected, or pass the baseline.
@@ -91,27 +91,29 @@ pub struct Results {
     /// The findings of all checks with their facts, the most severe first. A finding that several checks share appears once.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<Finding>,
-    /// Counts of operations.
+    /// The number of operations by outcome.
     pub stats: OpCounts,
     /// Why operations failed, by function and reason.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failures: Vec<FailureReason>,
-    /// The requests that failed while no fault was active, if they were many.
+    /// The requests that failed while no fault was active. Absent unless at least 5 failed, and more than 5 %.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed_requests: Option<FailedRequests>,
-    /// The contention between writes, for runs only.
+    /// The contention between writes. Absent for a history without a run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exposure: Option<Exposure>,
-    /// For each kind of mutation of this history, the fraction that the checks detected.
+    /// For each kind of mutation (a simulated defect in a copy of the history), the fraction from 0 to 1 that the best check
+    /// detected. Absent if it was not measured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sensitivity: Option<BTreeMap<String, f64>>,
     /// The kinds of mutation that the run need not detect, because their anomaly is allowed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sensitivity_allowed: Vec<String>,
-    /// The 95 % confidence interval of each fraction. Both ends equal the fraction if every possible mutation was tried.
+    /// The 95 % confidence interval of each fraction in `sensitivity`. Both ends equal the fraction if every possible mutation
+    /// was tried.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub sensitivity_intervals: BTreeMap<String, [f64; 2]>,
-    /// The counts by check and kind, with the reasons why mutations were not detected.
+    /// The counts behind `sensitivity`, by check and kind of mutation, with the reasons why mutations were not detected.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub sensitivity_details: BTreeMap<String, Sensitivity>,
     /// Latency, throughput, availability and recovery time. Absent if no load ran, and for a bare history without `--slo`.
@@ -120,7 +122,8 @@ pub struct Results {
     /// The result for each `--slo`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub objectives: Vec<Evaluation>,
-    /// What a baseline records of it, for runs only.
+    /// The run's results in the form that a baseline records. Absent if there is nothing to record, and for a history without a
+    /// run.
     #[serde(default, skip_serializing_if = "Record::is_empty")]
     pub observed: Record,
 }

@@ -10,31 +10,31 @@ use serde::{Deserialize, Serialize};
 use crate::text::words::counted;
 use crate::verdict::node_events::{NodeEvent, Time};
 
-/// What happened to the cluster after the warm-up.
+/// Counts of the disruptions that faults caused in the cluster after the warm-up.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
 #[non_exhaustive]
 pub struct Disruptions {
-    /// How often another node took the lead, in the partition where that happened most. Null if no single leader is known.
+    /// The number of leader changes, in the partition that had the most. Null if no partition has a single known leader.
     pub failovers: Option<u64>,
-    /// `--min-failovers`.
+    /// The minimum number of failovers that the run requires: `--min-failovers`.
     pub min_failovers: u64,
-    /// How often all nodes were dead at once.
+    /// The number of times that all nodes were down at once.
     pub full_restarts: u64,
-    /// How many scenarios ran.
+    /// The number of fault scenarios that ran.
     pub scenarios: u64,
-    /// How many kills and power losses struck at a disk call.
+    /// The number of kills and power losses that were triggered at a disk call.
     pub crash_points: u64,
-    /// Whether the plan asked for crash points, so that the run needs at least one.
+    /// Whether the plan requested crash points, so that the run must reach at least one.
     pub needs_crash_point: bool,
-    /// At how many disk sites they struck.
+    /// The number of disk sites at which a crash was triggered. A disk site is one kind of disk call on similar paths.
     pub sites_struck: u64,
-    /// How many disk sites the nodes used under load. Only a run with scenarios counts sites.
+    /// The number of disk sites that the nodes used under load. Only a run with scenarios counts sites.
     pub sites_seen: u64,
-    /// The most writes that were acknowledged while one fault of a scenario kept a node out.
+    /// The largest number of writes that were acknowledged while one fault of a scenario kept a node out of service.
     pub longest_lag: u64,
-    /// How often each maintenance command succeeded.
+    /// The number of times that each maintenance command succeeded, by name. Absent if there are none.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub maintenance: BTreeMap<String, u64>,
 }
