@@ -57,7 +57,7 @@ pub(crate) struct ExportCommand {
     tool: Option<Tool>,
 }
 
-/// Whose models are weaker than ours.
+/// An external checker whose models support only some of growler's operations, so that an export must translate them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Tool {
     /// Knossos' register and cas-register
