@@ -202,7 +202,7 @@ fn untested(spec: &TestSpec) -> Vec<String> {
     notes
 }
 
-/// Notes on what growler assumed or chose, which may explain a finding.
+/// Notes on assumptions that may explain a finding: where gateways lead, and that a built-in model replaced the program's own.
 fn assumptions(spec: &TestSpec) -> Vec<String> {
     let mut notes = Vec::new();
     if !spec.faults.kinds.is_empty() && spec.target.cluster().is_some_and(ClusterFile::has_gateways) {

@@ -149,7 +149,7 @@ impl Exposure {
     }
 }
 
-/// The kind of write, if the operation is one.
+/// Classifies a write as conditional, blind or a delete. `None` if the operation is not a write.
 fn write_kind(operation: &Operation<'_>) -> Option<WriteKind> {
     match operation.f() {
         "PutItem" | "UpdateItem" => Some(WriteKind::Blind),

@@ -357,7 +357,7 @@ pub(super) fn plain(reading: Reading) -> Finding {
     named(Symptom::Unknown.evidence(), reading, None, None)
 }
 
-/// Adds the read of these balances to a finding's proof.
+/// Adds a read to the finding's operations. `proof` holds that read's out-of-bounds balances; if it is empty, nothing is added.
 fn with_proof(mut finding: Finding, proof: &[OutOfBounds<'_>]) -> Finding {
     let ops = &mut finding.anomaly.ops;
     ops.extend(proof.first().map(|wrong| wrong.read.index));

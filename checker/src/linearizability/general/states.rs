@@ -28,7 +28,7 @@ type Transition = (u32, u32, Next);
 
 const NO_STATE: u32 = u32::MAX;
 
-/// Fewer states than this are not worth a collection.
+/// The minimum number of interned states at which garbage collection runs.
 const FEW: usize = 1 << 12;
 
 /// The maximum size of the transition cache.

@@ -19,7 +19,8 @@ impl<O: Clone + Eq> Object<'_, O> {
         musts.max_by_key(rank).expect("where nothing must have happened, nothing is refuted")
     }
 
-    /// The mandatory entry that returned nearest to the moment `at`, preferring entries whose result can be dropped.
+    /// The index of the entry that returned nearest to `at`, among those that must have taken effect. Entries whose result can
+    /// be dropped take priority at any distance.
     pub(super) fn nearest_response(&self, at: Moment) -> usize {
         let responses = self.entries.iter().enumerate().filter(|(_, entry)| entry.must);
         let nearest = responses.min_by_key(|(_, entry)| {

@@ -148,7 +148,8 @@ fn is_rolled_back(operations: &[Operation<'_>], cause: &Cause<'_>) -> bool {
             .any(|read| !operations[read].result().is_some_and(shows))
 }
 
-/// Excludes each element of a set that was rolled back from the reads that showed it.
+/// For each cause whose failed add to a set was rolled back, sets its `exclusions` to ignore the element in the reads that
+/// showed it.
 fn exclude_elements<'h>(operations: &[Operation<'h>], causes: &mut [Cause<'h>]) {
     // Old images may show the element too, and a remove explains its absence.
     if operations.iter().any(|operation| operation.observed().is_some()) {

@@ -28,7 +28,7 @@ impl Load {
         self.source.lock().dropped_cases
     }
 
-    /// Notes on what the workload has stopped testing during this run.
+    /// Notes on what the workload stopped testing during this run, such as Scans once the table grew too large.
     pub(crate) fn blind_spots(&self) -> Vec<Note> {
         let spots = self.source.lock().generator.blind_spots();
         spots.into_iter().map(|spot| Note::new(NoteKind::BlindSpot, spot)).collect()

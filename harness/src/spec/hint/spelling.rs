@@ -60,7 +60,7 @@ fn edits(word: &str, name: &str) -> Option<usize> {
     Some(strsim::osa_distance(word, &name)).filter(|edits| *edits <= most)
 }
 
-/// Whether the word is the beginning of the name, or the part after one of its hyphens.
+/// Whether `word` has at least `LETTERS_MIN` characters, and is a prefix of `name` or a suffix that follows a hyphen.
 fn abbreviates(word: &str, name: &str) -> bool {
     let name = normalised(name);
     let is_end = name.strip_suffix(word).is_some_and(|rest| rest.ends_with('-'));

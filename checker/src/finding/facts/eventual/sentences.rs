@@ -273,7 +273,7 @@ impl Phrases<'_, '_, '_> {
     }
 }
 
-/// A duration: `3.000 ms`, or `12.500 s`.
+/// Formats a duration in milliseconds below 10 s (`3.000 ms`), and otherwise in seconds (`12.500 s`).
 fn duration(ns: u64) -> String {
     let milliseconds = ns / 1_000_000;
     if milliseconds < 10_000 { format!("{milliseconds}.{:03} ms", ns / 1_000 % 1_000) } else { seconds(ns) }

@@ -280,7 +280,8 @@ impl<'a, M: Model> Candidates<'a, M> {
         Some(extended)
     }
 
-    /// The penalty for having applied a job that is still open.
+    /// The ranking penalty for applying an operation before it returns. Lower is better: it is negative for a read, and zero or
+    /// positive for a write.
     fn penalty(&self, job: JobId) -> i64 {
         if self.input.model.is_read(&self.input.jobs[job.index()].op) {
             self.early_read()

@@ -97,7 +97,8 @@ impl Levels {
         &self.levels[level - self.first]
     }
 
-    /// Appends the level of the next return.
+    /// Advances the timeline to the next return and appends its level, with the operations that are open then and no candidates
+    /// yet.
     pub(super) fn advance<M: Model>(&mut self, input: &Input<'_, M>) {
         let mut level = Level::default();
         if let Some(Level { target: Some(returned), reads, writes, .. }) = self.levels.back() {
