@@ -1,5 +1,8 @@
 //! Pauses and stops the load and the nemesis.
 //!
+//! The *online monitor* of `--fail-fast` checks the history while it grows. It raises the *alarm* at a *certain* violation: one
+//! that no later event can explain.
+//!
 //! Two things can end a run early: the user ([`Interrupt`]), and a certain violation ([`super::fail_fast`]). [`EarlyEnd`]
 //! waits for either.
 

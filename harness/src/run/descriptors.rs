@@ -5,6 +5,8 @@
 //!
 //! The estimate is an upper bound, with every client connected to every node and every probe in flight.
 //! `harness/tests/runs/shortages.rs` compares it with the real peak.
+//!
+//! *Burst clients* are extra clients that send to a node at the moment it returns from a fault.
 
 use std::time::Duration;
 

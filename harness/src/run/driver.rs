@@ -2,6 +2,9 @@
 //!
 //! The phases see only a [`Driver`]. It supplies the workload, and everything that depends on the protocol. An *executor* sends
 //! one client's operations, by default to its *home* node. A *service* is a kind of request, such as a strong read or a write.
+//!
+//! A *probe* is a request that tests whether the system serves, and a *round* is a set of probes that begin together, as after a
+//! heal. A *spending cap* is a limit on the run's requests or capacity units.
 
 pub(crate) mod adaptation;
 pub(crate) mod carried_registers;

@@ -2,6 +2,8 @@
 //!
 //! The options are checked as for a run, and the plan of faults is that of the run with the same seed. Without `--rate`,
 //! the number of requests depends on the server's latency, so the [`mod@estimate`] says what it assumes.
+//!
+//! A *window* is one of the consecutive runs of a *watch* (`growler watch`).
 
 mod advice;
 mod estimate;

@@ -1,4 +1,8 @@
 //! The end of a run: its history is read back, measured and checked, and the verdict and reports are written.
+//!
+//! The run's *record* is what it leaves besides its history, such as its notes and the events of its nodes. The *alarm* of
+//! `--fail-fast` is a violation that was found while the history grew. A *window* is one of the consecutive runs of a *watch*
+//! (`growler watch`).
 
 mod coverage;
 mod guard;

@@ -1,5 +1,9 @@
 //! Plans the faults of a run.
 //!
+//! A *plan* lists faults with their times, and a *recipe* is a built-in plan with a name. A *scenario* is a short sequence of
+//! faults that waits for the cluster's reactions. The *minimum fault window* (`--fault-window`) is the least time for which a
+//! fault is active.
+//!
 //! The faults of scenarios are not known in advance. Estimates and checks before the run use a random plan in their place.
 
 pub(super) mod disruptions;

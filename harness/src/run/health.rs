@@ -1,6 +1,9 @@
 //! Detects outages during a watch, and reports them and the watch's other events as they happen. Each endpoint is
 //! tracked separately, and so are its reads and its writes.
 //!
+//! A *window* is one of the consecutive runs of a *watch* (`growler watch`). An *outage* is a period in which all or most
+//! requests fail for at least `--outage-after`. A *probe* is an extra request that tests one endpoint.
+//!
 //! An outage is attributed to one endpoint while another is known to serve the same kind of request. Otherwise it is
 //! attributed to the whole system, so that one cause is reported once.
 

@@ -6,6 +6,9 @@
 //! has a response. With `--rate`, it is an *open loop*: operations are due at random times, the *arrivals*.
 //!
 //! A worker never retries. A duplicate that a fault injects is an operation of its own. A recorded event is never retracted.
+//!
+//! *Bursts* (sent to a node as it returns from a fault) and *witnesses* (keys that are written once and reread) use extra
+//! clients.
 
 pub(crate) mod arrivals;
 pub(crate) mod burst;

@@ -2,6 +2,10 @@
 //!
 //! A phase returns `Break` if the run is cut short. The main phase and the recovery still follow, because they stop the
 //! workers and heal the faults. Only their waiting for the load, and the final reads, are left out.
+//!
+//! The *online monitor* of `--fail-fast` checks the history while it grows, and raises an *alarm* at a violation. A *cap* is a
+//! limit on a run's requests or capacity units, such as `--max-requests`. The *placement* says which nodes hold each partition's
+//! replicas.
 
 mod heals;
 mod last_probe;

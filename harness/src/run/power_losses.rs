@@ -1,4 +1,7 @@
 //! The notes on what power losses discarded.
+//!
+//! A *power loss* is a fault that kills a node and discards its unsynced writes. The *node log* is the run's record of what
+//! happened to its nodes.
 
 use growler_checker::finding::{Note, NoteKind};
 use growler_nemesis::Plan;

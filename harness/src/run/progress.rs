@@ -1,5 +1,7 @@
 //! Shows a test's progress on standard error: one updating line on a terminal, and otherwise periodic lines that list the
 //! faults since the previous one. The remaining time is that of the load, or an estimate for the cases that are due.
+//!
+//! A *case* is a short sequence of requests that the workload `api` sends as one test.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

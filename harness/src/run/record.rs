@@ -1,4 +1,7 @@
 //! The record that a run leaves when its load ends. The verdict depends only on it, the history and the options.
+//!
+//! The *node log* is the run's record of what happened to its nodes. A *window* is one of the consecutive runs of a *watch*
+//! (`growler watch`).
 
 use std::ops::Range;
 use std::time::Duration;

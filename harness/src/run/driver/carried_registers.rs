@@ -1,5 +1,7 @@
 //! Registers that are carried across the windows of a watch, to find writes that are lost long after they were acknowledged.
 //!
+//! A *window* is one of the consecutive runs of a *watch* (`growler watch`).
+//!
 //! Each is written once, under a key that is never used again, and is carried only if that write was acknowledged. So no late
 //! write can change it. Every later window's history begins with a copy of that write, and the ordinary checks verify the reads.
 //!

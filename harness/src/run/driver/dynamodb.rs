@@ -1,5 +1,8 @@
 //! The driver of growler's own DynamoDB client: tables, spending caps, request faults and credentials. It also owns the
 //! *canary*, a separate table whose items the probes read and write.
+//!
+//! A *driver* supplies a run with its workload, and with everything that depends on the protocol. A *spending cap* is a limit on
+//! the run's requests or capacity units.
 
 mod leader_search;
 mod prober;

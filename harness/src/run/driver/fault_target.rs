@@ -1,4 +1,6 @@
 //! The nemesis' view of a run: the cluster, and the requests of its DynamoDB clients.
+//!
+//! A *request fault* (`Mishap`) affects one request between a client and its node, for example by losing its response.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,7 @@
 //! What a driver's probes show about leaders: which node leads, and whether a cluster needs `leader-only`.
+//!
+//! A *driver* is a run's access to the system under test, and a *probe* is a request that is not in the history. `leader-only` is
+//! the cluster file's key that declares what only the leader serves.
 
 use std::convert::Infallible;
 use std::time::{Duration, Instant};

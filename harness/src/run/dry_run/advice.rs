@@ -1,4 +1,7 @@
 //! Warns of runs that may not reach a verdict, and advises the lowest rate, time and caps that should suffice.
+//!
+//! A *cap* is a limit on a run's requests or capacity units, such as `--max-requests`. A `Need` is the least load and caps that
+//! one run needs for a verdict.
 
 use super::estimate::{CAP_FLAGS, is_cut_before};
 use super::need::Need;

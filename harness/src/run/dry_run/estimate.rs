@@ -1,4 +1,7 @@
 //! The requests and capacity units that a run is expected to spend.
+//!
+//! A *cap* is a limit on a run's requests or capacity units, such as `--max-requests`. A *surge* is a fault that multiplies the
+//! load. A *window* is one of the consecutive runs of a *watch* (`growler watch`).
 
 use std::fmt;
 use std::time::Duration;

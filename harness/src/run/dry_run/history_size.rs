@@ -1,4 +1,7 @@
 //! Warns of a run whose history will not fit on the disk, or in memory when it is checked.
+//!
+//! A *footprint* is the bytes that one operation takes on disk and in memory. A history can be *divided* if its checks can take
+//! it in *batches*, each of which holds some of its keys.
 
 use growler_checker::transactions::Isolation;
 use growler_workloads::internal::{Footprint, descriptor};

@@ -4,6 +4,10 @@
 //!
 //! They assume the default keys and clients, and any latency up to 5 ms, or 90 ms with `--allow-remote`. So a smaller run
 //! may still pass.
+//!
+//! A *cap* is a limit on a run's requests or capacity units, such as `--max-requests`. An *objective* (`--slo`) is a limit on a
+//! performance *figure*, such as the p99 latency of reads. `--min-exposure` is the required number of writes that overlap another
+//! write of their key.
 
 use std::fmt;
 use std::time::Duration;

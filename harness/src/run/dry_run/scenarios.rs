@@ -1,4 +1,6 @@
 //! A dry run's list of scenarios.
+//!
+//! A *scenario* is a short sequence of faults that waits for the cluster's reactions.
 
 use std::time::Duration;
 

@@ -2,6 +2,8 @@
 //!
 //! A kind of fault is not covered if it never took effect, or if no operation was invoked while it was active. A fault
 //! that restarts a node or changes the cluster's shape has a lasting effect, so an operation after it is enough.
+//!
+//! *Contention* is the writes that overlap another write of their key.
 
 use growler_checker::Evaluation;
 use growler_checker::finding::{Note, NoteKind};

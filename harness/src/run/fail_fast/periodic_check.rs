@@ -1,5 +1,7 @@
 //! Checks the history again and again, while it grows.
 //!
+//! This is the loop of `--fail-fast`. It ends at a *certain* violation: one that no later event can explain.
+//!
 //! The system under test may share the CPUs, so each check is followed by a pause of three times its duration.
 
 use std::sync::atomic::Ordering;

@@ -1,4 +1,7 @@
 //! What a run's faults provoked, and the notes on what they left untested.
+//!
+//! A *failover* is a change of leader, and a *full restart* is a time at which all nodes were dead at once. A *crash point* is a
+//! kill at a chosen disk call. A *scenario* is a short sequence of faults that waits for the cluster's reactions.
 
 use std::time::Duration;
 

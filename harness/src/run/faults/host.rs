@@ -1,4 +1,7 @@
 //! What scenarios see of a run: the node log, the load's successes, and its witnesses.
+//!
+//! A *scenario* is a short sequence of faults that waits for the cluster's reactions. The *node log* is the run's record of what
+//! happened to its nodes. A *witness* is a key that is written once and then reread, so that no later write hides a loss.
 
 use std::sync::Arc;
 use std::time::Duration;

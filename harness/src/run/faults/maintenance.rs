@@ -1,4 +1,7 @@
 //! Runs the maintenance commands throughout the main phase, whatever faults are active, and logs how each run ended.
+//!
+//! A *maintenance command* is one under `[maintenance.NAME]` in a cluster file. It runs repeatedly, to age the system as long use
+//! would. A *scenario* is a short sequence of faults that waits for the cluster's reactions.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,8 @@
 //! The notes on the goals that a run did not reach.
+//!
+//! A *scenario* is a short sequence of faults that waits for the cluster's reactions. A *goal* is a situation that a scenario
+//! tries to provoke. An *omission* is a goal that was never reached, and its *obstacle* is the reason. A *site* is a kind of disk
+//! call and its path, at which a node can be made to crash.
 
 use std::collections::BTreeSet;
 
@@ -99,7 +103,7 @@ fn missed_condition(until: Option<Until>, has_leader: bool) -> Option<&'static s
     })
 }
 
-/// Notes on the disk sites (disk calls at which a node is to crash) that planned crashes waited for, but at which none happened.
+/// Notes on the sites that planned crashes waited for, but at which none happened.
 /// A site that no node used may be misspelt.
 pub(super) fn site_notes(sites: &[SiteTally]) -> Vec<String> {
     let missed = sites.iter().filter(|tally| tally.not_reached > 0 && tally.strikes == 0);

@@ -2,6 +2,8 @@
 //!
 //! Each failure raises a counter, the *excess*, and each success lowers it. The requests are *troubled* while the excess is above
 //! zero, so one success among many failures does not end an outage. They are *silent* while none succeeds.
+//!
+//! `growler watch` detects outages from these records.
 
 use std::time::{Duration, Instant};
 

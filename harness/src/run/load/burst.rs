@@ -10,6 +10,8 @@
 //! Bursts are reads, in `cas-register` also conditional writes, and count towards `--rate` and the caps. `upsert`,
 //! `index`, `stream`, `ttl`, `mutex`, `long-fork` and registers with eventual reads have none. `burst_waiting` in the
 //! fault's evidence counts the operations that were open at the heal.
+//!
+//! A *witness* is a key that is written once and then reread. Witnesses, readers and followers have extra clients too.
 
 use std::ops::Range;
 use std::sync::Arc;

@@ -1,5 +1,8 @@
 //! The generator's progress through its test cases, and the time limit of the final phase. A workload with test cases,
 //! such as `api`, may end before `--time`, or continue after it.
+//!
+//! A *case* is a short sequence of requests that is sent as one test. The *final phase* follows the load, and holds the final
+//! reads and any cases that must still run.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;

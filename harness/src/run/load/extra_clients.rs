@@ -2,6 +2,10 @@
 //!
 //! They have arrivals of their own, so they never delay the workers. An arrival that finds no free client in time is dropped:
 //! a backlog would prolong the extra load beyond its end.
+//!
+//! A *surge* is a fault that multiplies the load. The *noisy table* is the one that the workload `noisy-neighbour` overloads. A
+//! *crowd* is the extra clients of one of these. *Arrivals* are the random times at which operations are due, given a rate.
+//! Without a rate, each client sends again as soon as it has a response (a *closed loop*).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,4 +1,7 @@
 //! Keeps the load on the nodes that are members now.
+//!
+//! A *spare* is a node that has not joined the cluster yet. The *roster* holds each node's state of membership. A *burst* is
+//! extra operations that are sent to a node as it returns from a fault.
 
 use std::sync::Arc;
 

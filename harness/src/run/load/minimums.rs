@@ -1,5 +1,8 @@
 //! Tracks whether a load without `--time` has reached `--min-ok` and `--min-exposure`, so that it can end. The verdict
 //! measures both again, on the history.
+//!
+//! `--min-ok` counts successful operations. `--min-exposure` counts *contention*: writes that overlap another write of their key.
+//! An operation is *open* from its invocation until its completion.
 
 use std::sync::atomic::Ordering;
 

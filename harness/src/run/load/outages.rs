@@ -1,5 +1,8 @@
 //! Which nodes the active faults have taken out, and where their clients go meanwhile.
 //!
+//! An *outage* is the way in which a fault takes nodes out: they are *paused*, *cut off* from their peers but not from clients,
+//! or *unreachable* (dead, or cut off from clients).
+//!
 //! A client that waits for a paused node writes nothing, and a stale node shows only if the others have moved on.
 //!
 //! So while a node is paused or down, all but one of its clients use the healthy nodes. A node that is cut off from its

@@ -1,5 +1,9 @@
 //! Starts the two operations of a race together.
 //!
+//! A *race* is two conflicting operations, the *rivals*, that a generator wants the server to handle at the same time. It is
+//! *due* when they are the generator's next two operations, and has *taken place* if they overlapped and the server evaluated
+//! both.
+//!
 //! Workers are busy or wait for their arrivals, so two consecutive operations may be milliseconds apart. The first worker that
 //! finds a race due therefore waits for a second one, before either takes an operation.
 

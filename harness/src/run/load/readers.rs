@@ -5,6 +5,9 @@
 //!
 //! They read recently written keys up to 20 times a second, under any fault other than `request` or `surge`, in the
 //! workloads that have bursts. Their reads count towards the caps and `--min-ok`, but not towards the objectives.
+//!
+//! A *burst* is extra operations on recently written keys, which are sent to a node as it returns from a fault. Readers draw
+//! their reads from the same source.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,4 +1,7 @@
 //! Chooses the node of each ordinary operation along the clients' [`Route`], and tracks whether that node is serving.
+//!
+//! The *route* says where clients send: to each node, to one shared endpoint, or to the leader. A *long lag* is a time in which
+//! the nodes under a fault are meant to fall far behind. A *stall* is a time in which requests are sent and none is served.
 
 use growler_checker::history::Name;
 use growler_workloads::workload::{Completion, Context, Executor, Invocation, Next, Service};

@@ -3,6 +3,9 @@
 //! It multiplies the rate with `--rate`, and otherwise the clients. There are at most 512 extra clients (or nine times
 //! `--concurrency`, if that is more), and 72 external ones. Their operations are recorded, checked, capped and estimated
 //! like all others. When many are open, they prefer reads of recently written keys, which are cheap to check.
+//!
+//! In an *open loop* (`--rate`), operations are due at random times, the *arrivals*. In a *closed loop*, a client sends again as
+//! soon as it has a response. *Goodput* is the rate of requests that are served.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

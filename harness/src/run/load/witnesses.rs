@@ -9,6 +9,9 @@
 //!
 //! The workloads of registers, sets, carts, counters and lists have witnesses, and so do `upsert` and an external
 //! client's `rw-register`. A run with a spending cap has none.
+//!
+//! A *scenario* is a short sequence of faults that waits for the cluster's reactions. A *job* is one task for a witness client:
+//! to write a new witness, or to read one.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -180,7 +183,7 @@ impl Witnesses {
         }
     }
 
-    /// Gives a job to the next healthy node that offers this service.
+    /// Gives a job to the next node without an outage that serves this kind of request. Drops it if there is none.
     fn assign_in_turn(&self, stream: &mut Stream, service: Service, job: Job) {
         let mut nodes = self.load.source.lock().outages.with_only(None, self.clients.len());
         let route = &self.load.route;

@@ -1,4 +1,7 @@
 //! Waits for a run's last heals, and records its faults, crashes and failed heals in the node log.
+//!
+//! The *node log* is the run's record of what happened to its nodes. The *recovery* is the time after a heal until the system
+//! serves again.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,7 @@
 //! Probes the system between the load and the final reads, and decides whether to make those reads.
+//!
+//! A *probe* is a request outside the history, which is repeated until it is served or its deadline passes. A *round* is a set of
+//! probes that begin together, as after a heal.
 
 use growler_results::internal::nodes::{NodeEvent, Readability, Time, judge_nodes};
 use growler_workloads::internal::{TableKind, table_kind};

@@ -1,4 +1,7 @@
 //! Starts a run's nemesis, and decides when a main phase without `--time` is over.
+//!
+//! A *scenario* is a short sequence of faults that waits for the cluster's reactions. The `Host` is the scenarios' view of the
+//! run. A write is *contended* if it overlaps another write of its key.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;

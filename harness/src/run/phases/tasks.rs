@@ -1,4 +1,8 @@
 //! Starts the load, and the tasks that run beside it through all phases.
+//!
+//! Besides the workers, there are extra clients. *Readers* only read, each at one node, and *followers* send to nodes that do not
+//! lead. *Bursts* go to a node as it returns from a fault, *surges* multiply the load, and *noise* overloads one table. An
+//! *executor* sends one client's operations, by default to its *home* node.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;

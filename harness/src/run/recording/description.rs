@@ -1,4 +1,6 @@
 //! Builds the part of `test.json` that is known before the run: what is tested, and with which options.
+//!
+//! A *window* is one of the consecutive runs of a *watch* (`growler watch`).
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -6,6 +6,9 @@
 //!
 //! A cluster file's `leads` is sampled every 250 ms if it is a URL and every second if it is a command, or every 1 s
 //! and 5 s on externally managed nodes (1 s under scenarios). Log probes are not sampled.
+//!
+//! The *node log* is the run's record of what happened to its nodes. `leads` is a cluster file's probe of whether a node is the
+//! leader.
 
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -1,4 +1,6 @@
 //! The append-only log of what happens to a run's nodes, and its file `node-events.jsonl`.
+//!
+//! A *round* is a set of probes that begin together, as after a heal. Each is repeated until it is served or the round ends.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,5 +1,8 @@
 //! Chooses and runs the probes of a node's own health.
 //!
+//! A *fallback* is a probe that growler chooses for the nodes without `ready`, by *trial* requests before the load. The *canary*
+//! is a separate table whose items the probes read and write.
+//!
 //! An open port does not show that a node works. So a node without a `ready` probe must also keep doing what all nodes did before
 //! the load, since that cannot depend on its role. An *obstacle* is a reason why a failed probe says nothing against its node.
 //!

@@ -1,4 +1,7 @@
 //! The parts of a cluster file's run that depend on the clients' route: to each node, to a shared endpoint, or to the leader.
+//!
+//! The workload's set-up, the probes of each node's health and the tracking of the leader all differ by route. `deadline` is the
+//! cluster file's timeout for commands and readiness.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,8 @@
 //! How a window runs and ends while endpoints fail.
 //!
+//! A *window* is one of the consecutive runs of a *watch* (`growler watch`). An endpoint is *avoided* if it keeps failing while
+//! others do not, and then gets only probes.
+//!
 //! Without a violation, it ends as `environment`. Its reason, its report and `outages` in `test.json` give the outage's
 //! whole length, with any part in earlier windows. Under eventual consistency it has no final reads, because a failed
 //! endpoint may hold the only copy of a write.

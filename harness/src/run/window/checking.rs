@@ -1,5 +1,8 @@
 //! Checks a window in a child process, which ends it like any run.
 //!
+//! A *window* is one of the consecutive runs of a *watch* (`growler watch`). Its *record* is what it leaves besides its history.
+//! The *exchange log* holds its raw requests and responses.
+//!
 //! The child is this program with the watch's own arguments, so it resolves the same spec. The window's record comes on its
 //! standard input, and the results go to its standard output, so that a full disk loses neither. The exchange log and the
 //! credentials stay in the parent.

@@ -1,5 +1,7 @@
 //! Finds the leader before anything else is set up. The search writes to the canary's table, which perhaps only the
 //! leader can create, so it first tries to create that table through each node.
+//!
+//! This applies to a cluster file with `leader-only`. The *canary* is a separate table whose items the probes read and write.
 
 use std::collections::BTreeMap;
 use std::time::Instant;

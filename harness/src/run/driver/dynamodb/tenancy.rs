@@ -1,5 +1,9 @@
 //! What a watch keeps in the system under test across windows: a table that all windows share, the canary's table, the
 //! carried registers, and the keys of earlier windows that are not deleted yet.
+//!
+//! A *window* is one of the consecutive runs of a *watch* (`growler watch`). The *canary* is a separate table whose items the
+//! probes read and write. *Carried registers* are written once, and read in later windows to find a late loss. An endpoint is
+//! *avoided* if it keeps failing while others do not, and then gets only probes.
 
 use std::collections::VecDeque;
 use std::path::Path;

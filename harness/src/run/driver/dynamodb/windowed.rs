@@ -1,4 +1,7 @@
 //! The driver of one window of a watch: [`DynamoDb`] in the shared table, with the carried registers beside the workload.
+//!
+//! A *window* is one of the consecutive runs of a *watch* (`growler watch`). All windows share one table. *Carried registers* are
+//! written once, and read in later windows to find a late loss.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

@@ -1,5 +1,7 @@
 //! Binds a workload to the calls of an external client. The workload is a built-in one, or that of a custom model.
 //!
+//! An *external client* is a program of the user's that sends the workload's operations. A *call* is one request to that program.
+//!
 //! Some built-in workloads have an end phase. In `mutex`, each of the four locks is acquired and released again, and the run is
 //! vacuous if one stays busy for 10 s. In `log`, each log is polled from 0 through up to three nodes, until `--recovery` has
 //! passed without a new record if any are missing. In `unique-ids`, up to three nodes are asked for 50 IDs each.

@@ -1,5 +1,8 @@
 //! One external client of one node, across its restarts: the handshake, calls, and the handling of protocol violations.
 //!
+//! An *external client* is a program of the user's that sends the workload's operations. A *call* is one request to that program.
+//! The *launcher* holds what all clients of a run share, such as their time limits.
+//!
 //! A `fail` whose error begins with `conflict` counts as served in the availability and latency figures.
 
 use std::collections::BTreeMap;

@@ -1,4 +1,6 @@
 //! Starts a client as far as its `ready` message, for `growler doctor`. No request is sent, so no data changes.
+//!
+//! The client is a program of the user's that sends the workload's operations (`--client`).
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,4 +1,7 @@
 //! Tracks when probes failed because of their external client. Such failures say nothing about the system under test.
+//!
+//! The probes test whether the system serves again after a heal. They go through the user's client program, which has a process
+//! for each node. The *entry node* is the one that gets the requests for the cluster as a whole, such as the leader.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;

@@ -1,4 +1,6 @@
 //! A client's standard error: a log file of limited size, and the last lines for messages.
+//!
+//! The client is a program of the user's that sends the workload's operations (`--client`).
 
 use std::collections::VecDeque;
 use std::fs::File;

@@ -1,5 +1,8 @@
 //! The clients of each node, and the executors that own them.
 //!
+//! A *client* here is one instance of the user's client program. An *executor* sends the operations of one worker of the load, by
+//! default to its *home* node.
+//!
 //! A client is bound to one node. An operation for another node, such as a final read, borrows a client there, so that a
 //! run needs one process for each worker, and not one for each worker and node.
 

@@ -1,4 +1,6 @@
 //! How the CPU that growler may use was used: by the run, by other processes, or not at all.
+//!
+//! It is used to tell a busy machine from a slow system. `servers` are the process IDs of nodes that do not descend from growler.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -1,4 +1,7 @@
 //! The processes in `/proc`, with their parents and CPU times.
+//!
+//! They are used to separate the CPU time of a run from that of other processes. `servers` are the process IDs of nodes that do
+//! not descend from growler.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
