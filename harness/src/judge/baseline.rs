@@ -1,5 +1,9 @@
 //! Updates a baseline (a file of known defects) from a run's results, reports unfinished test cases, and builds the
 //! command that reruns one case.
+//!
+//! A *case* is a short sequence of requests that the workload `api` sends as one test, and the *sweep* is the fixed list of
+//! cases. The *gate* compares a run with its baseline. The *planner* is how faults are scheduled: at random times, or by
+//! scenarios, which react to the cluster.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -49,7 +53,7 @@ pub(crate) fn update(
 }
 
 /// The planner to store in the baseline: the `earlier` one, or the run's if there is none or `--plan` was given. So an update
-/// with a cap does not take the scenarios from later runs. `None` for an older baseline (`is_older`), which stays one.
+/// whose spending cap implied a random plan does not impose that on later runs. `None` for a baseline from before release 0.1.3.
 pub(crate) fn planner_to_record(earlier: Option<Planner>, test: &TestFile) -> Option<Planner> {
     if test.baseline.as_ref().is_some_and(|gate| gate.is_older) {
         return None;

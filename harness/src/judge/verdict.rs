@@ -1,4 +1,6 @@
 //! The one path from a checked history, and the record of its run, to the verdict.
+//!
+//! A *window* is one of the consecutive runs of a *watch* (`growler watch`).
 
 use growler_checker::Evaluation;
 use growler_checker::anomaly::admits;

@@ -1,4 +1,7 @@
 //! Which workloads need their whole history in memory for a verdict.
+//!
+//! A long history of any other workload can be checked in *batches*, each of which holds some of its keys. `promise` is the
+//! consistency model, and `Terms` are the further assumptions and bounds of the checks.
 
 use growler_checker::internal::batches::Divisibility;
 use growler_checker::promise::{Terms, checks_on_terms};

@@ -1,6 +1,9 @@
 //! The protocol of a model's program (`docs/reference/protocols.md#the-models-protocol`): pipelined questions, and their
 //! answers.
 //!
+//! The program is the data model of `--model-command`. For the linearizability search, a *question* asks it which states can
+//! follow a given state and operation (*call*).
+//!
 //! A program that fails when it gets several questions at once still works, but more slowly.
 
 use std::collections::{BTreeSet, VecDeque};

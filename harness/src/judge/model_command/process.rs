@@ -1,4 +1,6 @@
 //! Runs a user's program from synchronous code, and exchanges lines with it under a deadline and a size limit.
+//!
+//! The program is the data model of `--model-command`, or the client that proposes arguments for `--workload custom`.
 
 use std::collections::VecDeque;
 use std::io::{self, BufRead, BufReader, Write};

@@ -1,4 +1,7 @@
 //! Memoizes a model's answers, and checks that they are consistent with each other.
+//!
+//! The model is the program of `--model-command`. For the linearizability search, a *question* asks it which states can follow a
+//! given state and operation (*call*). The operation is *accepted* if there is at least one.
 
 use std::collections::{BTreeSet, HashMap};
 
