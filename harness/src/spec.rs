@@ -5,6 +5,9 @@
 //! the spec, and never works out a default or the target again.
 //!
 //! Nothing here may start or send anything.
+//!
+//! A *scenario* is a short sequence of faults that waits for the cluster's reactions. A *crash point* is a kill at a chosen disk
+//! call. A *case* is a short sequence of requests that the workload `api` sends as one test.
 
 mod arguments;
 mod aws;

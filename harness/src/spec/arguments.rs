@@ -5,6 +5,9 @@
 //! ```
 //!
 //! Everything here follows from the declarations in [`TestOptions`], so a new option needs no code.
+//!
+//! A *suite file* is a TOML file that lists tests with their options. A *planner* is a way to schedule faults: `random` or
+//! `scenarios`.
 
 use std::sync::LazyLock;
 use std::time::Duration;

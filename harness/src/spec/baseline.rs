@@ -1,4 +1,7 @@
 //! `--baseline` and `--baseline-update`: reads the file of known defects, and builds the *gate* that compares a run with it.
+//!
+//! A *case* is a short sequence of requests that the workload `api` sends as one test. The *sweep* is the fixed list of cases, as
+//! opposed to the random ones.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,7 @@
 //! The user's own client, external (`--client`) or linked, and what a run with one cannot do.
+//!
+//! An *external* client is a separate program. A *linked* one is Rust code in a program that uses growler as a library. A
+//! *mechanism* is something that a cluster file can put around its nodes for faults: network namespaces, clocks or disks.
 
 use std::path::PathBuf;
 

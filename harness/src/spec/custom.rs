@@ -1,4 +1,6 @@
 //! The workload `custom`, and the options that it needs.
+//!
+//! In it, the user's client program names the functions and proposes their arguments, and `--model-command` checks the results.
 
 use anyhow::bail;
 use growler_workloads::workload::Description;

@@ -1,5 +1,7 @@
 //! Checks names against growler's catalogues.
 //!
+//! A *catalogue* is one of the lists that `growler list` prints, such as the workloads or the kinds of fault.
+//!
 //! Every unknown name is rejected in the same way: with what was probably meant, or else with all names.
 
 use std::collections::BTreeSet;

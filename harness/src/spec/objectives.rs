@@ -1,4 +1,6 @@
 //! Checks that objectives (`--slo`) name operations that can occur.
+//!
+//! An *objective* is a limit on a performance figure, such as the p99 latency of reads.
 
 use anyhow::bail;
 use growler_checker::history::{INDEX_READ, INDEX_STATUS, REPLICA_READ};

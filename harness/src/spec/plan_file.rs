@@ -1,4 +1,6 @@
 //! Reads the file of `--plan`. An unknown field gets only a warning, because the plans of every release must open.
+//!
+//! A *plan* lists faults with their times, or *scenarios*: sequences of faults that wait for the cluster's reactions.
 
 use std::ops::Range;
 use std::path::Path;

@@ -1,5 +1,7 @@
 //! Warns of planted bugs that a run may not trigger.
 //!
+//! A *planted bug* is a deliberate defect of the bundled store, which `--bug` enables.
+//!
 //! A bug shows only with a certain workload, fault or settings (`growler list bugs`). Without them, a pass would
 //! suggest that growler misses the bug, so the run says what is lacking. That is not an error, because a test may also
 //! verify that a bug stays hidden under other options.

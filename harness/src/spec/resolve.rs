@@ -1,4 +1,7 @@
 //! Resolves the user's options into a spec: validates them against one another, and fills in the defaults that follow from them.
+//!
+//! A *spec* is the plain data that describes one run. A *linked* client or model is Rust code in a program that uses growler as a
+//! library. A *recipe* is a built-in fault schedule with a name.
 
 pub(super) mod cases;
 mod fault_kinds;

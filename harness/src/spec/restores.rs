@@ -1,5 +1,7 @@
 //! The guarantees that the workload `restore` checks a restored table against.
 //!
+//! The *tolerance* is how far the state of a restored table may be from the time that it should show.
+//!
 //! The default `--restore-tolerance` of an endpoint is what AWS documents, so declare a stricter one if your server
 //! keeps it. `--time` must be at least twice the tolerance plus 4 s. Clock skew adds to the tolerance, so a run with
 //! `clock` needs several minutes.

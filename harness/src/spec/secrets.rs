@@ -1,4 +1,6 @@
 //! Collects the secrets in commands, endpoints, variables and the environment, and registers them for all reports.
+//!
+//! To *register* a secret is to add it to the process-wide set that is redacted from reports.
 
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -1,5 +1,9 @@
 //! The target of a test, and what follows from it alone: node names, fault tolerance, and what a nemesis can do.
 //! [`crate::target`] starts it and connects to it.
+//!
+//! The *target* is the system under test: growler's bundled store, given endpoints, or the cluster of a cluster file. A *founder*
+//! is one of a cluster's original nodes, and a *spare* is a node that may join later. A *cell* is a group of nodes with its own
+//! tables.
 
 mod endpoints;
 mod topology;

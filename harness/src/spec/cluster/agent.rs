@@ -1,4 +1,7 @@
 //! Nodes with `agent`: their keys, and what a file with such nodes may contain.
+//!
+//! An *agent* is a growler process on a node's host, which injects the node's faults. `lease` is how long those faults outlast a
+//! silent connection to the agent.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};

@@ -1,5 +1,7 @@
 //! Cluster files with `compose`, whose nodes are the services of a compose file. Growler runs a throw-away copy of that stack,
 //! and controls each node through an agent in a helper container.
+//!
+//! An *agent* is a growler process that injects one node's faults. `lease` is how long those outlast a silent connection to it.
 
 pub(super) mod starter;
 

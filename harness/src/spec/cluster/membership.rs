@@ -1,4 +1,7 @@
 //! `[membership]` in a cluster file: the commands that change the cluster's shape, and those that show it.
+//!
+//! The *shape* is the cluster's members and partitions. A *spare* is a node that may join later. A *cell* is a group of nodes
+//! with its own tables. A *capability* is a feature of a cluster that a fault may need.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,8 @@
 //! `[faults.NAME]` in a cluster file: a custom fault.
 //!
+//! The commands `begin` and `end` inject and heal it. The probe `proof` succeeds once it has taken effect, and `still-active` for
+//! as long as it lasts.
+//!
 //! A fault is healed once `end` has succeeded and `still-active` fails. Without `still-active`, the heal is verified
 //! when `proof` fails, except in these cases:
 //!

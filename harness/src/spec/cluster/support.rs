@@ -1,4 +1,7 @@
 //! Which faults a cluster supports, given its file and this machine.
+//!
+//! A *mechanism* is something that a cluster file can put around its nodes for faults: network namespaces, clocks or disks. An
+//! *agent* is a growler process on a node's host, which injects the node's faults.
 
 use growler_nemesis::cluster::Unavailable;
 use growler_nemesis::internal::{Facility, Property};

@@ -1,4 +1,7 @@
 //! Validates the sections of a cluster file against its nodes.
+//!
+//! A *mechanism* is something that a cluster file can put around its nodes for faults: network namespaces, clocks or disks.
+//! `Written` is the file as parsed. Its templates are checked by rendering them with example variables.
 
 use std::collections::BTreeMap;
 

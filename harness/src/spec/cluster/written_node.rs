@@ -1,4 +1,7 @@
 //! `[node]` and `[nodes.NAME]` as they are written, and their validation.
+//!
+//! These are sections of a cluster file: `[node]` holds the defaults, which `[nodes.NAME]` overrides. An *agent* is a growler
+//! process on a node's host, which injects the node's faults.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU16;

@@ -1,4 +1,6 @@
 //! Recognises a file that was given to the wrong command or option, and names the right one.
+//!
+//! A *suite* file lists tests with their options, and a *cluster* file describes the nodes of a system under test.
 
 use std::path::{Path, PathBuf};
 

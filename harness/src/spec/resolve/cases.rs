@@ -1,4 +1,7 @@
 //! `--case`: which cases of `api` a run sends, and whether its time or its last case ends it.
+//!
+//! A *case* is a short sequence of requests that is sent as one test, and the *sweep* is the fixed list of cases. A *baseline* is
+//! a file of known defects, and the *gate* compares a run with it.
 
 use std::collections::BTreeSet;
 

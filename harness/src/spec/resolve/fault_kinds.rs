@@ -1,4 +1,7 @@
 //! Chooses the kinds of fault of a run, and checks that its target supports them.
+//!
+//! The *target* is the system under test. A *capability* is a feature of it that a fault may need, such as control of its
+//! network.
 
 use anyhow::{Context, bail};
 use growler_nemesis::DEFAULT_FAULTS;

@@ -1,4 +1,6 @@
 //! Decides which of a cluster file's maintenance commands a run has.
+//!
+//! A *maintenance command* (`[maintenance.NAME]`) runs repeatedly during the load, to age the system as long use would.
 
 use std::collections::BTreeMap;
 

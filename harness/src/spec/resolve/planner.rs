@@ -1,5 +1,9 @@
 //! Decides whether a run has scenarios or a timed plan, and how long it lasts.
 //!
+//! A *scenario* is a short sequence of faults that waits for the cluster's reactions. A *timed plan* fixes all faults in advance,
+//! at random times or as `--plan` says. The *planner* is the choice between scenarios and a random plan. A *crash point* is a
+//! kill at a chosen disk call. A *cap* is a limit on a run's requests or capacity units, such as `--max-requests`.
+//!
 //! Watches, short runs of audits, and runs with objectives or a cap default to a random plan. A run with a baseline uses the
 //! planner that recorded it. A random plan is also the default in these cases:
 //!

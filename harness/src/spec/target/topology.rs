@@ -1,4 +1,7 @@
 //! The topology of the bundled store: zones, cells, regions and spares.
+//!
+//! A *zone* is a group of nodes that can fail together. A *cell* is a group of nodes with its own tables. A *founder* is one of a
+//! cluster's original nodes, and a *spare* is a node that may join later.
 
 use anyhow::ensure;
 use serde::{Deserialize, Serialize};
