@@ -3,6 +3,10 @@
 //! A run sees each as a [`System`], which provides node names, client addresses (through proxies where faults need
 //! them), the interface for the nemesis, and a way to stop it. Whatever is started here is stopped on every exit path,
 //! even if this process is killed: see [`growler_nemesis::process`].
+//!
+//! The *node log* is the run's record of what happened to its nodes. An *intervention* is an action of growler that may end a
+//! node's process, and a *log alarm* is a logged line that counts as a crash. A *window* is one of the consecutive runs of a
+//! *watch* (`growler watch`).
 
 mod bundled;
 mod cluster;

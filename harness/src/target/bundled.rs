@@ -3,6 +3,8 @@
 //! Each node is `growler store node …` with its own data directory and log. Under test, every link goes through a
 //! proxy, nodes read their clock from a shared memory page that the nemesis writes, and unsynced writes die with the
 //! process. `growler store` runs the same nodes without any of that.
+//!
+//! The *bundled store* is the DynamoDB-compatible store that is part of growler. A *spare* is a node that may join it later.
 
 mod admin;
 mod cluster;

@@ -5,6 +5,9 @@
 //! is proxied. [`command_runner`] runs the user's commands and verifies their effect, and [`journal`] records how to
 //! heal their faults in case growler is killed. Nodes with `agent` get their faults from [`agents`]. Faults of both
 //! kinds end through the loop in [`heal`].
+//!
+//! An *agent* is a growler process on a node's host. A *stack* is the throw-away copy of a Compose project. `leads`, `ready` and
+//! `halt-when` are the file's probes of whether a node is the leader, whether it serves, and whether the run must stop.
 
 mod agent_set_up;
 mod agents;

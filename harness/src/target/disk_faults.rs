@@ -1,4 +1,7 @@
 //! Records when the nodes' disks had faults, and orders the alarms in their logs relative to those faults.
+//!
+//! An *alarm* is a logged line that counts as a crash, such as `panicked at`. The *node log* is the run's record of what happened
+//! to its nodes. A *window* is one of the consecutive runs of a *watch* (`growler watch`).
 
 use std::collections::BTreeMap;
 use std::fs::File;

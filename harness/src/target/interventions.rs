@@ -1,5 +1,7 @@
 //! Records *interventions* for the node log: the periods in which growler acts on nodes in ways that may end their
 //! processes. An exit during one may not be a crash.
+//!
+//! The *node log* is the run's record of what happened to its nodes.
 
 use std::time::Instant;
 

@@ -1,4 +1,7 @@
 //! A probe that asks one node what it leads.
+//!
+//! A run repeats it to record the changes of leader. A *scenario* is a short sequence of faults that waits for the cluster's
+//! reactions.
 
 use std::sync::Arc;
 use std::time::Duration;

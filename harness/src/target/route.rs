@@ -1,4 +1,7 @@
 //! Where clients send their requests, which need not be to every node.
+//!
+//! The *route* leads to each node, to one *shared endpoint* such as a load balancer, or to the leader. A client's `home` is the
+//! index of the node that it uses by default.
 
 mod leader;
 

@@ -5,6 +5,8 @@
 //!
 //! All users share the system's temporary directory. So each directory is new, private and unpredictably named, and only
 //! this user's are examined: another user's link or directory is never followed, emptied or removed.
+//!
+//! A *directory of links* holds symbolic links that give shell commands paths without special characters.
 
 use std::fs::{File, OpenOptions};
 use std::io;

@@ -3,6 +3,9 @@
 //! [`isolation`] rewrites the user's project so that the copy shares nothing with the original, which may be running.
 //! [`networks`] gives each service a fixed address, at which clients reach it from the host. [`helper`] runs the agents and
 //! [`removal`] removes everything, also after a run that was killed.
+//!
+//! An *agent* is a growler process that injects one node's faults, and the *helper* is the container of the agents. A *spare* is
+//! a node that may join the cluster later.
 
 mod binds;
 mod helper;

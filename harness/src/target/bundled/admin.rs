@@ -1,4 +1,7 @@
 //! Administrative requests to the nodes of one cluster or cell, straight to their peer ports.
+//!
+//! The nodes are those of the bundled store. A *cell* is a group of nodes with its own tables. The *cluster map* is a node's view
+//! of the members and partitions.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

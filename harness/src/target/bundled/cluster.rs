@@ -1,4 +1,6 @@
 //! The bundled store as the nemesis sees it.
+//!
+//! A *cell* is a group of nodes with its own tables. Its *cluster map* lists its members and partitions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

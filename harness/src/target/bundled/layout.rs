@@ -1,4 +1,7 @@
 //! The bundled nodes' addresses, files and command lines.
+//!
+//! A *founder* is one of a cluster's original nodes, and a *spare* is a node that may join later. A *cell* is a group of nodes
+//! with its own tables. The *archive* is the directory of the store's backups.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;

@@ -1,4 +1,7 @@
 //! Connects to a cluster's agents before or after its `set-up`, and checks that their hosts support the faults.
+//!
+//! An *agent* is a growler process on a node's host, which injects the node's faults. `set-up` and `tear-down` are the cluster
+//! file's commands that create and remove the cluster.
 
 use super::agents::logs::LogHealth;
 use super::agents::{Agents, Attempt};

@@ -1,5 +1,9 @@
 //! The nodes of a cluster file with `agent`: connects to their agents, and gives the nemesis their links, clocks and processes.
 //!
+//! An *agent* is a growler process on a node's host, which injects the node's faults. It heals them by itself if growler stays
+//! silent for the `lease`. `pid` is the cluster file's command that prints the node's process IDs. The first of these is the
+//! node's *manager*. A *supervised server* is one that the manager may outlive.
+//!
 //! To follow a fault to another host, read this module, `agent/remote_node.rs`, `agent/server.rs`, `agent/host.rs`;
 //! `run/leases.rs` ends it early.
 

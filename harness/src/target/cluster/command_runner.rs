@@ -1,5 +1,9 @@
 //! Runs the user's commands and probes, and verifies their effect.
 //!
+//! The commands and probes, such as `status` and `ready`, are those of a cluster file. An *external* node is one that the cluster
+//! file's commands control, not a child process of growler. The *journal* is the file that lists unhealed faults, each as an
+//! *entry* with the command that heals it.
+//!
 //! A command may succeed without doing anything, or fail and still take effect. So only an observation changes what growler
 //! believes about a node. [`injection`] begins faults, [`healing`] ends them, and [`ownership`] decides what growler may stop.
 //! [`tear_down`] decides what it may destroy, and [`custom`] runs the faults that the file defines.

@@ -1,4 +1,7 @@
 //! Starts the stack of a cluster file with `compose`. From then on, its nodes are those of any cluster with agents.
+//!
+//! The *stack* is a throw-away copy of the user's Compose project. An *agent* is a growler process that injects one node's
+//! faults.
 
 use std::path::Path;
 use std::sync::Arc;

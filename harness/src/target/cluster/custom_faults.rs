@@ -1,5 +1,7 @@
 //! Runs the faults under `[faults.NAME]`: for each target, or once if their commands name no node.
 //!
+//! That is a section of the cluster file, with the user's own commands. A fault's *targets* are the nodes that it hits.
+//!
 //! A random plan draws one node. A plan file may give `targets` or a `role`, and otherwise gets the first node. A fault that
 //! runs once is recorded without targets, because growler cannot tell which nodes it hits.
 

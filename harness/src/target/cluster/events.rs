@@ -1,4 +1,8 @@
 //! Turns the exits, interventions and log alarms of a cluster file's nodes into events for the node log.
+//!
+//! The *node log* is the run's record of what happened to its nodes. An *intervention* is an action of growler that may end a
+//! node's process. A *log alarm* is a logged line that counts as a crash. A *shortage* is a lack of file descriptors or disk
+//! space. A *window* is one of the consecutive runs of a *watch* (`growler watch`).
 
 use std::time::Instant;
 

@@ -1,6 +1,8 @@
 //! The heal loop of runs, watches and `clean`. It retries each fault separately, until the heal is verified or
 //! `deadline` is over.
 //!
+//! A fault is *open* until its heal is verified. `deadline` is the cluster file's timeout for commands.
+//!
 //! If a heal fails, the load ends and the loop tries again. A failed heal excuses later outages of its nodes, and
 //! violations of availability and convergence, so final reads are then made only under strong consistency.
 //!

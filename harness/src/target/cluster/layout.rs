@@ -1,4 +1,7 @@
 //! Where a cluster's nodes listen, how they see each other, and the commands that start them.
+//!
+//! The cluster is that of a cluster file. Its commands are templates, which each node's *variables* fill in. A *stack* is the
+//! throw-away copy of a Compose project, if the nodes are its services.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;

@@ -1,5 +1,8 @@
 //! The servers behind the nodes that have `run`. Growler signals the process that `run` starts, which may be a wrapper or a
 //! supervisor instead of the server.
+//!
+//! `run` is the cluster file's command for a node that is growler's child process. A *supervised server* is one that this process
+//! may outlive, so its crash is not an exit of the node.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};

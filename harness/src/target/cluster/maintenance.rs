@@ -1,4 +1,6 @@
 //! Runs a command under `[maintenance.NAME]`.
+//!
+//! That is a section of the cluster file. Its command runs repeatedly during the load, to age the system as long use would.
 
 use std::sync::Arc;
 

@@ -1,5 +1,8 @@
 //! Changes the shape of a user's cluster, by the commands under `[membership]`.
 //!
+//! That is a section of the cluster file, and the *shape* is the cluster's members and partitions. A *placement* says which nodes
+//! hold each partition's replicas. A *founder* is one of the original nodes.
+//!
 //! Without `members` or `placement`, the only evidence of a join or leave is its command's success. These two and `split`
 //! get the variables of some running member. If their stdout has no result, stderr may hold the JSON, or a plain list of the
 //! members' names. A placement may name its `cell`.

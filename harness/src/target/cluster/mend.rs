@@ -1,4 +1,6 @@
 //! `growler clean --cluster`: undoes what a killed run left in its cluster.
+//!
+//! The run's *journal* is the file that lists its unhealed faults and the nodes that it started.
 
 use std::sync::Arc;
 

@@ -1,5 +1,8 @@
 //! Infers an external node's state from its own probes.
 //!
+//! An *external* node is one that the cluster file's commands control, not a child process of growler. `status` is its command
+//! that shows whether it runs, and `ready` its probe of whether it serves.
+//!
 //! If `status` fails, the endpoint is tried too:
 //!
 //! | endpoint | `status` failed | `status` was inconclusive |

@@ -1,4 +1,7 @@
 //! Restores a cluster after its faults, and says what is left.
+//!
+//! An *external* node is one that the cluster file's commands control, not a child process of growler. A *custom fault* is one
+//! that the file defines: its command `begin` injects it, and its probe `proof` succeeds once it has taken effect.
 
 use std::time::{Duration, Instant};
 

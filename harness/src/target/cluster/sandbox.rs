@@ -1,4 +1,7 @@
 //! What a cluster file can put around its nodes: network namespaces, clocks and disks.
+//!
+//! Each of these is a *mechanism*, and the *sandbox* is all that one run uses. They let faults cut a node's packets, shift its
+//! time, and fail its disk.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

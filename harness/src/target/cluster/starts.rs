@@ -1,4 +1,7 @@
 //! Stops the nodes that growler found down and started: at the end of their run, or in `clean` if that was killed.
+//!
+//! The *journal* is the file that records each such start, with the command that stops the node. The *heal loop* retries each
+//! command until its effect is verified, or time is up.
 
 use async_trait::async_trait;
 

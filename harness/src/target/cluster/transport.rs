@@ -1,4 +1,6 @@
 //! How growler reaches a cluster: shell commands with a deadline, and requests to its endpoints. Tests simulate this layer.
+//!
+//! A *mark* is a variable in a command's environment, by which its processes are recognized later.
 
 use std::convert::Infallible;
 use std::fs::{File, OpenOptions};

@@ -1,4 +1,6 @@
 //! Tries each kind of fault once on a running cluster, for `growler doctor`.
+//!
+//! One such attempt is a *trial*. `leads` is the cluster file's probe of whether a node is the leader.
 
 mod link_notes;
 mod process_health;

@@ -1,5 +1,8 @@
 //! Redirects the bind mounts through which a copy of a stack could write to the user's files.
 //!
+//! The *copy* is the throw-away copy of the user's Compose project (*stack*) that a run tests. A *source* is the host's path of a
+//! bind mount.
+//!
 //! A writable source may hold configuration or programs as well as data, so it is copied. Mounts of it, or of a path inside it,
 //! then lead to that one copy, and services still share what they shared before.
 

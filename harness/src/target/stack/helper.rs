@@ -1,5 +1,8 @@
 //! The helper container, in which the agents have the rights that faults need, without sudo.
 //!
+//! A *stack* is the throw-away copy of the user's Compose project that a run tests. An *agent* is a growler process that injects
+//! the faults of one of its nodes.
+//!
 //! Its image is empty, and it mounts the host's programs read-only, so it needs no registry. It runs until growler's pipe to it
 //! closes. A helper that has exited therefore marks the stack of a killed run.
 

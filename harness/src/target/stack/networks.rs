@@ -1,5 +1,7 @@
 //! Creates the networks of a copy, and pins the addresses of its services. A restarted container would otherwise take the lowest
 //! free address, which may have been another node's.
+//!
+//! The *copy* is the throw-away copy of the user's Compose project (*stack*) that a run tests.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, TcpListener};

@@ -1,4 +1,7 @@
 //! Waits for the containers of a copy to become healthy, and reads what they say about their nodes.
+//!
+//! The *copy* is the throw-away copy of the user's Compose project (*stack*) that a run tests. Some of its services are the
+//! cluster's nodes.
 
 use std::fmt::Write;
 use std::path::Path;

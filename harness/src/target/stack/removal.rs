@@ -1,4 +1,7 @@
 //! Removes a copy of a stack. It finds the parts by their label, so it needs neither the compose file nor the run that made them.
+//!
+//! The *copy* is the throw-away copy of the user's Compose project (*stack*) that a run tests. Its *helper* is the container that
+//! injects faults. It exits with its run, so a stack whose helper has exited is abandoned.
 
 use std::time::Duration;
 

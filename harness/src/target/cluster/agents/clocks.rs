@@ -1,4 +1,6 @@
 //! The clocks of nodes with agents.
+//!
+//! An *agent* is a growler process on a node's host, which injects the node's faults.
 
 use async_trait::async_trait;
 use growler_nemesis::cluster::{ClockSetting, Clocks, ClusterError};

@@ -1,6 +1,9 @@
 //! Checks that `pid` names the server behind a node's endpoint. Otherwise faults would hit another process, and the
 //! node would pass.
 //!
+//! `pid` is the cluster file's command that prints the node's process IDs. The *agent* is the growler process on the node's host.
+//! A *forwarder* passes connections on to the server, as a forwarded port does.
+//!
 //! Growler opens idle connections to the endpoint, and the agent must see them arrive. That works for any protocol over TCP.
 //!
 //! A forwarded port hides their source addresses, so growler counts them instead. It then opens over three times as many as other

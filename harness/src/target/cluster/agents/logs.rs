@@ -2,6 +2,10 @@
 //!
 //! If `logs` fails, a node with `alarms` gives `environment`, and any other a note. A node with `alarms` gives a note if
 //! `logs` was interrupted, or if the output ends in the middle of a line or is at most a first message.
+//!
+//! `logs` and `alarms` are keys of a node with an agent (a growler process on its host). The first is the command that follows
+//! the node's log, and the second lists the strings in it that count as a crash. `environment` is the verdict that blames the
+//! test's surroundings.
 
 use std::collections::BTreeMap;
 

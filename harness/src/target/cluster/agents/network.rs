@@ -1,4 +1,7 @@
 //! The links of nodes with agents. The receiving node's firewall drops a peer's packets, and proxies carry the clients' traffic.
+//!
+//! An *agent* is a growler process on a node's host, which injects the node's faults. A *filter* is the firewall rules that it
+//! sets.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;

@@ -1,4 +1,8 @@
 //! Starts, stops and pauses the processes of nodes with agents. The command runner enforces `max-unavailable`.
+//!
+//! An *agent* is a growler process on a node's host, which injects the node's faults. `pid` is the cluster file's command that
+//! prints the node's process IDs. An *outage* is a kill, shutdown or pause of a node, and `max-unavailable` limits how many nodes
+//! may have one at once.
 
 mod listeners;
 

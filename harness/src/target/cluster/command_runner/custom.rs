@@ -1,4 +1,8 @@
 //! Injects, verifies and heals the custom faults under `[faults.NAME]`.
+//!
+//! In the cluster file, the commands `begin` and `end` inject and heal such a fault. The probe `proof` succeeds once it has taken
+//! effect, and `still-active` for as long as it lasts. The *journal* is the file that lists unhealed faults, each as an *entry*
+//! with the command that heals it.
 
 use std::time::{Duration, Instant};
 

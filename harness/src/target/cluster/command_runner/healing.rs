@@ -2,6 +2,10 @@
 //! custom faults. `try_heal` makes one attempt, and the [heal loop](heal) repeats it. `restore`, `end_custom` and
 //! `heal_inherited` run that loop, and so retry by themselves.
 //!
+//! The *journal* is the file that lists unhealed faults, each as an *entry* with the command that heals it. An *external* node is
+//! one that the cluster file's commands control, not a child process of growler. `deadline` is the cluster file's timeout for
+//! commands.
+//!
 //! A fault's command that timed out or lost its connection may still take effect. Its heal therefore first waits for that effect,
 //! for one `deadline` at most.
 

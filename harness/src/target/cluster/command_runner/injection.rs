@@ -1,5 +1,8 @@
 //! Begins faults by the user's commands: within `max-unavailable`, and only once the journal says how to heal them.
 //!
+//! `max-unavailable` is how many nodes may be down at once. The *journal* is the file of unhealed faults. An *external* node is
+//! one that the cluster file's commands control, not a child process of growler.
+//!
 //! Before an external node is killed or paused, the others are probed, and those that are down by themselves count too. A
 //! fault that would exceed the limit is not injected, and is `indeterminate`. Partitions count only in scenarios on external
 //! nodes.

@@ -3,6 +3,10 @@
 //! A node that it restored after an earlier run keeps running. So does one whose state was uncertain, or whose first `start`
 //! failed, and one that a killed run started if another run comes before `clean`. Growler prints the commands that stop
 //! those.
+//!
+//! `set-up` and `tear-down` are the cluster file's commands that create and remove the cluster. The *journal* is the file from
+//! which `growler clean` or the next run undoes what a killed run left. An *external* node is one that the cluster file's
+//! commands control, not a child process of growler.
 
 use std::time::Instant;
 

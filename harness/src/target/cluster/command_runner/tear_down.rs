@@ -3,6 +3,10 @@
 //! No node may have run before `set-up`. In addition, `exists` must have run and failed three times. Without `exists`,
 //! every endpoint must have refused connections or been unreachable, and no `status` may have succeeded. A Compose
 //! `down` with `-v` or `--volumes` never runs without `exists`.
+//!
+//! `set-up`, `tear-down`, `exists` and `status` are keys of the cluster file. `exists` tests whether the cluster is there, and
+//! `status` whether one node runs. An *external* node is one that the cluster file's commands control, not a child process of
+//! growler.
 
 use growler_nemesis::cluster::NodeName;
 

@@ -1,4 +1,6 @@
 //! Names the links whose cuts may have had no effect, for runs and for `doctor`.
+//!
+//! A *cut* is a fault that blocks a link between nodes. It *leaks* if their traffic takes a route that growler does not control.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,7 @@
 //! Reports the processes that have died on a node while its manager process lived on, for runs and for `doctor`.
+//!
+//! The *manager* is the first process that the node's `pid` command prints. A *trial* is one injection of a kind of fault by
+//! `growler doctor`.
 
 use std::time::Instant;
 

@@ -1,4 +1,7 @@
 //! Checks whether a node with an agent listens: at its own endpoint, or else by the sockets that its agent sees.
+//!
+//! An *agent* is a growler process on a node's host, which injects the node's faults. `pid` is the cluster file's command that
+//! prints the node's process IDs.
 
 use std::collections::BTreeSet;
 use std::io::ErrorKind;

@@ -6,6 +6,9 @@
 //!
 //! Processes behind `sudo`, `env -i` or a new process title lose the mark, and are missed. A node that stays down while
 //! a marked process lives gives `environment`, which names the process.
+//!
+//! The *journal* is the file that lists unhealed faults, each as an *entry* with the command that heals it. A *rollback* undoes a
+//! node's upgrade. `deadline` is the cluster file's timeout for commands.
 
 use std::fs::{self, File};
 use std::path::PathBuf;
