@@ -15,6 +15,8 @@
 //!
 //! Example: the floor is 0.9 for sides of at least 2 nodes. Side `n1+n2` serves 80 of 100 counted operations and is
 //! `unavailable`. Side `n3` serves none, but is too small to be checked.
+//!
+//! The *floor* is the least fraction of operations that must be served.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

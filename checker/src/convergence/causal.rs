@@ -1,5 +1,9 @@
 //! Causal consistency: a client that observes an effect also observes its causes, across clients and keys.
 //!
+//! A *session* is one client's sequence of operations. A *dot* such as a:2 names one write by an *actor* (a writer in the
+//! store) and its counter. A *clock* is a version vector, and *covers* each actor's dots up to its counter. A *trail* lists
+//! the versions of a key that one session wrote or read.
+//!
 //! The causal past of an operation is the transitive closure of session order (its client's earlier operations) and
 //! writes-into (the write whose value it read). A history is invalid if it has:
 //!

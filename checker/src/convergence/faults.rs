@@ -5,6 +5,9 @@
 //!
 //! Faults of clocks and files (`bitflip`, `truncate`) need no end. Neither do faults with unknown names, if the final
 //! reads are marked. Each action of the nemesis may be written once, or twice as Jepsen does.
+//!
+//! An *action* is one thing that the nemesis did, recorded as one event or two. A *position* is an index into the history's
+//! events.
 
 mod actions;
 mod names;

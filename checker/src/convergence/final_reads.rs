@@ -1,5 +1,7 @@
 //! Which reads show the final state of a key. Every check uses this one rule.
 //!
+//! A *heal* is the end of a fault. A *replica read* returns one node's local state.
+//!
 //! A write to the key starts a new [`Round`] of reads. A read is *settled* if the replicas had time to converge before
 //! it. In the last round, those are the reads that the test marked (`"via": "final"`, or Jepsen's `:final? true`).
 //! Without marks, they are the reads that began at least [`SETTLE`] after the write and the last heal. If the last

@@ -1,5 +1,10 @@
 //! Checks that a store follows last-writer-wins, and counts the writes that the rule discards.
 //!
+//! A *dot* such as a:2 names one write by an *actor* (a writer in the store) and its counter. A *clock* is a version vector,
+//! and *covers* each actor's dots up to its counter. A write's *context* is the clock that the client sent with it, to say
+//! which versions it replaces. The *final* responses of a key are its last reads, after writes have stopped and faults are
+//! healed.
+//!
 //! Of two concurrent writes, the one with the greater timestamp (nanoseconds, then node) is kept. The other is discarded
 //! although it was acknowledged. That is intended, so it is only counted. `lost-against-lww` is the opposite outcome, and
 //! has two proofs:

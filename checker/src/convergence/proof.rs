@@ -1,4 +1,7 @@
-//! Shared helpers that build findings: operations as facts, and counts by cause.
+//! Helpers that build the findings of the eventual consistency checks: operations as facts, and counts by cause.
+//!
+//! A *finding* is a reported anomaly, its *proof* the operations that show it, and its *facts* the structured data from which
+//! its explanation is written. The provenance check verifies that every value read was written.
 
 use std::hash::Hash;
 

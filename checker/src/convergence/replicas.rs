@@ -1,5 +1,9 @@
 //! Checks convergence: after faults are healed and writes stop, all replicas agree and hold every acknowledged write.
 //!
+//! A *dot* such as a:2 names one write by an *actor* (a writer in the store) and its counter. A *clock* is a version vector,
+//! and *covers* each actor's dots up to its counter. A write's *context* is the clock that the client sent with it, to say
+//! which versions it replaces.
+//!
 //! [`super::final_state::responses`] selects the final responses of a key. There are two anomalies.
 //!
 //! **`diverged`**: two final responses show different versions or values. A replica that has collected a tombstone holds
@@ -7,8 +11,8 @@
 //! ignored, and so are duplicates in a list built by `add`.
 //!
 //! *Soundness.* A write is *open* if it ended after the first final read began, or timed out, unless that read is settled
-//! and shows it. It may be applied between the responses of two replicas, which then differ legitimately. So while a write of the key is open, two
-//! responses are compared only if all their contents are *settled*:
+//! and shows it. It may be applied between the responses of two replicas, which then differ legitimately. So while a write of
+//! the key is open, two responses are compared only if all their contents are *settled*:
 //!
 //! - A dot is settled if it was acknowledged or observed before the first final read was invoked.
 //! - An empty response or null is settled if no delete or `remove` is open.

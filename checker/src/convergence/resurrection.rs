@@ -1,5 +1,10 @@
 //! Checks that deleted data stays deleted.
 //!
+//! A *dot* such as a:2 names one write by an *actor* (a writer in the store) and its counter. A *clock* is a version vector,
+//! and *covers* each actor's dots up to its counter. A write's *context* is the clock that the client sent with it, to say
+//! which versions it replaces. The *final* responses of a key are its last reads, after writes have stopped and faults are
+//! healed.
+//!
 //! `resurrected` means that a version which an acknowledged delete *replaced* has reappeared. Each of these proves it:
 //!
 //! 1. A response whose clock covers the delete's dot shows a version that the delete certainly replaced

@@ -1,5 +1,9 @@
 //! The four session guarantees (Terry et al. 1994), for each client, in the store's own version order.
 //!
+//! A *trail* lists a session's operations on a key with the versions that they require. A *dot* such as a:2 names one write
+//! by an *actor* (a writer in the store) and its counter. A *clock* is a version vector, and *covers* each actor's dots up to
+//! its counter. An *incarnation* (`life`) of a key lasts until the store forgets the key by collecting its tombstone.
+//!
 //! A session is the sequence of one client's operations. It continues under a new process number after an indeterminate
 //! operation. A successful operation violates a guarantee as follows ([`version_index`](crate::history::version_index)
 //! defines "lacks"):

@@ -1,5 +1,10 @@
 //! Checks that concurrent writes, and only those, are kept as siblings until a client reconciles them.
 //!
+//! A *dot* such as a:2 names one write by an *actor* (a writer in the store) and its counter. A *clock* is a version vector,
+//! and *covers* each actor's dots up to its counter. A write's *context* is the clock that the client sent with it, to say
+//! which versions it replaces. The *final* responses of a key are its last reads, after writes have stopped and faults are
+//! healed.
+//!
 //! The check uses dots and clocks, and does not apply to last-writer-wins stores. It reports:
 //!
 //! - **`sibling-lost`**: a response's clock covers an acknowledged write's dot, but the response lacks that version, and

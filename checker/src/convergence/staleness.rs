@@ -27,6 +27,9 @@
 //! **Algorithm.** One sweep over the events. Acknowledged writes go into columns, one for each sequence of versions (with
 //! clocks, one for each actor). A column counts the writes beyond a position, and finds the first, in O(log n). A read that
 //! includes all the newest versions skips this. For a actors per key, time is O(n (log n + a)) and memory is O(n).
+//!
+//! A response *lacks* a write if its version shows that it certainly misses the write. An *actor* is a writer in a version
+//! vector (*clock*). An *incarnation* (`life`) of a key lasts until the store forgets the key by collecting its tombstone.
 
 mod distribution;
 mod write_index;

@@ -1,4 +1,4 @@
-//! Finds cycles of session order, writes-into and version order.
+//! Finds cycles of session order, writes-into and version order, for the causal consistency check.
 //!
 //! Version order is stored as a small set of edges that implies it. Totally ordered versions have an edge to their
 //! successor. With clocks, there is an edge from each write of an actor to its next, and to each write from the greatest
@@ -10,6 +10,10 @@
 //!
 //! Example: A writes x=1, then y=1. B writes y=2, then x=2. If x=2 precedes x=1 and y=1 precedes y=2 in version order, the
 //! four writes form a cycle.
+//!
+//! *Writes-into* leads from a write to a read of its value. A *hop* is an operation with the edge that leads to it. A *dot*
+//! such as a:2 names one write by an *actor* (a writer in the store) and its counter. A *clock* is a version vector, and
+//! *covers* each actor's dots up to its counter.
 
 use petgraph::algo::kosaraju_scc;
 use petgraph::graph::{DiGraph, NodeIndex};

@@ -1,4 +1,5 @@
-//! Finds the shortest path from a cause to its effect.
+//! Finds the shortest path from a cause to its effect, as evidence for the causal consistency check. Its edges are session
+//! order (between one client's operations) and writes-into (from a write to a read of its value).
 //!
 //! The search is breadth-first, backwards from the effect. One session edge leads to any earlier operation of the session,
 //! so a path names only the operations that matter: from a session's 1st operation to its 9th is one edge. Each operation

@@ -1,4 +1,8 @@
-//! Reports causality violations. If a session guarantee or the provenance check has a name for one, that name is used.
+//! Reports the violations that the causal consistency check finds. If a session guarantee or the provenance check (that every
+//! value read was written) has a name for one, that name is used.
+//!
+//! An operation's *causal past* is all that precedes it through its client's earlier operations and the writes that they
+//! read. A *hop* is an operation on such a path, with the edge that leads to it.
 
 use rustc_hash::FxHashMap;
 use serde_json::Value;

@@ -1,4 +1,5 @@
-//! Vector clocks: for each session, how many operations of every session are in its causal past.
+//! The vector clocks of the causal consistency check: for each session, how many operations of every session are in its
+//! causal past. A *session* is one client's sequence of operations. `causes` maps each read to the write that it observed.
 
 use super::Causes;
 use crate::collections::ids::{Id, IdVec, ids};

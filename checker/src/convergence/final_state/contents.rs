@@ -1,4 +1,8 @@
 //! The contents of read responses, and whether they agree. [`crate::convergence::replicas`] states the rules.
+//!
+//! This is part of the convergence check. The *final* responses of a key are its last reads, after writes have stopped and
+//! faults are healed. A write is *open* if it may have been applied during them. A *dot* is the id of one version. `key_ops`
+//! are one key's operations.
 
 use std::collections::{BTreeMap, HashSet};
 

@@ -1,4 +1,6 @@
-//! Finds the write that one of two diverged replicas missed. It shows when they diverged, but is not part of the proof.
+//! Finds the write that one of two diverged replicas missed, for the convergence check. The write shows when they diverged,
+//! but the violation does not depend on it. `reads` are the two differing responses, and `key_ops` all operations of their
+//! key.
 
 use rustc_hash::FxHashSet;
 use serde_json::Value;

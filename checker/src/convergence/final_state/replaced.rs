@@ -1,4 +1,7 @@
-//! Bounds on the versions that a write replaced.
+//! Bounds on the versions that a write replaced, for the checks of lost writes, siblings and resurrection. A *dot* such as
+//! a:2 names one write by an *actor* (a writer in the store) and its counter. A *clock* is a version vector, and *covers*
+//! each actor's dots up to its counter. A write's *context* is the clock that the client sent with it, to say which versions
+//! it replaces.
 //!
 //! A store with dotted version vectors drops a version when the context of a write covers its dot. A write without a
 //! context drops the versions that its coordinator held. The clock in the write's response covers all of these, but may

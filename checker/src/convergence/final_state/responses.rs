@@ -1,4 +1,5 @@
-//! Selects the responses that show the final state of a key.
+//! Selects the responses that show the final state of a key, for the checks of eventual consistency. A `replica-read` returns
+//! one node's local state, and a *round* is one such read of each node. `key_ops` are one key's operations.
 //!
 //! Eventual consistency constrains the state after all faults are healed and writes have stopped. For each key, that state
 //! is observed through:
@@ -105,7 +106,7 @@ impl QuietPeriods<'_> {
     }
 }
 
-/// When the last write of a key ended, or was invoked if it never did.
+/// The time in nanoseconds at which the last write of a key ended, or was invoked if it never did.
 fn last_write_ns(index: &VersionIndex<'_>, key_ops: &[OpId]) -> Option<u64> {
     let writes = key_ops.iter().filter(|&&op_id| index.entry_at(op_id).may_write());
     let end = |operation: &Operation<'_>| operation.completion.unwrap_or(operation.invocation).time;

@@ -6,6 +6,10 @@
 //!
 //! If a context covers a dot that no response claims, and the key has a write whose dot is unknown, that write may have
 //! created it, with any timestamp.
+//!
+//! The checks for lost writes use this to avoid false alarms. A *dot* such as a:2 names one write by an *actor* (a writer in
+//! the store) and its counter. A *clock* is a version vector, and *covers* each actor's dots up to its counter. A write's
+//! *context* is the clock that the client sent with it, to say which versions it replaces.
 
 use std::collections::HashMap;
 

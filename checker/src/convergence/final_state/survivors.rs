@@ -1,5 +1,10 @@
 //! The final state of a key, and what can explain a write's absence from it. [`crate::convergence::replicas`] states the
 //! rules.
+//!
+//! The convergence check uses this to decide whether a write is lost. The *final* responses of a key are its last reads,
+//! after writes have stopped and faults are healed. A *dot* such as a:2 names one write by an *actor* (a writer in the store)
+//! and its counter. A *clock* is a version vector, and *covers* each actor's dots up to its counter. A write's *context* is
+//! the clock that the client sent with it, to say which versions it replaces.
 
 use serde_json::Value;
 

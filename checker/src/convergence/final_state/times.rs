@@ -1,4 +1,8 @@
-//! How long the replicas took to converge. [`crate::convergence::replicas`] defines the stats.
+//! How long the replicas took to converge, for the convergence check's stats, which [`crate::convergence::replicas`] defines.
+//!
+//! The *final* responses of a key are its last reads, after writes have stopped and faults are healed. Its time to
+//! convergence runs from the last write or heal to the first response from which all agree. `key_ops` are one key's
+//! operations.
 
 use std::cmp::Reverse;
 

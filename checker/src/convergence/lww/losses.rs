@@ -1,4 +1,7 @@
-//! Finds the acknowledged writes of one key that were never knowingly replaced. [`super`] defines the terms.
+//! Finds the acknowledged writes of one key that last-writer-wins discarded, for the stats of the `lww` check. A write is not
+//! discarded but *knowingly replaced* if a write that covers it had seen no concurrent one with a greater timestamp. A *dot*
+//! such as a:2 names one write by an *actor* (a writer in the store) and its counter. A *clock* is a version vector, and
+//! *covers* each actor's dots up to its counter.
 //!
 //! Each actor's writes are sorted by counter, each with the join of all clocks up to it. Binary search then finds an
 //! actor's first write that covers a dot, even if the store's clocks regress. This takes O(n · actors · log n) for n

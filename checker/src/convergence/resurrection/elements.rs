@@ -1,4 +1,5 @@
-//! Elements that were removed from a set, and that every final read has again.
+//! The part of the resurrection check for sets: finds elements that were removed, and that every final read has again. The
+//! *final* reads are a set's last ones, after writes have stopped and faults are healed.
 //!
 //! That is a violation if every `add` of the element was acknowledged before an acknowledged `remove` began, and the remove
 //! ranks above them: by its version, by the session guarantees, because the element is an initial one, or under

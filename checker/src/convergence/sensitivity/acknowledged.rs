@@ -1,4 +1,6 @@
-//! The acknowledged versions, and until when the store had to keep each.
+//! The acknowledged versions, and until when the store had to keep each. The sensitivity measurement uses them to choose
+//! *sites*: points at which it mutates a response to test whether a check notices. A *dot* is the id of one version, and a
+//! *clock* is a version vector.
 //!
 //! A mutation must violate a guarantee. Dropping a version that was never acknowledged, or that an acknowledged write
 //! replaced, violates none, so neither is a mutation site. A version that an indeterminate write *may* have replaced is

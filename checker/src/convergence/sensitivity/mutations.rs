@@ -1,4 +1,8 @@
-//! Enumerates the mutation sites of each key, and applies mutations to copies of the history.
+//! Enumerates the mutations of each key and applies them to copies of the history, to measure the sensitivity of the eventual
+//! consistency checks.
+//!
+//! A *mutation* changes responses to what a lagging replica would return. A *position* is an index into the history's events.
+//! A *replica read* returns one node's local state, and a *dot* is the id of one version.
 
 use std::collections::HashMap;
 use std::sync::OnceLock;

@@ -10,6 +10,9 @@
 //! has none of the latter, however often a key was forgotten.
 //!
 //! A key with totally ordered versions has one incarnation.
+//!
+//! The checks of sessions, causality and staleness use this. A *dot* such as a:2 names one write by an *actor* (a writer in
+//! the store) and its counter. A *clock* is a version vector, and *covers* each actor's dots up to its counter.
 
 use crate::collections::ids::IdVec;
 use crate::history::version_index::{KeyId, LifeId, Moment, OpId, Order, VersionIndex};

@@ -1,4 +1,7 @@
-//! Logs of what sessions wrote and observed of a key, which later responses must include.
+//! Logs of what sessions wrote and observed of a key, which later responses must include. The session and causal checks use
+//! them. A *session* is one client's sequence of operations. A *dot* such as a:2 names one write by an *actor* (a writer in
+//! the store) and its counter. A *clock* is a version vector, and *covers* each actor's dots up to its counter. An
+//! *incarnation* (`life`) of a key lasts until the store forgets the key by collecting its tombstone.
 //!
 //! A [`Trail`](Trails) lists operations in session order. Each entry stores the least version that includes all operations
 //! up to it: a clock, or a position in a total order. So one binary search and one comparison decide whether a response

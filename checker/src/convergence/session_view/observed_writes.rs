@@ -1,4 +1,6 @@
-//! Determines which write a response shows, and which writes it includes.
+//! Determines which write a response shows, and which writes it includes, for the checks of sessions, causality and
+//! staleness. A *dot* such as a:2 names one write by an *actor* (a writer in the store) and its counter. A *clock* is a
+//! version vector, and *covers* each actor's dots up to its counter.
 //!
 //! A read shows the write whose dot it carries, or else the only write of its value. It also includes every write that its
 //! clock covers. If versions are numbered and the item was never deleted, it includes every write with a lower number.

@@ -1,4 +1,6 @@
-//! Numbers the parts of a history. A part is the operations of one session in one incarnation of a key.
+//! Numbers the parts of a history, for the session and causal checks. A *part* is the operations of one session (one client)
+//! in one incarnation of a key. An *incarnation* (`life`) of a key lasts until the store forgets the key by collecting its
+//! tombstone.
 //!
 //! Checks keep state for each part and look it up at every operation. The parts of one incarnation have consecutive
 //! numbers, so their state is adjacent in memory.

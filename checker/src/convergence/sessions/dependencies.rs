@@ -2,6 +2,10 @@
 //!
 //! A write depends on all operations of its session that succeeded before it was invoked, and carries their count. For each
 //! reader and writer session, the greatest count is kept, with the write and the read that observed it.
+//!
+//! This serves the checks of monotonic writes and writes follow reads. A *session* is one client's sequence of operations. A
+//! read *includes* the writes that its version reflects. An *actor* is a writer in a version vector. An *incarnation*
+//! (`life`) of a key lasts until the store forgets the key by collecting its tombstone.
 
 use std::collections::HashMap;
 

@@ -1,4 +1,8 @@
-//! The findings about sessions: counts, and one finding for each operation that was missed.
+//! Builds the results of the session guarantees check: counts, and one finding for each guarantee and missed operation.
+//!
+//! A *session* is one client's sequence of operations. A response *lacks* a write if its version shows that it certainly
+//! misses the write. A *sighting* is the evidence that a session saw another's write, and so must also reflect what preceded
+//! that write.
 
 use rustc_hash::FxHashSet;
 use serde_json::Value;

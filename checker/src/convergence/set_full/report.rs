@@ -1,4 +1,7 @@
-//! Turns the outcomes of a set's elements into findings and stats.
+//! Turns the outcomes of a set's elements (stable, lost or never read) into the findings and stats of the `set-full` check.
+//!
+//! An `Object` is one set with its history. A `replica-read` returns one node's local state. The *final* reads are a set's
+//! last ones, after writes have stopped and faults are healed.
 
 use std::collections::HashMap;
 

@@ -1,4 +1,4 @@
-//! Summarises staleness: percentiles, and stale reads by the time since the last write.
+//! Summarises the measurements of the staleness check: percentiles, and stale reads by the time since the last write.
 
 use serde_json::{Value, json};
 

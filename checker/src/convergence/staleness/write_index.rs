@@ -3,6 +3,10 @@
 //! Two Fenwick trees (Fenwick 1994) are reversed to aggregate suffixes. One counts writes, and the other keeps the first
 //! inserted. Writes are inserted in order of completion. Example: after inserting positions 1, 3 and 2, `beyond(1)` returns
 //! a count of 2 and the write at position 3.
+//!
+//! The staleness check uses this to count how many versions a read is behind. A *position* is a number that grows with a
+//! write's version, such as its actor's counter. An *actor* is a writer in a version vector (*clock*). An *incarnation*
+//! (`life`) of a key lasts until the store forgets the key by collecting its tombstone.
 
 use crate::collections::ids::{Id, IdVec, ids};
 use crate::history::version_index::{LifeId, OpId, Order, VersionIndex};

@@ -9,6 +9,9 @@
 //!
 //! The searches for chains are bounded. An order stays unproved if they do not find its chain, or if the chain leaves
 //! the batch of keys that is being checked.
+//!
+//! The checks of eventual consistency use chains where responses carry no versions. A *session* is one client's sequence of
+//! operations. A response *lacks* a write if it shows an older state.
 
 use std::cell::OnceCell;
 use std::iter::successors;
