@@ -1,4 +1,5 @@
-//! Runs the stages of the isolation check, and collects their violations and the state of each level.
+//! Runs the stages of the isolation check, and collects their violations and the state of each isolation level (or *strength*).
+//! *Culprits* are the reads or writes that a cycle is blamed on. *Direct* anomalies need no cycle. *Joints* are auxiliary nodes.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
@@ -231,8 +232,7 @@ impl Analyzer<'_> {
         }
     }
 
-    /// Decides the `is_open` levels that the known `cycles` do not refute. After a violation, searches for further
-    /// ones.
+    /// Decides the `is_open` levels that the known `cycles` do not refute. After a violation, searches for further ones.
     fn infer(
         &mut self,
         members: impl Iterator<Item = u32>,

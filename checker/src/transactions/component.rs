@@ -1,7 +1,11 @@
-//! A strongly connected component of the dependency graph. It contains at least one cycle.
+//! A strongly connected component of the isolation check's dependency graph. It contains at least one cycle.
 //!
 //! Each component is searched separately, for every phenomenon under every order. Data dependencies come from the whole
 //! history. Session, per-item and real-time edges are rebuilt among the members, since a cycle never leaves its component.
+//!
+//! A *strength* is an isolation level, given as the mildest class of cycle (*phenomenon*) that it forbids and the order, such
+//! as real time, that it respects. A *kind* of cycle is such a pair too. A cycle's *culprits* are the reads or writes that it
+//! is blamed on. A *joint* is an auxiliary graph node that only forwards edges.
 
 use std::collections::BTreeMap;
 

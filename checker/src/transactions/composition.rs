@@ -11,6 +11,9 @@
 //!   with at most one real-time edge lies within a group.
 //! - Session order does not compose, and so neither does causal consistency. One client writes x and then misses y, while
 //!   another writes y and then misses x. Each key is serializable in session order, but both together are not.
+//!
+//! The isolation check uses this to merge the results of groups that were checked separately. A level's *order* is what it
+//! respects besides data dependencies: nothing, session order, real time per item (key), or real time.
 
 use std::collections::BTreeMap;
 

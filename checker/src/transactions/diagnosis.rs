@@ -1,4 +1,6 @@
-//! Turns the violations of an analysis into findings: one for each cause, named after it.
+//! Turns the violations that the isolation check's analysis found into findings: one for each cause, named after it. A
+//! *level* is an isolation level. A *direct anomaly* is one that needs no cycle, such as an aborted read. A cycle's
+//! *culprits* are the reads or writes that it is blamed on.
 //!
 //! Lost writes, rolled-back writes and misordered lists cause further anomalies, and keep others from being seen. So they
 //! are reported first and removed, and the rest is analyzed again. Then the [`Prefixes`] in which they still existed are added.

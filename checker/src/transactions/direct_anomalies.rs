@@ -1,4 +1,5 @@
-//! Anomalies that one or two responses show without any cycle.
+//! The anomalies of the isolation check that one or two responses show without any cycle, such as an aborted read. A
+//! *phenomenon* is a class of dependency cycles, and a *level* an isolation level.
 
 use std::mem::{Discriminant, discriminant};
 

@@ -1,4 +1,4 @@
-//! The dependency graph, and its strongly connected components.
+//! The isolation check's graph of dependencies between transactions, and its strongly connected components.
 //!
 //! There is a node per transaction and a few times as many edges, stored in two arrays. *Joints* are auxiliary nodes that
 //! only forward ([`Relation::On`]), so 1,000 readers can precede 1,000 writers with 2,000 edges instead of a million. The

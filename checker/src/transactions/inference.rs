@@ -7,6 +7,10 @@
 //! and are searched with clause learning. The cost is close to linear if commits roughly follow real time. A finding then
 //! has one cycle for each possible order of the writes involved. The reads at fault are excluded and the search is
 //! repeated, up to 12 times.
+//!
+//! This is a stage of the isolation check. A *strength* is an isolation level, given as the mildest class of cycle
+//! (*phenomenon*) that it forbids and the order, such as real time, that it respects. A level *includes* those that it
+//! implies. A *case* is a cycle together with the order of writes that it assumes.
 
 pub(crate) mod clauses;
 pub(crate) mod dag;

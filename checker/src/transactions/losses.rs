@@ -1,4 +1,4 @@
-//! Finds the writes that disappeared: a read missed them, and no read returned them from then on.
+//! Finds the writes that disappeared, for the isolation check: a read missed them, and no read returned them from then on.
 //!
 //! [`lists`] and [`registers`] collect the evidence about each, from which [`causes`](crate::finding::cause::causes) tells a
 //! loss from lag. This only names violations. Whether there is one is decided by the dependency graph.

@@ -1,4 +1,5 @@
-//! Parses a history of transactions into its reads and writes, in one pass.
+//! Parses a history of transactions into its reads and writes, in one pass, for the isolation check. A *step* is one
+//! micro-operation of a transaction. An `Atom` is an interned value, and an event is a position in the history.
 //!
 //! The writes of an indeterminate transaction are kept, because others may have read them. Its reads are ignored, as are
 //! eventually consistent ones. The exception is a condition: if one of the transaction's writes was read, it committed, so

@@ -1,4 +1,5 @@
-//! Online checking: a [`Monitor`] receives a run's events as they happen, and reports definite violations.
+//! The online isolation check: a [`Monitor`] receives a run's events as they happen, and reports definite violations. A
+//! *generation* is a fixed number of consecutive events, and an *item* is a key's list or register.
 //!
 //! In a long run, only recent transactions can still join a cycle. Transactions that share an item must follow real-time
 //! order, so if the item contradicts that order, the two form a cycle on their own. The monitor therefore keeps the last

@@ -9,6 +9,10 @@
 //! | `fractured-read` | a read shows only one of a transaction's appends | each read of two lists with one last writer |
 //!
 //! Each mutant contains only the affected lists. A cycle there is also a cycle in the whole history.
+//!
+//! A *mutation*, or fault, is an error injected into a copy of the history (the *mutant*), to test whether the isolation
+//! check detects it. A *site* is a point in the history at which a mutation can be applied. In the table, a *check* is a read
+//! whose expected value is a condition of its transaction.
 
 mod registers;
 

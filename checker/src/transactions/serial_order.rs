@@ -1,4 +1,5 @@
-//! A greedy search for a serial order that explains every read.
+//! A greedy search for a serial order that explains every read, for the isolation check. `members` are the transactions to
+//! order.
 //!
 //! A read of null is ambiguous once a transaction writes null, so [`inference`](super::inference) omits it. A serial order
 //! that gives every read its result proves such a history valid. The search simulates a store: a write waits until all

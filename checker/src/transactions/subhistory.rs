@@ -3,6 +3,9 @@
 //! These transactions are its *members*. Reads of writes by non-members are left out, and so are reads that are
 //! ambiguous or anomalies on their own. That only removes constraints, so a level that a subhistory violates is
 //! violated by the whole history.
+//!
+//! The isolation check searches a subhistory for a version order. A *level* is an isolation level. A *case* is a cycle
+//! together with the order of writes that it assumes.
 
 use super::cycles::exclusion::Excluded;
 use super::cycles::real_time::Span;

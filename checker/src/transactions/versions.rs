@@ -1,4 +1,7 @@
-//! The version order of each object, for both lists and registers.
+//! The version order of each object (list or register), from which the isolation check derives dependencies.
+//!
+//! `odd` collects the anomalies that need no cycle. `happened` says for each transaction whether it committed. Transactions,
+//! keys and writes are indexes into the `ParsedHistory`.
 
 pub(crate) mod group_edges;
 pub(crate) mod lists;

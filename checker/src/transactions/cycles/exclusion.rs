@@ -2,6 +2,9 @@
 //!
 //! A cycle that violates a weak level violates every stronger one, where it would mask all others. So its *culprits*,
 //! the reads or writes that it is blamed on, are left out for those levels, and for no others.
+//!
+//! This is part of the isolation check. A *strength* is an isolation level, given as the mildest class of cycle
+//! (*phenomenon*) that it forbids and the order, such as real time, that it respects. A *step* is one edge of a cycle.
 
 use rustc_hash::FxHashMap;
 

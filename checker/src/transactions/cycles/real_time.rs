@@ -1,4 +1,5 @@
-//! Real-time order, in a number of edges that does not grow with concurrency.
+//! The real-time edges of the isolation check's dependency graph, whose number does not grow with concurrency. A *joint* is
+//! an auxiliary node that only forwards edges. `members` are the transactions in the graph.
 //!
 //! Points in time form a chain of joints. A completion has an edge to the next joint, and an invocation has an edge from
 //! the previous one, so there are at most three edges per transaction. If 1,000 transactions complete before 1,000 others

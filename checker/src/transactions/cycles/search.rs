@@ -1,4 +1,6 @@
-//! Finds the shortest dependency cycle of a kind.
+//! Finds the shortest dependency cycle of a kind, for the isolation check. A *kind* (`Phenomenon`) is a class of cycles such
+//! as G-single. A *joint* is an auxiliary graph node that only forwards edges. A `Step` is an edge of a cycle, whereas a
+//! number of `steps` is a work budget. An `Update` edge is an anti-dependency on a key that the reader also wrote.
 //!
 //! A two-state automaton accepts the cycles of a kind: its state is whether the last edge was an anti-dependency. So they
 //! are the cycles of a product graph with two nodes for each node, and an edge lies on one if both its ends are in the same

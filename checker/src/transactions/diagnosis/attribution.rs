@@ -1,4 +1,8 @@
 //! Decides which violations follow from writes that disappeared, and what to remove before the rest is analyzed again.
+//!
+//! This is part of the isolation check's diagnosis. A write *disappeared* if a read missed it and no later read returned it.
+//! A *direct anomaly* is one that needs no cycle, such as an aborted read. An *abbreviated* read returns only a list's length
+//! and its last elements. Reads and writes are indexes into the `ParsedHistory`, and events are positions in the history.
 
 use std::borrow::Cow;
 

@@ -1,6 +1,10 @@
 //! Builds the findings of direct anomalies, cycles and losses, with the names that [`causes`] gives their evidence.
 //!
 //! A cycle keeps Adya's name, which says what level it violates, and lists its causes in `also_fits`.
+//!
+//! This is the last stage of the isolation check. A *level* is an isolation level. A *direct anomaly* is one that needs no
+//! cycle, such as an aborted read. A *loss* is a write that disappeared for good. `Evidence` holds the observations from
+//! which a cause, such as lag or a lost write, is chosen.
 
 use super::attribution::{Symptom, Traces};
 use super::proof::Prover;

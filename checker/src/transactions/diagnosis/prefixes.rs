@@ -1,4 +1,6 @@
-//! The history of each key up to the moment at which a loss was observed.
+//! The history of each key up to the moment at which a loss was observed. The isolation check removes lost writes and
+//! analyzes the *rest* of the history again. A write is lost, or *disappeared*, if a read missed it and no later read
+//! returned it.
 //!
 //! The reads of a write that disappeared are removed with it, but they may have anomalies of their own. So the prefix of the key's
 //! history in which that write still exists is added to the rest as a separate key. A cycle may then use reads from both sides

@@ -1,6 +1,10 @@
 //! Turns direct anomalies and cycles into facts: the reads and writes that show them, straight from the history.
 //!
 //! So [`evidence::dependencies`](crate::evidence::dependencies) can verify a cycle without knowing how it was found.
+//!
+//! This is part of the isolation check. A *direct anomaly* is one that needs no cycle, such as an aborted read. A *step* is
+//! one edge of a cycle. A *case* is a cycle together with the order of writes that it assumes. If the version order is
+//! unknown, a violation has several cases, which together cover every order.
 
 use rustc_hash::FxHashSet;
 

@@ -1,6 +1,8 @@
 //! Conflict-driven clause learning: a trail of assignments, watched literals, first-UIP learning and unsatisfiable cores.
 //!
 //! The [`solver`](super::solver) creates variables, makes the decisions and reports each cycle as a conflict.
+//!
+//! The isolation and sequential consistency checks use this SAT core to search for an acyclic order.
 
 use crate::transactions::observations::NONE;
 

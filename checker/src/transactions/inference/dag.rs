@@ -4,6 +4,9 @@
 //! Directed Acyclic Graphs", 2006). Edges are removed in reverse order of insertion, which leaves the order valid.
 //!
 //! Example: in the order 0, 1, 2 with no edges, inserting an edge from 2 to 0 gives the order 2, 1, 0.
+//!
+//! The solvers of the isolation and sequential consistency checks use it. A node's *deadline* is a sort key: lower ones come
+//! first where the edges allow.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;

@@ -5,6 +5,9 @@
 //!
 //! Example: T1 and T2 write x, and T3 reads T1's version. If T1's version is first, T1 and T3 precede T2. Otherwise T2
 //! precedes T1.
+//!
+//! The isolation check's solver searches this graph. A *subhistory* is a set of committed transactions, its *members*. A
+//! *version* is a write that others may read, identified by its index in the subhistory.
 
 use crate::collections::groups::Groups;
 use crate::collections::index_sort::IndexSort;

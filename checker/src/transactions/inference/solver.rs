@@ -9,6 +9,10 @@
 //!
 //! Example: T1 and T2 write x one after the other, and then T3 reads T1's version. Putting T1's version first
 //! requires T3 before T2, which contradicts the first order. Under serializability, T2's version can go first.
+//!
+//! This is part of the isolation check. A *polygraph* holds the known dependencies between transactions, and those that each
+//! order of two versions (writes of one key) would add. A *case* is a cycle together with the order of writes that it
+//! assumes.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};

@@ -1,4 +1,6 @@
-//! Estimates when each transaction took effect. This only guides the [`solver`](super::solver).
+//! Estimates when each transaction took effect. This only guides the isolation check's [`solver`](super::solver) in its
+//! search for a version order. A *subhistory* is a set of committed transactions, its *members*. A transaction's *interval*
+//! runs from its invocation to its completion.
 //!
 //! With many clients, an interval overlaps hundreds of others and says little. But on a busy key a read takes effect soon after
 //! the write that it returns, so transactions that read from each other are close in time, and short ones locate long ones.

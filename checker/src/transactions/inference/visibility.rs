@@ -10,6 +10,9 @@
 //!
 //! Example: T1 and T2 both write x and y, and T3 reads x from T1 and y from T2. The read of x puts T2 before T1, and the
 //! read of y puts T1 before T2. This cycle violates read atomic.
+//!
+//! This is part of the isolation check. A *subhistory* is a set of committed transactions, its *members*. An *inference* is
+//! the conclusion that a visible version precedes the one that was read.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 

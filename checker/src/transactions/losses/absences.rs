@@ -1,4 +1,7 @@
-//! Records what the reads show about missed writes, so that lag can be told from a loss.
+//! Records what the reads show about missed writes, so that the isolation check can tell lag from a loss.
+//!
+//! An `Absence` describes a write and the reads that missed it. A write *disappeared* if a read missed it and no later read
+//! returned it. Reads and writes are indexes into the `ParsedHistory`.
 
 use super::sightings::{Missing, Sightings, read_start, reads_after, write_start};
 use super::{lists, registers};

@@ -1,4 +1,5 @@
-//! Follows a lost register write to the writes that were lost with it.
+//! Follows a lost register write to the writes that were lost with it, for the isolation check. `missing` lists the writes
+//! known to have disappeared. `Doubts` maps a write to a read that missed it without proving a loss.
 //!
 //! A crash that loses a write also loses the other writes of its transaction, and those of the transactions that read
 //! it.

@@ -1,4 +1,6 @@
-//! The evidence about an append that disappeared from its list.
+//! Collects the isolation check's evidence about an append that disappeared from its list: a read missed it, and no later
+//! read returned it. `Sightings` records when each write was read. Reads and writes are indexes into the `ParsedHistory`, and
+//! events are positions in the history.
 
 use super::sightings::{Missing, Sightings, responses, write_start};
 use crate::finding::cause::Persistence;

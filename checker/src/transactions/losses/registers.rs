@@ -1,4 +1,6 @@
-//! The evidence about the writes of a register after which reads returned an older value.
+//! Collects the isolation check's evidence about register writes that *disappeared*: later reads returned an older value. A
+//! read *misses* a write if it returns such a value. Reads and writes are indexes into the `ParsedHistory`, and events are
+//! positions in the history.
 
 use rustc_hash::FxHashMap;
 

@@ -1,5 +1,8 @@
 //! Tracks when each write was last seen, and which reads began after that. A *sighting* of a write is a read by another
 //! transaction that returned it.
+//!
+//! The isolation check uses this to find writes that *disappeared*: a read missed them, and no later read returned them. An
+//! *abbreviated* read returns only a list's length and its last elements. Events are positions in the history.
 
 use crate::finding::absence::Absence;
 use crate::finding::cause::{Cause, Evidence, MissedWrite, Persistence, causes};

@@ -1,4 +1,5 @@
-//! Follows the elements of a list of which reads return only the tail.
+//! Follows the elements of a list of which reads return only the *tail*: its last elements, with its length. This is part of
+//! the isolation check's search for lost writes. A *sighting* of a write is a read that shows that it still existed.
 //!
 //! An element that has moved out of the tail is not lost. Example: one read returns the tail `[1, 2]`, and a later one
 //! `[2, 3]`. The second read omits 1, but counts as having seen it, because 1 precedes 2.

@@ -1,4 +1,5 @@
-//! Interns values as four-byte atoms, which are equal exactly if the values are.
+//! Interns the isolation check's keys and values as four-byte atoms, which are equal exactly if the values are. A *packed
+//! step* is a transaction's micro-operation in the history parser's compact form.
 //!
 //! Most values in these histories are small integers, which represent themselves. Others are stored once and numbered.
 

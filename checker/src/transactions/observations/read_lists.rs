@@ -1,4 +1,5 @@
-//! Compact storage for the lists that reads return.
+//! Compact storage for the lists that reads return, in the isolation check of `list-append`. An `Atom` is an interned
+//! element.
 //!
 //! Lists only grow, so nearly every read is a prefix or an extension of the longest list of its key, and only its length
 //! needs storing. A list that contradicts the longest one is stored separately.

@@ -1,5 +1,8 @@
 //! Removes the reads and writes that a reported cause explains. That only removes constraints, so a violation among the
 //! rest is one of the whole history.
+//!
+//! The isolation check does this after it reports a cause such as a lost write, and then analyzes the rest again. A read or
+//! write is *marked* for removal by `true` at its index.
 
 use super::{NONE, ParsedHistory, Read, Write};
 use crate::transactions::observations::step::Objects;

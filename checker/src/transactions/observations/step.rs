@@ -1,10 +1,11 @@
-//! One step of a transaction: its action, key and value.
+//! One step (micro-operation) of a transaction, as the isolation check parses it: its action, key and value.
 //!
 //! A step is either JSON or packed by the history parser (`history::fields::steps`), so that the lists of a million reads
 //! never become JSON values.
 //!
 //! A read of a list may return only its tail, including the transaction's own appends:
 //! `["r", key, {"length": 17, "last": [5, 9]}]`. A position that no read covers makes an otherwise valid result unknown.
+//! A list in this form is called *abbreviated*.
 
 use serde_json::Value;
 

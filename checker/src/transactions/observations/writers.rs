@@ -1,4 +1,4 @@
-//! Maps a key and a value to the write that produced it.
+//! Maps a key and a value to the write that produced it, for the isolation check. An `Atom` is an interned value.
 //!
 //! In most histories, values are increasing integers that are written once. Those index an array, which is accessed in
 //! about the order of the history. A hash table would cost a cache miss for each of a million lookups.

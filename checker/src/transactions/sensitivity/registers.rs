@@ -1,4 +1,6 @@
-//! Mutations of transactions over registers.
+//! Measures the isolation check's sensitivity on registers: how many *mutations* (faults injected into copies of the history)
+//! it detects. A *site* is a point in the history at which a mutation can be applied. In the table, a *check* is a read whose
+//! expected value is a condition of its transaction, and an *update* reads a register and then writes it.
 //!
 //! | kind | mutation | sites |
 //! |---|---|---|

@@ -1,4 +1,5 @@
-//! Minimises and names a set of steps that has no order.
+//! Minimises and names a set of steps that has no order, for the sequential consistency check. A *step* is a register
+//! operation, as a precondition on the value and an optional write. `members` are the steps of the counterexample.
 //!
 //! A finding is `nonsequential`, unless it concerns one key and has one of these shapes:
 //!

@@ -9,6 +9,9 @@
 //!
 //! A cycle or a rule without alternatives is a conflict for [`Clauses`]. One extra node marks the end of the execution. It
 //! follows every step that certainly took effect, and the indeterminate steps behind it never did.
+//!
+//! This is the search of the sequential consistency check. A *step* is a register operation, as a precondition on the value
+//! and an optional write. A *literal* asserts one alternative, such as that one step precedes another.
 
 use rustc_hash::FxHashMap;
 

@@ -1,4 +1,5 @@
-//! The operations of all registers as steps: a precondition, an effect and a place in a process.
+//! The operations of all registers as *steps*, for the sequential consistency check. A step has a precondition on its
+//! register's value, an optional write, and the process whose order it must follow. A `Symbol` is an interned value.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 

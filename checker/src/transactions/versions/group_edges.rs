@@ -1,4 +1,5 @@
-//! Edges from a transaction to all other members of a group, without an edge for every pair.
+//! Edges from a transaction to all other members of a group, without an edge for every pair, in the isolation check's
+//! dependency graph. A key's *group* is the transactions whose writes to it follow a read in no known order.
 //!
 //! A transaction that read the last observed version of a key precedes all writers of unobserved versions, and is often
 //! one of them. Two chains of joints (auxiliary graph nodes) let it skip itself: one reaches each prefix of the group,

@@ -10,6 +10,10 @@
 //!
 //! Abbreviated reads are combined by position. If no read covers some position, an unread append may be there or at the
 //! end, so nothing is inferred from it.
+//!
+//! This is part of the isolation check. An *abbreviated* read returns only a list's length and its last elements. A *phantom*
+//! element has no known write. `odd` collects the anomalies that need no cycle, and `happened` says for each transaction
+//! whether it committed.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 

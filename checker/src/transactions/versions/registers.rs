@@ -7,6 +7,9 @@
 //! Example: T1 reads 1 and writes 2, and T2 only reads 1. Version 2 follows version 1, so T2 precedes T1.
 //!
 //! A register is null before its first write. If a transaction writes null, reads of null are ambiguous, and are ignored.
+//!
+//! This is part of the isolation check. `odd` collects the anomalies that need no cycle, and `happened` says for each
+//! transaction whether it committed. Writes are indexes into the `ParsedHistory`.
 
 use super::group_edges::join_groups;
 use crate::history::Outcome;
