@@ -30,6 +30,9 @@
 //! If the search is `unknown`, fewer clients help, or `--promise conservation` for the totals alone. A bank can also be
 //! checked against `snapshot-isolation`, `serializable` and their variants. Without real time, a long history that has no
 //! order is usually `unknown`.
+//!
+//! A *snapshot* is a read of all accounts at one point in time. A *fault* is a read that fits no order, with the explanation
+//! that the sweep assumes for it. A *blind spot* is a class of violations that the check could have missed.
 
 mod affordable;
 mod blind_spots;

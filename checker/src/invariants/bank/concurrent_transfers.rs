@@ -1,4 +1,5 @@
-//! Finds the first transfer of a given amount that is concurrent with a read, in O(log n).
+//! Finds the first transfer of a given amount that is concurrent with a read, in O(log n). The bank check uses it to
+//! recognise a read that saw half of a transfer.
 //!
 //! A bank that loses money has many wrong totals, and each needs this lookup. A linear scan for each takes a minute on a
 //! run of a few seconds.

@@ -1,4 +1,5 @@
-//! The total balance after the last transfer.
+//! The total balance after the last transfer, for the bank check. A *snapshot* is a read of all accounts at one point in
+//! time. It is *torn* if it shows half of a transfer. The `Ledger` holds the expected total and the transfers.
 //!
 //! A snapshot with a wrong total may be torn, in which case later ones are correct again. But if all snapshots after the
 //! last transfer return the same wrong total for at least [`LASTING`], no transfer is in progress that could be torn. Money

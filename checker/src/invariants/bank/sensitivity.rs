@@ -24,6 +24,9 @@
 //! **Half transfer.** Money is lost (`to` is not credited) or created (`from` is not debited). Which later transfers such a
 //! store would have rejected does not matter, because none changes the total. Any shortfall of `to` is taken from other
 //! accounts, so no balance is negative.
+//!
+//! A *mutation*, or fault, is an error injected into a copy of the history. A *site* is a point in the history at which a
+//! mutation can be applied. A *snapshot* is a read of all accounts at one point in time.
 
 #[cfg(test)]
 mod tests;

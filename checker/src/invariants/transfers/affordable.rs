@@ -1,4 +1,5 @@
-//! Orders the transfers between two snapshots so that none overdraws its account.
+//! Orders the transfers between two snapshots (reads of all accounts) so that none overdraws its account. This is part of the
+//! `transfers` check's search for overdrafts. A `Move` is a transfer that did not fail.
 
 use super::problem::Move;
 

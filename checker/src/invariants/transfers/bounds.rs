@@ -1,4 +1,5 @@
-//! The least and the greatest balance that each strong read can show. O(n log n).
+//! The least and the greatest balance that each strong read can show: the first stage of the `transfers` check. O(n log n). A
+//! *strong* read must show every transfer that was acknowledged before it began.
 //!
 //! A read shows the initial balance, all transfers that were acknowledged before it began, and any of those that were
 //! concurrent or indeterminate. So each read bounds the initial balance, and some amount must satisfy all of them: the check

@@ -1,7 +1,12 @@
-//! Turns the faults that the sweeps found into findings.
+//! Turns the faults that the sweeps of the `transfers` check found into findings.
 //!
 //! The bounds are then checked again with those faults assumed, so that only the violations that they do not explain
 //! remain.
+//!
+//! A *sweep* searches for an order of the transfers and reads (a *problem*). A *fault* is a read that fits none, with its
+//! explanation. It is *lasting* if a faulty transfer explains it and the following reads show that too. A *suspect* is a
+//! transfer that may be at fault. A balance's *bounds* are the least and the most that the acknowledged and the possible
+//! transfers allow.
 
 use std::collections::{BTreeMap, BTreeSet};
 

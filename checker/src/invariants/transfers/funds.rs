@@ -8,6 +8,10 @@
 //! result is unknown once real time is refuted, and otherwise a note reports a blind spot.
 //!
 //! After a lost or repeated transfer, the balances between snapshots are not known. An overdraft is then only unknown.
+//!
+//! This is the last stage of a bank's `transfers` check. A *snapshot* is a read of all accounts at one point in time. A
+//! *problem* holds the transfers (*moves*) and reads to order. `respects` is the order that they must keep: none, each
+//! client's, or real time.
 
 use super::problem::{Move, Problem};
 use super::search::finds_strict_order;

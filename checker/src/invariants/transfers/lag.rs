@@ -5,6 +5,9 @@
 //! without that requirement, an [`Absence`] records the transfer that the last reads miss.
 //!
 //! An *origin* is a vector of initial balances, and a [`TransferOrder`] leads from an origin through the reads.
+//!
+//! This is part of the `transfers` check. A *problem* holds the transfers (*moves*) and reads to order. A *fault* here is the
+//! effect of a lost, repeated or wrongly applied transfer.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,5 @@
-//! A bank's history as the search sees it: transfers and reads over numbered accounts.
+//! A bank's history as the searches of the `transfers` check see it: transfers and reads over numbered accounts. The searches
+//! look for an order of them that explains every balance read. A *position* is an index into the history's events.
 
 use std::rc::Rc;
 

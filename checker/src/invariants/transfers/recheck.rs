@@ -2,6 +2,10 @@
 //!
 //! The sweep trusts each read that fits. A lagging read that fits by chance misleads it, and it then blames transfers for
 //! the reads that follow. So these are tried in turn: that reads lag, that one transfer is faulty, and both.
+//!
+//! This is part of the `transfers` check. The *sweep* searches for an order of the transfers and reads, and assumes an
+//! explanation for each read that fits none. Such a read with its explanation is a *fault*. A *faulty transfer* was lost,
+//! applied twice, or applied although it failed. A *problem* holds the transfers (*moves*) and reads to order.
 
 use super::lag::{LaggingRead, Reach, lagging_reads};
 use super::problem::Problem;

@@ -8,6 +8,11 @@
 //!
 //! Example: from balances (10, 10), transfers of 3 and 5 from the first account to the second overlap two reads. Reads of
 //! (7, 13) and (2, 18) have an order. Reads of (7, 13) and (5, 15) have none: each saw a transfer that the other missed.
+//!
+//! This is the core of the `transfers` check. A *problem* holds the transfers (*moves*) and reads to order. A *state* is a
+//! prefix of an order, with its balances, and its *position* is the part that ignores indeterminate transfers. A
+//! `Step` applies some transfers and orders one read, whereas the budget's steps are units of work. *Effort* sets how many
+//! subsets and indeterminate transfers are tried.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;

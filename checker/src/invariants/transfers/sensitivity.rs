@@ -11,6 +11,10 @@
 //! **Cost.** A violation among some of the reads is one in all of them. So the reads near the transfer are checked first,
 //! which usually suffices. Otherwise all reads are compared with their bounds, and the search runs until the last near one.
 //! Reads that are no snapshots count only through their bounds, so the check may detect more than is measured.
+//!
+//! A *mutation*, or fault, is an error injected into a copy of the history, and a *site* is where one can be applied. A
+//! *strong* read must show every transfer that was acknowledged before it began. A balance's *bounds* are the least and the
+//! most that the acknowledged and the possible transfers allow.
 
 use std::ops::Range;
 

@@ -13,6 +13,10 @@
 //! `--allow` hides nothing else. After `nonsequential`, the history is also checked against `serializable`. Under the
 //! real-time levels, the other snapshots must have an order given the causes that were found. Snapshots after a lasting
 //! wrong total must have one among themselves, or the rest is `unknown`.
+//!
+//! A *snapshot* is a read of all accounts at one point in time. A *strong* read must show every transfer that was
+//! acknowledged before it began. A `promise` is the name of a consistency model. A *problem* holds the transfers and
+//! snapshots to order.
 
 use std::collections::BTreeSet;
 

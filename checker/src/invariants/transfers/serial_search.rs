@@ -5,6 +5,9 @@
 //! even if their snapshots lag, so such orders are tried first, keeping only the most promising states at each depth.
 //! Only a search that dropped no state proves that there is no order. Without real time, that is feasible only for
 //! short histories.
+//!
+//! The bank's checks of isolation levels, overdrafts and lagging reads use it. A *snapshot* is a read of all accounts at one
+//! point in time. A job is *certain* unless it is an indeterminate transfer. An *origin* is a vector of initial balances.
 
 use std::cell::Cell;
 use std::cmp::Reverse;

@@ -1,4 +1,9 @@
-//! A state of the search: the balances after some reads and transfers, and what may come next.
+//! A state of the `transfers` check's search for an order of a bank's transfers (*moves*) and reads: the balances after some
+//! of them, and what may come next.
+//!
+//! A read or transfer is *admitted* once real time allows it to come next. An admitted transfer that is not applied yet is
+//! *open* if it was acknowledged. If it is indeterminate, it is *recent* until a read that began after its completion is
+//! ordered, and *late* from then on.
 
 use std::rc::Rc;
 

@@ -1,4 +1,7 @@
-//! One step of the search: which of the open transfers lead from the current balances to those of a read?
+//! One step of the `transfers` check's search for an order: which transfers lead from the current balances to those of a
+//! read? The *candidates* are the unapplied transfers that real time allows next, and the acknowledged ones are *open*. An
+//! indeterminate transfer that is not applied yet is *recent* until a read that began after its completion is ordered, and
+//! *late* from then on. An account's *residual* is what it must still gain to match the read.
 //!
 //! Only minimal sets count, over all reads together. If one read needs a subset of the transfers that another needs, it can
 //! come first at no cost, and transfers that cancel out can wait.

@@ -1,4 +1,5 @@
-//! The faults of single transfers that could explain a read.
+//! The faults of single transfers that could explain a read, for the `transfers` check. Its search for an order of the
+//! transfers and reads is *stuck* at a read that fits no order, and `states` are the order prefixes that got that far.
 //!
 //! Transfers commute, so each fault acts as one more transfer: a lost one as its reverse, one that was applied twice as its
 //! copy, and a failed one that was applied as itself.

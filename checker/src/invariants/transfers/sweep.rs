@@ -1,4 +1,5 @@
-//! Finds an assumption that explains each read at which the search is stuck, and resumes the search under it.
+//! The *sweep* of the `transfers` check. The search for an order of a bank's transfers and reads is *stuck* at a read that
+//! fits none. The sweep finds an assumption that explains each such read, and resumes the search under it.
 //!
 //! A read of balances that once existed is assumed to be stale and is excluded. Enough correct reads after it confirm this.
 //! If a read of balances that never existed comes first, or the history ends, each [suspect](super::suspects) is tried from
@@ -9,6 +10,10 @@
 //!
 //! Example: an account starts with 10, and a debit of 3 is acknowledged. If the next read returns 10 and all later ones 7,
 //! that read is stale. If they all return 4, the debit was applied twice.
+//!
+//! A *suspect* is the assumption that one transfer was lost, applied twice, or applied although it failed. A *state* is a
+//! prefix of an order with its balances, and `seeds` are states to resume from. A *late* transfer is an indeterminate one that
+//! takes effect after a read that began after its completion.
 
 use std::cmp::Reverse;
 

@@ -1,4 +1,8 @@
-//! What the searches learn about a wrong read, and its conversion to the evidence from which the cause is named.
+//! What the searches of the `transfers` check learn about a read that fits no order of the transfers, and its conversion to
+//! the evidence from which the cause is named.
+//!
+//! A *suspect* is the assumption that one transfer was lost, applied twice, or applied although it failed. The *problem*
+//! holds the transfers and reads that were searched.
 
 use super::problem::Move;
 use super::suspects::{Suspect, evidence};

@@ -1,4 +1,9 @@
-//! Takes wrong totals as given, since the check `bank` reports them, so that the rest can be searched.
+//! Takes wrong totals as given, since the check `bank` reports them, so that the `transfers` check can search the rest for an
+//! order.
+//!
+//! A *wrong total* is a read of all accounts whose sum differs from the initial one. A *half transfer* changed only one of
+//! its two accounts. A balance's *bounds* are the least and the most that the acknowledged and the possible transfers allow.
+//! `attempts` has all transfers, failed ones too.
 
 use std::collections::{BTreeMap, BTreeSet};
 
