@@ -22,6 +22,9 @@
 //!
 //! Repeated values, sets with removes and counters with increments of different sizes need a search, which can end as
 //! `unknown` when many operations overlap. Use fewer clients then, or `--promise bounded` for a counter.
+//!
+//! A *job* is an operation with the interval in which it may take effect. The *budget* limits the steps and memory of the
+//! searches.
 
 pub(crate) mod budget;
 pub(crate) mod counterexample;

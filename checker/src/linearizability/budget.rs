@@ -1,4 +1,7 @@
-//! Divides the steps of one object's check between searches for an order and the shrinking of proofs.
+//! Divides the steps of one object's linearizability check between searches for an order and the shrinking of proofs.
+//!
+//! A *step* is the unit of work: about one attempt to apply an operation in a state. A *proof* is a set of operations that
+//! shows a violation.
 //!
 //! Searches decide the verdict and the names, so they share the object's whole budget. Shrinking only makes a proof easier
 //! to read, so its budget is proportional to the first search.

@@ -1,4 +1,4 @@
-//! Reduces a violation to a minimal counterexample, and names its anomaly.
+//! Reduces a linearizability violation to a minimal counterexample, and names its anomaly.
 
 pub(crate) mod certificate;
 pub(crate) mod classify;

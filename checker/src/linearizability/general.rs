@@ -1,4 +1,4 @@
-//! The general engine: searches for an order of the jobs, for any [`Model`].
+//! The general engine of the linearizability check: searches for an order of the jobs, for any [`Model`].
 //!
 //! A *job* is an operation with the interval in which it may take effect. It is *open* between its call and its return,
 //! and *mandatory* if it must take effect, otherwise *optional*. A *configuration* is a state of the model together

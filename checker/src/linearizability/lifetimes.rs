@@ -1,6 +1,10 @@
-//! The [`Guide`] for registers: which jobs write and need each value, and when it may be overwritten.
+//! The [`Guide`] for registers, which prunes the linearizability search: which jobs write and need each value, and when it may
+//! be overwritten.
 //!
-//! It makes three claims.
+//! A *job* is an operation with the interval in which it must (*mandatory*) or may (*optional*) take effect. A *configuration*
+//! is a value with the pending jobs that have taken effect. A *blind* write does not depend on the current value.
+//!
+//! The guide makes three claims.
 //!
 //! *Dead ends.* A value with a single writer is current only once. If it is overwritten while a mandatory job still needs
 //! it, that job can never take effect. So it may be overwritten only after all such jobs are invoked (reads take effect

@@ -1,4 +1,6 @@
-//! Merges the results of all objects into one report, for any model.
+//! Merges the linearizability results of all objects into one report, for any model.
+//!
+//! An *exclusion* removes a wrong observation from the history, so that the check can continue.
 //!
 //! The report is invalid if any object is not linearizable, and otherwise unknown if any object is undecided. Each
 //! undecided object gets a message that names the window that was too hard. Results keep the order of the objects, so the

@@ -4,6 +4,9 @@
 //! behaviour, and a [`Vocabulary`], which maps a history's operations to the model's. [`Modelled`] then checks each object
 //! separately, with a share of the budget, and reports a certificate for each violation.
 //!
+//! A *call* is an operation in the model's terms. A *job* is a call with the interval in which it must (*required*) or may
+//! (*optional*) take effect. A *step* is the unit of work: about one attempt to apply an operation in a state.
+//!
 //! # What a certificate means
 //!
 //! A *certificate* is a minimal counterexample, as `docs/reference/interface.md#certificates` defines it: the history

@@ -1,5 +1,7 @@
 //! Measures sensitivity by checking mutated copies of a few objects' histories.
 //!
+//! *Sensitivity* is the fraction of injected faults that a check detects. A *mutation* is one such fault.
+//!
 //! A violation in the history of a few objects is a violation in the whole, so only the copy is checked for each
 //! mutation. The caller supplies the possible mutations and applies them.
 

@@ -1,4 +1,7 @@
-//! The online check: raises an alarm at the completion that makes a violation certain.
+//! The online linearizability check for registers: raises an alarm at the completion that makes a violation certain.
+//!
+//! A *job* is an operation with the interval in which it may take effect. An *opaque refusal* is a failed condition that does
+//! not report the value it observed.
 //!
 //! A [`Monitor`] receives the events of a run as they happen. For each key it holds a [window](super::item::window) of
 //! the operations that may still matter, so its memory depends on the number of open operations, not the length of the

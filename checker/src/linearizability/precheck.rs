@@ -1,4 +1,7 @@
-//! A linear-time check, run before any search, for observed values that no operation can have written in time.
+//! A linear-time check, run before any search for a linearization, for observed values that no operation can have written in
+//! time.
+//!
+//! A *job* is an operation with the interval in which it must (*mandatory*) or may (*optional*) take effect.
 //!
 //! For each value, find the earliest call of an operation that writes it. A job that observes the value must not return
 //! before that call. The check is sound: a job that it reports fits in no order. For example, a read of 7 that returns at

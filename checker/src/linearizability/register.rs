@@ -1,4 +1,4 @@
-//! Turns the history of one register into a search problem, reduces it and solves it.
+//! Turns the history of one register into a search for a linearization, reduces that problem and solves it.
 
 pub(crate) mod exclusion;
 pub(crate) mod object;

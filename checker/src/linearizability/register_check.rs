@@ -1,4 +1,7 @@
-//! Checks one item, and continues after each anomaly.
+//! Checks that one item (a register) is linearizable, and continues after each anomaly.
+//!
+//! A *certificate* is a minimal counterexample, and its operations are its *members*. A *facet* is a kind of observation, and a
+//! finding *denies* the observation that it blames. A *trial* is a search that lets reads lag.
 //!
 //! A history may contain several anomalies, and allowing one (`--allow`) must not hide the next. So after each anomaly
 //! the observation that it contradicts is [excluded](super::register::exclusion) and the rest is checked again, until it

@@ -1,4 +1,4 @@
-//! Measures how many injected single faults the check detects in a history of registers.
+//! Measures how many injected single faults the linearizability check detects in a history of registers.
 //!
 //! Faults are injected into a simulated store. It replays the linearization (the order that makes the history valid) up
 //! to some position, makes one mistake, and then responds correctly for its state until that converges with the

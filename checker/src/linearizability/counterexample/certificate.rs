@@ -1,4 +1,7 @@
-//! Finds a certificate: a minimal set of operations that proves a violation.
+//! Finds a certificate: a minimal set of operations (its *members*) that proves that a register is not linearizable.
+//!
+//! To *weaken* an operation is to ignore its response and make its effect optional. An *entry* is an operation that constrains
+//! the order. Budgets are counted in search *steps*.
 //!
 //! The history stays non-linearizable when every operation outside the certificate is weakened, and becomes linearizable
 //! when any member is weakened too (`docs/reference/interface.md#certificates`). [`super::minimise`] reduces a

@@ -1,4 +1,7 @@
-//! Names the anomaly that a certificate shows.
+//! Names the anomaly that a certificate shows, in the linearizability check of a register.
+//!
+//! An *entry* is an operation that constrains the order. A *facet* is a kind of observation, such as a read's result or an old
+//! image. A *shape* is the pattern that a certificate shows.
 //!
 //! A certificate (a minimal counterexample) proves a violation but not its cause. Its operations are its *members*. A
 //! *cure* is an observation of a member, given as an entry and a facet, without which the members can be ordered. A

@@ -1,4 +1,5 @@
-//! Finds the cycle of precedences in a certificate.
+//! Finds the cycle of precedences in a *certificate*, a minimal counterexample to a register's linearizability. Its operations
+//! are its *members*, each given by its index in `Object::entries`.
 //!
 //! A value with one writer is current only once. Values chained by conditional writes follow each other without a gap, and
 //! form a *block* ([`crate::linearizability::item`]). One block precedes another if an operation that wrote or saw a value

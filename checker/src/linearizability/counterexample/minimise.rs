@@ -1,4 +1,7 @@
-//! Reduces a set of operations that proves a violation to an irreducible one, for any model.
+//! Reduces a *proof*, a set of operations that shows a linearizability violation, to an irreducible one, for any model.
+//!
+//! A proof's *members* are indexes of *entries*, the operations that constrain the order. To *weaken* an operation is to ignore
+//! its response and make its effect optional. An *attempt* tests whether a set is a proof.
 //!
 //! `prove` checks the history with everything but a given set weakened. Weakening only allows more orders, so every superset
 //! of a proof is a proof. QuickXplain (Junker 2004) therefore finds k needed operations among n by bisection, in about 2 k

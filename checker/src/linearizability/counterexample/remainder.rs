@@ -1,4 +1,8 @@
-//! The findings of one register so far, and what is left of its history without the observations that they exclude.
+//! The linearizability findings of one register so far, and what is left of its history without the observations that they
+//! exclude.
+//!
+//! A *facet* is a kind of observation: a read's result, a condition's outcome, an old image or a write's acknowledgement. A
+//! finding *denies* the observation that it blames. An *entry* is an operation that constrains the order.
 //!
 //! Findings with one cause are merged. A verifier checks each finding against the history without what the earlier ones
 //! excluded, so a merge must not change the proof of any finding in between.

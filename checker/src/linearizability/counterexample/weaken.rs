@@ -1,5 +1,9 @@
 //! Builds the search problem in which only some operations (the members) count in full and the rest are weakened.
 //!
+//! This serves the minimising of a counterexample to a register's linearizability. An *entry* is an operation that constrains
+//! the order. A *job* is an operation with the interval in which it may take effect, and is *open* from its call to its return.
+//! A *blind* write does not depend on the current value.
+//!
 //! Weakening (`docs/reference/interface.md#certificates`) drops reads, failed conditions and every `observed`. A write
 //! keeps its effect and its condition, but may happen at any moment or never. Deletes, and writes of a value with
 //! several possible writers, are *timed*: they are optional but keep their intervals. Indeterminate operations lose at

@@ -1,5 +1,6 @@
-//! Links a phantom value to its write on another key, which suggests that a server or proxy mixed up responses. The write is
-//! cited only if it is the history's only write of that value, since small numbers are written everywhere.
+//! Links a phantom value (one that a register returned but nothing wrote to it) to its write on another key, which suggests
+//! that a server or proxy mixed up responses. The write is cited only if it is the history's only write of that value, since
+//! small numbers are written everywhere.
 
 use rustc_hash::FxHashMap;
 use serde_json::Value;

@@ -1,4 +1,8 @@
-//! Configurations, stored as rows of words.
+//! The configurations of the linearizability sweep, stored as rows of 64-bit words.
+//!
+//! A *job* is an operation with the interval in which it may take effect, and is *open* from its call to its return. A
+//! *configuration* is a state of the model with the open jobs that have taken effect. Its *path* is the linked list of the jobs
+//! applied so far. A *free* job is never worse applied than open.
 //!
 //! The first word holds the state's number and the last link of the path. Then comes a bit for each open job that has
 //! taken effect, and a half-word count for each class. A job holds its bit from call to return, so the row width depends

@@ -1,4 +1,8 @@
-//! Sets of configurations without dominated ones.
+//! Sets of configurations without dominated ones, for the linearizability sweep.
+//!
+//! A *configuration* is a state of the model with the pending operations that have taken effect, stored as a *row* of words.
+//! Its first word holds the state and its *path*, the operations applied so far. One row *dominates* another if it can continue
+//! in every way that the other can.
 
 use super::configuration::{self, Layout, Roles};
 use super::hash::{Index, mix};

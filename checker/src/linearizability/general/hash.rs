@@ -1,4 +1,4 @@
-//! An unseeded hash: deterministic, and cheap for the few words of a configuration.
+//! An unseeded hash and a hash table for the linearizability search: deterministic, and cheap for keys of a few words.
 //!
 //! The tables are not exposed to adversarial input, and the budget ends a search that is slow for any reason.
 

@@ -1,4 +1,10 @@
-//! The open jobs: their slots, their roles in dominance, and the order in which equal jobs take effect.
+//! The open jobs of the linearizability sweep: their slots, their roles in dominance, and the order in which equal jobs take
+//! effect.
+//!
+//! A *job* is an operation with the interval in which it may take effect, and is *open* from its call to its return. Each
+//! search state is a *row* of words with a given `Layout`: a job's *slot* is the index of its bit there. A *class* is a set of
+//! equal indeterminate jobs. Its *lane* is the index of its count of uses. A *free* job is never worse applied than open, which
+//! decides whether one row *dominates* (can replace) another.
 
 use super::configuration::{Layout, Roles};
 use super::{JobId, Moment};

@@ -1,4 +1,5 @@
-//! The path to each configuration: the jobs that took effect, as linked lists in an arena.
+//! The path to each *configuration* (a state of the linearizability search): the *jobs* (operations) that took effect, as
+//! linked lists in an arena.
 //!
 //! A configuration holds its last link, and each link points to the previous one, so paths share prefixes. The arena is
 //! compacted when it has doubled since the last collection. Live paths soon share most of their prefix, so about one link

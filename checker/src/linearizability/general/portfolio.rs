@@ -1,4 +1,8 @@
-//! Divides the budget among the witness searches and the sweeps.
+//! Divides the budget of the linearizability search among the witness searches and the sweeps.
+//!
+//! A *sweep* walks the history in real-time order. The *exact* one keeps every partial order; the relaxed and greedy ones
+//! approximate it. A *job* is an operation with the interval in which it must (*mandatory*) or may (*optional*) take effect. A
+//! *step* is the unit of work: about one attempt to apply an operation in a state.
 //!
 //! A *witness* is an order that proves the history linearizable. A witness search looks only for such an order, whereas
 //! the exact sweep can also prove that there is none.

@@ -1,4 +1,6 @@
-//! Interns states and caches the model's transitions.
+//! Interns states and caches the model's transitions, for the linearizability search.
+//!
+//! A *job* is an operation to be ordered. A *configuration* is a state with the pending jobs that have taken effect.
 //!
 //! Configurations often share a state, and the same operation is tried in it repeatedly. With the cache, an expensive
 //! transition (appending to a string, copying a set) is computed once for many configurations.

@@ -1,12 +1,12 @@
-//! The exact search: walks the timeline, and keeps every *configuration* that explains it so far.
+//! The exact search for a linearization: walks the timeline, and keeps every *configuration* that explains it so far.
 //!
-//! A configuration is the object's state, and which open operations have taken effect. When an operation returns, each
-//! configuration that lacks it is extended by every sequence of open operations that ends with it. If no configuration
-//! remains, the history is not linearizable. Only live configurations use memory, and when no operation is open they are
-//! just a set of states. Knossos calls this algorithm `linear`.
+//! A *job* is an operation, *open* from its call to its return. A configuration is a state and the open jobs that have taken
+//! effect, stored as a *row* with one bit (*slot*) per job. The *frontier* is the current set of them. When a job returns, each
+//! configuration that lacks it is extended by every sequence of open jobs that ends with it. If none remains, the history is
+//! not linearizable. Knossos calls this algorithm `linear`. A *class* is a set of equal indeterminate jobs.
 //!
-//! Example: write 1 and write 2 are both open, and then both return. Two configurations remain, with states 1 and 2. A
-//! later read of 1 keeps only the first; a later read of 3 keeps neither.
+//! Example: write 1 and write 2 are both open, and then both return. Two configurations remain, with states 1 and 2. A later
+//! read of 1 keeps only the first; a later read of 3 keeps neither.
 //!
 //! Three reductions keep the set small for every model:
 //!

@@ -1,4 +1,7 @@
-//! The calls and returns of the jobs in real-time order, and the classes of interchangeable jobs.
+//! The calls and returns of the jobs in real-time order, which the searches for a linearization walk.
+//!
+//! A *job* is an operation with the interval in which it must (*mandatory*) or may (*optional*) take effect. A *class* is a set
+//! of equal optional jobs that never return, and so are interchangeable.
 
 use rustc_hash::FxHashMap;
 use smallvec::SmallVec;

@@ -1,6 +1,9 @@
 //! The search for a *witness*: an order that proves the history linearizable. It is fast on linearizable histories, and
 //! proves nothing if it fails.
 //!
+//! A *job* is an operation with the interval in which it may take effect. A *step* is the unit of work: about one attempt to
+//! apply an operation in a state.
+//!
 //! A *candidate* is a partial order. Each return in the timeline has a *level*, which holds the candidates that have
 //! got as far as that return. A *task* is a way of extending a candidate that has not been tried yet.
 //!

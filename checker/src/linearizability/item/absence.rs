@@ -1,4 +1,9 @@
-//! Step 4: orders the tasks. Absence has many writers, so a read of absence does not identify its delete.
+//! Step 4 of the item algorithm (linearizability of a register with unique values): orders the tasks. Absence has many writers,
+//! so a read of absence does not identify its delete.
+//!
+//! A *block* is a chain of values linked by conditional writes, with their writes and reads. A *zone* is an interval that one
+//! block must occupy alone. A *task* is a block, a delete or a read of absence, with the interval in which to place it. An
+//! `Insert` needs absence, and a `Write` does not.
 //!
 //! Between tasks, the only state is whether the item exists. A sweep over the timeline places every task, and tracks the
 //! open ones: writes, inserts, reads of absence, and unused deletes. A task is *due* at the end of its interval.

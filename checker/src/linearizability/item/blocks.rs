@@ -1,4 +1,8 @@
-//! Step 2: blocks, the groups of jobs that are contiguous in every legal order.
+//! Step 2 of the item algorithm (linearizability of a register with unique values): blocks, the groups of jobs that are
+//! contiguous in every legal order.
+//!
+//! A *job* is an operation with the interval in which it must (*mandatory*) or may (*optional*) take effect. A *blind* write
+//! does not depend on the current value. A *conflict* is a few jobs, the *suspects*, that seem to contradict each other.
 //!
 //! The *cluster* of a value is its writer and its reads. A *block* is a maximal chain of values v1 → … → vk, each written
 //! on the condition that the previous one was current. It begins with a blind write or a write on absence, and may end

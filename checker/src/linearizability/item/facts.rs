@@ -1,4 +1,8 @@
-//! Step 1: finds the writer and successor of each value, and which optional jobs took effect.
+//! Step 1 of the item algorithm (linearizability of a register with unique values): finds the writer and successor of each
+//! value, and which optional jobs took effect.
+//!
+//! A *job* is an operation with the interval in which it must (*mandatory*) or may (*optional*) take effect. It *needs* the
+//! value that it read or that its condition required. A *blind* write does not depend on the current value.
 //!
 //! The *observed* values are the least set that contains the value needed by each mandatory job and, for each value in
 //! the set, the value needed by its writer.

@@ -1,4 +1,8 @@
-//! Step 5: opaque refusals, the failed conditions that do not report the value they observed.
+//! Step 5 of the item algorithm (linearizability of a register with unique values): opaque refusals, the failed conditions that
+//! do not report the value they observed.
+//!
+//! A *job* is an operation with the interval in which it must (*mandatory*) or may (*optional*) take effect. A *conflict* is a
+//! few jobs that are suspected to contradict each other.
 //!
 //! A refusal of e shows only that the value differed from e at some moment of its interval. The earlier steps ignore
 //! refusals, so their conflicts remain valid. If they find an order, each refusal is inserted where the state is not e.

@@ -1,4 +1,9 @@
-//! Step 5, continued: locally reorders an order that satisfies all but a few opaque refusals.
+//! Step 5 of the item algorithm (linearizability of a register with unique values), continued: locally reorders an order that
+//! satisfies all but a few opaque refusals.
+//!
+//! A *job* is an operation with the interval in which it must (*mandatory*) or may (*optional*) take effect. An *opaque
+//! refusal* of e is a failed condition that shows only that the value was not e. A *block* is a chain of values linked by
+//! conditional writes, with their writes and reads. A *blind* write does not depend on the current value.
 //!
 //! The fix for a refusal of e is usually nearby: a block was placed before the write of e and could have come after it,
 //! or an unobserved indeterminate write was left out and could have replaced e. So the [`general`] engine reorders a

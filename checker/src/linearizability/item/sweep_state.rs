@@ -1,4 +1,9 @@
-//! The states of the sweep, and dominance between them.
+//! The states of the sweep in step 4 of the item algorithm (linearizability of a register with unique values), and dominance
+//! between them.
+//!
+//! The *sweep* walks the timeline and places *tasks*: deletes, reads of absence, and chains of writes with their reads. A task
+//! is *open* until it is placed, and *due* at the end of its interval. An *insert* is a task that needs absence. A *choice* is
+//! a set of tasks of which exactly one takes effect. A *zone* is an interval that one chain occupies alone.
 //!
 //! A [`SweepState`] records whether the item exists, which tasks are open, and which choices were made. Of two states
 //! that agree on the choices that still matter, a dominated one is dropped: see [`SweepState::dominates`].

@@ -1,4 +1,10 @@
-//! Tasks: the instantaneous actions that remain once forward zones are cut out of the timeline.
+//! The tasks of step 4 of the item algorithm (linearizability of a register with unique values): the instantaneous actions that
+//! remain once forward zones are cut out of the timeline.
+//!
+//! A *job* is an operation with the interval in which it must (*mandatory*) or may (*optional*) take effect. A *block* is a
+//! chain of values linked by conditional writes, with their writes and reads. With first return f and last call s, it is a
+//! *forward zone* if f < s, and must then occupy [f, s]. Otherwise it is *backward*, and fits at one moment. A *blind* write
+//! does not depend on the current value.
 //!
 //! Nothing else happens strictly inside a forward zone [f, s]. So an interval that begins inside a zone begins at the
 //! zone's end, and one that ends inside ends at the zone's start. One that lies inside is empty, which is a conflict if

@@ -1,4 +1,11 @@
-//! The item algorithm on a history that is still growing. The prefix that is final is discarded.
+//! Runs the item algorithm (linearizability of a register with unique values) on a history that is still growing. The prefix
+//! that is final is discarded.
+//!
+//! A *job* is an operation with the interval in which it may take effect. A *conflict* is a few jobs that are suspected to
+//! contradict each other. A *block* is a chain of values linked by conditional writes, with their writes and reads. The part
+//! for one value is a *cluster*. A block with first return f and last call s is a *forward zone* if f < s. The *sweep* orders
+//! *tasks* (blocks, deletes and reads of absence), and a *choice* is a set of alternative tasks. An *opaque refusal* is a
+//! failed condition that does not report the value it observed.
 //!
 //! A [`Window`] holds the jobs that may still matter, and the *carry*, which summarises all earlier ones as the states
 //! in which they can leave the sweep (each a [`WindowStart`]). An open or indeterminate operation is an optional job

@@ -1,4 +1,10 @@
-//! Step 3: conflicts between blocks (Gibbons & Korach 1997, for blocks instead of single writes).
+//! Step 3 of the item algorithm (linearizability of a register with unique values): conflicts between blocks (Gibbons & Korach
+//! 1997, for blocks instead of single writes).
+//!
+//! A *job* is an operation with the interval in which it may take effect. A *block* is a chain of values linked by conditional
+//! writes, with their writes and reads. Let f be its first return and s its last call. If f < s, it is a *forward zone* and
+//! occupies [f, s]. Otherwise it is a *backward zone*, and fits at any moment of [s, f]. A *conflict* is a few jobs that are
+//! suspected to contradict each other.
 //!
 //! **Theorem 1.** Suppose that nothing needs or makes absence but the first state. If every block is possible
 //! by itself, the history is linearizable if and only if (a) forward zones are pairwise disjoint, and (b) no

@@ -1,4 +1,9 @@
-//! Chooses the responses of an object that a certificate or a cause blames.
+//! Chooses the responses of an object that a certificate or a cause blames, in the linearizability check for any model.
+//!
+//! A *certificate* is a minimal counterexample, and its operations are its *members*. A *cause* is one fault that a scan of the
+//! history identified, with the wrong responses that it explains. Its *exclusions* are what later searches ignore. An *entry*
+//! is an operation that constrains the order, and is *mandatory* if it must have taken effect. To *weaken* an operation is to
+//! ignore its response and make its effect optional.
 
 use super::{Object, Weak};
 use crate::finding::{Facts, Op};

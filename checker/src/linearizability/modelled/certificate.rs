@@ -1,4 +1,7 @@
-//! Finds a certificate for a violation of any model.
+//! Finds a certificate for a linearizability violation of any model.
+//!
+//! An *entry* is an operation that constrains the order. To *weaken* an operation is to ignore its response and make its effect
+//! optional. *Suspects* are entries that are likely to show the violation.
 //!
 //! A *proof* is a set of entries that has no order even when all other entries are weakened. A *certificate* is a proof
 //! that has been minimised, as far as the budget allows. An *attempt* tests whether a set is a proof.

@@ -1,5 +1,9 @@
 //! Excludes from an object the observations that its causes explain. `evidence/certificate/semantics.rs` does the same from
 //! a finding's `dropped`.
+//!
+//! This lets the linearizability check for any model continue after a finding. A *cause* is one fault that a scan of the
+//! history identified, with the wrong responses that it explains. An *entry* is an operation that constrains the order. To
+//! *weaken* an operation is to ignore its response and make its effect optional.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,7 @@
-//! Builds the finding for a counterexample that no scan of [`mod@crate::provenance::causes`] explains.
+//! Builds the finding for a linearizability counterexample that no scan of [`mod@crate::provenance::causes`] explains.
+//!
+//! A *proof* is a set of operations, its *members*, that shows the violation. A *certificate* is a minimised proof. An *entry*
+//! is an operation that constrains the order.
 
 use serde_json::Value;
 

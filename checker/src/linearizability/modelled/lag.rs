@@ -1,4 +1,5 @@
-//! Checks an object again under the assumption that reads may lag: they may take effect before their invocation.
+//! Checks an object's linearizability again under the assumption that reads may lag: they may take effect before their
+//! invocation.
 //!
 //! A read that may begin at any time stays open for the whole search, which is slow. So the calls of the reads are
 //! moved back in growing steps. An order found at any step shows that lag explains the object. Only the last step,

@@ -1,4 +1,8 @@
-//! The findings of one object: all are counted, and the first few of each name are listed with a proof.
+//! The linearizability findings of one object: all are counted, and the first few of each anomaly name are listed with a proof
+//! (a counterexample).
+//!
+//! An *exclusion* (`Dropped`) removes a wrong observation from the history, so that the check can continue. A *part* is one
+//! element or register of a response.
 
 use std::collections::BTreeMap;
 

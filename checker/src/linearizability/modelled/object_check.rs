@@ -1,5 +1,8 @@
 //! Checks one object of any model completely: after each finding, it checks again without what that finding explains.
 //!
+//! An *entry* is an operation that constrains the order. A *proof* is a set of entries that is not linearizable even with all
+//! others *weakened* (optional, without responses). A *certificate* is a minimised proof. To *deny* an entry is to blame it.
+//!
 //! Once an object is found invalid, provenance and the scans of [`mod@crate::provenance::causes`] identify what causes they can.
 //! Each listed cause gets a certificate, and what it explains is excluded. If reads that only [lag](super::lag) explain
 //! the object, or what is left of it, its further findings are stale reads.

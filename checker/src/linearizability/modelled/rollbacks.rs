@@ -1,5 +1,8 @@
 //! Failed writes that reads showed for a while, and that were then rolled back.
 //!
+//! This is part of the linearizability check for any model. A *cause* is one fault that a scan of the history identified, with
+//! the wrong responses that it explains. Its *exclusions* are the observations that the rest of the check ignores.
+//!
 //! A failed write that was read is usually taken as applied. If it was rolled back, that makes the later reads wrong, although
 //! they are right to lack it. So the reads that showed it are excluded instead.
 

@@ -1,4 +1,8 @@
-//! The meaning of one operation, in full and weakened. [`super`] defines weakening.
+//! The meaning of one operation in the linearizability check for any model, in full and weakened.
+//!
+//! To *weaken* an operation is to ignore its response and make its effect optional. That is done to all operations outside a
+//! counterexample ([`super`]). A finding *denies* the operation that it blames, and excludes one *facet* (kind of observation)
+//! of it.
 //!
 //! Values are interned as numbers ([`Names`]), so that states are cheap to compare.
 

@@ -1,5 +1,5 @@
-//! Measures how many injected single faults the check detects in a history. The [`Vocabulary`] defines the faults and their
-//! effects on responses.
+//! Measures how many injected single faults the linearizability check for any model detects in a history. The model's
+//! [`Vocabulary`] defines the faults and their effects on responses.
 
 use super::Vocabulary;
 use crate::collections::index_sort::IndexSort;

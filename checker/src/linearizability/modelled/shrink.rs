@@ -1,5 +1,9 @@
 //! Shrinks the proof of a violation within a window of the history, so that an attempt does not cost a pass over all of it.
 //!
+//! This is part of the linearizability check for any model. An *entry* is an operation that constrains the order. A *proof* is
+//! a set of entries, its *members*, that has no order even with all others *weakened* (optional, without responses). A
+//! *certificate* is a minimised proof. A model has *slow steps* if each transition is a request to another process.
+//!
 //! A weakened operation is optional, so an order of a window is also an order of the whole object. A member that the
 //! proof needs in the window is therefore needed in the whole object too. But a window may have no order although the
 //! whole object has one, so the final proof is checked against the whole object.

@@ -1,4 +1,8 @@
-//! Searches for an order of an object's operations, as they were recorded or with most of them weakened.
+//! Searches for a linearization of an object's operations, as they were recorded or with most of them weakened.
+//!
+//! An *entry* is an operation that constrains the order, and its *job* is its form in the search, with the interval in which it
+//! may take effect. To *weaken* an operation is to ignore its response and make its effect optional. A *step* is one transition
+//! of the model, and is *slow* if another process computes it.
 
 use super::{Entry, Modelled, Vocabulary, Weak};
 use crate::history::Moment;

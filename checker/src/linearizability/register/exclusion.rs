@@ -1,4 +1,7 @@
-//! Excludes observations from an item's history.
+//! Excludes observations from the history of an item (a register) during its linearizability check.
+//!
+//! An *entry* is an operation that constrains the order. A *facet* is a kind of observation: a read's result, a condition's
+//! outcome, an old image or a write's acknowledgement.
 //!
 //! After each anomaly, the observation that it contradicts is excluded and the item is checked again
 //! ([`crate::linearizability::register_check`]), so that one bug does not hide another. The rules are those of

@@ -1,4 +1,4 @@
-//! Normalises one object's history into register actions.
+//! Normalises one object's history into register actions, for the linearizability check.
 //!
 //! This is the only place that applies the rules of `docs/reference/interface.md#functions-and-values` for `register` and
 //! `cas-register`. Operations that constrain nothing (a failed write, a read that never returned, an eventual read) are

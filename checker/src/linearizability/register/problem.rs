@@ -1,4 +1,8 @@
-//! Turns an object's history into a list of jobs to be ordered.
+//! Turns a register's history into a list of jobs, the input of the search for a linearization.
+//!
+//! An *entry* is an operation that constrains the order. Its *job* is its precondition and effect, with the interval in which
+//! it may take effect. A *facet* is a kind of observation: a read's result, a condition's outcome, an old image or a write's
+//! acknowledgement.
 //!
 //! [`crate::linearizability::counterexample::weaken`] builds the problems in which only some operations count in full.
 

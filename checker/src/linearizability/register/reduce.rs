@@ -1,4 +1,8 @@
-//! Shrinks a search problem without changing its result.
+//! Shrinks the search for a register's linearization without changing its result.
+//!
+//! A *job* is an operation with the interval in which it may take effect. A *mandatory* job must take effect. A job *needs* the
+//! value that it read or that its condition required. A *weakened* write is one whose response is ignored while a
+//! counterexample is minimised.
 //!
 //! Weakened and indeterminate writes are *optional*: they may or may not take effect, and trying both for each is
 //! exponential. Most can be decided in advance. (Rystsov's and Redpanda's checkers do so for conditional writes; the

@@ -1,4 +1,4 @@
-//! Solves a problem with the cheapest algorithm that can decide it.
+//! Decides whether a register's operations (a `Problem`) are linearizable, with the cheapest algorithm that can.
 //!
 //! It tries the [item] algorithm, which needs unique written values, then the
 //! [precheck], then the [general] engine on the [reduced](super::reduce) problem.

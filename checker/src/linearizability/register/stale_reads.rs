@@ -1,4 +1,6 @@
-//! Tests whether stale reads alone explain a register's history.
+//! Tests whether stale reads alone explain why a register's history is not linearizable.
+//!
+//! The *closing reads* are the last two reads, if the history ends with a read. A read is *current* if it may not be stale.
 //!
 //! A stale read returns a value that once existed, so it is modelled as a read that may take effect before its
 //! invocation. But if the history ends with two reads that both miss a write, the write counts as lost. So one of the

@@ -1,5 +1,8 @@
 //! A linearization of a valid history, with a linearization point (a *moment*) for each operation.
 //!
+//! Faults are injected along it, to measure how many the linearizability check of a register detects. An *entry* is an
+//! operation that constrains the order. A *position* (`place`) is an index into the order.
+//!
 //! Each operation is placed midway between the latest call so far and the earliest return from there on. Both bounds grow
 //! along the order, so the midpoints do too. For example, operations in `[2, 10]` and `[4, 8]`, in that order, get the
 //! moments 5 and 6. The moments are only one timing that is consistent with the history; they determine which value was

@@ -1,5 +1,8 @@
 //! Injects single faults into a register's history: where they can occur, and how they change the responses.
 //!
+//! This serves to measure how many faults the linearizability check detects. An *entry* is an operation that constrains the
+//! order. A *position* (`place`) is an index into the linearization of the recorded history.
+//!
 //! After the fault, a correct store responds from the resulting state. Conditions are evaluated again: one that now holds is
 //! applied, and one that now fails is rejected, with an old image if this server returns one. The replay stops when the
 //! state equals the recorded one, since nothing can differ afterwards. Indeterminate operations keep their effect if their

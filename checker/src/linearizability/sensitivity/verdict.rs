@@ -1,4 +1,9 @@
-//! Decides whether the check detects an injected fault, and if not, why. The first rule that matches applies:
+//! Decides whether the linearizability check of a register detects an injected fault, and if not, why.
+//!
+//! The *mutated history* has the responses that the fault would have caused. The *linearization* is the order that explains the
+//! recorded one. A *job* is an operation with the interval in which it may take effect.
+//!
+//! The first rule that matches applies:
 //!
 //! 1. No response differs. If the state differed until the end, nothing observed it (`no-later-read`), or the observations
 //!    fit both states (`indistinguishable`: a rejection without an old image). If a write erased the difference, that write

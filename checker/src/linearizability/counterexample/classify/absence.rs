@@ -1,4 +1,7 @@
 //! Records what a register's responses show about a missed write, so that lag can be told from a loss.
+//!
+//! This is part of naming a register's linearizability violation. A *shape* is the pattern that the minimal counterexample
+//! shows. In a *reversion*, an old value reappeared and persisted. An *entry* is an operation that constrains the order.
 
 use rustc_hash::FxHashMap;
 

@@ -1,4 +1,8 @@
 //! Finds the operation at fault in a finding, the responses that it explains, and the other causes that fit.
+//!
+//! This is part of naming a register's linearizability violation. A *shape* is the pattern that the minimal counterexample
+//! shows, and the *denied* observation is the one that the finding blames. An *entry* is an operation that constrains the
+//! order. "Operation (not entry)" means an index into `Object::ops` rather than `Object::entries`.
 
 use super::missed_write::undone;
 use super::{Classifier, CompetingWrites, Denied, Origin, Reappearance, Reversion, Shape, Unwritten};

@@ -1,5 +1,8 @@
 //! Detects competing writes: a value was replaced more often than it was stored.
 //!
+//! This is part of naming a register's linearizability violation. An *entry* is an operation that constrains the order, and a
+//! *member* is an entry in the minimal counterexample.
+//!
 //! Each write begins one lifetime (*spell*) of its value, and the operation that replaces it (an *heir*) ends that lifetime.
 //! Absence has an initial lifetime, and one for each delete that did not definitely fail, unless the delete reported that
 //! the item was already absent. An operation can have ended a lifetime that began before the operation completed, unless a

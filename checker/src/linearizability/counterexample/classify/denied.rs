@@ -1,5 +1,9 @@
 //! Chooses the observation that a finding denies.
 //!
+//! This is part of naming a register's linearizability violation. An *entry* is an operation that constrains the order. A
+//! *certificate* is a minimal counterexample, and its operations are its *members*. A *shape* is the pattern that a certificate
+//! shows. A *facet* is a kind of observation, such as a read's result.
+//!
 //! A finding blames one observation: a read's result, a condition's outcome, an old image, or a write's acknowledgement.
 //! That observation is excluded before the check continues. Of two contradictory operations the other one is kept, since it
 //! may reveal more anomalies. The explanation begins with the denied observation.

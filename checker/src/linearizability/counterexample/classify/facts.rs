@@ -1,4 +1,8 @@
-//! Converts a shape (entries and symbols) to facts (operations and values).
+//! Converts the *shape* of a register's minimal counterexample (the pattern that it shows) to the *facts* that a finding
+//! reports.
+//!
+//! A shape names *entries* (indexes into `Object::entries`, the operations that constrain the order) and *symbols* (interned
+//! values). Facts name the history's operations and values.
 
 use serde_json::Value;
 

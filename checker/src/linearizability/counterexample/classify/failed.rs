@@ -1,4 +1,8 @@
 //! Decides whether a failed write whose value was observed was applied, or was only read before being rolled back.
+//!
+//! This is part of naming a register's linearizability violation. Operations are given as *entries* (indexes into
+//! `Object::entries`); "operation (not entry)" means an index into `Object::ops`. In a `Reappearance`, an *old value* was seen
+//! after a newer one.
 
 use super::missed_write::DOUBTFUL;
 use super::{Classifier, Reappearance};

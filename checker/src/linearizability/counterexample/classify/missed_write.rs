@@ -1,6 +1,10 @@
 //! Collects the evidence about a register's response that missed a write: which other responses missed it, and what
 //! came after.
 //!
+//! This is part of naming a register's linearizability violation. Operations are given as *entries* (indexes into
+//! `Object::entries`); "operation (not entry)" means an index into `Object::ops`. An *excluded* response is one that an earlier
+//! finding blamed and removed from the check.
+//!
 //! Most functions take a `Reappearance` named `back`: the entry `back.seer` saw the *old value*, although `back.newer`
 //! had already written or seen the *newer value*.
 //!

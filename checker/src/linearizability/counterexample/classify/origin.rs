@@ -1,5 +1,7 @@
 //! Finds the origin of a value that was observed although it cannot have been stored yet.
 //!
+//! This is part of naming a register's linearizability violation. A *member* is an operation in the minimal counterexample.
+//!
 //! A value is possible at a moment if a write of it was invoked earlier, did not definitely fail, and requires nothing or a
 //! possible value. An impossible value has one of three origins:
 //!

@@ -1,5 +1,8 @@
 //! Detects an old value that was observed after a newer one.
 //!
+//! This is part of naming a register's linearizability violation. An *entry* is an operation that constrains the order, and a
+//! *member* is an entry in the minimal counterexample. A value is *impossible* if no write can have stored it yet.
+//!
 //! `newer` wrote or saw another value, and ended before `seer` began, which saw the old value. This is a violation only if
 //! the old value was gone by then ([`Supersession`]), for one of these reasons:
 //!

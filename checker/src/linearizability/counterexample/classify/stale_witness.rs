@@ -1,5 +1,9 @@
 //! Blames stale reads for making a later, correct response look old.
 //!
+//! This is part of naming a register's linearizability violation. An *entry* is an operation that constrains the order. In a
+//! `Reappearance` named `back`, an *old value* was seen after the entry `back.newer` wrote or saw a *newer* one. A *cure* is an
+//! observation without which the counterexample can be ordered.
+//!
 //! Example: in the sequence write 1, write 2, read 1, read 2, the last read seems to return an old value, because 1 was
 //! seen after 2 was written. But it is the read of 1 that is stale.
 //!

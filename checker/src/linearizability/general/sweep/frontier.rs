@@ -1,5 +1,9 @@
 //! Reports the states of a sweep's configurations, and announces the steps that it will try from them, so that a model
 //! in another process can compute those steps in one batch.
+//!
+//! The *sweep* is the search for a linearization that keeps every *configuration*: a state with the *open* (called, not
+//! returned) operations that have taken effect. Each is stored as a *row*. A *job* is an operation to be ordered, and a *step*
+//! applies one in a state. `seen` holds the rows that are being extended at the current return.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,8 @@
-//! A partial order that the witness search may extend.
+//! A *candidate*: a prefix of a linearization (here called a partial order) that the witness search may extend.
+//!
+//! The witness search looks for one linearization. A *job* is an operation with the interval in which it may take effect, and
+//! is *open* from its call to its return. An open job's *slot* is the index of its bit in a candidate. A *class* is a set of
+//! equal indeterminate jobs.
 
 use std::rc::Rc;
 

@@ -1,5 +1,9 @@
-//! A depth-first search for an order, for models that run in another process, where each distinct step costs a request.
-//! It proves nothing if it fails.
+//! A depth-first search for a linearization, for models that run in another process, where each distinct *step* (applying an
+//! operation in a state) costs a request. It proves nothing if it fails.
+//!
+//! A *job* is an operation with the interval in which it may take effect, and is *open* from its call to its return. A
+//! *candidate* is a prefix of a linearization, and its *level* is the number of the return that it has reached. A *task* is an
+//! untried extension. The *witness search* is the best-first alternative in the parent module.
 //!
 //! The witness search repairs many levels at once, which multiplies the states if a wrong guess stays hidden for long, as
 //! at the bottom of a stack. This one revises the latest guess first, and so tries far fewer different steps while few jobs

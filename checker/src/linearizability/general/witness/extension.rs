@@ -1,4 +1,10 @@
-//! Extends the candidates of the witness search by one or two jobs, and ranks the results.
+//! Extends the candidates of the witness search, which looks for one linearization, by one or two jobs, and ranks the results.
+//!
+//! A *job* is an operation with the interval in which it may take effect, and is *open* from its call to its return. A
+//! *mandatory* job must take effect, and a *blind* one does not depend on the state. A *candidate* is a prefix of a
+//! linearization, and a *level* holds the candidates that have reached one return. A *task* is an untried extension. A *class*
+//! is a set of equal indeterminate jobs. A job is *hidden* if it is inserted just before the candidate's *overwrite*, a recent
+//! write that erases its effect. A lower *penalty* ranks higher.
 
 mod timing;
 

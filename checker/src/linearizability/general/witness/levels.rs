@@ -1,4 +1,9 @@
-//! The recent levels of the witness search. A level holds the candidates that wait for one return.
+//! The recent levels of the witness search, which looks for one linearization.
+//!
+//! A *job* is an operation with the interval in which it may take effect, and is *open* from its call to its return. A
+//! *candidate* is a prefix of a linearization, and a *level* holds the candidates that have reached one return. A *task* is an
+//! untried extension of a candidate. Candidates with the same *fingerprint* (a hash that ignores indeterminate jobs) are
+//! duplicates.
 
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, VecDeque};

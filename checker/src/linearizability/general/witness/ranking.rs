@@ -1,4 +1,8 @@
-//! The two rankings of the witness search, and how each widens its repairs. They only affect speed.
+//! The two rankings of the witness search, which looks for one linearization. They only affect speed.
+//!
+//! A *candidate* is a prefix of a linearization, and a *level* holds the candidates that have reached one return. A stuck
+//! search revisits earlier levels in ever wider *rounds*, numbered by `round`. A *task* is an untried extension, and its
+//! *source* is either the pending or the indeterminate operations.
 
 /// Which candidates are the most promising.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

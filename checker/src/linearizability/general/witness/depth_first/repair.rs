@@ -1,4 +1,8 @@
-//! What the depth-first search tries when it is stuck, before it revises every later guess.
+//! What the depth-first search for a linearization tries when it is stuck, before it revises every later guess.
+//!
+//! A *job* is an operation with the interval in which it may take effect, and is *open* from its call to its return. A *node*
+//! is a prefix of a linearization that waits at a *level*, the return of one job. Its *tasks* are the jobs still to try after
+//! it. A *class* is a set of equal indeterminate jobs.
 //!
 //! *Backjumping.* The model is asked in which earlier state the rejected job was last accepted. The write that left that
 //! state is the likely mistake. For example, if pushes of 1 and 2 overlap, and much later a pop of 1 is rejected, it was last

@@ -1,4 +1,8 @@
-//! Extends candidates by one job, and ranks them by timing.
+//! Extends the candidates of the witness search, which looks for one linearization, by one job, and ranks them by timing.
+//!
+//! A *job* is an operation with the interval in which it may take effect, and is *open* from its call to its return. A
+//! *candidate* is a prefix of a linearization, and a *level* holds the candidates that have reached one return. A lower
+//! *penalty* ranks higher.
 //!
 //! A job most likely takes effect near the middle of its interval. So a write is penalised for each pending job that it
 //! overtakes, by how far apart their middles are. For example, of enqueues over 0..10 and 7..9, the first is placed first,
