@@ -3,6 +3,9 @@
 //! In `api`, each table has one request in flight at most. In `api-concurrent`, an event's key names an item that clients share.
 //!
 //! A request that always gets a server error counts as `valid-request-rejected`.
+//!
+//! A *warning* is a difference from DynamoDB only in validation, an error's type or a response's shape. A *promise* is a
+//! consistency model.
 
 mod cases;
 mod concurrent;

@@ -1,4 +1,6 @@
 //! The model `bank`: accounts with a constant total. Each key is a bank.
+//!
+//! An *opening* is an `open` operation, which creates an account with its initial balance.
 
 mod each_bank;
 mod early_reads;

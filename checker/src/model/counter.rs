@@ -12,6 +12,9 @@
 //!
 //! Only reads and increments with an `observed` see the counter. Between them only the sum of the increments matters, not
 //! their order, so [`gaps`] merges the increments of each such gap into one job.
+//!
+//! A *job* is an operation with the interval in which it may take effect. `observed` is the sum that an increment's response
+//! reports from before the increment.
 
 mod checks;
 mod gaps;

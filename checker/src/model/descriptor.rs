@@ -1,5 +1,7 @@
 //! Everything that the rest of growler needs to know about a data model.
 //!
+//! A *function* is an operation's `f`, such as `read`, and a *shape* is the form that its argument or result must have.
+//!
 //! To add a model, give it a file in `model/` with a [`Descriptor`], and list that in [`MODELS`](super::MODELS). Its
 //! violations stay unconfirmed until a verifier in `evidence/` has its own semantics for it.
 

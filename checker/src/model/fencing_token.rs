@@ -1,4 +1,5 @@
-//! The fencing tokens of both models of locks. Only integers of up to 64 bits are compared, and any other token is reported.
+//! The fencing tokens of the models `mutex` and `leased-mutex`: numbers that an `acquire` returns, and that must grow with each
+//! grant. Only integers of up to 64 bits are compared, and any other token is reported.
 
 use serde_json::Value;
 

@@ -1,4 +1,5 @@
-//! The model `global-table`: items in several regions.
+//! The descriptor of the model `global-table`: items that are replicated across regions, where the last writer wins. Its check
+//! is in `dynamodb::global_table`.
 
 use super::descriptor::{
     ANY, Access, Descriptor, FinalState, Function, Initial, ModelKind, READS_AND_WRITES, Shape, Staleness,

@@ -1,4 +1,4 @@
-//! Infers the data model of a history.
+//! Infers the data model of a history (such as `register` or `set`) from its *functions*, the `f` of its operations.
 
 use std::collections::BTreeSet;
 

@@ -11,6 +11,9 @@
 //!
 //! `narrowed` merges all strings that are a prefix of no string that was read, since no `get` returns them or their
 //! extensions. For example, if only "ab" was read, "" and "a" and "ab" stay distinct, while "b" and "ba" are one state.
+//!
+//! The search for a linearization orders *jobs*: operations with the intervals in which they may take effect. An *optional*
+//! one, such as an indeterminate write, need not take effect.
 
 use std::collections::BTreeSet;
 

@@ -26,6 +26,8 @@
 //! Here and in `mutex`, tokens are compared if they are integers of up to 64 bits. Any other number prevents a pass. A
 //! string, even of digits, only names the holder, and a note counts such grants. EDN's big integers are read as such
 //! strings.
+//!
+//! A *position* is the index of an event in the history.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;

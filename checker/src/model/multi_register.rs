@@ -8,6 +8,9 @@
 //!
 //! `tighten` omits an optional transaction if no read returns any value that it writes: the previous values then last
 //! longer, which no read contradicts. It also replaces all unread values of a register by one value.
+//!
+//! A transaction is *optional* if it need not take effect, as when it is indeterminate. `tighten` simplifies the problem before
+//! the search for a linearization.
 
 mod versions;
 

@@ -8,6 +8,9 @@
 //! The token of a release is its argument, or else its result.
 //!
 //! The injectable fault is `two-holders`: a rejected acquire succeeds instead, with the previous holder's token.
+//!
+//! The search for a linearization orders *jobs*: operations with the intervals in which they may take effect. A *grant* is an
+//! acknowledged `acquire`.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,8 @@
 //! The model `queue`: a FIFO queue, initially empty.
 //!
+//! A *job* is an operation with the interval in which it must (*required*) or may (*optional*) take effect. A *proof* is a set
+//! of operations that shows a violation.
+//!
 //! | call | `ok` | `info` | `fail` |
 //! |---|---|---|---|
 //! | `enqueue` e (not null) | e was put at the end | e may be put there | nothing |

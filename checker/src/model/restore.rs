@@ -1,4 +1,5 @@
-//! The model `restore`: items, their backups, and restored copies of their table.
+//! The descriptor of the model `restore`: items, their backups, and restored copies of their table. Its check is in
+//! `dynamodb::restore`.
 
 use super::descriptor::{
     ANY, Access, Descriptor, FinalState, Function, Initial, ModelKind, READ, READS_AND_WRITES, Shape,

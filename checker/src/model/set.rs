@@ -26,6 +26,10 @@
 //!
 //! Only impossible runs are excluded, so the result is unchanged. But a lost or premature element becomes an empty interval,
 //! and hundreds of indeterminate adds are no longer hundreds of choices.
+//!
+//! The search for a linearization orders *jobs*: operations with the intervals in which they must or, if *optional*, may take
+//! effect. While a counterexample is minimised, its calls are *strong*. The others are *weakened*: optional, and without their
+//! responses.
 
 mod groups;
 mod precedence;

@@ -1,4 +1,4 @@
-//! The model `stream`: items and their change stream.
+//! The descriptor of the model `stream`: items and their change stream. Its check is in `dynamodb::stream`.
 
 use serde::Deserialize;
 

@@ -14,6 +14,8 @@
 //!
 //! A weakened dequeue takes its own element, at any moment or never. If it could take any, the proof of a lost element would
 //! need every dequeue. A drain that is wrong about one element, or about the empty queue, is still trusted for the rest.
+//!
+//! While a counterexample (a *proof*) is minimised, the operations outside it are *weakened*: their effects become optional.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -1,4 +1,8 @@
-//! Checks a history of cases: the outcome of each, and one finding for each group of failures.
+//! Checks a history of cases for the check `api`: the outcome of each, and one finding for each group of failures.
+//!
+//! A *case* is a short sequence of DynamoDB requests whose responses are compared with a reference model. A failure is a
+//! *violation* if data is wrong, and a *warning* if only validation, an error's type or a response's shape differs. The
+//! `Ledger` holds the results of all cases.
 
 use std::collections::BTreeMap;
 

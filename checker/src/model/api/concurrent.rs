@@ -1,4 +1,5 @@
-//! The check `linearizable` for items whose sequential specification is the reference model.
+//! The check `linearizable` for items whose sequential specification is the *reference model*, growler's own implementation of
+//! DynamoDB's API. A *feature* is a part of that API which a request uses.
 //!
 //! The result is unknown if the server rejects every UpdateItem or GetItem, or if the history is linearizable only
 //! because the server accepted invalid updates.

@@ -1,4 +1,8 @@
-//! Checks a history without cases, as earlier releases and other clients write it: each client keeps its tables throughout.
+//! The check `api` for a history without *cases* (short, independent sequences of requests), as earlier releases and other
+//! clients write it: each client keeps its tables throughout.
+//!
+//! A *mismatch* is a response that differs from that of the *reference model*, growler's own implementation of DynamoDB's API.
+//! A *feature* is a part of that API which a request uses.
 //!
 //! The history may hold *trials*: sequences of requests that a client sent to shrink a mismatch. Their requests are
 //! checked like any others. The last trial that reproduces the mismatch becomes its counterexample.

@@ -1,4 +1,5 @@
-//! The check `api`: replays the requests of each table in the reference model, and reports each defect once.
+//! The check `api`: replays the requests of each table in the *reference model*, growler's own implementation of DynamoDB's
+//! API, and reports each defect once.
 
 use super::{cases, continuous, request};
 use crate::history::History;

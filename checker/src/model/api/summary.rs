@@ -1,5 +1,8 @@
 //! Turns the failures of the check `api` into findings and notes.
 //!
+//! A *case* is a short sequence of requests, and a *failure* is a response that differs from DynamoDB's. It is a *violation* if
+//! data is wrong, and otherwise a *warning*. A *feature* is a part of the API that a request uses.
+//!
 //! In `results.json`, `checks.api.stats.cases` counts the cases, and `checks.api.stats.features` the served requests for
 //! each feature. A finding's `count` is the number of its cases, and `facts.counterexample.source.cases` lists them.
 

@@ -5,6 +5,9 @@
 //!
 //! Session order does not [compose](crate::transactions::composition) over banks, but real time does, and includes it. So
 //! under a session level, several banks pass only if each also has an order in real time.
+//!
+//! A *level* or *promise* is a consistency model. An *opening* creates an account with its initial balance, and an *early read*
+//! saw the bank before all accounts were opened. *Sensitivity* is the fraction of injected faults that a check detects.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,8 @@
 //! *Early reads*: reads that lack accounts because they saw the bank before all its accounts were opened.
 //!
+//! This is part of the checks of the model `bank`. An *opening* creates an account with its initial balance. A *snapshot* is a
+//! read that must show all accounts at one moment.
+//!
 //! In such a read's view, no transfer has touched a missing account. So the account is filled in with its opening
 //! balance before the checks of a single bank see the read. This module checks the read's order against the openings:
 //! the read is stale if the consistency model required it to see an opening that it missed.

@@ -1,4 +1,4 @@
-//! The recorded openings of a bank's accounts, which give its initial balances.
+//! The recorded *openings* of the model `bank`: the `open` operations, which create accounts with their initial balances.
 //!
 //! The checks of a single bank assume that all accounts exist from the start, so a bank may be used only once all its
 //! openings are acknowledged. A read may still [lag](super::early_reads) behind them.

@@ -1,4 +1,6 @@
-//! Adds up what a check found in several banks.
+//! Adds up what a check of the model `bank` found in several banks (one for each key).
+//!
+//! *Sensitivity* is the fraction of injected faults that a check detects.
 
 use crate::finding::Finding;
 use crate::finding::class::FindingClass;

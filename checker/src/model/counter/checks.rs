@@ -1,4 +1,7 @@
-//! The checks of a counter: linearizability, and two weaker models that need no search.
+//! The checks of a counter: linearizability, and two weaker consistency models that need no search.
+//!
+//! A read is *settled* if the replicas had time to converge before it. The *final reads* are the last settled ones of each node
+//! or client.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,8 @@
-//! Merges the increments of a counter that no observation separates.
+//! Merges the increments of a counter that no observation separates, to shorten the search for a linearization.
+//!
+//! A *job* is an operation with the interval in which it must (*required*) or may (*optional*) take effect. In a *weakened*
+//! history, most are optional and have no response. An increment's `observed` is the sum before it, if its response reports
+//! that.
 //!
 //! An *observation* is a read, or an increment with an `observed`. Overlapping observations form *windows*, separated by
 //! *gaps*. Of the increments that lie within one gap only the sum matters, so they become one job: it adds all required

@@ -1,5 +1,7 @@
 //! Looks for a valid linearization of a counter that only grows.
 //!
+//! A *job* is an operation with the interval in which it may take effect. A *response* here is a job that reported the sum.
+//!
 //! Sorting the responses by their sums fixes their order, so it remains to fill each difference with increments. For
 //! example, if reads of 2 and 3 overlap a +1 and a +2, the order is +2, read 2, +1, read 3. A depth-first search tries the
 //! increment that ends first, and indeterminate ones last. It skips states that differ only in which indeterminate

@@ -1,4 +1,4 @@
-//! The single faults that can be injected into a counter's history.
+//! The single faults that can be injected into a counter's history, to measure how many of them its check detects.
 //!
 //! | kind | fault | injected at |
 //! |---|---|---|

@@ -1,5 +1,8 @@
 //! What each node finally holds of a log, by the rule of [`crate::convergence::final_reads`].
 //!
+//! This is part of the check of the model `log`. A *poll* reads records from a requested offset on, and *spans* the offsets
+//! from there to the highest that it returned. A *final* poll is one of those that read the log's final state.
+//!
 //! A log is read in many polls. An *end* is an empty final poll, which says that its node's log ends before the
 //! requested offset. A node's last read of an offset is its last final poll that spans the offset, or that is an end at
 //! or below it.

@@ -1,4 +1,7 @@
 //! Finds the polls that should have returned a record, and did not.
+//!
+//! This is part of the check of the model `log`. A *record* is a value at an offset. A *poll* reads records, and its *span*
+//! runs from the requested offset to the highest that it returned. A *miss* is a poll that lacks a record in its span.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,7 @@
 //! What the responses say about one log: its values, the offsets at which they were seen, and its polls.
+//!
+//! This is the input of the check of the model `log`. A *poll* reads *records*, `[offset, value]` pairs, from a requested
+//! offset on. Values and records are identified by their indexes in the `Log`.
 
 use rustc_hash::FxHashMap;
 use serde_json::Value;

@@ -1,4 +1,7 @@
 //! The rules of an append-only log, and the name of each violation.
+//!
+//! A *record* is a value at an offset. A *poll* reads records from a requested offset on, and *misses* one that it should have
+//! returned. A node *finally holds* the records that its *final* polls, which read the log's final state, show.
 
 use super::final_polls::FinalPolls;
 use super::misses::{first_unread, passed_over};

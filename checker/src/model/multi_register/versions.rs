@@ -1,5 +1,8 @@
 //! Decides linearizability of transactions on registers, if each value that was read was written only once.
 //!
+//! A *job* is a transaction with the interval in which it must or, if *optional*, may take effect. To *place* it is to append
+//! it to the linearization. It is *open* if it is invoked and not yet placed. A *version* is one value of one register.
+//!
 //! Every read then identifies its writer. A transaction can come next if its writers are placed and it overwrites no version
 //! that has readers left, so what can follow depends only on the set of placed transactions (Biswas and Enea, "On the
 //! complexity of checking transactional consistency", 2019). A depth-first search visits each such set once. It places a

@@ -1,4 +1,7 @@
-//! The vocabulary of a FIFO queue that may be drained.
+//! Maps the operations of a FIFO queue that may be drained to a model, for the linearizability check.
+//!
+//! A *job* is an operation with the interval in which it may take effect. A *weakened* operation is one outside the
+//! counterexample that is being minimised: its effect is optional.
 //!
 //! | call | `ok` | `info` | `fail` |
 //! |---|---|---|---|

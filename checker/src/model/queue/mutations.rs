@@ -1,4 +1,5 @@
-//! The single fault that can be injected into the history of a queue, with or without an order.
+//! The single fault that can be injected into the history of a queue, with or without an order, to measure how often its check
+//! detects it.
 //!
 //! | kind | fault | injected at |
 //! |---|---|---|

@@ -1,4 +1,7 @@
-//! Computes when each element was in the queue, and when the queue can have been empty.
+//! Checks a queue's linearizability without a search: computes when each element was in the queue, and when the queue can have
+//! been empty.
+//!
+//! A *job* is an operation with the interval in which it may take effect. Jobs are identified by their indexes.
 //!
 //! **Taken too often.** For each element, the nth dequeue to return needs n enqueues that were invoked by then. That is
 //! all a dequeue needs, since enqueues can take effect as early as possible and dequeues as late as possible.

@@ -1,4 +1,6 @@
-//! Counts interchangeable elements of a set instead of tracking each.
+//! Counts interchangeable elements of a set instead of tracking each, to shorten the search for a linearization.
+//!
+//! A *job* is an operation with the interval in which it may take effect.
 //!
 //! A *group* is the elements that are added once, never removed, and shown by the same reads. Swapping two of them in a
 //! valid run gives a valid run, so only the number added matters, and a read needs all of a group or none.

@@ -1,4 +1,7 @@
-//! Orders the reads of a set and the first appearances of its elements, without a search.
+//! Checks a set's linearizability without a search, by ordering its reads and the first appearances of its elements.
+//!
+//! A *job* is an operation with the interval in which it may take effect. To *place* a read is to give it its position in the
+//! order.
 //!
 //! An element that is never removed appears after every read that lacks it and before every read that shows it. These
 //! precedences form a graph, and an order exists exactly if the graph has no cycle and no path leads from an invocation to a

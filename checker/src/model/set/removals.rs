@@ -1,5 +1,7 @@
 //! Finds stale reads of elements that are removed. Each such element by itself must behave as a one-bit register. This
 //! is necessary for linearizability, but not sufficient.
+//!
+//! This is part of the linearizability check of a set. A *job* is an operation with the interval in which it may take effect.
 
 use std::collections::BTreeMap;
 

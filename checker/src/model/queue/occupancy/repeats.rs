@@ -1,4 +1,8 @@
-//! Finds many violations of one kind in one pass.
+//! Finds many linearizability violations of one kind in a queue's history, in one pass.
+//!
+//! A *job* is an operation with the interval in which it may take effect. To *weaken* it is to make it optional. A *stay* is
+//! the interval in which an element is certainly in the queue. An element *overtakes* another if it is enqueued later but
+//! dequeued earlier.
 //!
 //! The number of violations in a broken queue grows with its history, so one pass per violation would take quadratic
 //! time. This module returns many jobs to weaken at once. Each of these jobs is still a violation after the jobs before
