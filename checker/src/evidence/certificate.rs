@@ -1,4 +1,5 @@
-//! Verifies a certificate (a minimal counterexample) directly from its definition.
+//! Verifies a certificate (a minimal counterexample to linearizability) directly from its definition. Its operations are its
+//! *members*. To *weaken* an operation is to ignore its response and make its effect optional.
 //!
 //! `docs/reference/interface.md#certificates`: the history (of that key) stays non-linearizable when every operation
 //! outside the certificate is weakened, and becomes linearizable when any member is weakened too. So for a
@@ -16,8 +17,8 @@
 //!
 //! # Definition
 //!
-//! The `ops` of a linearizability anomaly are a minimal counterexample. To *weaken* an operation is to ignore its response
-//! and make its effect optional. Take the object's history without what earlier findings `dropped`. Then:
+//! The `ops` of a linearizability anomaly are a minimal counterexample. Take the object's history without
+//! what earlier findings `dropped`. Then:
 //!
 //! 1. If every operation outside `ops` is weakened, the history is still not linearizable.
 //! 2. If any one of `ops` is weakened too, it becomes linearizable. `"irreducible": false` means that this was not shown.

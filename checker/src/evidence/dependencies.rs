@@ -1,5 +1,7 @@
 //! Verifies transactional anomalies against the history, one at a time.
 //!
+//! An anomaly's *members* are the transactions that it cites. A *level* is an isolation level.
+//!
 //! A dependency cycle names the reads and writes behind each edge. Each edge is checked again, by rules that need no version
 //! order: a reader follows the writer of its value; a reader of a list without an element precedes its appender; and
 //! elements were appended in list order. Other anomalies concern one or two transactions and are checked directly.

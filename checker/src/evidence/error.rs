@@ -1,4 +1,5 @@
-//! Why a certificate is not confirmed, and whether that is a bug in growler.
+//! Why the independent verifier does not confirm a *certificate* (the counterexample of an anomaly), and whether that is a bug
+//! in growler.
 
 use crate::history::PairError;
 

@@ -1,5 +1,8 @@
 //! Applies the exclusions of earlier findings ([`Dropped`]) to the events of a register.
 //!
+//! This is part of the verifier of linearizability counterexamples. A *certificate* is such a counterexample. An *exclusion*
+//! removes one *facet* of an operation: a read's result, a condition's outcome, an old image or a write's acknowledgement.
+//!
 //! A later finding's certificate is checked against the history minus what earlier findings on its object excluded. An
 //! observation is removed by rewriting the events: for example, a rejected `cas` gets a condition on a value that is never
 //! written. The result is an ordinary register history.

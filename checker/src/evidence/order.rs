@@ -9,6 +9,8 @@
 //!
 //! That takes one pass. [`replay`] does it for the jobs of a register, as the engines see them; [`explains`]
 //! for a recorded history; [`replay_with`] for any [`Model`].
+//!
+//! A *job* is an operation with the interval in which it must (*required*) or may (*optional*) take effect.
 
 use std::collections::{HashMap, HashSet};
 

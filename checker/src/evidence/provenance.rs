@@ -1,5 +1,8 @@
 //! Verifies provenance anomalies from the history alone, one at a time.
 //!
+//! A *provenance* anomaly is a response with a value or version that no write explains. Its *members* are the operations that
+//! it cites. A *version* is a dot of a version vector, a number, or a timestamp with its node.
+//!
 //! The provenance check indexes a history in one pass. This verifier instead scans all operations of the key for the one
 //! response in question, with its own interpretation of `docs/reference/interface.md#functions-and-values`.
 

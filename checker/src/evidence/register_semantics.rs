@@ -1,6 +1,9 @@
 //! The semantics of registers (`docs/reference/interface.md#functions-and-values`), and the weak form of each operation
 //! (`docs/reference/interface.md#certificates`).
 //!
+//! The verifiers use this. The *weak form* is what remains of an operation outside a counterexample. `observed` is the old
+//! image in a response, and "met o" means that a failed `cas` returned the old image o.
+//!
 //! | operation and outcome | needs | sets |
 //! |---|---|---|
 //! | `read`, ok → v | v | nothing |

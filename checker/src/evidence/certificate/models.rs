@@ -1,5 +1,6 @@
-//! One module for each model except registers. Its `read` interprets an operation, and its `can_be_ordered` decides whether
-//! the members can be ordered when all other operations are weakened.
+//! The verifier of linearizability counterexamples has one module here for each model except registers. Its `read` interprets
+//! an operation, and its `can_be_ordered` decides whether the *members* (the counterexample's operations) can be ordered when
+//! all other operations are *weakened*: optional, and without their responses.
 //!
 //! A *strong* operation counts as it was recorded, and a *weak* one is weakened. The second argument of `read`,
 //! `excluded`, lists the values that earlier findings excluded from the response.

@@ -1,5 +1,9 @@
 //! Reduces a register's history to a small graph around the members of a certificate, without losing an order.
 //!
+//! This is part of the verifier of linearizability counterexamples. A *certificate* is a minimal counterexample, and its
+//! operations are its *members*. To *weaken* an operation is to ignore its response and make its effect optional. A *blind*
+//! write does not depend on the current value.
+//!
 //! Every non-member is weakened, so only its write remains. That write may apply at any moment, unless it is a delete or
 //! several operations may have written its value: such writes are *timed*. The outline keeps only what can affect the
 //! members:

@@ -1,4 +1,5 @@
-//! The set of members that a partial linearization contains.
+//! The set of *members* (operations of a counterexample) that a partial linearization contains, for the verifier's searches. A
+//! member is identified by its *position* among the members in call order.
 
 use smallvec::SmallVec;
 

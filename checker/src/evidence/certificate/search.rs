@@ -1,5 +1,9 @@
 //! Decides whether a register's members can be ordered when all other operations are weakened, by trying every order.
 //!
+//! This is part of the verifier of linearizability counterexamples. The *members* are the counterexample's operations. All
+//! others are *weakened*: only their writes remain, as optional *weak* writes. A *timed* one keeps its interval, and a *blind*
+//! one has no condition. The `Outline` is a graph whose *places* are abstract values and whose *edges* are untimed weak writes.
+//!
 //! Members are placed one at a time. Before each, weak writes may establish the value that it needs.
 //!
 //! *Lemma.* In an order with as few weak writes as possible, each is directly followed by an operation that needs its value,

@@ -1,6 +1,10 @@
 //! The shared semantics of all models but registers (`docs/reference/interface.md#functions-and-values`), and the weak
 //! form of each operation (`docs/reference/interface.md#certificates`).
 //!
+//! This is part of the verifier of linearizability counterexamples. An operation's *full* form is as recorded. Its *weak* form,
+//! used when it is outside the counterexample, is what the table lists. An *exclusion* (`dropped`) is an observation that an
+//! earlier finding removed from the history, and a *facet* is a kind of observation.
+//!
 //! | model | what is left | when |
 //! |---|---|---|
 //! | `counter` | an addition, without what it found | in time |

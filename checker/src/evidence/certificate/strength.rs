@@ -1,4 +1,8 @@
 //! The definition of a certificate for any model, in terms of the full and weak forms of operations.
+//!
+//! A *certificate* is a minimal counterexample to linearizability, and its operations are its *members*. They are *strong*:
+//! they count in their *full* form, as recorded. All others are *weak*: optional, and without their responses. Budgets are
+//! counted in search *steps*.
 
 use super::CertificateFault;
 use super::search::Exhausted;

@@ -1,4 +1,4 @@
-//! Interns values as integers, for fast comparison.
+//! Interns values as integers, so that the verifier of counterexamples can compare them quickly.
 
 use std::collections::HashMap;
 

@@ -1,4 +1,7 @@
 //! Whether a few events can be ordered under constraints of the form "a before b, or c before d".
+//!
+//! The verifier of transactional anomalies uses this. An *event* is the start or commit of a transaction, given by its number,
+//! and a *choice* is one such constraint.
 
 use crate::evidence::error::CertificateFault;
 

@@ -1,4 +1,5 @@
-//! Verifies a cycle that assumes a version order: its transactions must violate the named level in every order.
+//! Verifies a dependency cycle that assumes a version order: its transactions (the *members*) must violate the named isolation
+//! level in every order.
 //!
 //! The level's definition is written as constraints on the start and the commit of each transaction. Reads of other
 //! transactions' writes are left out.

@@ -1,4 +1,6 @@
 //! Verifies a lost write: it had committed, a later read missed it, and no read returned it from then on.
+//!
+//! This is part of the verifier of transactional anomalies. The *members* are the transactions that the anomaly cites.
 
 use serde_json::Value;
 

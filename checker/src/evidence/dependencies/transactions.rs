@@ -1,4 +1,8 @@
 //! The verifier's own interpretation of transactions: their steps, who wrote each value, and which of them committed.
+//!
+//! This is part of the verifier of transactional anomalies. A *member* is a transaction that an anomaly cites. A read of a list
+//! may return only its *tail*, with the number of elements that it skipped. A *position* (`place`) counts from the start of the
+//! whole list.
 
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, HashMap, HashSet};

@@ -1,4 +1,7 @@
-//! Counters, 0 at first.
+//! Verifies linearizability counterexamples of counters, which are 0 at first.
+//!
+//! The *members* (the counterexample's operations) are *strong*: they count as recorded. All others are *weak*: optional, and
+//! without their responses.
 //!
 //! | operation and outcome | the sum before it | what it adds |
 //! |---|---|---|

@@ -1,5 +1,8 @@
 //! Groups weak operations with the same effect, so that a search tries only a few of each group.
 //!
+//! This is part of the verifier of linearizability counterexamples. A *weak* operation is one outside the counterexample, and
+//! may take effect within its interval or never. A *candidate* is one that the search could apply next.
+//!
 //! Of two candidates, the one that ends first suffices if it can be taken no later: if an order also uses it afterwards, the
 //! two can be swapped, because the other lasts at least as long. At moment 4, with intervals 1..5 and 2..9, only 1..5 is
 //! tried.

@@ -1,5 +1,8 @@
 //! Searches for a linearization in any model, using only [`Model::step`].
 //!
+//! This is part of the verifier of linearizability counterexamples. The *members* (the counterexample's operations) are
+//! *strong*: they count as recorded. All others are *weak*: optional, and without their responses.
+//!
 //! Strong operations are placed one at a time, preceded by weak ones that change the state. The moment of a partial
 //! linearization is its latest call, and the next operation must not have ended before it: after an operation called at 6,
 //! one with the interval 1..5 cannot follow. So with little concurrency there are few choices, however many members there

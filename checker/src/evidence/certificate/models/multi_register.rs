@@ -1,4 +1,7 @@
-//! Several registers, all absent at first.
+//! Verifies linearizability counterexamples of transactions on several registers, which are all absent at first.
+//!
+//! The *members* (the counterexample's operations) are *strong*: they count as recorded. All others are *weak*: optional, and
+//! without their responses.
 //!
 //! | operation and outcome | what it did, at one moment |
 //! |---|---|

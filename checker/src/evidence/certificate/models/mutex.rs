@@ -1,4 +1,7 @@
-//! Locks, free at first.
+//! Verifies linearizability counterexamples of locks, which are free at first.
+//!
+//! The *members* (the counterexample's operations) are *strong*: they count as recorded. All others are *weak*: optional, and
+//! without their responses.
 //!
 //! | operation and outcome | what it did |
 //! |---|---|

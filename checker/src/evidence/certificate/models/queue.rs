@@ -1,4 +1,7 @@
-//! Queues, empty at first: what went in first comes out first.
+//! Verifies linearizability counterexamples of FIFO queues, which are empty at first.
+//!
+//! The *members* (the counterexample's operations) are *strong*: they count as recorded. All others are *weak*: optional, and
+//! without their responses.
 //!
 //! | operation and outcome | what it did |
 //! |---|---|

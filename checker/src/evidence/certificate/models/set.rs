@@ -1,4 +1,7 @@
-//! Sets, empty at first.
+//! Verifies linearizability counterexamples of sets, which are empty at first.
+//!
+//! The *members* (the counterexample's operations) are *strong*: they count as recorded. All others are *weak*: optional, and
+//! without their responses.
 //!
 //! | operation and outcome | what it did |
 //! |---|---|

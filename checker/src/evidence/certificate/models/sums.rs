@@ -1,4 +1,5 @@
-//! Subset sums, stored as ranges. For 2, 2 and 10, the unit is 2 and the ranges are 0..=2 and 5..=7.
+//! Subset sums, for the verifier of a counter's counterexamples. They are stored as ranges of multiples of a *unit*, the
+//! numbers' greatest common divisor. For 2, 2 and 10, the unit is 2 and the ranges are 0..=2 and 5..=7.
 
 use std::collections::BTreeMap;
 

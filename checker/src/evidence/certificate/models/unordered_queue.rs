@@ -1,4 +1,7 @@
-//! Queues without an order, empty at first.
+//! Verifies linearizability counterexamples of queues without an order, which are empty at first.
+//!
+//! The *members* (the counterexample's operations) are *strong*: they count as recorded. All others are *weak*: optional, and
+//! without their responses.
 //!
 //! | operation and outcome | what it did |
 //! |---|---|

@@ -1,4 +1,7 @@
 //! Remembers the states that a search has visited, so that it can prune those that are no better.
+//!
+//! This is part of the verifier of linearizability counterexamples. A *weak* operation is one outside the counterexample, which
+//! the search may apply at most once. One visit *dominates* another if it can continue in every way that the other can.
 
 use std::collections::HashMap;
 use std::hash::Hash;
