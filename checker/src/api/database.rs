@@ -1,4 +1,8 @@
-//! The model of one client's tables. The client sends one request at a time, so each response can be predicted.
+//! The reference model of DynamoDB for one client's tables. The client sends one request at a time, so each response can be
+//! predicted.
+//!
+//! A *mismatch* is a response that the model does not allow. An item is *uncertain* if an indeterminate or unpredictable write
+//! leaves its content in doubt.
 
 mod damage;
 mod reads;

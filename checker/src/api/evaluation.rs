@@ -1,4 +1,7 @@
-//! The meaning of conditions, updates and projections. Items are canonical, and requests have passed validation.
+//! The meaning of conditions, updates and projections in the reference model of DynamoDB.
+//!
+//! Items must be *canonical* (numbers normalised, sets sorted), and requests must have passed validation. A result is
+//! *unspecified* if no *source*, that is, neither AWS's documentation nor a public test suite, says what it is.
 
 use std::borrow::Cow;
 use std::cmp::Ordering;

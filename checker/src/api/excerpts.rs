@@ -1,4 +1,5 @@
-//! The expected and the actual result as text, cut to the part in which they differ.
+//! The expected and the actual result of a wrong response in the check `api`, as text that is cut to the part in which they
+//! differ.
 
 use serde_json::Value;
 

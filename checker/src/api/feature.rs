@@ -1,4 +1,6 @@
-//! The features of the API that a request uses. They describe causes, and what a run exercised.
+//! The features of DynamoDB's API that a request uses, such as its operation, a filter or a type of value.
+//!
+//! The check `api` uses them to describe the causes of failures, and what a run exercised. A *poll* reads a stream's new records.
 
 use std::fmt;
 

@@ -1,4 +1,7 @@
-//! A response that the model does not allow.
+//! A *mismatch*: a response that the reference model of DynamoDB does not allow.
+//!
+//! A *trial* is a sequence of requests that tries to reproduce one. In a *canonical* item, numbers are normalised and sets are
+//! sorted.
 //!
 //! `wrong-response-shape` means that an empty map stands for none or the reverse, that a full page has no cursor, that a
 //! page exceeds 1 MB, or that the `CancellationReasons` of a transaction are missing or name no failure.

@@ -1,4 +1,7 @@
-//! Checks reads by key: GetItem, BatchGetItem, TransactGetItems, and their forms in PartiQL.
+//! Checks reads by key against the reference model of DynamoDB: GetItem, BatchGetItem, TransactGetItems, and their forms in
+//! PartiQL.
+//!
+//! A *member* is one read of a batch or transaction. A *source* is AWS's documentation or a public test suite.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,7 @@
-//! Tables and requests, as a history records them (`checker/RULES.md#histories`).
+//! The tables and requests of the workload `api`, as a history records them (`checker/RULES.md#histories`).
+//!
+//! A *case* is a short sequence of requests that is tested on its own. A *mismatch* is a response that the model does not allow.
+//! In *canonical* form, numbers are normalised and sets are sorted.
 
 mod mistake;
 mod stream_probe;

@@ -1,4 +1,7 @@
-//! Responses, as a history records them: DynamoDB's JSON, with a few fields for operations of several requests.
+//! The responses of the workload `api`, as a history records them: DynamoDB's JSON, with a few fields for operations of several
+//! requests.
+//!
+//! A *member* is one read or write of a batch or transaction. In *canonical* form, numbers are normalised and sets are sorted.
 
 use std::collections::BTreeMap;
 

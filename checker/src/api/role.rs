@@ -1,4 +1,6 @@
 //! Why the workload `api` sent a request, as a history records it (`checker/RULES.md#histories`).
+//!
+//! A *case* is a short sequence of requests, its *steps*. The *sweep* is the fixed list of cases; random cases follow it.
 
 use std::ops::Not;
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! Checks a Query or Scan with all its pages. Scan order and the order of ties are free, and a page may end early.
+//! Checks a Query or Scan, with all its pages, against the reference model of DynamoDB. Scan order and the order of ties are
+//! free, and a page may end early.
 //!
 //! A global index may lag, and its replicas may differ, so a read of it cannot be compared with the table. Instead, the
 //! read is compared with unpaged Scans of the index (*snapshots*) taken before and after it. The snapshots may show any

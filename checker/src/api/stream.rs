@@ -1,4 +1,5 @@
-//! The records that a table's stream has yet to deliver.
+//! The records that a table's stream has yet to deliver, according to the reference model of DynamoDB. These are *pending*. A
+//! *poll* reads a stream's new records.
 //!
 //! Only the records of one item are ordered. A record is missing once a later record of its item has arrived. Some
 //! records are optional, such as that of an indeterminate write. A delivered record can then match several expected

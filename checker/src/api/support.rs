@@ -1,4 +1,7 @@
-//! Which features a server has served, and which only ever fail.
+//! Which features of DynamoDB's API a server has served in the workload `api`, and which only ever fail.
+//!
+//! A *feature* is an operation or something that a request uses, such as a filter. A request is *served* if the server evaluated
+//! it, even if its condition was false.
 
 use std::collections::BTreeMap;
 

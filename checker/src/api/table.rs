@@ -1,4 +1,8 @@
-//! What the model knows of one table: its items, the entries that its global indexes may show, and its stream.
+//! What the reference model of DynamoDB knows of one table: its items, the entries that its global indexes may show, and its
+//! stream.
+//!
+//! An item is *unknown* after a write whose result the model cannot predict. A *plain* Scan, which has no options, makes it known
+//! again. In a *canonical* key, numbers are normalised. A *source* is AWS's documentation or a public test suite.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};

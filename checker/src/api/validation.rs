@@ -1,4 +1,7 @@
-//! What makes a request invalid, whatever the items hold.
+//! What makes a request invalid in the reference model of DynamoDB, whatever the items hold.
+//!
+//! A request is *doubtful* if neither AWS's documentation nor a public test suite says whether it is valid. The *legacy*
+//! parameters are those from before expressions, such as `Expected`.
 
 use serde::{Deserialize, Serialize};
 

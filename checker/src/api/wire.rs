@@ -1,4 +1,6 @@
-//! The JSON that is sent for a request.
+//! The JSON that the workload `api` sends to DynamoDB for a request.
+//!
+//! A *poll* reads a stream's new records. A run's *caps* are its limits on cost.
 //!
 //! This is the body of the first HTTP request. The client adds cursors, segment numbers, and a fresh idempotency token
 //! if there is none.

@@ -1,4 +1,6 @@
-//! What one write does to one item, and which responses that allows.
+//! What one write does to one item in the reference model of DynamoDB, and which responses that allows.
+//!
+//! An *image* is the item before or after the write. An *outcome* is success or the type of an error.
 
 use super::evaluation::{Obstacle, holds, holds_as_expected, project, update};
 use super::expression::{Action, Path};

@@ -1,4 +1,7 @@
-//! A request, and how it ended.
+//! A request and how it ended, as the check `api` receives it.
+//!
+//! A *poll* is a request that reads the new records of all shards of a stream. The *members* of a batch are its single reads or
+//! writes.
 
 use std::sync::Arc;
 

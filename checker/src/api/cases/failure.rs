@@ -1,4 +1,8 @@
-//! A wrong response with the requests that led to it.
+//! A failure in the check `api`: a wrong response, with the requests that led to it.
+//!
+//! A *case* is a short sequence of requests, its *steps*. An *attempt* is one execution of it. A *violation* is a failure with
+//! wrong data; any other failure is a *warning*. A failure is *minimal* if none of its requests can be left out. A *prefix*
+//! starts each partition key of an attempt. A *baseline* stores the outcomes of cases, for comparison with later runs.
 
 use std::cmp::Ordering;
 use std::collections::BTreeSet;

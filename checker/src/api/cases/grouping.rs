@@ -1,4 +1,8 @@
-//! Groups failures for the reader, so that one defect is one finding. No verdict depends on it.
+//! Groups the failures of the check `api` for the reader, so that one defect is one finding. No verdict depends on it.
+//!
+//! A *case* is a short sequence of requests, and the *sweep* is the fixed list of cases; the others are random. A case's *traits*
+//! are the API features that it uses and the parts of its id. A failure's *symptom* is how it shows, such as a wrong condition
+//! result. A failure is *minimal* if none of its requests can be left out.
 //!
 //! The sweep's failures are grouped by the [rules](super::rules) that distinguish them from its passing cases. A random
 //! case has no neighbours (cases whose id differs in one part) to compare with, so it joins the group with the most

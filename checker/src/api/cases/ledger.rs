@@ -1,4 +1,8 @@
-//! Follows the attempts of a run, and keeps the record of each case.
+//! Follows a run for the check `api`, and keeps the record of each case.
+//!
+//! A *case* is a short sequence of requests, its *steps*. An *attempt* is one execution of it. It is *open* until its result is
+//! recorded. A case's *standing* is passed, failed or undecided. A *violation* is a failure with wrong data, and a *poll* reads a
+//! stream's new records. A *baseline* stores the outcomes of cases, for comparison with later runs.
 //!
 //! An attempt has its tables to itself while it sends requests. If its last step waits for stream records, it may give
 //! up the table and become a *listener*: later polls of that table, whoever sends them, then decide the step.

@@ -1,5 +1,8 @@
 //! Distinguishes a crash of the server from a connection that merely broke.
 //!
+//! This is part of the check `api`. A *case* is a short sequence of requests, and an *attempt* is one execution of it. An
+//! *exchange* is a request with its outcome.
+//!
 //! Only a case that runs alone is blamed for a `server-crash`. If the server goes away during other cases, someone may
 //! have stopped it. The run then does not pass, and names the cases in flight.
 

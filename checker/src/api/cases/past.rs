@@ -1,4 +1,7 @@
 //! What earlier cases have left in a table. These leftovers must not make a later case fail.
+//!
+//! This is part of the check `api`, in which a *case* is a short sequence of requests. An item is *resting* if a passing case has
+//! read it and nothing has written it since, so that a final read can check it again.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;

@@ -1,4 +1,8 @@
-//! The outcome of a case, from all attempts at it.
+//! The outcome of a case of the check `api`, from all attempts at it.
+//!
+//! A *case* is a short sequence of requests, its *steps*. An *attempt* is one execution of it. A *violation* is a failure with
+//! wrong data; any other failure is a *warning*. A case's *standing* is passed, failed or undecided. A *baseline* stores the
+//! outcomes of cases, for comparison with later runs.
 //!
 //! The outcome of a failing case is its first violation, or else its first warning: the step, the name and the wrong
 //! result. It also lists the warnings of other steps.

@@ -1,4 +1,8 @@
-//! One attempt at a case, in a model that knows only its items.
+//! Checks one attempt at a case of the check `api`, with a model of the database that knows only the attempt's items.
+//!
+//! A *case* is a short sequence of requests, its *steps*. An *attempt* is one execution of it. A *violation* is a failure with
+//! wrong data; any other failure is a *warning*. `Past` holds what earlier attempts left in a table. An attempt *listens* if it
+//! has sent all its steps and waits for stream records.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};

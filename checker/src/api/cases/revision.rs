@@ -1,4 +1,7 @@
-//! The revisions of the model's rules. A baseline knows only the results of the revision that wrote it.
+//! The revisions of the rules of the check `api`. A baseline knows only the results of the revision that wrote it.
+//!
+//! A *case* is a short sequence of requests, its *steps*. The *sweep* is the fixed list of cases. A *baseline* stores the
+//! outcomes of cases, for comparison with later runs.
 //!
 //! A new rule must apply only to a response that the older ones accept, so that it hides none of their results.
 

@@ -1,5 +1,8 @@
 //! Finds the traits that distinguish failing cases from passing ones.
 //!
+//! The check `api` groups its failures by them. A *case* is a short sequence of requests. A *trait* is an API feature that the
+//! case uses, or a part of its id. A *symptom* is how a failure shows, such as a wrong condition result.
+//!
 //! A rule is a conjunction of a few traits. Its cost is the number of bits needed to state the rule, plus the bits
 //! needed to say which of the matching cases fail. The best rule is the one with the most failures among those that
 //! cost at most `GOOD_BITS` per failure, or else the one with the lowest cost per failure. It takes its failures, and

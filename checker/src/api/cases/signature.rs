@@ -1,4 +1,7 @@
-//! How a case failed, in the form that two runs compare and a baseline stores.
+//! How a case of the check `api` failed, in the form that two runs compare and a baseline stores.
+//!
+//! A *case* is a short sequence of requests, its *steps*. An *attempt* is one execution of it. A *violation* is a failure with
+//! wrong data; any other failure is a *warning*. A *baseline* stores the outcomes of cases, for comparison with later runs.
 
 use std::collections::BTreeSet;
 use std::{fmt, iter};

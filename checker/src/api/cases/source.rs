@@ -1,4 +1,7 @@
-//! Where a finding comes from.
+//! The cases from which a finding of the check `api` comes.
+//!
+//! A *case* is a short sequence of requests, its *steps*. A *baseline* stores the outcomes of cases, for comparison with later
+//! runs.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

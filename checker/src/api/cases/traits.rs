@@ -1,4 +1,7 @@
-//! The properties by which failing cases may differ from passing ones.
+//! The *traits* of a case: the API features that its requests use, and the parts of its id.
+//!
+//! A *case* is a short sequence of requests, and its id is a path whose first part is its *area*. The check `api` groups its
+//! failures by the traits that distinguish failing cases from passing ones.
 
 use std::collections::BTreeSet;
 use std::fmt;

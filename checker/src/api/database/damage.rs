@@ -1,4 +1,4 @@
-//! Whether an invalid write that was accepted has destroyed stored data.
+//! Decides, for the reference model of DynamoDB, whether an invalid write that was accepted has destroyed stored data.
 //!
 //! A lenient server may do what the write asks for, or nothing. It must keep whatever the write did not ask to replace or
 //! remove. For example, `ADD a 1` and `SET a.b = 1` must not replace the string in `a`, but `SET a = :empty_set` may.

@@ -1,4 +1,8 @@
-//! Checks reads of items, indexes and streams, and finds the write to blame for a wrong read.
+//! Checks reads of items, indexes and streams against the reference model of DynamoDB, and finds the write to blame for a wrong
+//! read.
+//!
+//! A *mismatch* is a response that the model does not allow. Its *sequence* is the requests that should reproduce it on empty
+//! tables.
 //!
 //! A *plain* read is a GetItem or Scan without options, which shows the stored items as they are.
 

@@ -1,4 +1,7 @@
-//! Checks the responses to probes of a stream. None depends on the items, so the model needs no state for them.
+//! Checks the responses to stream probes, for the reference model of DynamoDB.
+//!
+//! A *probe* is a few requests that test one property of a table's stream. No response depends on the items, so the model needs
+//! no state for them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

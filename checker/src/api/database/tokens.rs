@@ -1,4 +1,4 @@
-//! Transactions that repeat the idempotency token of an earlier one.
+//! How the reference model of DynamoDB checks a transaction that repeats the idempotency token of an earlier one.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,7 @@
-//! Checks and applies single writes, batches and transactions.
+//! Checks single writes, batches and transactions against the reference model of DynamoDB, and applies them to it.
+//!
+//! A *member* is one write of a request, and a *prediction* is what a correct server does with it. A *defect* is the kind of a
+//! wrong response, with the expected and the actual result. An item is *unknown* if the model cannot tell its content.
 
 use std::sync::Arc;
 

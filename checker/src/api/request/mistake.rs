@@ -1,4 +1,5 @@
-//! Invalid parameters that a syntax tree cannot hold. DynamoDB rejects each with a `ValidationException`.
+//! Invalid parameters that the workload `api` sends on purpose, and that a request's syntax tree cannot hold. DynamoDB rejects
+//! each with a `ValidationException`.
 //!
 //! The values and lengths are those of the API Reference. The rules of expressions are in the Developer Guide, and in
 //! ScyllaDB's `test/alternator`. No expression here names an attribute that a case stores.

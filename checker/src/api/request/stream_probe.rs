@@ -1,4 +1,6 @@
-//! Questions about a stream that reading on from its last position cannot answer.
+//! Stream probes of the workload `api`: requests that test a property of a stream which its polls cannot show.
+//!
+//! A *poll* reads the new records of all shards, from where the previous poll stopped.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,6 @@
-//! Writes conditions, operands and updates as text, in each style.
+//! Writes DynamoDB's conditions, operands and updates as text, for expressions and for PartiQL.
+//!
+//! A *style* is a way to spell a request that does not change its meaning.
 
 use std::fmt::Write as _;
 

@@ -1,4 +1,4 @@
-//! Writes syntax trees as the parameters from before expressions.
+//! Writes conditions and updates as DynamoDB's legacy parameters from before expressions, such as `Expected`.
 //!
 //! These parameters can hold only one comparison with literals for each top-level attribute. The generator produces
 //! nothing else for them.

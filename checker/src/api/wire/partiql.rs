@@ -1,4 +1,7 @@
-//! Writes requests as PartiQL statements.
+//! Writes the requests of the workload `api` as PartiQL statements.
+//!
+//! A *style* is a way to spell a request that does not change its meaning. A *source* is AWS's documentation or a public test
+//! suite.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,7 @@
 //! Writes syntax trees as DynamoDB's expressions, with placeholders for names and values.
+//!
+//! A *style* is a way to spell a request that does not change its meaning. A *flaw* is a deliberate mistake that makes the
+//! request invalid, such as an unused placeholder.
 
 use serde_json::{Map, Value, json};
 
