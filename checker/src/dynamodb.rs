@@ -1,5 +1,7 @@
 //! Checks in the terms of DynamoDB's API (`docs/reference/checks.md#responses`).
 //!
+//! The *general engines* are the checks that know nothing of DynamoDB, such as that of linearizability.
+//!
 //! [`call`] and [`item`] define what is recorded of a response, and [`projection`] how it maps onto the registers that the
 //! general engines check. [`responses`] and [`pagination`] compare responses with their requests. [`indexes`], [`stream`] and
 //! [`ttl`] compare them with the writes. [`diagnosis`] names what the general engines found after its cause.

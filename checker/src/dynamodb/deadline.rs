@@ -1,5 +1,8 @@
 //! The last read of a stream or global index that has not caught up.
 //!
+//! A `poll` reads a stream's new records, and an `index-read` reads an index. *Marked eventual* means that the history records
+//! the read as eventually consistent.
+//!
 //! DynamoDB does not bound the lag of either, but a run can (`--max-lag`). With a bound, the last read is not marked
 //! eventual, and any data missing from it is a violation. Without a bound, the read is marked eventual, and missing
 //! data leaves the result undecided.

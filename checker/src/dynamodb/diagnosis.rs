@@ -1,4 +1,5 @@
-//! Names a finding of the general engines after its cause, where the API calls show it.
+//! Names a finding after its cause, where DynamoDB's API calls show it. The finding comes from a check that knows nothing of
+//! DynamoDB, such as that of linearizability. A finding's *proof* is the operations that show the violation.
 //!
 //! This runs after verification and changes only the name and the diagnosis, never the verdict or the proof. The
 //! general name is kept ([`CheckResult::names`]), so `--allow` and `--expect` match both. If a stale response explains

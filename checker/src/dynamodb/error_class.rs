@@ -1,4 +1,6 @@
 //! What an error in a history says about its cause. Clients, checks and reports share this classification.
+//!
+//! The *user's client* is a client program that the user supplies for the system under test.
 
 use crate::api::Support;
 

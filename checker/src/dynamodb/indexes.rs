@@ -1,5 +1,8 @@
 //! The check `indexes`: secondary indexes against the writes to their table.
 //!
+//! An *entry* is an item as an index returns it. The *deadline* is when the run stops waiting for a global index. It is *bounded*
+//! if the run limits the lag (`--max-lag`); otherwise the last read is marked as eventually consistent.
+//!
 //! A strong read of a local index reflects every write that was acknowledged before it, and may or may not show a concurrent
 //! one. That is weaker than linearizability: the table may show a write before the index does. A global index may lag, but
 //! shows only what was written, and must match the table once the writes have stopped.

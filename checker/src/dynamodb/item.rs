@@ -1,5 +1,7 @@
 //! The items that growler writes, and how a history abbreviates them.
 //!
+//! A *composite* item repeats its numeric value in a list, a map and a string, so that a partial update is visible.
+//!
 //! An item that is exactly what its [`Layout`] prescribes is recorded as `[pk, sk, value, x]`, without trailing nulls. So is a
 //! key, whose value is null. Anything else stays in DynamoDB's JSON, so the abbreviation loses nothing.
 

@@ -1,5 +1,8 @@
 //! The check `pagination`: the pages of a Query or Scan against their requests and against each other.
 //!
+//! A *cursor* is a page's `LastEvaluatedKey`. An `Inspection` holds the API calls of one operation, and collects their
+//! violations.
+//!
 //! Whether an item was skipped depends on concurrent writes. The general engines decide that from the projected reads.
 
 use std::collections::BTreeMap;

@@ -1,4 +1,5 @@
-//! Projects responses onto the registers that the general engines check.
+//! Projects DynamoDB's responses onto reads of registers, for the *general engines*: the checks that know nothing of DynamoDB,
+//! such as that of linearizability. A *composite* item repeats its numeric value in several attributes.
 //!
 //! DynamoDB reads each item of a page or a batch at some moment between the request and the response. So such a response is
 //! one read of every item that it covers, and an item that it leaves out was read as absent.

@@ -1,4 +1,6 @@
-//! Applies rules to recorded calls, and turns their violations into findings.
+//! Applies rules to the recorded DynamoDB calls of operations, and turns their violations into findings.
+//!
+//! A *call* is one request with its response. A *rule* is a function that examines calls, and reports to an `Inspection`.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,8 @@
 //! The check `stream`: every applied change appears in the stream exactly once, and an item's changes appear in order.
 //!
+//! A *poll* reads the stream's new records. The *deadline* is when the run stops waiting for them. It is *bounded* if the run
+//! limits the lag (`--max-lag`). A record's *old image* is the item before the change.
+//!
 //! One consumer polls, so the order of its polls is the order of delivery. A record that has not arrived is lost only once
 //! a later change of the same item has, or after a poll that is not marked eventual: the one at a bounded deadline.
 //!

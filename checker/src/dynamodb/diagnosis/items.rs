@@ -1,4 +1,5 @@
-//! Causes of findings about single items.
+//! Diagnoses findings about single items: finds the cause that DynamoDB's API calls reveal, so that the finding can be named
+//! after it. The parameter `case` is the finding with its operations.
 //!
 //! Each function that `diagnose` lists tests for one cause, and the first that fits wins. An "old image" is the
 //! previous state of the item, as a write returns it.

@@ -1,4 +1,8 @@
-//! Causes of findings about transactions.
+//! Diagnoses findings about transactions: finds the cause that DynamoDB's API calls reveal, so that the finding can be named
+//! after it.
+//!
+//! The parameter `case` is the finding with its operations. A finding's *proof* is the operations that show the violation. A
+//! *step* is one read or write of a transaction. A read *misses* a write if it returns an older state.
 
 use serde_json::Value;
 

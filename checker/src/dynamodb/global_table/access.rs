@@ -1,4 +1,5 @@
-//! The writes and successful reads of one key, each with its region.
+//! The input of the check `global-table`: the *accesses* of one key, which are its writes and successful reads, each with its
+//! region.
 //!
 //! `growler check --model global-table` reads these functions, from JSON only. Each operation has a `key`, and names its
 //! region in `region` or `via`. Keys start absent.

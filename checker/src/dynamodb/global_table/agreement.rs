@@ -1,4 +1,7 @@
-//! Whether the regions agree on a key after its last write.
+//! The part of the check `global-table` that decides whether the regions agree on a key after its last write.
+//!
+//! An *access* is a write or a successful read, with its region. A *final read* follows the key's last write. The *deadline* is
+//! when the run stops waiting for the regions to converge.
 
 use std::collections::BTreeSet;
 

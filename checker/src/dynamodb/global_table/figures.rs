@@ -1,4 +1,5 @@
-//! Replication lag, and the acknowledged writes that lost a conflict. Neither is a violation.
+//! The statistics of the check `global-table`: replication lag, and *losses*, which are acknowledged writes that lost a conflict.
+//! Neither is a violation. A *put* is a write that is not a delete.
 //!
 //! They cover keys without violations. The check's `stats` have:
 //!

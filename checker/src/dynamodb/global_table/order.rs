@@ -1,4 +1,7 @@
-//! The search for an order of one key's writes that explains every region's reads.
+//! The search of the check `global-table` for an order of one key's writes that explains every region's reads.
+//!
+//! An *access* is a write or a successful read, with its region. A *put* is a write that is not a delete. To *place* an operation
+//! is to append it to the order. `steps` is the search's remaining budget.
 //!
 //! If an operation completed before another began in the same region, a later read must return the same write or a newer one,
 //! and a later write must be newer. With a single region this is linearizability.

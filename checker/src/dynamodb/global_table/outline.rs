@@ -1,4 +1,4 @@
-//! What the check of one key needs to know about the whole history.
+//! What the check `global-table` must know about the whole history to check one key: its regions and its time span.
 
 use std::collections::BTreeSet;
 

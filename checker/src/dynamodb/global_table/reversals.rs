@@ -1,4 +1,7 @@
-//! Reports reversals: reads in which a region went back to an older value.
+//! Reports *reversals* for the check `global-table`: reads in which a region went back to an older value.
+//!
+//! An *access* is a write or a successful read, with its region. A *put* is a write that is not a delete. A reversal's *proof* is
+//! the operations that rule out its read. A *final read* follows the key's last write.
 //!
 //! After each reversal, the wrong read and its repeats are removed and the key is checked again, so one cause gives one
 //! finding.

@@ -1,4 +1,7 @@
-//! What became of the global index that a run adds under load.
+//! Reports what became of the global index that a run adds under load.
+//!
+//! The operation `index-status` asks the server to add the index, or returns its status. The *backfill* is the period in which
+//! the server fills it from the existing items.
 
 use serde_json::Value;
 

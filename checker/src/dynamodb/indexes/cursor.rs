@@ -1,4 +1,5 @@
-//! Blames missing index entries on short cursors, that is, on a `LastEvaluatedKey` without the index key.
+//! The part of the check `indexes` that blames missing index entries on *short cursors*: a `LastEvaluatedKey` without the index
+//! key.
 //!
 //! The cursor is blamed only if every read that lacks entries had a short cursor, and another read shows that the index
 //! did hold a missing entry.

@@ -1,4 +1,6 @@
-//! A read of an index, and the comparison of what it shows of one item with the item's versions.
+//! The part of the check `indexes` that compares what one read of an index shows of an item with the item's versions.
+//!
+//! An *entry* is an item as the index returns it. A *version* is the result of one write that did not certainly fail.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,7 @@
 //! Describes an entry of a global index that is still wrong at the deadline, although later writes have arrived.
 //!
+//! This is part of the check `indexes`. The *deadline* is when the run stops waiting for the index to catch up with its table.
+//!
 //! DynamoDB does not order the updates of different items, so this proves no loss. It makes one likely.
 
 use super::entries::IndexRead;

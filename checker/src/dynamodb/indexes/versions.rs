@@ -1,4 +1,4 @@
-//! The versions of one item, and when each becomes obsolete, so that an index must no longer show it.
+//! For the check `indexes`: the versions of one item, and when each becomes obsolete, so that an index must no longer show it.
 //!
 //! Values are unique, so one version precedes another if the first was known to be applied before a write or read of the
 //! second began, or if the second returned the first as its old image. Times are positions in the history.

@@ -1,4 +1,7 @@
-//! Rules for a returned item: its key, and the names, types and agreement of its attributes.
+//! Rules of the check `responses` for a returned item: its key, and the names, types and agreement of its attributes.
+//!
+//! An `Inspection` holds the API calls of one operation, and collects their violations. A *layout* is the set of attributes that
+//! a workload writes. A *composite* item repeats its numeric value in several attributes, and is *torn* if they disagree.
 
 use serde_json::{Map, Value, json};
 

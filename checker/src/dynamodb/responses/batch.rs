@@ -1,4 +1,6 @@
-//! Rules for batches: a response may list only requested keys, each at most once.
+//! Rules of the check `responses` for batches: a response may list only requested keys, each at most once.
+//!
+//! An `Inspection` holds the API calls of one operation, and collects their violations.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,6 @@
-//! Rules for the description of a stream, and for each record by itself.
+//! Rules of the check `responses` for the description of a stream, and for each record by itself.
+//!
+//! An `Inspection` holds the API calls of one operation, and collects their violations. A *member* is a field of a response.
 
 use std::collections::BTreeSet;
 

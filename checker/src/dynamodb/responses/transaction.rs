@@ -1,4 +1,7 @@
-//! Rules for transactions: one response or cancellation reason per item, in order, and idempotent tokens.
+//! Rules of the check `responses` for transactions: one response or cancellation reason per item, in order, and idempotent
+//! tokens.
+//!
+//! An `Inspection` holds the API calls of one operation, and collects their violations.
 
 use serde_json::Value;
 

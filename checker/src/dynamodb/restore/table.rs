@@ -1,4 +1,7 @@
-//! One restored table: its items, its transactions and its index.
+//! The part of the check `restore` that examines one restored table: its items, its transactions and its index.
+//!
+//! The *window* is the span of time whose state the restore may show. A *put* is a write that is not a delete. A *phantom* is a
+//! restored item that no write explains or that appears twice. A transaction is *torn* if the table has only some of its writes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;

@@ -1,4 +1,6 @@
-//! The writes to the source table, by key, and when each can have been current.
+//! For the check `restore`: the writes to the table that was backed up, by key, and when each can have been current.
+//!
+//! The *window* is the span of time whose state a restore may show.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,7 @@
-//! Compares the records of one item with its writes.
+//! The part of the check `stream` that compares the records of one item with its writes.
+//!
+//! A *change* is a write of a value, or the delete of that value. A *poll* reads a stream's new records. A *phantom* is a record
+//! that no write explains. A record's *old image* is the item before the change, and an operation's `via` says how it was sent.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! Checks the parents of shards.
+//! The part of the check `stream` that checks the parents of shards.
 //!
 //! A consumer keeps an item's changes in order only by reading each shard after its parent. So of two shards with records of
 //! the same item, one must descend from the other.

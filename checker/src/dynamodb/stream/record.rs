@@ -1,4 +1,6 @@
-//! A stream record, as the value of a `poll` lists it.
+//! A DynamoDB stream record, as a history lists it in the result of a `poll`, the operation that reads a stream's new records.
+//!
+//! A record's *images* are the item before and after the change.
 
 use std::collections::BTreeMap;
 
