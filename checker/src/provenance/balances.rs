@@ -1,4 +1,6 @@
-//! Checks that each account balance is possible.
+//! The part of the check `provenance` that checks that each account balance of a bank is possible.
+//!
+//! A *snapshot* is a read of all accounts at once. A finding's *proof* is the operations that show the violation.
 //!
 //! Transfers conserve money and never overdraw, so no account exceeds the total. The total comes from the initial balances,
 //! or else from the first snapshot read, which is then part of the proof. If the initial balances are known, a balance must

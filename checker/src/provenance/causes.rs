@@ -1,5 +1,8 @@
 //! Traces the wrong responses of an object to their causes, without a search.
 //!
+//! An *object* is what one key holds, such as a counter or a set. The *search* is that for a linearization. A cause's *culprit*
+//! is the operation at fault, or else the first wrong response. A value has no *origin* if no write explains it.
+//!
 //! A search proves that some response is wrong. Whether a write was lost or only read late follows from all later
 //! operations on the key, so each model has a scan that looks at them once. It groups the wrong responses by cause, and says
 //! what to exclude so that the rest can be checked. The checks of linearizability and of provenance share these scans, so

@@ -1,4 +1,6 @@
-//! Collects the observed values that no write explains, grouped by cause.
+//! Collects the observed values that no write explains, for the check `provenance`, and groups them by cause.
+//!
+//! A *phantom* is a value that no operation tried to write. The *culprit* is the operation that a finding blames.
 
 use rustc_hash::FxHashMap;
 use serde_json::Value;

@@ -1,4 +1,5 @@
-//! The values that each model's operations write (*bring*), and those that their responses observe (*show*).
+//! For the check `provenance`: the values that each model's operations write (*bring*), and those that their responses observe
+//! (*show*).
 //!
 //! | model | brings | shows |
 //! |---|---|---|

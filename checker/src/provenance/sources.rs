@@ -1,4 +1,6 @@
-//! An index from each value to its first write.
+//! An index from each value to its first write, in which the check `provenance` looks up the values that responses observed.
+//!
+//! An *object* is a key, or one register of a key that has several.
 //!
 //! A hash table of a million values is dominated by cache misses. Most histories write consecutive integers, each to one
 //! object only. So an integer is first looked up in a vector that it indexes, and only other values are hashed.

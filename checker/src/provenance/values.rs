@@ -1,4 +1,7 @@
-//! Provenance of values that are read exactly as written: registers, elements and tokens.
+//! The check `provenance` for values that are read exactly as written: registers, elements and tokens. Each observed value needs
+//! a write that was invoked before the response, and did not fail.
+//!
+//! An *object* is a key or, if a key has *parts* (the registers of a transaction), one of those.
 //!
 //! In a large history, fetching the events from memory costs more than processing them. So one pass records the writes and
 //! the observations compactly, and the remaining observations are looked up afterwards.

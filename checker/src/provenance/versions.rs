@@ -1,4 +1,4 @@
-//! Checks that the version returned with a value belongs to a write of that value.
+//! The part of the check `provenance` that checks that the version returned with a value belongs to a write of that value.
 //!
 //! A response carries version ids (*marks*): dots (`n1/3:5|n2/1:2`, one per sibling), a version number, or else the store's
 //! timestamp. An acknowledged write with a single mark created that version; any other write's version is unknown. A value

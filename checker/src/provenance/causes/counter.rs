@@ -1,5 +1,9 @@
 //! Traces the wrong sums of a counter to their causes.
 //!
+//! The checks of linearizability and of provenance name their findings after these causes. An *observation* is a response that
+//! shows the sum. A *fault* is a kind of cause, such as a lost increment, and a *proof* is the operations that show a violation.
+//! A *job* is an operation in the form that the search for a linearization takes.
+//!
 //! A sweep compares each response with the [`bounds`] that the earlier ones give. If the later responses do not recover from
 //! a violation, the counter has changed permanently (a *jump*), and the sweep continues from the new sum. So each fault is
 //! found once, and is then matched with increments of the right size ([`culprits`]). For example, if +5 and +3 are

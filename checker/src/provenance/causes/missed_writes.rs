@@ -1,4 +1,7 @@
-//! The evidence about reads that miss a write of a set, a string or a register of a transaction.
+//! Names the causes of reads that miss a write of a set, a string or a register of a transaction.
+//!
+//! The evidence comes from a *scan*, one pass over an object's operations that precedes the *search* for a linearization. A read
+//! *misses* a write if it must show the write and does not. A *proof* is the operations that show a violation.
 //!
 //! The reads that miss one write fall into two groups. Those that began before the write was last seen were wrong only
 //! temporarily. The others are the write's *last misses*, and share one cause.

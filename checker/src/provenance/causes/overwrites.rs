@@ -1,5 +1,8 @@
 //! Traces wrong reads to their causes, for strings with puts and appends, and for the registers of `multi-register`.
 //!
+//! The check of linearizability names its findings after these causes. A read's *base* is the write that last replaced the value
+//! that it shows. A read *misses* a write if it must show the write and does not.
+//!
 //! A read shows the last write that replaced the value (a *put*, also for a register), and the appends since. Only
 //! values that were written once are traced to their writes. A write is *gone* if the history ends with reads that all
 //! miss it.

@@ -1,5 +1,7 @@
 //! Traces one kind of anomaly in a queue to its cause: elements that were enqueued once and dequeued more often.
 //!
+//! The check of linearizability names its findings after these causes.
+//!
 //! The other anomalies of a queue concern several elements, and are left to its check.
 
 use rustc_hash::FxHashMap;

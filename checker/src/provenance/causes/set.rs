@@ -1,5 +1,7 @@
 //! Traces the wrong reads of a set to their causes. Each element is treated as a one-bit register that every read
 //! returns.
+//!
+//! The check of linearizability names its findings after these causes. A `Symbol` is the interned id of an element.
 
 use std::collections::BTreeMap;
 

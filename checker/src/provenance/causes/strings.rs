@@ -1,4 +1,6 @@
-//! Decides whether puts and appends can produce a string.
+//! Decides, for the check `provenance`, whether puts and appends can produce a string.
+//!
+//! A *put* replaces the string, and a *piece* is the text of one put or append. The *search* is that for a linearization.
 //!
 //! A string must be an optional put followed by appends, all invoked before the response. After put "x" and append "ab",
 //! "xab" and "xabab" pass, but "abx" does not: counting repeats is left to the search. A previously explained prefix is

@@ -1,4 +1,4 @@
-//! Bounds on the sums that increments can produce.
+//! Bounds on the sums that increments can produce, for the check `provenance`. The *search* below is that for a linearization.
 //!
 //! A read may include any subset of the increments invoked before its response. So it lies between the sum of the negative
 //! ones and the sum of the positive ones, and is a multiple of their greatest common divisor. For +6 and -4, that allows -4,

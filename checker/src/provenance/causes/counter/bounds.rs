@@ -1,4 +1,9 @@
-//! The least and the greatest sum that a response can show.
+//! The least and the greatest sum that a response of a counter can show. The scan that traces wrong sums to their causes uses
+//! them.
+//!
+//! A *job* is an operation in the form that the search for a linearization takes, at the same position. A *shortfall* is the
+//! amount by which a response violates a bound, and its *proof* is the operations that show this. A *fault* is a defect of the
+//! counter.
 //!
 //! A response includes every increment acknowledged before its invocation, and at most those invoked before it completed.
 //! These are the bounds of Jepsen's counter check: with +2 acknowledged and +3 concurrent, a read must be in 2..=5. The same

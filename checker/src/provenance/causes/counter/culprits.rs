@@ -1,4 +1,6 @@
-//! Matches a wrong sum with the increments that can explain it.
+//! Matches a counter's wrong sum with the increments that can explain it, so that the finding can name its cause.
+//!
+//! A *fault* is a kind of cause, such as a lost increment, and not a nemesis fault. The *culprits* are the increments to blame.
 //!
 //! The *gap* is the amount by which the sum is wrong, and a *selection* is a subset of the increments. For example, a
 //! sum that is 5 too high matches a failed +5 that was applied, an acknowledged +5 that was applied twice, or a lost

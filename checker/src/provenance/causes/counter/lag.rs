@@ -1,5 +1,8 @@
 //! Measures how far a counter's reads lag, so that lag can be told from lost increments.
 //!
+//! The *scan* is the pass in the parent module that groups wrong sums by *cause*. An `Absence` records a write that reads miss,
+//! and for how long; a later step decides from it between a stale read and a loss.
+//!
 //! If reads are always a few increments behind, the difference never shrinks, and the scan calls it a loss. With equal
 //! amounts at a steady rate, one lost increment gives the same responses. So if every read has a sum that the counter once
 //! had, the missed increments are assumed to be the latest ones, and the [`Absence`] is that of the oldest among them.

@@ -1,5 +1,8 @@
-//! Names the wrong sums that a counter's weaker checks find. It reuses the scan of the strongly consistent responses,
-//! so that one fault has the same name in every check.
+//! Names the wrong sums that a counter's checks other than linearizability find. It reuses the *scan*, the parent module's pass
+//! over the strongly consistent responses, so that one fault has the same name in every check.
+//!
+//! A *fault* is a kind of cause, such as a lost increment. A cause is *permanent* if the counter did not recover from it. A
+//! response's *bounds* are the least and the greatest sum that the increments allow.
 
 use rustc_hash::FxHashMap;
 
