@@ -1,4 +1,7 @@
 //! Which objects an operation reads and writes, in any data model.
+//!
+//! An *object* is a key, or a register or list that a step of a transaction names. The coverage of final reads is counted in
+//! objects. A `FinalState` says which functions of the model read an object's state.
 
 use serde_json::Value;
 

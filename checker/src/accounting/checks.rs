@@ -1,5 +1,8 @@
 //! One descriptor for each check: where its rule comes from, which operations it uses, and what a pass leaves open.
 //!
+//! A check's *blind spots* are what it could not have detected in a history that passed. A check is *per key* if its findings on
+//! some keys hold whatever the other keys show, so that a long history can be checked in batches.
+//!
 //! Stored results know a check only by its name, so descriptors are found by name. The checks that the harness makes of a
 //! run are listed too.
 

@@ -1,5 +1,8 @@
 //! Which objects have a successful final read, in any data model.
 //!
+//! An *object* is a key, or a register or list that a transaction names. A *round* is the reads of an object between two of its
+//! writes. A read is *marked* if the test labelled it as final. A *replica read* returns one node's local state.
+//!
 //! Without one, the loss of an object's last writes would go undetected. If final reads were due, and more than one
 //! object in twenty has none, the history does not pass. Otherwise a note says what could not be seen.
 //!

@@ -8,6 +8,8 @@
 //! - `ignored_index_operations`: left to `indexes`.
 //! - `ignored_by_model`: a custom model left them out.
 //! - `ignored_other_requests`: they name no API call, or are reads and steps that `restore` does not need.
+//!
+//! A *replica read* returns one node's local state, an *eventual read* is eventually consistent, and a *poll* reads a stream.
 
 use crate::dynamodb::pagination::is_paged;
 use crate::dynamodb::restore::{RESTORE, RESTORE_STEP};

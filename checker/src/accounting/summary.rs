@@ -1,4 +1,5 @@
-//! The coverage of a valid result: whether the check could have failed at all, and its blind spots.
+//! The coverage of a valid result: whether the check could have failed at all, and its *blind spots*, which are sentences about
+//! what it could not have detected in this history.
 
 use serde_json::Value;
 
