@@ -1,5 +1,8 @@
 //! The one entry point: from a history to its verified, named and explained findings.
 //!
+//! A finding's *proof* is the operations that show the violation. It is *refuted* if an independent verifier finds no violation
+//! in it. A *defect* is a bug in growler. The *plan* lists the checks to run, and the *main check* is its first.
+//!
 //! Each check goes through the same steps: it examines the history, accounts for every operation, has its findings verified
 //! and diagnosed, and only then has them put into words. A panic in any step is a bug in growler; the other checks still run.
 

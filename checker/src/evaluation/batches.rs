@@ -1,5 +1,7 @@
 //! Evaluates a history that is not in memory (`docs/guides/checking-a-history.md#long-histories`).
 //!
+//! An event's *footprint* estimates the memory that checking it takes. The *ledger* holds the results so far.
+//!
 //! Checks that treat keys independently get batches of whole [groups of keys](crate::history::key_groups), and their
 //! reports are merged. The other checks get the whole history. If the history or a single group does not fit in memory,
 //! only a prefix is checked. A prefix can show a violation, but never that the history is valid. An isolation level

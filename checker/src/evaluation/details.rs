@@ -1,5 +1,8 @@
 //! Completes findings with their [`Details`], so that reports only draw them.
 //!
+//! A finding's *facts* are its broken rule, with the operations and values concerned. A finding is *unlisted* if the report only
+//! counts it.
+//!
 //! A check's facts say which response is wrong and which bound it breaks. These modules add what leads there from the
 //! history: the earlier value, the writes since, the neighbouring elements and the other replicas.
 

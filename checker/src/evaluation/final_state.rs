@@ -1,5 +1,8 @@
 //! Renames the findings about wrong final reads, under consistency models that guarantee real-time order.
 //!
+//! A read is *settled* if the test marked it as final, or it began long enough after the writes and faults for replicas to
+//! converge. An *ordinary* read is a strongly consistent one that is not final.
+//!
 //! The checks of those models treat a wrong final read like any other, and may call it stale. But the system had
 //! settled by then, so the wrong state is permanent: a divergence or a loss. This step runs only on a history that is
 //! already invalid. It matters because the name decides what `--allow` accepts.

@@ -1,4 +1,7 @@
-//! Names each finding about a missed write after its [`fate`].
+//! Names each finding about a write that reads missed after its [`fate`]: a stale read, a loss, or possibly either.
+//!
+//! A read is *settled* if the test marked it as final, or it began long enough after the writes and faults for replicas to
+//! converge. A finding's `also_fits` lists the other anomalies that would explain it.
 //!
 //! This waits until a check has all its findings, because the stale reads of one key show how far those of another may lag.
 

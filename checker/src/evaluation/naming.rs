@@ -1,5 +1,8 @@
 //! Diagnoses a report's findings, and keeps its list and counts true to their new names.
 //!
+//! To *diagnose* a finding is to rename it after the cause that its API calls show. A report *lists* only some findings, and
+//! counts the rest. Findings of one *class* have the same effect on the verdict.
+//!
 //! Only the first 1,000 findings of one name are examined for a more specific name. If there are 1,500 of `stale-read`,
 //! and the first 1,000 turn out to be `skipped-item`, then `--allow skipped-item` gives `unknown`, because the other 500
 //! may have another cause. `--allow stale-read` accepts them all.

@@ -1,4 +1,7 @@
 //! What keeps a history from passing. Every verdict, of a command or of the library, comes from [`obstacles`].
+//!
+//! The user *permits*, or *accepts*, an anomaly with `--allow`. A *baseline* stores the outcomes of an earlier run, and *marks*
+//! each finding with how it compares.
 
 use super::{Evaluation, Vacuity};
 use crate::anomaly;

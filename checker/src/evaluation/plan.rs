@@ -1,4 +1,5 @@
-//! What a history is checked against, and which checks that takes.
+//! What a history is checked against, and its *plan*: the checks to run. `model` names the data model, and `promise` the
+//! consistency model.
 
 use serde_json::Value;
 

@@ -1,4 +1,7 @@
-//! What a history's responses can prove, whatever its checks find.
+//! What limits the verdict on a history whatever its checks find: no successful operation, results that were discarded as
+//! unusable, and missing final reads.
+//!
+//! A *sample* is the few operations of a long history from which its checks are chosen.
 
 use crate::accounting::accesses;
 use crate::accounting::final_coverage::{Count, FinalCoverage};

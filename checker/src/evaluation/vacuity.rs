@@ -1,4 +1,6 @@
 //! A history in which the main check examined nothing proves nothing. Neither does one whose final reads failed.
+//!
+//! The *main check* is the first that was planned, which tests the consistency model itself.
 
 use std::collections::BTreeMap;
 use std::fmt;

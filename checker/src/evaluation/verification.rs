@@ -1,5 +1,7 @@
 //! Confirms a check's findings with a verifier that shares no code with it.
 //!
+//! A finding's *proof* is the operations that show the violation. It is *minimal* if none of them can be left out.
+//!
 //! A wrong proof is a bug in growler, whatever the system under test did. If the proof shows no violation, its finding
 //! is marked as refuted and does not count. If the proof is merely not minimal, or the verifier cannot decide, the
 //! violation stands.

@@ -1,5 +1,8 @@
 //! Revises the merged findings with information from the keys of other batches.
 //!
+//! A long history is checked in *batches*, each with some of its keys. The *tally* has counts and written values of the whole
+//! history. A *footprint* estimates the memory that checking some events takes.
+//!
 //! This never changes whether the history is valid. But the lag seen on one key may show that an apparent loss on
 //! another could be a stale read.
 

@@ -1,4 +1,7 @@
-//! Whether a history can be checked a few groups of keys at a time.
+//! Whether a long history can be checked in *batches*, each of a few groups of keys.
+//!
+//! A *group* is a set of keys that operations connect, so that no operation spans two groups. `promise` names the consistency
+//! model.
 
 use crate::accounting::checks::is_per_key;
 use crate::history::key_groups::{connected_keys, has_keys_in_steps};

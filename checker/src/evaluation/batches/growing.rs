@@ -1,5 +1,8 @@
 //! Finds the violations that are certain in a history which is still being recorded.
 //!
+//! An operation is *open* if it has not completed yet. A *group* is a set of keys that operations connect. A *footprint*
+//! estimates the memory that checking some events takes.
+//!
 //! The ordinary checks, verifiers and diagnoses run on the events so far, in which open operations are indeterminate. A
 //! finding counts only if no later event can explain it away ([`prefix`]), or give it a name that is allowed ([`renaming`]).
 //! If the checks treat keys independently, they get only the keys that have new events ([`recent`]).

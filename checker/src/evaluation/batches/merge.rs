@@ -1,4 +1,8 @@
-//! Adds up one check's reports on disjoint sets of keys.
+//! Adds up one check's reports on *batches*, the disjoint sets of keys in which a long history is checked.
+//!
+//! *Blind spots* are what a check could not have detected. Findings of one *class* have the same effect on the verdict.
+//! *Evidence* is what some key must have for the check to decide anything, such as a response. *Cases* are the test cases of the
+//! check `api`, and *features* the optional API features that the server supports.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,8 @@
 //! Checks a prefix of a history or of a batch, and keeps only the findings that no later event can explain.
 //!
+//! This serves histories that are too long for memory, and *growing* ones, which are still being recorded. A *batch* is the
+//! events of some of the keys. An operation is *open* if it has not completed.
+//!
 //! Operations that are open at the end of the prefix count as indeterminate, and no read counts as final.
 
 use rustc_hash::FxHashSet;

@@ -1,5 +1,7 @@
 //! A small sample of a long history, from which its model is inferred and its checks are chosen.
 //!
+//! The *plan* is that choice of checks. A *footprint* estimates the memory that checking some events takes.
+//!
 //! The sample has the operations at the start of the history, and the first and last operation of each kind. A kind is
 //! a function together with its `traits`.
 

@@ -1,4 +1,5 @@
-//! Merges the stats of two reports on disjoint sets of keys.
+//! Merges the stats (named figures) of one check's reports on two disjoint sets of keys, when a long history is checked in
+//! batches.
 //!
 //! Numbers are taken to be counts and are summed. A stat that merges in another way needs a case in `add_value`.
 

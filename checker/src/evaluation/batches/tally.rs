@@ -1,5 +1,9 @@
 //! Facts about all keys that findings on registers need: counts of observations, and which values were written.
 //!
+//! A long history is checked in *batches*, each with some of its keys. An *entry* is an operation as the linearizability check of
+//! registers sees it. An *observation* is a read, an acknowledged write, a condition that held or failed, or an old value that a
+//! write returned.
+//!
 //! Collecting them while each batch is in memory saves a second pass over the history.
 
 use std::hash::{DefaultHasher, Hash, Hasher};

@@ -1,4 +1,5 @@
-//! Compares each balance in a read of a bank with an earlier balance and the transfers since.
+//! Compares each balance in a read of a bank with an earlier balance (its *base*) and the transfers since, for a finding's
+//! diagram. A finding's *facts* are the broken rule, with the operations and values concerned.
 //!
 //! A transfer has two *legs*, the debit and the credit. It is *torn* if a read includes one leg but not the other.
 

@@ -1,4 +1,8 @@
-//! A wrong read of a bank: its total, or its balances against an earlier read and the transfers since.
+//! Derives the data for the diagram of a wrong read of a bank: its total, or its balances against an earlier read and the
+//! transfers since.
+//!
+//! A *snapshot* is a read of all accounts at once. The *sum* that leads to a range is an earlier balance plus the transfers
+//! since.
 
 use serde_json::Value;
 

@@ -1,5 +1,8 @@
 //! The details of a finding on a counter: the range that a response should have been in, and any *collision*, which is
 //! two increments that observed the same old value.
+//!
+//! The *details* are the data for the report's diagram. The parameter `case` is the finding with its history. A finding's *proof*
+//! is the operations that show the violation.
 
 use super::finding_in_history::FindingInHistory;
 use super::series::{Base, Observation, Series, Sum, integer};

@@ -1,4 +1,8 @@
-//! Which response of a finding is wrong, and which operation it is at odds with. Each rule's facts name them.
+//! Finds which response of a finding is wrong, and which operation it contradicts, so that reports can mark both.
+//!
+//! The parameter `case` is the finding with its history. A finding's *facts* are the broken rule, with the operations and values
+//! concerned. A finding's *proof* is the operations that show the violation. A check *excludes* a wrong response in order to
+//! check the rest.
 
 use super::finding_in_history::{FindingInHistory, precedes};
 use crate::anomaly::{ABORTED_READ, Facet, LOST_UPDATE, LOST_WRITE, admits};

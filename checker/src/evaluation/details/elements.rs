@@ -1,4 +1,8 @@
-//! What one read of a set should return for each element, given the adds and removes.
+//! What one read of a set should return for each element, given the adds and removes. The report shows this as a table.
+//!
+//! The parameter `case` is the finding with its history. Its *subject* is the element that it is about, and its *proof* is the
+//! operations that show the violation. An *entry* is one element, with its writes and whether the read must return it. A *replica
+//! read* returns one node's local state.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 

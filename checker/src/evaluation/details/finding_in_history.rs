@@ -1,4 +1,6 @@
-//! One finding, with the history and the terms under which it was checked.
+//! One finding, with the history and the models that it was checked against: the input from which its diagrams are derived.
+//!
+//! A finding's *proof* is the operations that show the violation. Its *context* is further operations that help a reader.
 
 use serde_json::Value;
 

@@ -1,5 +1,9 @@
 //! The acknowledged writes of a key that some replica lacks, as far as the responses show.
 //!
+//! The report shows them as a table. The parameter `case` is the finding with its history. A finding's *facts* are the broken
+//! rule, with the operations and values concerned. A finding's *proof* is the operations that show the violation. A *replica
+//! read* returns one node's local state.
+//!
 //! - If a write has a version and a replica has a vector clock, the replica received the write if its clock covers that
 //!   version. The write is *visible* if the replica holds that version, and otherwise *superseded*. A replica may forget its
 //!   clock after a delete, so if the key may have been deleted, a write counts as missing only if another replica has it.

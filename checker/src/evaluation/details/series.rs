@@ -1,4 +1,4 @@
-//! The changes of a counter or an account over time, and the range of values that a response may show.
+//! The changes of a counter or an account over time, and the range of values that a response may show, for a finding's diagram.
 //!
 //! A range starts from a *base*: the initial value or an earlier response. Changes that the response must include shift
 //! the range, and changes that it may include widen it.

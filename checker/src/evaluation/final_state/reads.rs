@@ -1,4 +1,9 @@
-//! The settled final reads of each object, and whether they agree.
+//! The settled final reads of each object, and whether they agree. A finding about such a read is renamed to a loss or a
+//! divergence.
+//!
+//! An *object* is a key, or a register or list that a transaction names. A read is *settled* if the test marked it as final, or
+//! it began long enough after the writes and faults for replicas to converge. A read is *blamed* once a finding has shown it to
+//! be wrong.
 
 use std::collections::BTreeMap;
 

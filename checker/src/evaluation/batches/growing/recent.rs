@@ -1,4 +1,5 @@
-//! The events of a growing history, by [group of keys](crate::history::key_groups).
+//! The events of a history that is still being recorded, by [group of keys](crate::history::key_groups), for the checks that run
+//! during the test. A *group* is a set of keys that operations connect. An invocation is *open* until it completes.
 //!
 //! Workloads retire their keys, so few groups have new events, and a long run need not remember most of them. Those that
 //! have been idle for longest are forgotten first.

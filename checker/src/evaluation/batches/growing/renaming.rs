@@ -1,4 +1,5 @@
-//! Decides whether a finding in a growing history may end up with a name that the user allows.
+//! Decides whether a finding in a *growing* history, one that is still being recorded, may end up with a name that the user
+//! allows. If so, it must not stop the run early. An *open* write is one that has not completed yet.
 //!
 //! A finding is named after its cause, and later operations may show another one: a lost write reappears, or an open write
 //! fails. But they cannot undo what the responses so far rule out. So each cause has a [`Grade`], and a finding may get any
