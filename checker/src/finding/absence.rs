@@ -1,5 +1,8 @@
 //! Decides whether a write that reads miss is lost or only late, in every data model.
 //!
+//! A *heal* is the end of a nemesis fault. A write's *course* is what the responses show about it, and its *fate* is the
+//! conclusion.
+//!
 //! Reads that miss a write until the history ends may come from a replica that lags. A check records what its responses
 //! show as an [`Absence`], and [`fate`] decides. The first row that fits applies.
 //!

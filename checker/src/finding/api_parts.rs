@@ -1,4 +1,7 @@
-//! The parts of the sentence of a finding of `api`, for summaries that give each its own line.
+//! The parts of the explanation of a finding of the check `api`, for summaries that give each its own line.
+//!
+//! A *case* is a short sequence of requests that is tested on its own. The *counterexample* is requests to empty tables, of which
+//! the last gets a wrong response.
 
 use super::facts::api::{ApiFacts, Counterexample};
 

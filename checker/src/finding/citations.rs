@@ -1,4 +1,6 @@
 //! Lists the operations that a finding's facts cite.
+//!
+//! A finding's *facts* are the broken rule, with the operations and values concerned.
 
 use super::op::Cites;
 use super::{Finding, Op};

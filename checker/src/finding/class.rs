@@ -1,4 +1,7 @@
 //! The properties of a finding that a verdict depends on.
+//!
+//! A finding's `also_fits` lists the other anomalies that would explain the same responses. *Lag* means that reads were stale,
+//! and a *loss* that a write is gone for good.
 
 use super::facts::isolation::IsolationFacts;
 use super::facts::object::ObjectFacts;

@@ -1,5 +1,7 @@
 //! The part of a finding that reports draw: its wrong response, its suspects, and what was expected instead.
 //!
+//! A *suspect* is a write that would explain the wrong response. A bank's *snapshot* is a read of all accounts at once.
+//!
 //! An operation is the index of its invocation. Lists are cut to what a diagram shows.
 
 #![allow(missing_docs, reason = "internal, and most names suffice")]

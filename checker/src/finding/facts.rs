@@ -1,4 +1,6 @@
-//! The facts of findings: one module for each family of checks, with its rules and their sentences.
+//! The *facts* of findings: the broken rule, with the operations and values concerned. There is one module for each family of
+//! checks, with its rules and their *sentences*, the explanations for users. Facts are *unstated* if a check gave only a
+//! sentence.
 //!
 //! A sentence says what was acknowledged, what was then observed, and why that is impossible. It is a function of the facts
 //! and the history alone.

@@ -1,4 +1,7 @@
-//! The phrases from which every sentence is built, so that an operation reads the same in all of them.
+//! The phrases from which the explanation of every finding is built, so that an operation reads the same in all of them.
+//!
+//! The *initial state* is what `--initial` gives; a finding may cite it like an operation. A *custom model* is a library user's
+//! own.
 
 use serde_json::Value;
 

@@ -1,4 +1,7 @@
 //! How facts cite operations, and the macro that defines facts.
+//!
+//! A finding's *facts* are the broken rule, with the operations and values concerned. To *cite* an operation is to hold its index
+//! as an `Op`.
 
 use std::any::Any;
 

@@ -1,4 +1,6 @@
 //! The parts of a register's finding that a summary shows beside its operations.
+//!
+//! The finding's *facts* are the broken rule, with the operations and values concerned.
 
 use super::facts::register::{RegisterFacts, applied_twice};
 

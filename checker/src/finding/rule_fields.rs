@@ -1,4 +1,5 @@
-//! Reads the fields of a rule from its JSON object.
+//! Reads the fields of a rule from its JSON object. A *rule* is one variant of a finding's facts: what was violated, with the
+//! operations and values concerned.
 //!
 //! A derived reader has three visitors for each rule, which are slow to compile. This one is compiled once for each type of field.
 

@@ -1,4 +1,6 @@
 //! The facts of a difference from the reference model of DynamoDB. They hold a counterexample that needs no history.
+//!
+//! A finding's *facts* are the broken rule, with the operations and values concerned. Its explanation is written from them.
 
 use std::sync::Arc;
 

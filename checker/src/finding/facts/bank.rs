@@ -1,4 +1,7 @@
 //! The facts of banks: totals, balances and the order of transfers.
+//!
+//! A finding's *facts* are the broken rule, with the operations and values concerned. Its explanation is written from them. Its
+//! *proof* is the operations that show the violation. A *snapshot* is a read of all accounts at once.
 
 use std::fmt;
 

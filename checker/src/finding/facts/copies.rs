@@ -1,4 +1,6 @@
 //! The facts of copies: the regions of a global table, and restored tables.
+//!
+//! A finding's *facts* are the broken rule, with the operations and values concerned. Its explanation is written from them.
 
 use serde_json::Value;
 

@@ -1,4 +1,8 @@
-//! The facts of causes that the API calls reveal.
+//! The facts of *diagnoses*: the causes of findings that DynamoDB's API calls reveal.
+//!
+//! A finding's *facts* are the broken rule, with the operations and values concerned. Its explanation is written from them. Its
+//! *proof* is the operations that show the violation. The *general* sentence is the one from before the diagnosis. The
+//! *catalogue* is the list of anomaly names.
 
 use serde_json::Value;
 

@@ -1,4 +1,6 @@
 //! The facts of responses, pagination, indexes, streams and TTL. They concern the item with the finding's key.
+//!
+//! A finding's *facts* are the broken rule, with the operations and values concerned.
 
 pub mod index;
 pub mod page;

@@ -1,4 +1,7 @@
 //! The facts of eventual consistency, sessions, staleness and availability.
+//!
+//! A finding's *facts* are the broken rule, with the operations and values concerned. Its explanation is written from them. A
+//! *cart* is a set that is stored as one value.
 
 mod phrases;
 mod sentences;

@@ -1,4 +1,6 @@
 //! The facts of findings about what may be granted only once: a leased lock, a fencing token, an id.
+//!
+//! A finding's *facts* are the broken rule, with the operations and values concerned. Its explanation is written from them.
 
 use serde_json::Value;
 

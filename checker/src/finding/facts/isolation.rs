@@ -1,4 +1,7 @@
 //! The facts of transaction isolation.
+//!
+//! A finding's *facts* are the broken rule, with the operations and values concerned. Its explanation is written from them. Its
+//! *proof* is the operations that show the violation.
 
 mod cycle;
 mod step;

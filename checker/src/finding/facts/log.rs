@@ -1,4 +1,7 @@
 //! The facts of append-only logs.
+//!
+//! A finding's *facts* are the broken rule, with the operations and values concerned. Its explanation is written from them. A
+//! *poll* reads the log's records from an offset.
 
 use serde_json::Value;
 

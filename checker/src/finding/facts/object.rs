@@ -1,4 +1,7 @@
 //! The facts of counters, sets, queues, locks and other objects that are not linearizable.
+//!
+//! A finding's *facts* are the broken rule, with the operations and values concerned. Its explanation is written from them. Its
+//! *proof* is the operations that show the violation.
 
 mod counter;
 pub(super) mod quoting;

@@ -1,4 +1,7 @@
 //! The facts of orders that need not follow real time: sequential consistency, and the serial order of a bank.
+//!
+//! A finding's *facts* are the broken rule, with the operations and values concerned. Its explanation is written from them. A
+//! *snapshot* is a read of all accounts at once.
 
 use crate::anomaly::Anomaly;
 use crate::finding::narrator::Narrator;

@@ -1,4 +1,7 @@
 //! The facts of observed values that no write explains. Those of counters are in [`super::object`].
+//!
+//! A finding's *facts* are the broken rule, with the operations and values concerned. Its explanation is written from them. These
+//! come from the check `provenance`.
 
 use serde_json::Value;
 

@@ -1,4 +1,7 @@
 //! The facts of registers that are not linearizable, and their sentences. A null value is an absent item.
+//!
+//! A finding's *facts* are the broken rule, with the operations and values concerned. Its explanation is written from them. Its
+//! *proof* is the operations that show the violation. An *old image* is the previous value, as a write returns it.
 
 use std::cell::RefCell;
 

@@ -1,5 +1,7 @@
 //! The facts of findings about a run as a whole, not its history. The `results` crate finds them and writes their
 //! explanations.
+//!
+//! A finding's *facts* are the broken rule, with the operations and values concerned.
 
 use crate::anomaly::Anomaly;
 use crate::finding::narrator::Narrator;

@@ -1,4 +1,7 @@
-//! The rules that compare one read of a secondary index with the operations on its table.
+//! The facts of the check `indexes`, whose rules compare one read of a secondary index with the operations on its table.
+//!
+//! A finding's *facts* are the broken rule, with the operations and values concerned. Its explanation is written from them. The
+//! *catalogue* is the list of anomaly names.
 
 use serde_json::Value;
 

@@ -1,4 +1,7 @@
-//! The rules for the pages of a Query or Scan. `position` is that of an item on its page, from 0.
+//! The facts of the check `pagination`, whose rules concern the pages of a Query or Scan. `position` is that of an item on its
+//! page, from 0.
+//!
+//! A finding's *facts* are the broken rule, with the operations and values concerned. Its explanation is written from them.
 
 use std::fmt;
 

@@ -1,4 +1,7 @@
-//! The rules that compare one response with its request. `member` is the name of a member of the response.
+//! The facts of the rules that compare one DynamoDB response with its request. `member` is the name of a field of the response.
+//!
+//! A finding's *facts* are the broken rule, with the operations and values concerned. Its explanation is written from them. Its
+//! *proof* is the operations that show the violation.
 
 use serde_json::Value;
 

@@ -1,4 +1,7 @@
-//! The rules that compare the stream records of an item with its writes.
+//! The facts of the check `stream`, whose rules compare the stream records of an item with its writes.
+//!
+//! A finding's *facts* are the broken rule, with the operations and values concerned. Its explanation is written from them. A
+//! *poll* reads a stream's new records. A record's *images* are the item before and after the change.
 
 use serde_json::Value;
 

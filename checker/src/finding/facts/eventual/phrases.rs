@@ -1,4 +1,5 @@
-//! The phrases that the sentences of eventual consistency share: operations with their replicas, versions and keys.
+//! The phrases that the explanations of findings about eventual consistency share: operations with their replicas, versions and
+//! keys.
 
 use serde_json::Value;
 

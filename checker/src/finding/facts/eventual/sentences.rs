@@ -1,4 +1,8 @@
-//! The sentences of eventual consistency. Each function words the rules that `EventualFacts::explain` passes to it.
+//! The explanations of findings about eventual consistency. Each function words the rules that `EventualFacts::explain` passes to
+//! it.
+//!
+//! A `Rule` is the rule that a finding breaks, with the operations and values concerned. A `State` is what one operation wrote or
+//! read. A *cart* is a set that is stored as one value.
 
 use super::phrases::Phrases;
 use super::{Basis, CausalLink, CausalStep, EventualFacts as Rule, SetState, State, Timestamp};

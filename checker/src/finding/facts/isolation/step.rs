@@ -1,4 +1,4 @@
-//! The reads and writes of transactions, and the phrases for them.
+//! The reads and writes of transactions that findings about isolation cite, and the phrases that describe them in explanations.
 
 use serde_json::Value;
 

@@ -1,4 +1,7 @@
 //! The facts and sentences of a counter's wrong sums.
+//!
+//! A finding's *facts* are the broken rule, with the operations and values concerned. Its explanation is written from them. The
+//! *catalogue* is the list of anomaly names.
 
 use serde_json::Value;
 

@@ -1,4 +1,6 @@
-//! Describes operations whose results are long, so that the quoted part holds what a finding is about.
+//! Describes operations with long results for a finding's explanation, so that the quoted part holds what the finding is about.
+//!
+//! The parameter `matter` lists those elements or substrings.
 
 use serde_json::Value;
 
