@@ -1,5 +1,7 @@
 //! Operations: an invocation and its completion.
 //!
+//! Such an operation, without a completion, is *open*. An event's `via` says how the request was sent.
+//!
 //! Real time is the order of the events, so an operation's interval is a pair of *positions* in the slice
 //! that it was paired from, not a pair of times. An operation that never completed is indeterminate, like
 //! one that completed with `info`: it may take effect at any moment after its invocation, or never.

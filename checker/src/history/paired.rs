@@ -1,4 +1,4 @@
-//! A paired history, shared by all checks.
+//! A *paired* history, in which each invocation is matched with its completion to form an operation. All checks share it.
 //!
 //! Every check needs operations, and most need to know which responses include which writes. Each costs about as much as a
 //! check, so it is computed once: the operations when a [`History`] is created, a [`VersionIndex`] on first use. [`History::new`]

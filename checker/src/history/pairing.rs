@@ -1,5 +1,7 @@
 //! Pairing: from the events of a history to its operations.
 //!
+//! An *operation* is an invocation with its completion. It is *open* until the completion arrives.
+//!
 //! Pairing never guesses. It rejects a history in which a process has two open operations, continues after an `info`, or
 //! completes something other than it invoked.
 

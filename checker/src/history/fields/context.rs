@@ -1,5 +1,7 @@
 //! Causal contexts, kept small: a history may have one in each of its million events.
 //!
+//! An *actor* is a writer that the store names in its version vectors, such as `n1/3`.
+//!
 //! A store reports the versions that a response includes as an object of counters, `{"n1/3": 5, "n2/1": 2}`, which covers
 //! each actor's events up to its counter. As parsed JSON that takes over 600 bytes; as a sorted list of interned names and
 //! counters, 16 bytes per actor. A context of any other shape is kept as JSON and is not interpreted.

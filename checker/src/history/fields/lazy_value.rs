@@ -1,4 +1,5 @@
-//! A JSON value that may still be packed.
+//! The value of an event: JSON that may still be *packed*, that is, in a compact form that is parsed on first use. A `Room`
+//! enforces the memory limit while a history is read.
 //!
 //! A transaction's reads and writes stay packed ([`Steps`]) until the JSON value is needed. The isolation check never needs
 //! it. DynamoDB's requests and responses stay text, since their many small objects would take fifty times the memory. To

@@ -1,4 +1,4 @@
-//! The steps of a transaction, packed into bytes.
+//! The *steps* (micro-operations) of a transaction, packed into bytes.
 //!
 //! A history of ten million transactions has a hundred million numbers in its lists, and as JSON values in memory they take
 //! 32 bytes each. Nearly all transactions are plain: `[["r", 5, [1, 2]], ["append", 5, 3]]`, with only integers, strings and

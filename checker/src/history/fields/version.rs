@@ -1,5 +1,7 @@
 //! A store's version identifiers, kept small.
 //!
+//! A *dot* names one write by its writer and that writer's counter. *Siblings* are concurrent versions of one key.
+//!
 //! Quorum stores identify a version by a dot (`n4/18:75`, or one per sibling: `n1/3:5|n2/1:2`); others use a number. Most
 //! responses carry a version and the checks compare each one, so short strings are stored inline. A version of any other
 //! shape is kept as JSON and is not interpreted.

@@ -1,4 +1,6 @@
-//! The fast path of the line parser: common fields and values, in any order and with any white space.
+//! The fast path of the parser for a history's JSON lines: common fields and values, in any order and with any white space.
+//!
+//! A `Draft` is the partly parsed event. To *pack* the steps of a transaction is to store them as bytes instead of JSON values.
 //!
 //! Other fields and values go to `serde_json` one by one. The scanner reports no errors: it gives up, and the general
 //! parser rereads the line. Any line that the scanner accepts yields the same event in both.

@@ -1,4 +1,4 @@
-//! Deserializers for the values in a line: interned text, compact JSON and optional fields.
+//! Deserializers for the values in a JSON line of a history: interned text, compact JSON and optional fields.
 
 use std::fmt;
 

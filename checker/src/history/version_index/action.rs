@@ -1,5 +1,5 @@
-//! Classifies operations as reads, writes and deletes, independently of the model, and into the kinds by which checks
-//! break down the rates that they report.
+//! For the index of a store's version metadata: classifies operations as reads, writes and deletes, independently of the model,
+//! and into the kinds by which checks break down the rates that they report.
 
 use serde_json::Value;
 

@@ -1,5 +1,8 @@
 //! Dots, clocks and timestamps, which identify a store's versions.
 //!
+//! An *actor* is a writer that the store names, such as `n1/3`. A *dot* identifies one write by its actor and that actor's
+//! counter.
+//!
 //! A clock is a slice of dots sorted by actor, one for each: it covers every dot of an actor up to the counter.
 
 use super::ActorId;

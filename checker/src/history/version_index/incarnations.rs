@@ -1,5 +1,8 @@
 //! Groups a key's actors into incarnations ("lives"). A key that is forgotten and written again starts a new one.
 //!
+//! This is part of the index of a store's version metadata. An *actor* is a writer that the store names in a *clock* (version
+//! vector). A store may *forget* a deleted key, with its clock, once all replicas hold the tombstone.
+//!
 //! Actors that appear in one response belong to one incarnation: the clocks `{a, b}`, `{b, c}` and `{d}` give the
 //! incarnations `{a, b, c}` and `{d}`. Uses union-find with path halving (Tarjan & van Leeuwen 1984).
 

@@ -1,4 +1,7 @@
-//! Per-key data of the version index: actor ids and deletes.
+//! Per-key data of the index of a store's version metadata: actor ids and deletes.
+//!
+//! An *actor* is a writer that the store names in its version vectors, such as `n1/3`. A `Moment` is a point in the order of the
+//! history's events. An indeterminate delete ends at `Moment::END`.
 
 use rustc_hash::FxHashMap;
 

@@ -1,4 +1,6 @@
-//! Groups operations into sessions: one per client, if its operations are sequential.
+//! Groups operations into sessions, for the checks of session guarantees: one per client, if its operations are sequential.
+//!
+//! An operation is *open* between its invocation and its completion.
 
 use std::collections::{HashMap, HashSet};
 

@@ -1,4 +1,5 @@
-//! Totally ordered versions: timestamps, version numbers and real time.
+//! The part of the index of a store's version metadata that ranks totally ordered versions: by timestamp, version number or real
+//! time.
 //!
 //! Each response gets two positions in its key's order: the latest that it may have reached (`has`), and the one that
 //! another response must reach to include it (`needs`). Response A lacks B if A's `has` is below B's `needs`.
