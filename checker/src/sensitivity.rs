@@ -1,5 +1,8 @@
 //! Sensitivity: how likely was this run to detect a fault?
 //!
+//! A *fault* here is a simulated defect, such as a lost write, and not a nemesis fault. A *site* is a place in the history where
+//! one can be injected. A *tally* counts the faults of one kind that were tried and detected.
+//!
 //! A check passes either because nothing was wrong or because the run could not have noticed. To distinguish the two,
 //! copies of a valid history each get one injected fault (a mutation) and are checked again. The fraction that the check
 //! rejects is the run's *sensitivity* to that kind of fault: 300 of 400 is 75 %. Undetected faults are counted by reason,

@@ -1,5 +1,9 @@
 //! Measures the sensitivity at the end of a run separately, because a run can *go blind*: it stops detecting faults.
 //!
+//! *Sensitivity* is the fraction of simulated defects (*faults*, or *mutations*), injected into copies of a valid history, that a
+//! check detects. A *site* is a place in the history where a fault can be injected, and a *tally* counts the faults of one kind
+//! that were tried and detected.
+//!
 //! An indeterminate operation may explain a wrong response at any later time. With enough of them nothing is detected any
 //! more, although the average over the run may still be high. So the last tenth of each kind's sites gets a tally of its
 //! own, named with [`AT_END`]. It is a small sample, so it counts only if chance cannot explain how low it is.

@@ -1,5 +1,9 @@
 //! Tries faults in an order that allows stopping at any time.
 //!
+//! This measures *sensitivity*: the fraction of simulated defects (*faults*), injected into copies of a valid history, that a
+//! check detects. A *site* is a place in the history where a fault can be injected, and a *tally* counts the faults of one kind
+//! that were tried and detected.
+//!
 //! Each fault costs a recheck of one key or of the whole history, which takes an unpredictable time, so the caller may stop
 //! early ([`SensitivityPlan::stop`]). The faults of each kind are shuffled and the kinds take turns, so those tried by then
 //! are a fair sample of each kind. [`LEAST`] of each are always tried, and as many at the [end](super::ending) of the run.
