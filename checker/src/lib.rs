@@ -75,7 +75,7 @@ pub mod internal {
     pub mod features {
         pub use crate::dynamodb::indexes::backfill::{ADDED_INDEX, REJECTED, REQUESTED};
         pub use crate::evaluation::features_of;
-        pub use crate::verdict::features::{FeatureStatus, FeatureSupport, TRIES};
+        pub use crate::verdict::features::{EXPIRY, FeatureStatus, FeatureSupport, TRIES};
     }
     pub use crate::accounting::checks::RuleSource;
     pub use crate::accounting::final_coverage::{FinalCoverage, RunCoverage};

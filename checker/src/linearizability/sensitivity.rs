@@ -30,7 +30,7 @@ mod verdict;
 mod tests;
 
 use linearization::{Linearization, Position};
-use mutations::{FaultKind, Images};
+use mutations::{Fault, FaultKind, Images};
 
 use super::register::object::Object;
 use super::register::problem::Problem;
@@ -41,6 +41,7 @@ use crate::collections::index_sort::IndexSort;
 use crate::history::History;
 use crate::sensitivity::{self as sampling, Reason, Rng, Sensitivity, SensitivityPlan, tallies};
 use crate::verdict::Budget;
+use crate::verdict::features::EXPIRY;
 
 /// One key: its history, its linearization, and the positions where faults can be injected.
 struct Subject<'o, 'h> {
@@ -79,6 +80,7 @@ pub(crate) fn measure(
     let mut subjects: Vec<Subject<'_, '_>> = subjects.into_iter().flatten().collect();
     for subject in &mut subjects {
         subject.skip_write_only_periods(history);
+        subject.skip_reads_of_expired_items();
     }
 
     let mut kinds = FaultKind::all().map(|kind| {
@@ -141,6 +143,20 @@ impl<'o, 'h> Subject<'o, 'h> {
             |place: &Position| self.object.operation(self.linearization.order[place.index()].index());
         for places in &mut self.places {
             places.retain(|place| !history.is_in_write_only_period(operation_at(place)));
+        }
+    }
+
+    /// A server may show an expired item for any length of time, so a read that misses an expiry is not stale.
+    fn skip_reads_of_expired_items(&mut self) {
+        let Self { object, linearization, places, .. } = self;
+        let entry_at = |place: Position| linearization.order[place.index()].index();
+        let follows_expiry = |place: &Position| {
+            let last_write = linearization.last_write_before(object.entries[entry_at(*place)].call);
+            last_write.is_some_and(|write| object.operation(entry_at(write)).via() == Some(EXPIRY))
+        };
+
+        for kind in FaultKind::all().into_iter().filter(|kind| kind.fault == Fault::StaleRead) {
+            places[kind.number()].retain(|place| !follows_expiry(place));
         }
     }
 

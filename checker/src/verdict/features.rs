@@ -8,6 +8,9 @@ use serde::{Deserialize, Serialize};
 /// the write whose old image is requested.
 pub const TRIES: usize = 3;
 
+/// The `via` and the error of the indeterminate delete that stands for the server's removal of an expired item.
+pub const EXPIRY: &str = "expiry";
+
 /// Whether the server supports an optional feature.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]

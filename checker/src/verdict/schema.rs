@@ -24,7 +24,7 @@ macro_rules! schemas {
 
 schemas! {
     Validity: {
-        "description": "`true`: the promise held; `false`: it was broken; `\"unknown\"`: that could not be decided.",
+        "description": "`true`: the guarantee held; `false`: it was violated; `\"unknown\"`: the check could not decide.",
         "enum": [true, false, "unknown"]
     }
     Key: {

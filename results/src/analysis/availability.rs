@@ -16,6 +16,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::history::Key;
+use growler_checker::internal::features::EXPIRY;
 use growler_checker::internal::{CollectTree, IndexSort};
 use rustc_hash::FxHashMap;
 
@@ -143,7 +144,7 @@ pub(super) struct AvailabilitySum<'d> {
 
 /// The operations that are requests, which excludes the expiries of items.
 fn requests<'o, 'h>(operations: &'o [Operation<'h>]) -> impl Iterator<Item = &'o Operation<'h>> {
-    operations.iter().filter(|op| op.via() != Some("expiry"))
+    operations.iter().filter(|op| op.via() != Some(EXPIRY))
 }
 
 impl<'d> AvailabilitySum<'d> {

@@ -4,6 +4,7 @@
 use std::ops::Range;
 
 use growler_checker::history::{Event, EventType, Key, Number, Operation, Outcome};
+use growler_checker::internal::features::EXPIRY;
 use growler_checker::internal::{ErrorClass, Histogram};
 use rustc_hash::FxHashMap;
 use serde_json::Value;
@@ -312,7 +313,7 @@ pub(crate) fn is_throttled(op: &Operation<'_>) -> bool {
 
 pub(crate) fn is_request(op: &Operation<'_>) -> bool {
     let error = op.completion.and_then(Event::error_name);
-    op.via() != Some("expiry") && error.is_none_or(|error| !NO_REQUEST.contains(&error))
+    op.via() != Some(EXPIRY) && error.is_none_or(|error| !NO_REQUEST.contains(&error))
 }
 
 /// Why a request was not served: the name of its error. For a throttled transaction it is the cancellation reason instead,

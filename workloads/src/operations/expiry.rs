@@ -6,12 +6,10 @@
 use std::time::SystemTime;
 
 use growler_checker::history::EventType;
+pub(crate) use growler_checker::internal::features::EXPIRY;
 
 use crate::dynamodb::Number;
 use crate::workload::{Completion, Invocation};
-
-/// Its `via` and its error in the history.
-pub(crate) const EXPIRY: &str = "expiry";
 
 /// Seconds that outlast every run, and every jump of a clock.
 pub(crate) const MONTH: u64 = 30 * 24 * 3600;

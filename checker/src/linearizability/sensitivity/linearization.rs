@@ -76,6 +76,13 @@ impl Linearization {
         begun.checked_sub(1 + count).map(|version| self.versions[version].value)
     }
 
+    /// The position of the write whose value was current at `call`. None for the initial absence.
+    pub(super) fn last_write_before(&self, call: Moment) -> Option<Position> {
+        let written = &self.versions[1..];
+        let begun = written.partition_point(|version| version.since < call);
+        written[..begun].last().map(|version| version.turn)
+    }
+
     /// The value one version before the one that is current just before this position.
     pub(super) fn before_last_write(&self, place: usize) -> Option<Symbol> {
         let written = self.versions[1..].partition_point(|version| version.turn.index() < place);

@@ -13,6 +13,7 @@ use crate::linearizability::general::{Job, JobId, Limits};
 use crate::linearizability::{Linearizable, Problem};
 use crate::sensitivity::{AT_END, LEAST, Rng, Sensitivity, SensitivityPlan};
 use crate::specification::register::{ABSENT, Need, RegisterOp, Symbol};
+use crate::verdict::features::EXPIRY;
 use crate::verdict::{Budget, Check, Validity};
 
 const LIMITS: Limits = Limits { steps: 1_000_000, bytes: 1 << 26 };
@@ -108,6 +109,19 @@ fn a_stale_read_shows_unless_the_write_that_it_missed_was_still_open() {
     let holds_there = history().write(0, 1).invoke(1, "cas", json!([null, 10])).condition_met(1, 1);
     assert_eq!(tally(&holds_there.clone().events(), "stale-read"), None);
     assert_eq!(tally(&holds_there.events(), "lost-update"), all(1));
+}
+
+#[test]
+fn a_read_that_misses_an_expiry_is_not_a_fault_that_the_run_missed() {
+    let written = history().write(0, 1).read(1, 1).invoke(9, "cas", json!([1, null])).info(9);
+    let mut events = written.read(1, ()).pause(5).read(1, ()).events();
+    let (injected, detected, _) = tally(&events, "stale-read").unwrap();
+    assert!(injected > detected, "a client's indeterminate delete hides a stale read");
+
+    for event in events.iter_mut().filter(|event| event.f == "cas") {
+        event.via = Some(EXPIRY.into());
+    }
+    assert_eq!(tally(&events, "stale-read"), all(1));
 }
 
 #[test]
