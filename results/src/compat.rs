@@ -203,7 +203,8 @@ pub fn outranked(input: &Judgement, admits: &dyn Fn(&str, &str) -> bool) -> Vec<
 }
 
 impl Assessment {
-    /// Decides the verdict as [`Results::new`] does, with two more checks: the objectives, and goodput after surges.
+    /// Decides the verdict as [`Results::new`] does, and also checks the performance objectives and whether goodput recovered
+    /// after load surges. `admits(parent, child)` says whether allowing the anomaly `parent` also allows `child`.
     #[must_use]
     pub fn results(&self, judgement: &Judgement, admits: &dyn Fn(&str, &str) -> bool) -> Results {
         let service =

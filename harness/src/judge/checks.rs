@@ -39,7 +39,7 @@ pub(crate) struct Checks {
     pub(crate) memory: Option<&'static MemoryLimit>,
 }
 
-/// What the checking thread reports about the current check.
+/// A message from the checking thread: the violations that the current check has found so far, or its final result.
 enum Step {
     Found(Box<Violations>),
     Finished(Box<Finished>),

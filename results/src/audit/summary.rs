@@ -52,13 +52,13 @@ impl Summary {
     }
 
     /// Adds what the workload `api` covered. With a baseline this is only a detail, because the comparison with the
-    /// baseline already states the coverage.
+    /// baseline already states the coverage, and fails if a feature is lost.
     fn add_coverage(&mut self, audit: &Audit) {
         let list = if self.baseline.is_some() { &mut self.details } else { &mut self.outcomes };
         list.extend(audit.exercised().map(|line| Fact::new("coverage", line)));
 
         if !audit.missing_features.is_empty() {
-            self.outcomes.push(Fact::new("not offered to api", audit.missing_features.join(", ")));
+            list.push(Fact::new("not offered to api", audit.missing_features.join(", ")));
         }
     }
 
@@ -72,12 +72,7 @@ impl Summary {
         others.retain(|(row, note)| {
             !has_note(&audit.not_tested, row, note) && !has_note(&audit.left_behind, row, note)
         });
-        let others = merged(&others);
-        if !others.is_empty() {
-            let more = counted(others.len(), "more note");
-            self.notes.push(format!("the runs have {more}, which only -v and the report show"));
-        }
-        self.add_detailed_notes(others);
+        self.add_detailed_notes(merged(&others));
     }
 }
 

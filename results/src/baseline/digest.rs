@@ -65,7 +65,11 @@ impl Digest {
         totals.push(format!("{} known", count(known(runs) as u64)));
         lists.retain(|list| !list.entries.is_empty());
 
-        let updated = if runs.iter().any(|run| run.written) { " updated" } else { "" };
+        let updated = match runs.iter().filter(|run| run.written).count() {
+            0 => "",
+            written if written < runs.len() => " partly updated",
+            _ => " updated",
+        };
         let headline = format!("baseline {}{updated}: {}", first.file, totals.join(", "));
         Some(Self { headline, lists, notes: notes(runs) })
     }
@@ -246,7 +250,7 @@ fn notes(runs: &[Changes]) -> Vec<String> {
     let unwritten = distinct(unwritten.iter());
     if !unwritten.is_empty() {
         notes.push(format!(
-            "not updated for {}: only a run that otherwise passes is recorded, apart from crashes and their suspects",
+            "not updated for {}: only a run that otherwise passes is recorded, or a case that may have crashed the server",
             unwritten.join(", ")
         ));
     }
@@ -304,7 +308,7 @@ fn notes_on_cases(run: &Changes) -> Vec<String> {
     let is_explained = run.written && (has_crashed || run.lacking <= run.unfinished.len());
     if run.lacking > 0 && !is_explained {
         notes.push(format!(
-            "the baseline lacks {} of {}; an update without --time and caps adds them (on AWS, with --case '*')",
+            "the baseline lacks {} of {}; an update without --time and caps adds them",
             count(run.lacking as u64),
             counted(run.sweep, "case")
         ));

@@ -18,7 +18,7 @@ use crate::text::words::{clip, clipped, counted_up};
 pub use annotations::Annotations;
 use writer::{Slice, Writer};
 
-/// The most characters of an argument. The history has the rest.
+/// The maximum length, in characters, of each value in a trace event's `args`. Longer values are truncated.
 const ARGUMENT_CHARS_MAX: usize = 2_000;
 
 /// A history whose first time is later than this (116 days) is shifted to begin at 0. Perfetto reads times as doubles, which

@@ -440,7 +440,7 @@ fn step_row(story: &Story<'_>, step: &Step<'_>, seen: &mut BTreeSet<u64>) -> Ste
     }
 }
 
-/// One edge of a cycle, as a sentence.
+/// A sentence saying that a register held one value before another, with the two operations whose timing proves it.
 fn precedence(two: &Precedence) -> String {
     let Precedence { before, after, ended, began } = two;
     format!("{before} preceded {after}: operation {ended} completed before {began} started")

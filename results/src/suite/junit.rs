@@ -47,8 +47,13 @@ fn cases(suite: &SuiteFile, runs: &SuiteRuns) -> TestSuite {
     for row in &suite.rows {
         let notes = suite.notes_of(row);
         for run in &row.runs {
+            let failing = runs.failing(row, run);
             let mut case = case(suite, row, run, &notes);
-            let findings = finding_lines(runs.failing(row, run).into_iter());
+            if let Some(first) = failing.first().filter(|_| run.counts_as == Some(Verdict::Violation)) {
+                case.status.set_message(visible(&first.heading()).as_ref());
+            }
+
+            let findings = finding_lines(failing.into_iter());
             if !findings.is_empty() {
                 case.set_system_out(text(&findings));
             }

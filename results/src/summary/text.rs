@@ -125,7 +125,7 @@ impl Summary {
         let mut lines = short_findings(&main, width, room.saturating_sub(symptoms.len().min(1)));
         if !symptoms.is_empty() {
             let text = format!(
-                "at the same time, and probably from the same cause: {} (-v shows them)",
+                "at the same times, and probably from the same cause: {} (-v shows them)",
                 totals(&symptoms)
             );
             lines.extend(wrapped(&text, "", "    ", width));

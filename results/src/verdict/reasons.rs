@@ -149,8 +149,9 @@ fn has_searched_for(
     }
 }
 
-/// The most frequent error in the history, if the verdict concerns availability and should quote it. Missed probes quote their
-/// own errors.
+/// The request error to quote with the verdict. If many final reads failed, it is their most frequent error. Otherwise it is
+/// the history's most frequent error, but only if too few requests succeeded, the system was `unavailable`, or a performance
+/// check failed or was undecided.
 pub(super) fn error_behind(input: &VerdictInput, found: &[&Finding]) -> Option<RequestError> {
     let coverage = input.run.as_ref().map(|run| &run.coverage);
     let ending = coverage.and_then(|coverage| coverage.ending.as_ref());

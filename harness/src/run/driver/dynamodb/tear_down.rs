@@ -70,12 +70,21 @@ pub(super) fn to_clean(endpoints: &Endpoints, leader: Option<usize>) -> Vec<Stri
     of_leader.map_or_else(|| endpoints.value_per_region(), |url| vec![url.clone()])
 }
 
+/// The most tables that a note lists by name.
+const NAMED_MAX: usize = 3;
+
 /// Describes the tables that were left behind, and the errors that caused it. Each of `remaining` is a table's name and
 /// whether it is known to exist. `None` if there are none.
 fn tables_left(remaining: &[(String, bool)], errors: &[String]) -> Option<String> {
     let names = |certain: bool| {
         let these = remaining.iter().filter(|(_, exists)| *exists == certain);
-        these.map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(", ")
+        match Vec::from_iter(these.map(|(name, _)| name.as_str())).as_slice() {
+            // The tables of a run share a prefix, by which `growler clean` finds them.
+            [first, others @ ..] if others.len() >= NAMED_MAX => {
+                format!("{first} and {} more tables", others.len())
+            }
+            names => names.join(", "),
+        }
     };
     let (created, unconfirmed) = (names(true), names(false));
     let mut parts = Vec::new();
@@ -106,5 +115,11 @@ mod tests {
         assert_eq!(tables_left(&[], &errors), None);
         assert_eq!(left(true), "LEFT BEHIND: t: interrupted twice");
         assert_eq!(left(false), "CreateTable got no clear response, so t may exist: interrupted twice");
+
+        let many = ["a", "b", "c", "d"].map(|name| (name.to_owned(), true));
+        assert_eq!(
+            tables_left(&many, &errors).unwrap(),
+            "LEFT BEHIND: a and 3 more tables: interrupted twice"
+        );
     }
 }
