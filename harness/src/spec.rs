@@ -239,6 +239,7 @@ impl TestSpec {
             reports_leaders: self.target.reports_leaders(),
             spares: self.target.nodes().len() - self.target.founders().len(),
             has_maintenance: !self.faults.maintenance.is_empty(),
+            can_delay_links: file.is_none_or(|file| file.lacks_peer_links("delay").is_none()),
             failover: self.target.limits().detection,
             learns_failover: file.is_some_and(|file| file.is_ours() && !file.sets_failover),
             is_external: !self.target.is_ours(),

@@ -444,7 +444,7 @@ impl BuiltInScenario {
             return Some(Obstacle::Kind(kind));
         }
         if missing.next().is_some() {
-            return Some(Obstacle::Links);
+            return Some(if request.can.peer_links { Obstacle::Delays } else { Obstacle::Links });
         }
         let unavailable = (self.unavailable)(request.nodes.len(), settings.is_external);
         (unavailable > request.can.most_away).then_some(Obstacle::MaxUnavailable)

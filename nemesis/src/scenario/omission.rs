@@ -20,6 +20,8 @@ pub enum Obstacle {
     Kind(&'static str),
     /// Growler cannot cut the links between nodes.
     Links,
+    /// Growler can cut the links between nodes, but not delay them.
+    Delays,
     /// It needs this many nodes.
     Nodes(usize),
     /// It takes more nodes out than the cluster allows.
@@ -70,6 +72,7 @@ impl fmt::Display for Obstacle {
         match self {
             Self::Kind(kind) => write!(f, "the fault {kind} is not enabled"),
             Self::Links => write!(f, "growler cannot cut the links between these nodes"),
+            Self::Delays => write!(f, "growler cannot delay the links between these nodes"),
             Self::Nodes(needed) => write!(f, "there are fewer than {needed} nodes"),
             Self::MaxUnavailable => write!(f, "`max-unavailable` is too low"),
             Self::External => write!(f, "growler does not run these nodes"),

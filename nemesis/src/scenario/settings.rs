@@ -30,6 +30,8 @@ pub struct ScenarioSettings {
     pub spares: usize,
     /// Whether the run has maintenance commands.
     pub has_maintenance: bool,
+    /// Whether the links between nodes, if growler has any, can be delayed. Agents can only cut them.
+    pub can_delay_links: bool,
     /// The longest time that a failover takes.
     pub failover: Duration,
     /// Whether `failover` is only a default, which the first failover may raise.
@@ -51,7 +53,8 @@ impl ScenarioSettings {
     pub(super) fn may_inject(&self, kind: &str) -> bool {
         let is_implied = kind == DELAY.name && !self.has_named_kinds && self.has_kind(PARTITION.name);
         let lacks_links = [PARTITION.name, DELAY.name].contains(&kind) && !self.request.can.peer_links;
-        (self.has_kind(kind) || is_implied) && !lacks_links
+        let lacks_delays = kind == DELAY.name && !self.can_delay_links;
+        (self.has_kind(kind) || is_implied) && !lacks_links && !lacks_delays
     }
 
     /// The kind of fault that keeps a node away from its peers: the one that disturbs it least.

@@ -49,6 +49,17 @@ fn a_default_run_meets_every_goal_and_then_ends() {
 }
 
 #[test]
+fn links_that_can_only_be_cut_get_no_delays() {
+    let mut simulation = with_default_faults(3);
+    assert!(simulation.run().count("delay") > 0);
+
+    simulation.settings.can_delay_links = false;
+    let outcome = simulation.run();
+    assert_eq!(outcome.count("delay"), 0);
+    assert!(outcome.count("partition") > 0);
+}
+
+#[test]
 fn only_a_long_run_that_may_kill_all_nodes_opens_with_that() {
     let long = with_default_faults(3);
     let mut short = with_default_faults(3);

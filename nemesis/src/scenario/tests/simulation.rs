@@ -103,6 +103,7 @@ impl Simulation {
             reports_leaders: true,
             spares: 0,
             has_maintenance: false,
+            can_delay_links: true,
             failover: 3 * SECOND,
             learns_failover: true,
             is_external: false,
