@@ -146,7 +146,7 @@ fn source(argument: &Value) -> String {
 /// A short form of what a read returned: balances become their total.
 fn found(op: &Operation<'_>) -> String {
     let Some(value) = returned(op) else { return "?".to_owned() };
-    let total = op.completion.and_then(|end| total_read(op, end));
+    let total = op.completion.and_then(|end| total_read(op, &end.value));
     total.map_or_else(|| brief(value), |total| format!("a total of {total}"))
 }
 
@@ -191,8 +191,8 @@ pub(crate) fn total(value: &Value) -> Option<i128> {
 
 /// The sum of the balances that a read of all accounts returned. `None` for a read with a key, whose value is the
 /// attributes of one item.
-fn total_read(op: &Operation<'_>, end: &Event) -> Option<i128> {
-    total(&end.value).filter(|_| op.invocation.key.is_none())
+pub(crate) fn total_read(op: &Operation<'_>, balances: &Value) -> Option<i128> {
+    total(balances).filter(|_| op.invocation.key.is_none())
 }
 
 /// A transfer's amount, source and destination.
@@ -264,7 +264,7 @@ impl Phrases {
             end.error_name().map(|name| format!(" ({})", clip(name, self.chars_max))).unwrap_or_default();
         match op.outcome() {
             Outcome::Ok => {
-                let balances = total_read(op, end).map(|_| format!(": {}", self.value(&end.value)));
+                let balances = total_read(op, &end.value).map(|_| format!(": {}", self.value(&end.value)));
                 let (result, replaced) = (self.result(op, end), self.replaced(end));
                 format!("{result}{after}{replaced}{}", balances.unwrap_or_default())
             }
@@ -285,7 +285,7 @@ impl Phrases {
             return response;
         }
         match op.invocation.f.as_str() {
-            "read" | FINAL_READ | REPLICA_READ => match total_read(op, end) {
+            "read" | FINAL_READ | REPLICA_READ => match total_read(op, &end.value) {
                 Some(total) => format!("found a total of {total}"),
                 None => format!("found {}", self.present(&end.value)),
             },

@@ -51,10 +51,7 @@ fn a_history_whose_main_check_examined_nothing_is_vacuous_and_names_the_model_th
 #[test]
 fn the_terminal_gives_the_true_total() {
     let (exit, printed) = check("nats-280-lost.jsonl.zst", &["--promise", "eventual"]);
-    assert!(
-        exit == 1 && printed.contains("lost-element") && printed.contains("(279 more like it)"),
-        "{printed}"
-    );
+    assert!(exit == 1 && printed.contains("lost-element") && printed.contains("(and 279 more)"), "{printed}");
 }
 
 #[test]

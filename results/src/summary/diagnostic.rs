@@ -58,7 +58,7 @@ impl Diagnostic {
         self.kind == other.kind && self.title == other.title && self.standing == other.standing
     }
 
-    /// The diagnostic's first line: `lost-write on k6 (new): an acknowledged write disappeared (4 more like it)`.
+    /// The diagnostic's first line: `lost-write on k6 (new): an acknowledged write disappeared (and 4 more)`.
     pub(crate) fn heading(&self) -> String {
         let mut heading = self.subject.clone();
         if let Some(label) = self.standing.label() {
@@ -68,7 +68,7 @@ impl Diagnostic {
             heading += &format!(": {}", self.title);
         }
         if self.count > 1 {
-            heading += &format!(" ({} more like it)", count(self.count - 1));
+            heading += &format!(" (and {} more)", count(self.count - 1));
         }
         heading
     }

@@ -321,15 +321,10 @@ fn reports_show_causes_by_severity_and_what_was_left_out() {
     for text in ["not tested: local indexes", "3 entries vanished", "another defect", "money-lost (1)"] {
         assert!(page.contains(text), "{text}");
     }
-    for text in [
-        "another defect",
-        "\nmoney-lost: ",
-        "cause: Writes return",
-        "not tested: local indexes",
-        "1 more note",
-    ] {
+    for text in ["another defect", "\nmoney-lost: ", "cause: Writes return", "not tested: local indexes"] {
         assert!(screen.contains(text), "{text}: {screen}");
     }
+    assert!(!screen.contains("3 entries vanished"), "{screen}");
     assert!(!page.contains('\u{1b}') && !screen.contains('\u{1b}'));
 }
 
