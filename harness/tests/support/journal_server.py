@@ -10,6 +10,8 @@ import sys
 import threading
 
 directory, port, mode = sys.argv[1:]
+# A write makes its page dirty again. If records shared a page, a kill just after a write would save those whose sync had failed.
+RECORD_BYTES = 4096 if mode == "ignores-errors" else 1
 os.chdir(directory)
 if mode == "starts-once" and os.path.exists("owner"):
     sys.exit("the directory has an owner")
@@ -19,7 +21,8 @@ os.rename("owner.new", "owner")
 
 journal = os.open("journal-1", os.O_RDWR | os.O_CREAT | os.O_APPEND)
 with open("journal-1", "rb") as file:
-    lines = file.read().split(b"\n")[:-1]
+    # A lost page reads as zeros, and ends the journal.
+    lines = file.read().split(b"\0")[0].split(b"\n")[:-1]
 os.ftruncate(journal, sum(len(line) + 1 for line in lines))
 os.fsync(journal)
 records = [json.loads(line) for line in lines]
@@ -32,7 +35,7 @@ class Handler(socketserver.StreamRequestHandler):
 
     def add(self, request):
         records.append([request["key"], request["value"]])
-        os.write(journal, json.dumps(records[-1]).encode() + b"\n")
+        os.write(journal, json.dumps(records[-1]).encode().ljust(RECORD_BYTES - 1) + b"\n")
         if mode == "durable":
             os.fsync(journal)
         if mode == "ignores-errors":
