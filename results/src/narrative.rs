@@ -191,7 +191,7 @@ pub(crate) fn total(value: &Value) -> Option<i128> {
 
 /// The sum of the balances that a read of all accounts returned. `None` for a read with a key, whose value is the
 /// attributes of one item.
-pub(crate) fn total_read(op: &Operation<'_>, balances: &Value) -> Option<i128> {
+fn total_read(op: &Operation<'_>, balances: &Value) -> Option<i128> {
     total(balances).filter(|_| op.invocation.key.is_none())
 }
 

@@ -361,6 +361,12 @@ fn what_proves_a_violation_is_whole() {
     assert!(!finding.contains('…'), "{finding}");
     summary::write(&run, None).unwrap();
     assert!(fs::read_to_string(run.summary_md()).unwrap().contains("read → a total of 3993"));
+
+    // The workload `bank` gives each bank a key.
+    events.iter_mut().for_each(|event| event.key = Some("k0".into()));
+    support::write_history(&run, &events);
+    summary::write(&run, None).unwrap();
+    assert!(fs::read_to_string(run.summary_md()).unwrap().contains("→ a total of 3993"));
 }
 
 /// Builds pages to look at: `GROWLER_LOOK=folder cargo test -p growler-results --test results pages_to_look_at -- --ignored`.

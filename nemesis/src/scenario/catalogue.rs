@@ -437,9 +437,9 @@ impl BuiltInScenario {
         let used = [PARTITION, PAUSE, KILL, CLOCK, DELAY].into_iter();
         let mut missing =
             used.filter(|kind| scenario.kinds().any(|used| used == *kind) && !settings.may_inject(kind));
-        if let Some(kind) = missing
-            .clone()
-            .find(|kind| !settings.has_kind(kind) && (*kind != DELAY || settings.has_named_kinds))
+        let could_name_delay = settings.has_named_kinds && settings.can_delay_links;
+        if let Some(kind) =
+            missing.clone().find(|kind| !settings.has_kind(kind) && (*kind != DELAY || could_name_delay))
         {
             return Some(Obstacle::Kind(kind));
         }

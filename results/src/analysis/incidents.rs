@@ -2,7 +2,6 @@
 //! whatever their names are.
 
 use crate::files::contents::Contents;
-use crate::plan::TOLD;
 
 /// Moments that are less than this far apart belong to one incident.
 const GAP_NS: u64 = 1_000_000_000;
@@ -10,7 +9,7 @@ const GAP_NS: u64 = 1_000_000_000;
 /// Whether the run had faults or maintenance, so that grouping its findings by time means something. Without them, a bug that
 /// strikes at random has any number of incidents.
 pub(crate) fn has_incidents(contents: &Contents<'_>) -> bool {
-    contents.faults().any(|fault| fault.fault != TOLD) || !contents.maintenance.is_empty()
+    contents.faults().next().is_some() || !contents.maintenance.is_empty()
 }
 
 /// A period with findings, in nanoseconds since the run began.

@@ -72,7 +72,14 @@ impl Summary {
         others.retain(|(row, note)| {
             !has_note(&audit.not_tested, row, note) && !has_note(&audit.left_behind, row, note)
         });
-        self.add_detailed_notes(merged(&others));
+        let others = merged(&others);
+        // Under faults, they may say what was not reached. Otherwise a gate has the same ones in every run.
+        let is_routine = self.baseline.is_some() && audit.provoked.is_empty();
+        if !others.is_empty() && !is_routine {
+            let more = counted(others.len(), "more note");
+            self.notes.push(format!("the runs have {more} (see -v or the report)"));
+        }
+        self.add_detailed_notes(others);
     }
 }
 

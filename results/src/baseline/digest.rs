@@ -308,7 +308,7 @@ fn notes_on_cases(run: &Changes) -> Vec<String> {
     let is_explained = run.written && (has_crashed || run.lacking <= run.unfinished.len());
     if run.lacking > 0 && !is_explained {
         notes.push(format!(
-            "the baseline lacks {} of {}; an update without --time and caps adds them",
+            "the baseline lacks {} of {}; update with --case '*', and without --time or caps",
             count(run.lacking as u64),
             counted(run.sweep, "case")
         ));

@@ -34,22 +34,24 @@ impl Summary {
     /// # Errors
     /// [`ReportError::Render`] on a defect of the XML writer.
     pub fn suite_junit(&self, suite: &SuiteFile, runs: &SuiteRuns) -> Result<String, ReportError> {
-        xml("growler suite", cases(suite, runs), self)
+        xml("growler suite", cases(suite, runs, self), self)
     }
 }
 
-fn cases(suite: &SuiteFile, runs: &SuiteRuns) -> TestSuite {
+fn cases(suite: &SuiteFile, runs: &SuiteRuns, summary: &Summary) -> TestSuite {
     let mut cases = TestSuite::new(xml_text(&suite.title()));
     let verdict = suite.verdict.map_or("none", Verdict::name);
     for (name, value) in [("verdict", verdict), ("again", rerun_line(&suite.command).as_str())] {
         cases.add_property(Property::new(name, visible(value).as_ref()));
     }
+    // An audit may know a finding from `--expect-file`, which its run did not have.
+    let fails_command = |kind: &str| summary.failing().any(|finding| finding.kind == kind);
     for row in &suite.rows {
         let notes = suite.notes_of(row);
         for run in &row.runs {
             let failing = runs.failing(row, run);
             let mut case = case(suite, row, run, &notes);
-            if let Some(first) = failing.first().filter(|_| run.counts_as == Some(Verdict::Violation)) {
+            if let Some(first) = failing.iter().find(|finding| fails_command(&finding.kind)) {
                 case.status.set_message(visible(&first.heading()).as_ref());
             }
 

@@ -1,5 +1,6 @@
 //! The evidence of a finding in a history: a row for each operation, with its time, client, node, call and outcome.
 
+use growler_checker::anomaly::{WRONG_TOTAL, admits};
 use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::finding::Facts;
 use growler_checker::history::{INDEX_READ, Operation, Outcome, POLL, REPLICA_READ, is_transaction};
@@ -10,7 +11,7 @@ use serde_json::Value;
 
 use crate::analysis::finding_context::missed_write;
 use crate::files::contents::Contents;
-use crate::narrative::{brief, label, returned, total_read};
+use crate::narrative::{brief, label, returned, total};
 use crate::text::words::{LABEL_CHARS_MAX, clip, clipped, counted, seconds, unquoted};
 
 /// The most operations shown. The wrong response, and the operation that it contradicts, are always among them.
@@ -58,9 +59,12 @@ pub(super) fn excerpt(contents: &Contents<'_>, check: &str, anomaly: &Anomaly) -
     let roles = Roles::of(contents, check, anomaly);
     let shown = selected(contents, anomaly, &roles);
 
+    // Results of early releases have no facts.
+    let is_of_bank =
+        matches!(contents.facts(check, anomaly), Facts::Bank(_)) || admits(WRONG_TOTAL, &anomaly.kind);
     let mut rows = Vec::new();
     for op in &shown {
-        let call = snapshot(op).unwrap_or_else(|| call(op, anomaly));
+        let call = snapshot(op).filter(|_| is_of_bank).unwrap_or_else(|| call(op, anomaly));
         let mut cells = vec![start(op, contents.has_times()), who(op), place(op), call];
         let notes: Vec<_> = outcome(op).into_iter().chain(remark(op, &shown, &roles)).collect();
         cells.push(notes.join("  "));
@@ -150,7 +154,7 @@ fn call(op: &Operation<'_>, anomaly: &Anomaly) -> String {
 /// Formats a read of balances that do not fit in a row by their total: `TransactGetItems → a total of 2495`.
 fn snapshot(op: &Operation<'_>) -> Option<String> {
     let balances = returned(op).filter(|value| is_read(op) && value.to_string().len() > LABEL_CHARS_MAX)?;
-    Some(format!("{} → a total of {}", op.api().unwrap_or(op.f()), total_read(op, balances)?))
+    Some(format!("{} → a total of {}", op.api().unwrap_or(op.f()), total(balances)?))
 }
 
 /// The text after the call's name in the row of a read, a write or a transaction: `→ 12`, `17 if 12`. `None` for other

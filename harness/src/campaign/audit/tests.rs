@@ -324,7 +324,7 @@ fn reports_show_causes_by_severity_and_what_was_left_out() {
     for text in ["another defect", "\nmoney-lost: ", "cause: Writes return", "not tested: local indexes"] {
         assert!(screen.contains(text), "{text}: {screen}");
     }
-    assert!(!screen.contains("3 entries vanished"), "{screen}");
+    assert!(screen.contains("1 more note") && !screen.contains("3 entries vanished"), "{screen}");
     assert!(!page.contains('\u{1b}') && !screen.contains('\u{1b}'));
 }
 

@@ -1,5 +1,7 @@
 //! Lists when the faults and changes of a finding's moment began and ended, so that a reader can place them among its operations.
 
+use std::cmp::Reverse;
+
 use super::changes::Span;
 use super::{RECENT_NS, Situation, qualified_title};
 use crate::text::words::seconds;
@@ -22,18 +24,21 @@ impl Situation<'_> {
     }
 }
 
-/// Lists the periods in order. Of too many, it keeps the first and the latest, since a moment runs from a write to a wrong response.
+/// Lists the periods in order. Of too many, it keeps the first to begin and the last to end, since a moment runs from a write to a
+/// wrong response.
 fn describe(mut periods: Vec<(Span, String)>) -> Option<String> {
     periods.sort();
+    let omitted = periods.len().saturating_sub(PERIODS_MAX);
+    if omitted > 0 {
+        periods[1..].sort_by_key(|((_, to_ns), _)| Reverse(*to_ns));
+        periods.truncate(PERIODS_MAX);
+        periods.sort();
+    }
+
     let mut parts = Vec::from_iter(periods.iter().map(|((from_ns, to_ns), name)| {
         format!("{name} {} to {}", seconds(*from_ns).trim_end_matches(" s"), seconds(*to_ns))
     }));
-
-    let omitted = parts.len().saturating_sub(PERIODS_MAX);
-    if omitted > 0 {
-        parts.drain(1..=omitted);
-        parts.insert(1, format!("{omitted} more"));
-    }
+    parts.extend((omitted > 0).then(|| format!("and {omitted} more")));
     (!parts.is_empty()).then(|| parts.join(", "))
 }
 
@@ -44,11 +49,12 @@ mod tests {
     #[test]
     fn of_many_periods_the_first_and_the_latest_are_listed() {
         let second = 1_000_000_000;
-        let periods = [5, 1, 2, 3, 4].map(|at| ((at * second, (at + 1) * second), format!("kill n{at}")));
+        let periods = [(5, 6), (1, 2), (2, 9), (3, 4), (4, 5)];
+        let periods = periods.map(|(from, to)| ((from * second, to * second), format!("kill n{from}")));
 
         assert_eq!(
             describe(periods.into()).unwrap(),
-            "kill n1 1.000 to 2.000 s, 2 more, kill n4 4.000 to 5.000 s, kill n5 5.000 to 6.000 s"
+            "kill n1 1.000 to 2.000 s, kill n2 2.000 to 9.000 s, kill n5 5.000 to 6.000 s, and 2 more"
         );
         assert_eq!(describe(Vec::new()), None);
     }
