@@ -169,15 +169,18 @@ impl Ending {
             let at = operations.binary_search_by_key(index, |op| op.index).ok()?;
             Some(operations[at].start_ns())
         };
-        let spans_restart = |finding: &Finding| {
-            let starts = Vec::from_iter(finding.anomaly.ops.iter().filter_map(start_ns));
-            starts.iter().any(|ns| *ns < restart_ns) && starts.iter().any(|ns| *ns > restart_ns)
+        let period = |finding: &Finding| {
+            let starts = finding.anomaly.ops.iter().filter_map(start_ns);
+            starts.clone().min().zip(starts.max())
         };
-        let mut losses =
-            evaluation.findings().filter(|finding| finding.names().any(|name| name.starts_with("lost-")));
+        let is_loss = |finding: &&Finding| finding.names().any(|name| name.starts_with("lost-"));
+        // A loss that had shown before the restart has another cause.
+        let first_loss =
+            evaluation.findings().filter(is_loss).filter_map(period).min_by_key(|(_, last)| *last);
+        let spans_restart = first_loss.is_some_and(|(first, last)| first < restart_ns && restart_ns < last);
         let has_served_since = operations.iter().any(|op| op.start_ns() > restart_ns && op.is_served());
         let has_stayed_down = !self.run.end.not_recovered.is_empty() && !has_served_since;
-        losses.any(spans_restart) || has_stayed_down
+        spans_restart || has_stayed_down
     }
 
     /// Describes a bug in growler if the checks do not confirm the alarm of `--fail-fast`.

@@ -2,6 +2,7 @@
 
 use growler_checker::finding::{Facts, Finding, Verification};
 use growler_checker::internal::api::remarks;
+use growler_checker::internal::facts::eventual::EventualFacts;
 use growler_checker::internal::repeated_write;
 use growler_checker::verdict::Anomaly;
 
@@ -137,5 +138,7 @@ fn is_plain_register_finding(finding: &Finding) -> bool {
     let has_caveat = !finding.anomaly.irreducible
         || finding.undiagnosed
         || finding.verification != Verification::Confirmed;
-    matches!(finding.facts, Facts::Register(_)) && matches!(finding.diagnosis, Facts::Unstated) && !has_caveat
+    let is_plain_linearizability = matches!(finding.facts, Facts::Register(_)) && !has_caveat;
+    let is_divergence = matches!(finding.facts, Facts::Eventual(EventualFacts::Diverged { .. }));
+    (is_plain_linearizability || is_divergence) && matches!(finding.diagnosis, Facts::Unstated)
 }
