@@ -48,7 +48,22 @@ impl Summary {
         summary.add_reruns(audit.rerun.iter());
         summary.add_coverage(audit);
         summary.add_audit_notes(audit);
+        if audit.table.verdict == Verdict::Violation && audit.changes.iter().any(Changes::is_worse) {
+            summary.reduce_to_regressions(audit);
+        }
         summary
+    }
+
+    /// Makes details of what a failed gate need not show, because it was the same when the gate passed.
+    fn reduce_to_regressions(&mut self, audit: &Audit) {
+        self.details.splice(0..0, std::mem::take(&mut self.outcomes));
+        self.table.rows.iter_mut().for_each(|row| row.is_routine = true);
+
+        let left_behind = merged(&with_rows(&audit.left_behind));
+        let mut others = std::mem::take(&mut self.notes);
+        others.retain(|note| !left_behind.contains(note));
+        self.add_detailed_notes(others);
+        self.notes = left_behind;
     }
 
     /// Adds what the workload `api` covered. With a baseline this is only a detail, because the comparison with the

@@ -12,13 +12,21 @@ use crate::text::words::{clip, count, counted, distinct};
 /// The HTML template that renders the [`Digest`] in the template variable `summary`.
 pub(crate) const TEMPLATE: (&str, &str) = ("baseline.html", include_str!("baseline.html"));
 
-/// How many entries plain text shows of a list that fails the gate (`URGENT_MAX`), and of any other list (`OTHERS_MAX`).
-const URGENT_MAX: usize = 5;
+/// How many entries plain text shows of a list that does not fail the gate.
 const OTHERS_MAX: usize = 2;
-const ENTRY_CHARS_MAX: usize = 236;
 
-/// The length of an entry in a short summary: about one line. The findings below it show the details more clearly.
-const SHORT_ENTRY_CHARS_MAX: usize = 92;
+/// How much of a list is shown.
+#[derive(Debug, Clone, Copy)]
+struct Extent {
+    /// The most entries of a list that fails the gate.
+    urgent_max: usize,
+    /// The most characters of an entry.
+    chars_max: usize,
+}
+
+const FULL: Extent = Extent { urgent_max: 5, chars_max: 236 };
+/// In a short summary, an entry has about one line. The findings below it show the details more clearly.
+const SHORT: Extent = Extent { urgent_max: 3, chars_max: 92 };
 
 /// The note with the command that reruns one case.
 pub(crate) fn rerun_note(command: &str) -> String {
@@ -77,14 +85,16 @@ impl Digest {
     /// The lines below the headline.
     #[must_use]
     pub fn details(&self) -> Vec<String> {
-        let entries = self.lists.iter().flat_map(|list| list.lines(ENTRY_CHARS_MAX));
+        let entries = self.lists.iter().flat_map(|list| list.lines(FULL));
         entries.chain(self.notes.iter().cloned()).collect()
     }
 
     /// Those of the details that a short summary shows.
     pub(crate) fn essentials(&self) -> Vec<String> {
-        let lists = self.lists.iter().filter(|list| !list.is_routine);
-        let entries = lists.flat_map(|list| list.lines(SHORT_ENTRY_CHARS_MAX));
+        let has_urgent = self.lists.iter().any(|list| list.is_urgent);
+        let lists =
+            self.lists.iter().filter(|list| if has_urgent { list.is_urgent } else { !list.is_routine });
+        let entries = lists.flat_map(|list| list.lines(SHORT));
         entries.chain(self.notes.iter().cloned()).collect()
     }
 
@@ -105,10 +115,10 @@ impl List {
     }
 
     /// A line for each of the first entries, and one that counts the rest.
-    fn lines(&self, chars_max: usize) -> Vec<String> {
+    fn lines(&self, Extent { urgent_max, chars_max }: Extent) -> Vec<String> {
         let Self { label, is_urgent, .. } = self;
         let entries = if self.causes.is_empty() { &self.entries } else { &self.causes };
-        let most = if *is_urgent { URGENT_MAX } else { OTHERS_MAX };
+        let most = if *is_urgent { urgent_max } else { OTHERS_MAX };
         // Counting a single remaining entry would take as much space as showing it.
         let (shown, others) = entries.split_at(if entries.len() > most + 1 { most } else { entries.len() });
 
@@ -268,7 +278,8 @@ fn advice(run: &Changes) -> Vec<String> {
     let has_fixes = !run.fixed.is_empty() || !run.gained_features.is_empty();
     let has_losses = !run.unsupported.is_empty() || !run.lost_features.is_empty();
     let mut notes = Vec::new();
-    if has_fixes && !run.update {
+    // An update would also accept the regressions.
+    if has_fixes && !run.update && !run.is_worse() {
         notes.push("record the fixes with --baseline-update, so that the gate protects them".to_owned());
     }
     if has_losses && !run.update {

@@ -145,32 +145,43 @@ impl Summary {
 }
 
 /// Shows the first findings in full, and the others by their headings. It shows as many in full as fit in `room` lines, but at
-/// least one and at most `DETAILED_MAX`.
+/// least one and at most `DETAILED_MAX`. If that is still too long, it lists fewer headings.
 fn short_findings(findings: &[&Diagnostic], width: usize, room: usize) -> Vec<String> {
     let mut detailed = findings.len().min(DETAILED_MAX);
+    let mut listed_max = HEADINGS_MAX;
     loop {
         let (first, others) = findings.split_at(detailed);
         let mut blocks: Vec<_> = first.iter().map(|finding| finding.lines(width, false)).collect();
         if !others.is_empty() {
-            blocks.push(headings(others, width));
+            blocks.push(headings(others, listed_max, width));
         }
 
         let lines = blocks.join(&String::new());
-        if lines.len() <= room || detailed <= 1 {
+        if lines.len() <= room || listed_max == 0 {
             return lines;
         }
-        detailed -= 1;
+        if detailed > 1 {
+            detailed -= 1;
+        } else {
+            listed_max -= 1;
+        }
     }
 }
 
-/// Lists the findings that are not shown in full by their headings, and only counts those beyond `HEADINGS_MAX`.
-fn headings(findings: &[&Diagnostic], width: usize) -> Vec<String> {
-    let (listed, counted) = findings.split_at(findings.len().min(HEADINGS_MAX));
+/// Lists the findings that are not shown in full by their headings, and only counts those beyond `listed_max`.
+fn headings(findings: &[&Diagnostic], listed_max: usize, width: usize) -> Vec<String> {
+    let (listed, counted) = findings.split_at(findings.len().min(listed_max));
     let mut lines: Vec<_> = listed.iter().flat_map(|finding| finding.brief_lines(width)).collect();
-    if !counted.is_empty() {
-        lines.extend(wrapped(&format!("… and {}", totals(counted)), "", "    ", width));
+    if counted.is_empty() {
+        lines.push("  (-v shows these in full)".to_owned());
+    } else {
+        lines.extend(wrapped(
+            &format!("… and {} (-v shows these in full)", totals(counted)),
+            "",
+            "    ",
+            width,
+        ));
     }
-    lines.push("  (-v shows these in full)".to_owned());
     lines
 }
 
@@ -191,7 +202,7 @@ mod tests {
 
     #[test]
     fn long_findings_give_way_to_their_headings() {
-        for (rows, in_full) in [(5, 3), (8, 2), (12, 1), (40, 1)] {
+        for (rows, in_full, named) in [(5, 3, 4), (8, 2, 4), (12, 1, 4), (21, 1, 2), (40, 1, 1)] {
             let finding = Diagnostic {
                 subject: "stale-read".to_owned(),
                 evidence: vec![vec!["read".to_owned()]; rows],
@@ -201,7 +212,7 @@ mod tests {
             let lines = short_findings(&[&finding; 4], WIDTH, 25);
 
             let count = |text: &str| lines.iter().filter(|line| line.trim() == text).count();
-            assert_eq!((count("stale-read"), count("read")), (4, in_full * rows), "{lines:#?}");
+            assert_eq!((count("stale-read"), count("read")), (named, in_full * rows), "{lines:#?}");
         }
     }
 

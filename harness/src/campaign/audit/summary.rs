@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use growler_checker::anomaly::dynamodb::{ATTRIBUTE_NOT_REMOVED, is_specific};
+use growler_checker::finding::Severity;
 use growler_checker::internal::IndexSort;
 use growler_checker::sensitivity::is_judged;
 use growler_results::audit::{Answer, Asked, CauseGroup, FindingCount};
@@ -135,7 +136,8 @@ fn group(cause: Cause, findings: &[&Finding<'_>], rows: &[Asked]) -> CauseGroup 
     group.findings = counts.into_values().collect();
     group.findings.index_sort_by_key(|entry| {
         let is_elsewhere = group.breaks.first() != Some(&entry.workload);
-        (entry.status, entry.side_effect, is_elsewhere, !is_specific(&entry.anomaly), Reverse(entry.count))
+        let weight = Reverse((entry.count, Severity::of(&entry.anomaly)));
+        (entry.status, entry.side_effect, is_elsewhere, !is_specific(&entry.anomaly), weight)
     });
     group
 }
