@@ -26,7 +26,7 @@ struct Extent {
 
 const FULL: Extent = Extent { urgent_max: 5, chars_max: 236 };
 /// In a short summary, an entry has about one line. The findings below it show the details more clearly.
-const SHORT: Extent = Extent { urgent_max: 3, chars_max: 92 };
+const SHORT: Extent = Extent { urgent_max: 2, chars_max: 92 };
 
 /// The note with the command that reruns one case.
 pub(crate) fn rerun_note(command: &str) -> String {

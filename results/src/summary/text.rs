@@ -144,28 +144,29 @@ impl Summary {
     }
 }
 
-/// Shows the first findings in full, and the others by their headings. It shows as many in full as fit in `room` lines, but at
-/// least one and at most `DETAILED_MAX`. If that is still too long, it lists fewer headings.
+/// Shows the first findings in full, and the others by their headings, in the fullest form that fits in `room` lines. The first
+/// finding is always shown in full.
 fn short_findings(findings: &[&Diagnostic], width: usize, room: usize) -> Vec<String> {
-    let mut detailed = findings.len().min(DETAILED_MAX);
-    let mut listed_max = HEADINGS_MAX;
-    loop {
-        let (first, others) = findings.split_at(detailed);
+    let form = |(detailed_max, listed_max): (usize, usize)| {
+        let (first, others) = findings.split_at(findings.len().min(detailed_max));
         let mut blocks: Vec<_> = first.iter().map(|finding| finding.lines(width, false)).collect();
         if !others.is_empty() {
             blocks.push(headings(others, listed_max, width));
         }
+        blocks.join(&String::new())
+    };
 
-        let lines = blocks.join(&String::new());
-        if lines.len() <= room || listed_max == 0 {
-            return lines;
+    let fewer_in_full = (1..=DETAILED_MAX).rev().map(|detailed| (detailed, HEADINGS_MAX));
+    let fewer_headings = (0..HEADINGS_MAX).rev().map(|listed| (1, listed));
+    let fitting = fewer_in_full.chain(fewer_headings).map(form).find(|lines| lines.len() <= room);
+    fitting.unwrap_or_else(|| match findings {
+        // Even the names of so many findings take several lines.
+        [first, others @ ..] if others.len() > HEADINGS_MAX => {
+            let more = format!("… and {} other findings (-v shows these in full)", others.len());
+            [first.lines(width, false), vec![more]].concat()
         }
-        if detailed > 1 {
-            detailed -= 1;
-        } else {
-            listed_max -= 1;
-        }
-    }
+        _ => form((1, 0)),
+    })
 }
 
 /// Lists the findings that are not shown in full by their headings, and only counts those beyond `listed_max`.
@@ -214,6 +215,13 @@ mod tests {
             let count = |text: &str| lines.iter().filter(|line| line.trim() == text).count();
             assert_eq!((count("stale-read"), count("read")), (named, in_full * rows), "{lines:#?}");
         }
+    }
+
+    #[test]
+    fn without_room_many_findings_are_only_counted() {
+        let finding = Diagnostic { subject: "stale-read".to_owned(), ..Diagnostic::default() };
+        let lines = short_findings(&[&finding; 9], WIDTH, 1);
+        assert_eq!(lines.last().unwrap(), "… and 8 other findings (-v shows these in full)");
     }
 
     #[test]
