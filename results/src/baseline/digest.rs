@@ -91,9 +91,7 @@ impl Digest {
 
     /// Those of the details that a short summary shows.
     pub(crate) fn essentials(&self) -> Vec<String> {
-        let has_urgent = self.lists.iter().any(|list| list.is_urgent);
-        let lists =
-            self.lists.iter().filter(|list| if has_urgent { list.is_urgent } else { !list.is_routine });
+        let lists = self.lists.iter().filter(|list| !list.is_routine);
         let entries = lists.flat_map(|list| list.lines(SHORT));
         entries.chain(self.notes.iter().cloned()).collect()
     }
@@ -183,7 +181,7 @@ fn lists(runs: &[Changes], is_update: bool) -> Vec<List> {
             label: "fixed",
             meaning: "cases or steps that now pass, and features that the server has gained",
             is_urgent: false,
-            is_routine: false,
+            is_routine: runs.iter().any(Changes::is_worse),
             causes: Vec::new(),
             entries: entries(runs, |run| &run.fixed).into_iter().chain(gained).collect(),
         },
