@@ -64,7 +64,8 @@ pub enum Defect {
     Availability, Responses, Other,
 }
 
-/// How a script from `growler repro` provokes an anomaly.
+/// How a script from `growler repro` provokes an anomaly (by replaying the finding's requests, possibly with extra ones), or
+/// why the anomaly has no script.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Script {
     /// It repeats the finding's requests.

@@ -20,7 +20,8 @@
 //! without a linearization (an allowed anomaly, or an undecided check) are skipped.
 //!
 //! Operations in a period of only writes get no faults. Such a period exists to let a follower fall behind. Its writes overwrite
-//! each other unread, and they are so many that they would hide how sensitive the rest of the run was.
+//! each other unread, and they are so many that they would hide how sensitive the rest of the run was. A read of an
+//! expired item gets no `stale-read`, since a server may show such an item for any time.
 
 mod linearization;
 mod mutations;

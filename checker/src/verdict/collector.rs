@@ -49,7 +49,7 @@ impl Findings {
         }
     }
 
-    /// A collector that does not merge findings with the same cause.
+    /// An empty collector that does not merge findings. `new` merges those with the same name, key and operation at fault.
     pub(crate) fn unmerged() -> Self {
         Self { merges: false, ..Self::new() }
     }
