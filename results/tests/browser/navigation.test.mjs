@@ -18,6 +18,8 @@ const pass = buildRun({ operations: history(n => n + 1), faults, started });
 // 59 stale reads, and one value that nobody wrote.
 const violation = buildRun({ operations: history(n => n === 30 ? 999 : null), faults, started });
 const keys = violation.results.findings.map(finding => finding.key);
+// They form one incident, so each entry names its anomaly.
+const labels = violation.results.findings.map(finding => `${finding.type} ${finding.key}`);
 
 const showsOnly = (page, parts) => eventually(() => visibleParts(page), parts);
 
@@ -68,7 +70,7 @@ test("every finding has a link, which also selects it in the list", async t => {
   for (let number = 60; number > 0; number--) {
     await page.evaluate(number => { location.hash = `finding-${number}`; }, number);
     await showsOnly(page, `view-findings finding-${number}`);
-    await shows(page, ".finding-list [aria-current] .entry", keys[number - 1]);
+    await shows(page, ".finding-list [aria-current] .entry", labels[number - 1]);
     assert.ok(await isOnScreen(page, `#finding-${number}`) && await isOnScreen(page, ".finding-list [aria-current]"));
   }
   await page.click("#overview [href='#finding-50']");
@@ -133,9 +135,9 @@ test("the list is searched by anomaly and key", async t => {
   const entries = () => page.locator(".finding-list .entry:visible").allTextContents();
   await page.keyboard.press("/");
   await page.keyboard.type("Phantom");
-  await eventually(entries, ["k30"]);
+  await eventually(entries, ["phantom-value k30"]);
   await page.fill("#finding-search", "stale k47");
-  await eventually(entries, ["k47"]);
+  await eventually(entries, ["stale-read k47"]);
   await shows(page, "#finding-matches", "1 of 60 match");
   await page.keyboard.press("Enter");
   await showsOnly(page, `view-findings finding-${number}`);
