@@ -44,7 +44,7 @@ fn a_default_run_meets_every_goal_and_then_ends() {
     assert_eq!(outcome.omissions, []);
     assert!(outcome.goals.iter().all(|goal| goal.reached >= goal.needed), "{:?}", outcome.goals);
     assert!(outcome.goal("partition (bridge)").reached > 0 && outcome.count("delay") > 0);
-    assert!(outcome.after_opening()[..2].iter().any(|one| one.name == "skewed-clocks"));
+    assert_eq!(outcome.scenarios[1].name, "skewed-clocks");
     assert!(outcome.end < 290 * SECOND, "{:?}", outcome.end);
 }
 
