@@ -54,7 +54,7 @@ impl Summary {
         summary
     }
 
-    /// Makes details of what a failed gate need not show, because it was the same when the gate passed.
+    /// Moves a failed gate's results and notes behind `-v`, so that its regressions stand out. Notes on what was left behind stay.
     fn reduce_to_regressions(&mut self, audit: &Audit) {
         self.details.splice(0..0, std::mem::take(&mut self.outcomes));
         self.table.rows.iter_mut().for_each(|row| row.is_routine = true);

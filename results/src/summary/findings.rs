@@ -132,8 +132,8 @@ fn last_lines(contents: &Contents<'_>, crash: &Crash) -> Vec<Vec<String>> {
     log.last_lines(crash.at_ns).into_iter().map(|line| vec![format!("{} logged", log.name), line]).collect()
 }
 
-/// Whether a finding's explanation would only repeat its operations: it is about a register, and has no diagnosis or
-/// caveat.
+/// Whether a finding's explanation would only repeat its operations. It must have no diagnosis, and be a divergence of
+/// replicas, or a register's violation of linearizability without a caveat.
 fn is_plain_register_finding(finding: &Finding) -> bool {
     let has_caveat = !finding.anomaly.irreducible
         || finding.undiagnosed

@@ -94,9 +94,7 @@ fn selected<'h>(contents: &Contents<'h>, anomaly: &Anomaly, roles: &Roles) -> Ve
 
     let mut shown: Vec<&Operation<'_>> = Vec::new();
     for op in decisive.chain(contents.proof(anomaly).into_iter().rev()) {
-        if shown.len() < ROWS_MAX && shown.iter().all(|other| other.index != op.index) {
-            shown.push(op);
-        }
+        add_row(&mut shown, op);
     }
 
     // An excerpt of a long history may lack the write that a read saw, and have another of the same value.
@@ -105,12 +103,17 @@ fn selected<'h>(contents: &Contents<'h>, anomaly: &Anomaly, roles: &Roles) -> Ve
     };
     let reads = Vec::from_iter(shown.iter().copied().filter(|op| is_read(op) && has_all_writers(op)));
     for write in reads.into_iter().filter_map(|read| only_writer(contents, read)) {
-        if shown.len() < ROWS_MAX && shown.iter().all(|other| other.index != write.index) {
-            shown.push(write);
-        }
+        add_row(&mut shown, write);
     }
     shown.sort_by_key(|op| op.call);
     shown
+}
+
+/// Adds an operation to those `shown`, if it is not among them and there is room.
+fn add_row<'h>(shown: &mut Vec<&'h Operation<'h>>, op: &'h Operation<'h>) {
+    if shown.len() < ROWS_MAX && shown.iter().all(|other| other.index != op.index) {
+        shown.push(op);
+    }
 }
 
 /// The write of the value that a read returned, if only one operation wrote that value to its key.
