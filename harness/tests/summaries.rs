@@ -187,6 +187,27 @@ fn many_untested_features_take_one_line_that_names_their_rows() {
 }
 
 #[test]
+fn a_failed_audit_gate_shows_its_regressions_and_what_is_left_behind() {
+    let audit: Audit = serde_json::from_value(json!({
+        "verdict": "violation", "target": "", "started": "", "command": [],
+        "promises": [{"promise": "", "source": "", "workload": "item", "answer": "kept", "operations": 9, "races": 1}],
+        "changes": [{"workload": "api", "recorded": true, "lost_features": ["Scan"]}],
+        "notes": {"item": ["a table is left"]}, "left_behind": {"item": ["a table is left"]},
+        "skipped": ["bank"],
+    }))
+    .unwrap();
+    let summary = Summary::of_audit(&audit, &SuiteRuns::default());
+    let short = summary.lines(TERMINAL).join("\n");
+    let full = summary.lines(Layout { is_verbose: true, ..TERMINAL }).join("\n");
+
+    assert!(short.contains("Scan") && short.contains("a table is left"), "{short}");
+    for routine in ["kept: item", "left out by --only or --skip: bank"] {
+        assert!(!short.contains(routine), "{short}");
+        assert!(full.contains(routine), "{full}");
+    }
+}
+
+#[test]
 fn an_audit_puts_new_findings_first_and_shows_requests_on_its_page() {
     let directory = tempfile::tempdir().unwrap();
     let rows = [("api", "api+filter-before-limit"), ("cas-register", "cas-register+condition-ignored")];
@@ -248,7 +269,7 @@ fn a_recheck_with_other_options_suggests_nothing_that_needs_the_stored_findings(
     let (_directory, run) = recorded_run("set");
     let arguments = ["check", run.to_str().unwrap(), "--promise", "linearizable", "--all-reads"];
     let printed = stdout(&growler(&arguments).output().unwrap());
-    assert!(printed.contains("--all-reads --page report.html") && !printed.contains("repro"), "{printed}");
+    assert!(printed.contains("--all-reads --html report.html") && !printed.contains("repro"), "{printed}");
 }
 
 #[test]
