@@ -188,13 +188,13 @@ pub fn canonical(name: &str) -> Result<String, String> {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum PromiseError {
     /// No such model.
-    #[error("unknown model `{model}`; see `growler list models`")]
+    #[error("unknown data model `{model}`; see `growler list models`")]
     UnknownModel {
         /// The given name.
         model: String,
     },
     /// No such promise.
-    #[error("unknown promise `{promise}`; see `growler list promises`")]
+    #[error("unknown consistency model `{promise}`; see `growler list promises`")]
     UnknownPromise {
         /// The given name.
         promise: String,

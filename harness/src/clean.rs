@@ -111,7 +111,7 @@ pub(crate) enum Status {
     Beating,
     /// Growler does not generate such a name.
     Foreign,
-    /// This error hides whether its run is alive.
+    /// This error hides whether its run is active.
     Unsure(String),
 }
 

@@ -88,9 +88,9 @@ enum Command {
     Runs(runs::RunsCommand),
     /// Write a bug report and a standalone boto3 script for a finding
     ///
-    /// For an audit or a suite, it does so for each type of finding.
+    /// For an audit or a suite, it does so for each kind of finding.
     Repro(repro::ReproCommand),
-    /// Annotate a running test; the note appears in its report
+    /// Annotate a running test; the mark appears in its report
     Mark(mark::MarkCommand),
     /// Inject faults on this host for a growler on another machine
     ///

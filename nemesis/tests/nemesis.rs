@@ -201,7 +201,7 @@ async fn what_leaves_no_trace_is_indeterminate() {
         outcomes,
         [
             indeterminate("no bytes were sent and no connection was attempted over a cut link"),
-            indeterminate("no target reported the expected clock offset"),
+            indeterminate("no targeted node reported the expected clock offset"),
             indeterminate("no bytes were sent over a delayed link"),
         ]
     );

@@ -108,7 +108,7 @@ fn lines_of_all_nodes_are_merged_with_operations_and_faults() {
 fn a_finding_is_dated_by_its_moment_and_not_by_its_oldest_operation() {
     let (_out, run) = stale_read();
     assert_in_order(&page(&run), &["<p class=\"when\">5.596 s to 5.719 s"]);
-    assert_in_order(&page(&run), &["The proof, operation by operation", "5.420 s"]);
+    assert_in_order(&page(&run), &["The counterexample, operation by operation", "5.420 s"]);
 }
 
 #[test]

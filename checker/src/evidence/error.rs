@@ -37,7 +37,7 @@ pub enum CertificateFault {
     )]
     ProvesNothing,
     /// A member can be weakened, and the rest still cannot be ordered.
-    #[error("the counterexample is not minimal: operation {index} is not needed for the proof")]
+    #[error("the counterexample is not minimal: operation {index} is not needed")]
     NotNeeded {
         /// The invocation.
         index: u64,

@@ -167,7 +167,7 @@ fn is_read(operation: &Operation<'_>) -> bool {
     matches!(operation.f(), "read" | "get" | "final-read" | "replica-read")
 }
 
-/// What an operation did, as a clause without its subject: `read 5`, or `tried to write 5, with an unknown outcome`.
+/// What an operation did, as a clause without its subject: `read 5`, or `tried to write 5, with an indeterminate outcome`.
 fn predicate(operation: &Operation<'_>) -> String {
     if let Some(call) = CustomCall::of_operation(operation) {
         return custom_predicate(operation, call);
@@ -186,7 +186,7 @@ fn predicate(operation: &Operation<'_>) -> String {
         {
             return "found the queue empty".to_owned();
         }
-        ("dequeue", Outcome::Info) => return "tried to dequeue, with an unknown outcome".to_owned(),
+        ("dequeue", Outcome::Info) => return "tried to dequeue, with an indeterminate outcome".to_owned(),
         ("index-read", Outcome::Ok) => return format!("read index {}", operation.via().unwrap_or_default()),
         ("drain", Outcome::Ok) => return format!("drained {}", shown(result)),
         _ => {}
@@ -200,7 +200,7 @@ fn predicate(operation: &Operation<'_>) -> String {
         }
         (Outcome::Ok, Some(old)) if !is_as_required => format!("{past} {object}, replacing {old}"),
         (Outcome::Ok, _) => format!("{past} {object}"),
-        (Outcome::Info, _) => format!("tried to {verb} {object}, with an unknown outcome"),
+        (Outcome::Info, _) => format!("tried to {verb} {object}, with an indeterminate outcome"),
         (Outcome::Fail, Some(found)) => format!("failed to {verb} {object}, finding {found}"),
         (Outcome::Fail, None) => format!("failed to {verb} {object}"),
     }
@@ -212,7 +212,7 @@ fn request_predicate(operation: &Operation<'_>) -> Option<String> {
     let response = operation.result().unwrap_or(&Value::Null);
     let item = response.get("Item").or(response.get("Attributes")).or(response["Items"].get(0));
     let outcome = match (operation.outcome(), response["Error"].as_str(), item) {
-        (Outcome::Info, ..) => ", with an unknown outcome".to_owned(),
+        (Outcome::Info, ..) => ", with an indeterminate outcome".to_owned(),
         (Outcome::Fail, ..) => ", which failed".to_owned(),
         (_, Some(error), _) => format!(" and got {}", clipped(error)),
         (_, None, None) if operation.f() != "GetItem" => String::new(),
@@ -228,7 +228,7 @@ fn custom_predicate(operation: &Operation<'_>, call: CustomCall<'_>) -> String {
     let outcome = match (operation.outcome(), call.result) {
         (Outcome::Ok, None | Some(Value::Null)) => " and got nothing".to_owned(),
         (Outcome::Ok, result) => format!(" and got {}", shown(result)),
-        (Outcome::Info, _) => ", with an unknown outcome".to_owned(),
+        (Outcome::Info, _) => ", with an indeterminate outcome".to_owned(),
         (Outcome::Fail, _) => ", which failed".to_owned(),
     };
     format!("called `{}`{with}{outcome}", operation.f())
@@ -268,7 +268,7 @@ mod tests {
             "process 0 wrote 6 (",
             "process 1 changed 6 to 7 (",
             "process 2 read 7 (",
-            "process 3 tried to delete the item, with an unknown outcome (",
+            "process 3 tried to delete the item, with an indeterminate outcome (",
         ];
         for (operation, expected) in history.operations().iter().zip(expected) {
             let clause = text.clause(operation.into());

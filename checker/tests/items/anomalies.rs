@@ -187,8 +187,8 @@ fn stale_image_two_writes_replaced_one_absence() {
         found.explanation,
         "Process 2 deleted the item, replacing 1 (0.002 s to 0.005 s). Only one write can have created the item \
          again, but two did: process 3 wrote 3, replacing nothing (0.003 s to 0.006 s), and process 1 wrote 4, \
-         replacing nothing (0.004 s to 0.007 s). Either an old image is stale, or a write was lost. The proof also \
-         relies on this: process 0 wrote 1, replacing nothing (0.000 s to 0.001 s)."
+         replacing nothing (0.004 s to 0.007 s). Either an old image is stale, or a write was lost. The counterexample \
+         also relies on this: process 0 wrote 1, replacing nothing (0.000 s to 0.001 s)."
     );
     let beginning = new().invoke(0, "write", 1).ok_observed(0, ()).invoke(1, "write", 2).ok_observed(1, ());
     let found = anomaly(beginning);

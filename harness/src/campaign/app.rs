@@ -167,7 +167,7 @@ impl AppTest {
         let is_exhausted = search.experiment.roster.is_exhausted();
         let exhaustion = is_exhausted.then(|| "every test was set aside".to_owned());
         let omission = search.lacks_tests.then(|| {
-            "the test ended before all failing tests of the findings were known; it needs more --time"
+            "the search ended before all failing tests of the findings were known; it needs more --time"
                 .to_owned()
         });
         let not_run = baseline::newly_not_run(&search);

@@ -63,7 +63,7 @@ pub(crate) struct AuditCommand {
     #[arg(long, default_value_t = 1, value_name = "N")]
     seed: u64,
 
-    /// Print the plan and its estimated cost, and run nothing
+    /// Print what would run and its estimated cost, without running it
     #[arg(long)]
     dry_run: bool,
 

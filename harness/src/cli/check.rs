@@ -45,7 +45,7 @@ use crate::memory::{MemoryLimit, suit_pages_to};
 use crate::spec::{Bounds, What, check_anomalies};
 use crate::terminal::say;
 
-const LATE: &str = "the check ran out of time; raise --time-limit";
+const LATE: &str = "the check ran out of time; raise --check-time";
 
 /// Options of `growler check`.
 #[derive(Debug, Args)]
@@ -100,16 +100,16 @@ pub(crate) struct CheckCommand {
     all_reads: bool,
 
     /// Report a check as unknown (2) after this time [default: only a step budget, at most minutes]
-    #[arg(long, value_parser = crate::spec::duration, value_name = "TIME")]
-    time_limit: Option<Duration>,
+    #[arg(long, alias = "time-limit", value_parser = crate::spec::duration, value_name = "TIME")]
+    check_time: Option<Duration>,
 
     /// End as unknown (2) rather than use more memory, e.g. `4GB` [default: 90 % of what is available]
     #[arg(long, value_parser = crate::memory::size, value_name = "SIZE")]
     memory_limit: Option<u64>,
 
     /// Also write an HTML report to this file (for a run, use `growler report RUN`)
-    #[arg(long, value_name = "FILE")]
-    page: Option<PathBuf>,
+    #[arg(long, alias = "page", value_name = "FILE")]
+    html: Option<PathBuf>,
 
     #[command(flatten)]
     bounds: Bounds,
@@ -170,15 +170,15 @@ impl CheckCommand {
             "{path} is the test of an application, which has no history"
         );
 
-        let Some(page) = &self.page else { return Ok(()) };
+        let Some(page) = &self.html else { return Ok(()) };
         ensure!(
             ResultDirectory::suite(&self.history).is_none(),
-            "{path} is a suite or an audit: omit --page, or pass one of its runs"
+            "{path} is a suite or an audit: omit --html, or pass one of its runs"
         );
         super::inspect::destination::check_page_of(&self.history, page)
     }
 
-    /// Reads and checks the history, decides the verdict, and writes the HTML report of `--page`. Also returns the history, if it
+    /// Reads and checks the history, decides the verdict, and writes the HTML report of `--html`. Also returns the history, if it
     /// could be read. Fails if the program of `--model-command` misbehaved.
     fn results(
         &'static self,
@@ -437,7 +437,7 @@ impl CheckCommand {
 
     /// Runs the checks, and reports each that takes long. Those that do not finish within the shared limits are unknown.
     fn run_checks(&self, checks: Checks, memory: &'static MemoryLimit) -> Result<Evaluation, CommandError> {
-        let time = self.time_limit;
+        let time = self.check_time;
         let over = async {
             tokio::select! {
                 () = tokio::time::sleep(time.unwrap_or_default()), if time.is_some() => LATE.to_owned(),
@@ -449,14 +449,14 @@ impl CheckCommand {
         Ok(runtime.block_on(Checks { memory: Some(memory), ..checks }.run(over, say)))
     }
 
-    /// Writes the HTML report of `--page`. If memory is too short, it has no operations, and the verdict says so.
+    /// Writes the HTML report of `--html`. If memory is too short, it has no operations, and the verdict says so.
     fn write_page(
         &'static self,
         history: Option<Loaded>,
         results: &mut Results,
         memory: &MemoryLimit,
     ) -> Result<(), CommandError> {
-        let Some(page) = &self.page else { return Ok(()) };
+        let Some(page) = &self.html else { return Ok(()) };
         let written = history.ok_or_else(|| "the history was not read".to_owned()).and_then(|history| {
             let results = results.clone();
             memory.run(move || history.recording.write_page(&self.history, &results, page))

@@ -169,11 +169,11 @@ impl CleanCommand {
                 Ok(format!("kept: it is {} old, and its run may still be active", words(*age)))
             }
             Status::Alive(since) => {
-                Ok(format!("kept: its run is alive, last heartbeat {} ago", words(*since)))
+                Ok(format!("kept: its run is active, last heartbeat {} ago", words(*since)))
             }
-            Status::Beating => Ok("kept: its run is alive, last heartbeat just now".to_owned()),
+            Status::Beating => Ok("kept: its run is active, last heartbeat just now".to_owned()),
             Status::Foreign => Ok("kept: not a name that growler generates".to_owned()),
-            Status::Unsure(why) => Ok(format!("kept: cannot determine whether its run is alive: {why}")),
+            Status::Unsure(why) => Ok(format!("kept: cannot determine whether its run is active: {why}")),
         }
     }
 

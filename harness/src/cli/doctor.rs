@@ -229,7 +229,7 @@ impl DoctorCommand {
         if !untried.is_empty() && !interrupt.requested() {
             let untried = untried.join(", ");
             return Err(anyhow::anyhow!(
-                "the deadline passed without an answer for {untried}; --deadline waits longer"
+                "the deadline passed without a result for {untried}; --deadline waits longer"
             ))
             .environment();
         }

@@ -15,7 +15,7 @@ use crate::run::{Mark, Part, tell};
 /// deployment or another tool's fault. `--begin` and `--end` with the same text mark an interval.
 #[derive(Debug, Args)]
 pub(crate) struct MarkCommand {
-    /// The text of the note
+    /// The text of the mark
     #[arg(value_name = "TEXT")]
     text: String,
 

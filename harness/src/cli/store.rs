@@ -40,7 +40,7 @@ pub(crate) struct StoreCommand {
     action: Option<Action>,
 
     /// Replication mode: `leader` or `quorum`
-    #[arg(long = "store", default_value_t, value_name = "STYLE")]
+    #[arg(long = "store", default_value_t, value_name = "MODE")]
     style: Style,
 
     /// Number of founding nodes, in each cell or region. [default: as the data directory records, else 3, or 5 in quorum mode]

@@ -22,7 +22,7 @@ pub(crate) struct TestCommand {
     #[command(flatten)]
     options: TestOptions,
 
-    /// Print the plan and estimated cost without running
+    /// Print what would run and its estimated cost, without running it
     #[arg(long, help_heading = "Output")]
     dry_run: bool,
 }

@@ -275,7 +275,7 @@ fn faults(spec: &TestSpec) -> Result<Vec<String>, CommandError> {
         lines.push("faults, from the start of the load:".to_owned());
         lines.extend(schedule);
     } else {
-        lines.push(format!("faults: {} (-v prints the schedule)", schedule.len()));
+        lines.push(format!("faults: {} (-v prints the plan)", schedule.len()));
         lines.extend(
             kinds
                 .iter()

@@ -14,7 +14,7 @@ pub(crate) const PROPOSE: &str = "propose";
 /// The workload's description. `needs` is empty here, since its functions are known only once the client has started.
 pub(crate) static CUSTOM: Description = Description {
     name: "custom",
-    about: "Your own objects: an external client names the functions, and --model-command judges them.",
+    about: "Your own objects: an external client names the functions, and --model-command checks them.",
     stores: &[],
     model: "custom",
     promises: &["linearizable"],

@@ -20,7 +20,7 @@ pub(crate) enum What {
     Workloads,
     /// Fault kinds, for --faults
     Faults,
-    /// Named fault schedules, for --plan
+    /// Built-in fault plans, for --plan
     Recipes,
     /// Data models, for --model
     Models,
@@ -41,11 +41,21 @@ pub(crate) enum What {
 }
 
 impl What {
+    /// The glossary's term for one entry.
     fn singular(self) -> String {
-        if self == Self::Anomalies {
-            "anomaly".to_owned()
-        } else {
-            self.plural().trim_end_matches('s').to_owned()
+        match self {
+            Self::Anomalies => "anomaly".to_owned(),
+            _ => self.term().trim_end_matches('s').to_owned(),
+        }
+    }
+
+    /// The glossary's term for the entries. Three catalogues were released under other names.
+    fn term(self) -> String {
+        match self {
+            Self::Recipes => "plans".to_owned(),
+            Self::Models => "data models".to_owned(),
+            Self::Promises => "consistency models".to_owned(),
+            _ => self.plural(),
         }
     }
 
@@ -136,7 +146,7 @@ impl What {
         let other = Self::containing(name).next()?;
         Some(format!(
             "it is one of the {}, for `growler {} --{}`",
-            other.plural(),
+            other.term(),
             other.command(),
             other.option()
         ))

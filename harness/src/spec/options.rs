@@ -235,12 +235,12 @@ pub(crate) struct TestOptions {
     #[arg(help_heading = LOAD, hide_short_help = true)]
     pub(crate) max_requests: Option<u64>,
 
-    /// Spend at most this many write request units, then end the load
+    /// Spend at most this many write units, then end the load
     #[arg(long, value_name = "N")]
     #[arg(help_heading = LOAD, hide_short_help = true)]
     pub(crate) max_write_units: Option<u64>,
 
-    /// Spend at most this many read request units, then end the load
+    /// Spend at most this many read units, then end the load
     #[arg(long, value_name = "N")]
     #[arg(help_heading = LOAD, hide_short_help = true)]
     pub(crate) max_read_units: Option<u64>,
@@ -253,7 +253,7 @@ pub(crate) struct TestOptions {
     #[arg(help_heading = FAULTS)]
     pub(crate) faults: Vec<String>,
 
-    /// Fault schedule: `scenarios`, `random`, a file, or one of `growler list recipes`
+    /// Fault plan: `scenarios`, `random`, a file, or one of `growler list recipes`
     ///
     /// `scenarios` follow what the cluster does, and are the default for the bundled store and cluster files. `random` injects
     /// faults by the clock. Only these two take --faults. A file is the `plan.json` of an earlier run, or one you wrote.

@@ -205,7 +205,7 @@ fn a_check_that_runs_out_of_time_is_unknown_and_no_pass() {
     let file = path.to_str().unwrap();
     let output = run(&["check", file, "--model", "cas-register", "--time-limit", "0s"]);
     assert_eq!(code(output.status), 2, "{}", stderr(&output));
-    assert!(stdout(&output).contains("raise --time-limit"), "{}", stdout(&output));
+    assert!(stdout(&output).contains("raise --check-time"), "{}", stdout(&output));
     let output = run(&["check", file, "--model", "cas-register", "--time-limit", "10m"]);
     assert_eq!(code(output.status), 1, "{}", stderr(&output));
 }

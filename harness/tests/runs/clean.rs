@@ -96,7 +96,7 @@ fn only_what_runs_left_that_are_over_is_deleted_and_only_when_that_is_wanted() {
     let said = stdout(&listed);
     assert_eq!(code(listed.status), 0, "{said}{}", stderr(&listed));
     assert!(said.contains("3 tables to delete, 3 kept; nothing was deleted: add --yes"), "{said}");
-    assert!(said.contains("its run is alive") && !said.contains("users-"), "{said}");
+    assert!(said.contains("its run is active") && !said.contains("users-"), "{said}");
     assert_eq!(store.tables(), all, "a look changes nothing");
 
     let said = cleaned(&url, "10ms");
@@ -173,7 +173,7 @@ fn a_mark_that_is_no_number_tells_nothing_so_the_tables_are_kept() {
     make(&store, canary);
     mark(&store, canary, r#"{"S":"yes"}"#);
     let said = cleaned_with_code(4, store.url(), "1h");
-    assert!(said.contains("whether its run is alive: its heartbeat is not a timestamp: \"yes\""), "{said}");
+    assert!(said.contains("whether its run is active: its heartbeat is not a timestamp: \"yes\""), "{said}");
     assert_eq!(store.tables(), [canary]);
 }
 

@@ -151,7 +151,7 @@ fn doctor_gives_up_on_a_silent_endpoint_at_its_deadline() {
     let (home, silent) = (tempfile::tempdir().unwrap(), TcpListener::bind("127.0.0.1:0").unwrap());
     let doctor =
         format!("doctor --endpoint http://{} --timeout 10m --deadline 1s", silent.local_addr().unwrap());
-    expect(home.path(), &doctor, 4, &["the deadline passed without an answer for", "cas-register"]);
+    expect(home.path(), &doctor, 4, &["the deadline passed without a result for", "cas-register"]);
 }
 
 #[test]
@@ -179,5 +179,5 @@ fn clean_fails_if_it_cannot_tell_whether_the_named_run_has_ended() {
     });
     store.ask(0, "CreateTable", &table.to_string(), &[]);
     let clean = format!("clean --endpoint {} --run {prefix} --yes --watch 1s", store.url());
-    expect(home.path(), &clean, 4, &["cannot determine whether its run is alive"]);
+    expect(home.path(), &clean, 4, &["cannot determine whether its run is active"]);
 }

@@ -161,7 +161,7 @@ impl Fault for Clock {
             shows: self.readings.values().any(ClockReading::shows_the_fault)
                 || self.phases.values().any(Phases::is_complete),
             value,
-            missing: "no target reported the expected clock offset",
+            missing: "no targeted node reported the expected clock offset",
         }
     }
 

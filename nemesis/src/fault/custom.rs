@@ -69,7 +69,7 @@ impl Custom {
         found.targets.sort();
         found.targets.dedup();
         match found.targets.is_empty() {
-            true => Err(ClusterError::new("begin", &self.name, "none of its targets is a member")),
+            true => Err(ClusterError::new("begin", &self.name, "none of its targeted nodes is a member")),
             false => Ok(found),
         }
     }
@@ -111,7 +111,7 @@ impl Fault for Custom {
             }
         }
         let missing = match self.begun.iter().any(|(_, shows)| *shows) {
-            true => "its `proof` probe succeeded on only some of its targets",
+            true => "its `proof` probe succeeded on only some of its targeted nodes",
             false => "its `proof` probe never succeeded while the fault was active",
         };
         Evidence { shows, value, missing }

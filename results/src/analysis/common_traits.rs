@@ -63,7 +63,7 @@ pub(crate) fn sentence(contents: &Contents<'_>) -> Option<String> {
     let is_partial =
         contents.results.iter().flat_map(|results| results.totals()).any(|(_, total)| total > FINDINGS_KEPT);
     let caveat = if is_partial {
-        format!(" (only the first {} findings of a name count)", count(FINDINGS_KEPT))
+        format!(" (only the first {} findings of a kind count)", count(FINDINGS_KEPT))
     } else {
         String::new()
     };

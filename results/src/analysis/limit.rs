@@ -13,7 +13,7 @@ pub(super) fn limit(text: &str, unit: Unit) -> Result<f64, String> {
             (number(text.strip_suffix("/s").unwrap_or(text)), f64::MAX, "requests per second, such as 500")
         }
         Unit::Factor => (number(text.strip_suffix('x').unwrap_or(text)), f64::MAX, "a multiple such as 2x"),
-        Unit::Share => (share(text), 1.0, "a share such as 99.9% or 0.999"),
+        Unit::Share => (share(text), 1.0, "a fraction such as 99.9% or 0.999"),
     };
     value
         .filter(|value| (0.0..=most).contains(value))

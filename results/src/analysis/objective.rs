@@ -472,7 +472,7 @@ fn absence(figure: &Figure, performance: &Performance) -> String {
         _ if figure.operation.as_deref() == Some(SURVIVOR) => {
             "only survivor.availability is measured, and it needs the fault `cell` and a table in another cell".to_owned()
         }
-        _ if figure.metric.is_relative() => "the quiet table has no baseline, or no time with noise, outside faults".to_owned(),
+        _ if figure.metric.is_relative() => "the quiet table was not measured both with and without noise, outside faults".to_owned(),
         Scope::Faults if performance.faults_ns == 0 => "no fault took effect".to_owned(),
         Scope::Faults => format!("no {kind}request was sent during a fault"),
         Scope::Healthy => format!("no {kind}request was sent outside faults"),

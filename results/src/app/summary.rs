@@ -55,7 +55,7 @@ fn lead(file: &AppFile) -> &'static str {
         Some(Verdict::Unknown) => "The search could not decide.",
         Some(Verdict::Vacuous) => "Too little was tested for a pass.",
         Some(Verdict::Interrupted) => "The search was interrupted.",
-        Some(_) => "The test could not run.",
+        Some(_) => "The search could not run.",
         None => "It is still running, or was killed.",
     }
 }

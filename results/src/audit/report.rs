@@ -43,7 +43,7 @@ impl CauseGroup {
             ("anomalies", anomalies(false)),
             ("possible side effects", anomalies(true)),
             ("breaks", self.broken()),
-            ("leaves undecided", self.undecided.join(", ")),
+            ("not shown because of it", self.undecided.join(", ")),
         ];
         facts.into_iter().filter(|(_, text)| !text.is_empty()).collect()
     }

@@ -1,7 +1,7 @@
 //! Recognizes result directories: which command wrote one, and which files belong to it. All commands use this module.
 //!
 //! `export --out` refuses to overwrite a baseline, or the files of a run, a suite, an audit or an application's test, and exits
-//! with 254. So do `compare --html` and `check --page`, except for `index.html`.
+//! with 254. So do `compare --html` and `check --html`, except for `index.html`.
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};

@@ -163,7 +163,7 @@ pub(crate) fn of_finding<'f>(
     match file.findings.iter().find(|finding| finding.number == number) {
         Some(_) => Err("exchanges.json does not match results.json"),
         None => Err(
-            "exchanges.json reached its size limit before this finding; choose an earlier one of this type",
+            "exchanges.json reached its size limit before this finding; choose an earlier one of this kind",
         ),
     }
 }

@@ -44,7 +44,7 @@ fn figures(contents: &Contents<'_>, performance: Option<&Performance>) -> Vec<Fi
         let held = results.checks.values().filter(|check| check.valid == Validity::Valid).count();
         let broken = results.checks.values().filter(|check| check.valid == Validity::Invalid).count();
         let unknown = results.checks.len() - held - broken;
-        let unknown = if unknown > 0 { format!(", {unknown} undecided") } else { String::new() };
+        let unknown = if unknown > 0 { format!(", {unknown} unknown") } else { String::new() };
         let unchecked = results.checks.values().filter(|check| check.unchecked().is_some()).count();
         let rest = if unchecked > 0 { format!(", {unchecked} not checked") } else { String::new() };
         let note = format!("{} valid, {broken} invalid{unknown}{rest}", held.saturating_sub(unchecked));

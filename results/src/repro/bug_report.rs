@@ -97,7 +97,7 @@ impl BugReport<'_> {
         let definitions: Vec<_> = story.tables.iter().map(|table| table.join("\n  ")).collect();
         let mut text = String::from("## Requests\n\n");
         if !story.reproduced {
-            text += "The model derived these requests from the history. One client did not reproduce the difference, so it \
+            text += "The reference model derived these requests from the history. One client did not reproduce the difference, so it \
                      may depend on a fault, on timing or on other requests.\n\n";
         }
         text += &format!("The tables start empty.\n\n{}\n", code_block("text", &definitions.join("\n")));

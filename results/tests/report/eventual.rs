@@ -167,7 +167,7 @@ fn a_diverged_key_is_shown_replica_by_replica() {
     let told = finding(&page, "<b>diverged</b> on k1");
     for words in [
         // The replicas, and how they differ.
-        "<th scope=\"row\">n3 <b class=\"replica-wrong-label\">✗</b> <small>proof</small></th><td data-name=\"value\" class=\" differs\"><span class=\"line\">≠ &quot;v1&quot;",
+        "<th scope=\"row\">n3 <b class=\"replica-wrong-label\">✗</b> <small>counterexample</small></th><td data-name=\"value\" class=\" differs\"><span class=\"line\">≠ &quot;v1&quot;",
         "<span class=\"line behind\">n1/1: 1 of 2</span>",
         "<td data-name=\"version\" class=\"code differs\"><span class=\"line\">≠ n1/1:1</span>",
         "n4 reported holding no replica of this key.",
@@ -197,7 +197,10 @@ fn lists_show_what_each_lacks_and_what_came_back_keeps_its_story() {
         set.contains("client 0 added &quot;2&quot; to s") && set.contains(" class=\"lacks\">n2</td>"),
         "{set}"
     );
-    assert!(!set.contains(">version</th>") && !set.contains(">clock</th>"), "no column that nobody fills");
+    assert!(
+        !set.contains(">version</th>") && !set.contains(">version vector</th>"),
+        "no column that nobody fills"
+    );
     let back = finding(&page, "<b>resurrected</b> on k2");
     assert!(back.contains("class=\"replicas stacked\"") && back.contains("class=\"steps\""), "{back}");
     assert!(back.contains("client 1 deleted k2 through n2"));

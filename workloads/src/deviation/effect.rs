@@ -138,7 +138,7 @@ impl Effect {
     #[must_use]
     pub fn sentence(self) -> &'static str {
         match self {
-            Self::ErrorAfterWrite => "The write was applied, and then answered with HTTP 500.",
+            Self::ErrorAfterWrite => "The write was applied, and then got HTTP 500.",
             Self::NoResponse => "The write was applied, and then the connection was closed.",
             Self::InternalError
             | Self::TableInternalError

@@ -64,7 +64,7 @@ impl Written {
         };
         let predicate = match text.outcome(self.op) {
             Some(Outcome::Fail) => format!("failed to {verb} {object}"),
-            Some(Outcome::Info) => format!("tried to {verb} {object}, with an unknown outcome"),
+            Some(Outcome::Info) => format!("tried to {verb} {object}, with an indeterminate outcome"),
             _ => format!("{past} {object}"),
         };
         text.did(self.op, &predicate)

@@ -217,7 +217,7 @@ impl ObjectFacts {
         if rest.is_empty() {
             return String::new();
         }
-        format!(" Also in the proof: {}.", Proof::new(&rest, Vec::new()).clauses(text))
+        format!(" Also in the counterexample: {}.", Proof::new(&rest, Vec::new()).clauses(text))
     }
 
     fn about_write(&self, text: &Narrator<'_, '_>) -> Option<String> {

@@ -115,7 +115,7 @@ impl RegisterFacts {
         let sentence = capitalised(&account.sentence(self));
         match account.rest().as_slice() {
             [] => sentence,
-            rest => format!("{sentence} The proof also relies on this: {}.", listed(rest)),
+            rest => format!("{sentence} The counterexample also relies on this: {}.", listed(rest)),
         }
     }
 }
@@ -211,7 +211,7 @@ impl Account<'_, '_, '_> {
                     Response::Read => "had returned another value",
                     Response::Condition => "had evaluated its condition differently",
                     Response::OldImage => "had returned another old image",
-                    Response::Acknowledgement => "had an unknown outcome",
+                    Response::Acknowledgement => "had an indeterminate outcome",
                 };
                 let (all, culprit) = (listed(&self.rest()), self.text.noun(*op));
                 format!("No order of the operations explains this: {all}. One would if {culprit} {change}.")

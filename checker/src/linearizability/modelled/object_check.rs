@@ -271,7 +271,7 @@ impl<V: Vocabulary> ObjectCheck<'_, V> {
         }
         if let Some(cause) = unproved.iter().find(|cause| !self.listing.tally.has(cause.name)) {
             self.listing.tally.unchecked.push(format!(
-                "{}: the response to event {} looks like a {}, but has no proof apart from the other findings",
+                "{}: the response to event {} looks like a {}, but has no counterexample apart from the other findings",
                 named(object.key),
                 object.ops[cause.responses[0]].index,
                 cause.name

@@ -34,7 +34,7 @@ pub(super) fn conclude(file: &mut AppFile, stop: Option<Stop>, gaps: &Gaps, elap
             ));
         }
         Some(Stop::Interrupted) => {
-            reasons.push((Verdict::Interrupted, "the test was interrupted".to_owned()));
+            reasons.push((Verdict::Interrupted, "the search was interrupted".to_owned()));
         }
         Some(Stop::Failed(why, _)) => reasons.push((Verdict::Environment, why)),
         None if gaps.untried.is_empty() => {}
@@ -63,7 +63,7 @@ pub(super) fn conclude(file: &mut AppFile, stop: Option<Stop>, gaps: &Gaps, elap
     if has(file, FindingStatus::Unfinished) {
         reasons.push((
             Verdict::Unknown,
-            "the test ended before a failure was confirmed; it needs more --time".to_owned(),
+            "the search ended before a failure was confirmed; it needs more --time".to_owned(),
         ));
     }
     if has(file, FindingStatus::Rare) {

@@ -235,7 +235,7 @@ impl Plan {
         let least_load = |rate| if is_divided { budget.least_load(rate) } else { budget.longest_load(rate) };
         let mut lines = allowance.advice(&budget.needs, least_load, time_for);
         if !lines.is_empty() {
-            lines.insert(0, "warning: this audit may leave guarantees undecided".to_owned());
+            lines.insert(0, "warning: this audit may report guarantees as not shown".to_owned());
         }
         lines
     }

@@ -124,7 +124,7 @@ impl Args for RunOptions {
                 Sharing::Same if name == "plan" => argument
                     .value_name("NAME")
                     .value_parser([PLAN_RANDOM, PLAN_SCENARIOS])
-                    .help("Fault planner of every run, which is then a short one [default: scenarios for five workloads on nodes that growler runs, else random]")
+                    .help("Fault plan of every run, which is then a short one [default: scenarios for five workloads on nodes that growler runs, else random]")
                     .long_help(None),
                 Sharing::Same | Sharing::Deadline(..) | Sharing::First => argument,
             }

@@ -181,7 +181,7 @@ fn a_mistake_is_rejected_with_its_line() {
         ("options.out = \"elsewhere\"", &["out is not allowed in a row"]),
         ("options.json = true", &["json is not allowed in a row"]),
         ("options.time = \"3s\"", &["row `a`", "--time"]),
-        ("measure = [\"nonsense\"]", &["row `a`", "measure = [\"nonsense\"]", "unknown promise"]),
+        ("measure = [\"nonsense\"]", &["row `a`", "measure = [\"nonsense\"]", "unknown consistency model"]),
         ("measure = [\"conservation\"]", &["row `a`", "register", "conservation"]),
         ("options = { set.reads = \"index\", \"set.reads\" = \"lease\" }", &["set.reads appears twice"]),
         ("[test.matrix]\ntime = \"5s\"", &["s.toml:5:", "time needs a list of values"]),

@@ -35,12 +35,12 @@ pub(crate) struct BudgetOptions {
     #[arg(value_parser = clap::value_parser!(u64).range(HELD_BACK[0] + WINDOW_MIN..))]
     max_requests_per_hour: Option<u64>,
 
-    /// Spend at most this many write request units in any hour
+    /// Spend at most this many write units in any hour
     #[arg(long, value_name = "N", help_heading = "Cost")]
     #[arg(value_parser = clap::value_parser!(u64).range(HELD_BACK[1] + WINDOW_MIN..))]
     max_write_units_per_hour: Option<u64>,
 
-    /// Spend at most this many read request units in any hour
+    /// Spend at most this many read units in any hour
     #[arg(long, value_name = "N", help_heading = "Cost")]
     #[arg(value_parser = clap::value_parser!(u64).range(HELD_BACK[2] + WINDOW_MIN..))]
     max_read_units_per_hour: Option<u64>,

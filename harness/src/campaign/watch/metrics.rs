@@ -130,7 +130,7 @@ impl Metrics {
             paused: register(r, "paused", "Whether an hourly cap has paused the load"),
             last_window: register(r, "last_window_timestamp_seconds", "When the last window was checked"),
             requests: register(r, "requests", "Requests of finished windows"),
-            units: register(r, "capacity_units", "Request units spent, counted only under an hourly cap"),
+            units: register(r, "capacity_units", "Capacity units spent, counted only under an hourly cap"),
             objectives: register(r, "objective_status", "Whether an objective has this status"),
             registry,
         };

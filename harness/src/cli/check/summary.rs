@@ -29,8 +29,8 @@ impl CheckCommand {
         if !results.model.is_empty() {
             summary.add_scope("model", self.models(results, run.is_some()));
         }
-        if self.page.is_none() && results.verdict == Verdict::Violation {
-            summary.suggest("draw the findings", with_page());
+        if self.html.is_none() && results.verdict == Verdict::Violation {
+            summary.suggest("draw the findings", with_html());
         }
         summary
     }
@@ -44,10 +44,10 @@ impl CheckCommand {
     }
 }
 
-/// This command line with `--page` added, as a suggestion for getting an HTML report.
-fn with_page() -> String {
+/// This command line with `--html` added, as a suggestion for getting an HTML report.
+fn with_html() -> String {
     let mut arguments = crate::run::arguments();
     let end_of_options = arguments.iter().position(|word| word == "--").unwrap_or(arguments.len());
-    arguments.splice(end_of_options..end_of_options, ["--page".to_owned(), "report.html".to_owned()]);
+    arguments.splice(end_of_options..end_of_options, ["--html".to_owned(), "report.html".to_owned()]);
     command_line(&arguments)
 }

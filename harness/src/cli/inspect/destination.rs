@@ -26,10 +26,10 @@ pub(super) fn check_page(option: &str, path: &Path) -> anyhow::Result<()> {
     if path.ends_with("index.html") { Ok(()) } else { check(option, path) }
 }
 
-/// Like `check_page`, for `check --page`, which must not replace its input history either.
+/// Like `check_page`, for `check --html`, which must not replace its input history either.
 pub(crate) fn check_page_of(history: &Path, page: &Path) -> anyhow::Result<()> {
     if page.is_file() && page.canonicalize().ok() == history.canonicalize().ok() {
-        bail!("--page {}: that is the history to check; choose another name", page.display());
+        bail!("--html {}: that is the history to check; choose another name", page.display());
     }
-    check_page("--page", page)
+    check_page("--html", page)
 }

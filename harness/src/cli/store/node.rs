@@ -29,7 +29,7 @@ pub(super) struct NodeCommand {
     name: String,
 
     /// Replication mode; must be the same on all nodes
-    #[arg(long = "store", default_value_t, value_name = "STYLE")]
+    #[arg(long = "store", default_value_t, value_name = "MODE")]
     style: Style,
 
     /// Data directory

@@ -33,7 +33,7 @@ impl Run {
                 self.notes.plan = Some(plan);
                 errors = heal_errors;
             }
-            Err(e) => self.notes.internal.push(format!("the nemesis failed: {e}")),
+            Err(e) => self.notes.internal.push(format!("fault injection failed: {e}")),
         }
         self.node_log.extend(
             errors.iter().map(|error| NodeEvent::HealError { reason: without_secrets(&error.to_string()) }),

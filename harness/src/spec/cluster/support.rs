@@ -66,7 +66,7 @@ impl ClusterFile {
 
         Some(match self.is_ours() {
             true => "links between nodes need a second port in `ports`",
-            false => "links between external nodes need `agent`",
+            false => "links between externally managed nodes need `agent`",
         })
     }
 

@@ -34,7 +34,7 @@ const COMMANDS: &[Entry] = &[
 const OPTIONS: &[Entry] = &[
     (
         &["duration", "time-limit", "runtime", "run-time", "seconds", "time"],
-        &["time", "time-limit", "budget"],
+        &["time", "check-time", "budget"],
     ),
     (&["nemesis", "nemeses", "chaos", "failures"], &["faults", "deviations"]),
     (&["nemesis-interval", "fault-interval", "fault-duration"], &["fault-window"]),
@@ -54,7 +54,7 @@ const OPTIONS: &[Entry] = &[
     (&["workload", "workloads"], &["workload", "only", "model"]),
     (&["exclude"], &["skip"]),
     (&["output", "output-dir", "out-dir", "dir", "directory"], &["out", "data"]),
-    (&["html", "report"], &["page", "html"]),
+    (&["report", "page"], &["html"]),
     (&["table-name"], &["table"]),
     (&["ca-bundle", "ca-cert", "ca-file"], &["cacert"]),
     (&["ignore", "known"], &["allow"]),

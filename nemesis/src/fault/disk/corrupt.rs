@@ -99,7 +99,7 @@ impl Fault for Corrupt {
         Evidence {
             shows: self.changes.values().any(|changes| !changes.is_empty()),
             value: with(&with(&processes.value, "files", &self.changes), "lost", &lost),
-            missing: "no file was changed: the targets had no data in the files that may be corrupted, or had already failed for good",
+            missing: "no file was changed: the targeted nodes had no data in the files that may be corrupted, or had already failed for good",
         }
     }
 

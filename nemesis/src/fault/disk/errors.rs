@@ -155,7 +155,7 @@ impl Fault for FailingDisk {
         Evidence {
             shows: self.seen.values().flat_map(|seen| seen.counts.values()).any(|count| *count > 0),
             value: counters::with_undone(json!({ "disks": self.seen }), &self.undone),
-            missing: "no disk call of a target failed or was delayed; a program that preallocates its files \
+            missing: "no disk call of a targeted node failed or was delayed; a program that preallocates its files \
                       meets a full disk only under more load or a longer --fault-window",
         }
     }

@@ -154,7 +154,7 @@ impl Fault for PowerLoss {
         Evidence {
             shows: self.disks.iter().any(affected),
             value: counters::with_undone(with(&processes.value, "disks", &self.disks), &self.undone),
-            missing: "no target lost a write, or died after writing to its data directory",
+            missing: "no targeted node lost a write, or died after writing to its data directory",
         }
     }
 

@@ -136,7 +136,7 @@ impl Fault for Kill {
         Evidence {
             shows: self.seen.keys().any(|node| self.killed(node)),
             value: json!({ "processes": self.seen }),
-            missing: "no target was seen alive before and dead after",
+            missing: "no targeted node was seen alive before and dead after",
         }
     }
 

@@ -57,7 +57,7 @@ impl Fault for Pause {
         Evidence {
             shows: self.seen.values().any(|state| *state == ProcessState::Stopped),
             value: json!({ "processes": self.seen }),
-            missing: "the operating system never reported a target as stopped",
+            missing: "the operating system never reported a targeted node as stopped",
         }
     }
 

@@ -63,7 +63,7 @@ impl Fault for Restart {
         Evidence {
             shows: self.restarts > 0,
             value: json!({ "restarts": self.restarts }),
-            missing: "no target was seen dead and then started again",
+            missing: "no targeted node was seen dead and then started again",
         }
     }
 

@@ -75,8 +75,8 @@ impl Fault for GracefulStop {
             shows: stopped().any(|seen| seen.shutdown.killed != Some(true)),
             value: json!({ "processes": self.seen }),
             missing: match stopped().next() {
-                Some(_) => "no target shut down in time, so SIGKILL was needed",
-                None => "no target was seen alive before and dead after",
+                Some(_) => "no targeted node shut down in time, so SIGKILL was needed",
+                None => "no targeted node was seen alive before and dead after",
             },
         }
     }

@@ -65,7 +65,7 @@ impl Fault for Stutter {
         Evidence {
             shows: self.stops > 0,
             value: json!({ "stops": self.stops }),
-            missing: "no target was ever stopped",
+            missing: "no targeted node was ever stopped",
         }
     }
 

@@ -87,7 +87,7 @@ impl Fault for Upgrade {
         Evidence {
             shows: self.most > 0,
             value: json!({ "upgraded": self.most }),
-            missing: "no target was started with its upgrade command",
+            missing: "no targeted node was started with its upgrade command",
         }
     }
 

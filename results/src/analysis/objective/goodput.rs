@@ -35,7 +35,7 @@ pub(super) fn add_goodput(input: &mut VerdictInput, surge_outcomes: &[SurgeOutco
     if undecided.is_some() {
         check.unchecked = Some("it is undecided".to_owned());
     } else if let Some(why) = unobserved.first().filter(|_| check.findings.is_empty()) {
-        let note = format!("{} of {} surges were not judged: {why}", unobserved.len(), surge_outcomes.len());
+        let note = format!("{} of {} surges were not checked: {why}", unobserved.len(), surge_outcomes.len());
         input.evaluation.remarks.push(Note::remark(note));
     }
     input.add_check(GOODPUT, check);

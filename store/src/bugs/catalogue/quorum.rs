@@ -57,7 +57,7 @@ pub(super) const BUGS: &[Entry] = &[
     Entry {
         bug: Bug::VectorPrunedEarly,
         name: "vector-pruned-early",
-        about: "a write's vector clock is truncated to two entries; versions covered by the other entries \
+        about: "a write's version vector is truncated to two entries; versions covered by the other entries \
              count as unseen",
         stores: &["quorum"],
         expect: &["false-conflict", "resurrected", "unresolved-siblings", "lost-write", "sibling-lost"],

@@ -60,7 +60,7 @@ impl Write {
         match text.outcome(self.operation).unwrap_or(Outcome::Ok) {
             Outcome::Ok => format!("{call} {past} {object}"),
             Outcome::Fail => format!("{call} failed to {verb} {object}"),
-            Outcome::Info => format!("{call} tried to {verb} {object}, with an unknown outcome"),
+            Outcome::Info => format!("{call} tried to {verb} {object}, with an indeterminate outcome"),
         }
     }
 }

@@ -45,7 +45,7 @@ impl Write {
         let (verb, object) = (if self.is_append { "append" } else { "write" }, self.object());
         let predicate = match text.outcome(self.op) {
             Some(Outcome::Fail) => format!("tried to {verb} {object} in a transaction that failed"),
-            Some(Outcome::Info) => format!("tried to {verb} {object}, with an unknown outcome"),
+            Some(Outcome::Info) => format!("tried to {verb} {object}, with an indeterminate outcome"),
             Some(Outcome::Ok) | None => self.predicate(),
         };
         text.did(self.op, &predicate)

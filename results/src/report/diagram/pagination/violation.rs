@@ -183,7 +183,7 @@ impl PageFinding<'_> {
                 }
                 (_, Some(delay)) => format!("began {delay} after the {call} ended"),
                 _ if op.outcome() == Outcome::Ok => format!("overlapped the {call}"),
-                _ => "has an unknown outcome".to_owned(),
+                _ => "has an indeterminate outcome".to_owned(),
             };
             let predicate = format!("{verb} {name} = {}, and {when}.", json(value));
             evidence.push(Evidence { link: Link::to(op), predicate });
