@@ -127,7 +127,7 @@ impl<'r> Source<'r> {
         finding.map_or(&Facts::Unstated, |finding| &finding.facts)
     }
 
-    /// The script, or why there is none.
+    /// The Python script that reproduces `anomaly`, which is finding `number`, or the reason why none can be derived.
     fn script(&self, number: usize, anomaly: &Anomaly) -> Result<String, &'static str> {
         Ok(match counterexample(self.facts(anomaly)) {
             Some(counterexample) => {

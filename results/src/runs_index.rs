@@ -46,7 +46,7 @@ impl Listing {
         Ok(Self { index: None, runs, notes: found.notes, directory: directory.to_owned() })
     }
 
-    /// Three short lines for each entry, for a terminal.
+    /// The listing as lines for a terminal: three short ones for each run, suite or audit.
     #[must_use]
     pub fn summaries(&self) -> Vec<String> {
         self.runs.iter().flat_map(table::summary).collect()

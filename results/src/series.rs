@@ -53,13 +53,14 @@ impl Latency {
     }
 }
 
-/// The nearest-rank percentile, with the rank in thousandths.
+/// The nearest-rank percentile of `sorted`, with `permille` in thousandths: 990 gives p99. `None` if `sorted` is empty.
 pub(crate) fn percentile(sorted: &[u64], permille: u64) -> Option<u64> {
     let rank = (sorted.len() as u64 * permille).div_ceil(1000).max(1);
     sorted.get(rank as usize - 1).copied()
 }
 
-/// A round bucket length that gives a run at most 300 buckets.
+/// The shortest round bucket length, in nanoseconds and at least 100 ms, that gives a run of `run_ns` at most 300
+/// buckets. Beyond 10 minutes the length is not rounded.
 #[must_use]
 pub fn bucket_for(run_ns: u64) -> u64 {
     const MS: u64 = 1_000_000;
@@ -68,7 +69,8 @@ pub fn bucket_for(run_ns: u64) -> u64 {
     fits.map_or_else(|| run_ns.div_ceil(300), |ms| ms * MS)
 }
 
-/// Puts operations into buckets by their completion times. Those that never completed are left out.
+/// Counts outcomes and measures latency in buckets of `bucket_ns` over a run of `run_ns`, by completion time. Operations
+/// that never completed are left out, and those that completed after the run count in the last bucket.
 #[must_use]
 pub fn series(operations: &[Operation<'_>], bucket_ns: u64, run_ns: u64) -> Series {
     let mut sum = SeriesSum::new(bucket_ns, run_ns, Histogram::default());
@@ -121,7 +123,7 @@ impl SeriesSum {
     }
 }
 
-/// The outcomes of one function's operations.
+/// The outcome counts, errors and latency of the operations with one `f`, such as `read`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct FunctionCounts {
     /// Invocations.
@@ -156,7 +158,8 @@ pub fn by_function(operations: &[Operation<'_>]) -> BTreeMap<String, FunctionCou
     functions
 }
 
-/// Adds the operations to the counts of their functions. It leaves the latencies unchanged.
+/// Adds the operations' outcomes and errors to the counts in `functions`, which are keyed by `f`. It leaves the latencies
+/// unchanged.
 pub(crate) fn count_by_function(
     functions: &mut BTreeMap<String, FunctionCounts>,
     operations: &[Operation<'_>],

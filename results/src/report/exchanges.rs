@@ -1,4 +1,4 @@
-//! The requests and responses shown under a finding.
+//! The *exchanges* that the HTML report shows under a finding. An exchange is one recorded request with its response.
 
 use growler_checker::verdict::Anomaly;
 use serde::Serialize;
@@ -39,8 +39,9 @@ pub(super) fn command(contents: &Contents<'_>, folder: &str, number: usize) -> O
     has_exchanges(contents).then(|| format!("growler repro {} --finding {number}", shell_quoted(folder)))
 }
 
-/// The exchanges of finding `number`, or `None` if growler's own client did not send the requests. If `unfolds`, the
-/// first `OPEN_MAX` primary exchanges start unfolded.
+/// The exchanges of `anomaly`, which is finding `number` of the report, with a note on any that are missing. `None` if
+/// the run has no results, or growler's own client did not send its requests. If `unfolds`, the first `OPEN_MAX` of the
+/// exchanges that the finding is directly about start unfolded.
 pub(super) fn section(
     contents: &Contents<'_>,
     number: usize,

@@ -3,6 +3,8 @@
 //! Each finding has an anchor by its number (`#finding-3`), and each operation by its index (`#op-46397`). The sentences of
 //! a counterexample are not shortened. Allowed findings come last. The first findings are shown in full, and the others
 //! briefly, since a run can have thousands.
+//!
+//! A finding's *kind* is the name of its anomaly. An *incident* is a period of the run in which findings cluster.
 
 use std::collections::BTreeSet;
 
@@ -31,10 +33,10 @@ use crate::verdict::Results;
 /// How many findings are shown in full. The first of each kind comes before the second of any.
 const DETAILED_MAX: usize = 40;
 
-/// How many findings have at least a picture of their operations, which takes about 5 kB.
+/// The most findings that get a picture of their operations. Each picture takes about 5 kB.
 const PICTURED_MAX: usize = 300;
 
-/// How many findings are on the page at all. With more, it would take many seconds to open.
+/// The most findings that the report lists. With more, it would take many seconds to open.
 const LISTED_MAX: usize = 3_000;
 
 /// The most incidents by which findings are grouped. With more, a list by name is easier to read.
@@ -64,7 +66,7 @@ impl Findings {
         self.all().count()
     }
 
-    /// Whether any finding shows the replicas of its key.
+    /// Whether any finding has a diagram of what each replica held for its key.
     pub(super) fn show_replicas(&self) -> bool {
         self.all().any(|finding| finding.replicas.is_some())
     }
@@ -78,7 +80,7 @@ impl Findings {
     }
 }
 
-/// The time span of a finding, and its place on the time axis.
+/// The time span of a finding, and its position on the time axis.
 #[derive(Debug, Clone, Copy, Serialize)]
 pub(super) struct Period {
     pub(super) from_ns: u64,
@@ -183,7 +185,7 @@ pub(super) fn numbered<'c>(contents: &'c Contents<'_>) -> (Vec<(&'c str, &'c Ano
     (listed, all.count())
 }
 
-/// All anomalies, in display order.
+/// All anomalies that the results list, each with its check's name, in display order.
 pub(super) fn anomalies<'c>(contents: &'c Contents<'_>) -> impl Iterator<Item = (&'c str, &'c Anomaly)> {
     contents.results.iter().flat_map(|results| results.all_worth_telling())
 }
@@ -253,7 +255,8 @@ impl Finding {
     }
 }
 
-/// The incidents of these findings, if they make a better list than the names do: they are few, and one has several names.
+/// Clusters the findings into incidents by time. `None` if a list by kind is easier to read: there are more than
+/// `INCIDENTS_MAX` incidents, or none has findings of several kinds.
 fn incidents_of(findings: &[Finding]) -> Option<Incidents> {
     let periods = findings.iter().filter_map(|finding| finding.period);
     let incidents = Incidents::of(periods.map(|period| (period.from_ns, period.to_ns)));
@@ -277,7 +280,8 @@ fn by_incident(findings: Vec<Finding>, incidents: &Incidents) -> impl Iterator<I
     })
 }
 
-/// Groups the findings by name. `in_incidents` has the names of the findings that are listed under an incident instead.
+/// Groups the findings by kind and label (such as `allowed`), each group in the order of their numbers. `in_incidents`
+/// has the kinds of the findings that are listed under an incident instead.
 fn by_kind(
     contents: &Contents<'_>,
     mut findings: Vec<Finding>,
@@ -305,8 +309,8 @@ fn counts(contents: &Contents<'_>, kind: &str) -> (usize, usize) {
     (total.unwrap_or(usize::MAX), anomalies(contents).filter(|(_, anomaly)| anomaly.kind == kind).count())
 }
 
-/// Findings of one anomaly that cite no operations are shown as one. If `first` is such a finding, this returns the
-/// explanations of the others.
+/// The explanations of the other findings of `first`'s kind that cite no operations, which are shown as part of `first`.
+/// Empty if `first` cites operations.
 fn other_explanations(contents: &Contents<'_>, first: &Anomaly) -> Vec<String> {
     if !first.ops.is_empty() {
         return Vec::new();
@@ -360,7 +364,8 @@ fn brief(
     }
 }
 
-/// Adds the diagrams, operations, logs and exchanges. `seen` holds the operations that already have a row on the page.
+/// Completes `brief` with the diagrams, operations, node logs and recorded requests of a finding that is shown in full.
+/// `seen` holds the indexes of the operations that already have a row in the report, and is updated.
 fn detailed<'c>(
     brief: Finding,
     subject: Subject<'c>,

@@ -1,4 +1,4 @@
-//! A chart for each missed objective: its figure over time, against its limit.
+//! A chart for each missed performance objective: the measured value over time, against the objective's limit.
 
 use std::ops::Range;
 
@@ -89,7 +89,7 @@ impl Scale {
         Self::Linear { bottom: 0.0, top: nice(finite.fold(1.0, f64::max)) }
     }
 
-    /// The height of a value, in per cent. Infinity is at the top.
+    /// The height of `value` above the bottom of the chart, in per cent. Infinity is at the top.
     fn height(&self, value: f64) -> f64 {
         match self {
             Self::Logarithmic { decades, .. } => decades.height(value as u64),

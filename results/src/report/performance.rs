@@ -10,8 +10,9 @@ use growler_checker::internal::CollectTree;
 use crate::text::words::{count, duration};
 use crate::verdict::figures::{Figure, Metric, Performance, Scope};
 
-/// Builds the table, with a row for each kind of operation and scope. Each cell holds a value, and whether that value
-/// has enough samples.
+/// Builds the template's data for the table. It has a column for each metric except recovery time, and a row for each
+/// kind of operation and scope (the part of the run that was measured). Each cell holds a formatted value, and whether
+/// that value has enough samples.
 pub(super) fn table(performance: &Performance) -> Value {
     let has_relative = performance.figures().keys().any(|figure| figure.metric.is_relative());
     let is_column = |metric: &Metric| *metric != Metric::Recovery && (has_relative || !metric.is_relative());

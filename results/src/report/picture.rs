@@ -3,6 +3,9 @@
 //! Operations may lie seconds apart and take a millisecond each, so time is not to scale. The order, which is what a proof
 //! depends on, is exact: each start and end has its own position, and a longer pause gets a wider gap, up to a limit. Bars
 //! are wide enough for their labels. The impossible operation is marked, and context is dropped if space is short.
+//!
+//! A `Story` holds the operations to draw (its *steps*) and the faults around them. Steps that are not part of the proof are
+//! *context*. A *callout* is the label that says why the marked operation is impossible. Lengths are in pixels.
 
 mod call;
 mod contradiction;
@@ -42,7 +45,7 @@ const PADDING: f64 = 34.0;
 /// The minimum distance between two tick labels.
 const TICK: f64 = 108.0;
 
-/// What the template draws. Everything in pixels.
+/// The laid-out picture of one counterexample, for the template to draw.
 #[derive(Debug, Serialize)]
 pub(super) struct Picture {
     width: f64,
@@ -63,7 +66,7 @@ pub(super) struct Picture {
     upright: Upright,
 }
 
-/// Why the marked bar is impossible.
+/// The label under the marked bar that says why its operation is impossible.
 #[derive(Debug, Serialize)]
 struct Callout {
     x: f64,
@@ -124,7 +127,8 @@ struct Tick {
     last: bool,
 }
 
-/// A point on the axis: the start or end of an operation or a fault.
+/// A point on the time axis: the start or end of an operation or a fault, with its index in the story's `steps` or
+/// `faults`.
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Mark {
     Start(usize),
@@ -133,7 +137,8 @@ enum Mark {
     FaultEnd(usize),
 }
 
-/// Draws a counterexample, and marks its anomaly's contradiction.
+/// Lays out the picture of `story`, and marks the operation that `anomaly` shows to be impossible. While the picture is
+/// wider than `WIDTH_MAX`, it drops the context operation that is farthest from the end of the proof.
 pub(super) fn draw(
     story: &Story<'_>,
     anomaly: &Anomaly,
@@ -287,8 +292,9 @@ fn arrow(from: &Bar, to: &Bar) -> Arrow {
     Arrow { path, x: to.x, y, marked: from.marked || to.marked }
 }
 
-/// Assigns x positions from left to right, leaving room for the bars' labels and for arrows. Returns each mark with its
-/// time and position, and the position of the right edge.
+/// Assigns x positions from left to right, leaving room for the bars' labels and for arrows. `bars` holds each step's
+/// lane and bar, and `arrows` holds pairs of step indexes. Returns each start and end with its time in nanoseconds and
+/// its position, and the position of the right edge.
 fn places(
     story: &Story<'_>,
     bars: &[(usize, Bar)],
@@ -325,8 +331,8 @@ fn places(
     (places, end)
 }
 
-/// The marks with their times, in the history's order. The start and end of a fault are inserted by time, if they are
-/// within the story's span.
+/// The starts and ends of the story's operations in history order, each with its time in nanoseconds. The start and end
+/// of a fault are inserted by time, if they are within the story's span.
 fn marks(story: &Story<'_>, run_end_ns: u64) -> Vec<(Mark, u64)> {
     let mut ordered: Vec<(u64, Mark, u64)> = Vec::new();
     for (i, step) in story.steps.iter().enumerate() {
@@ -349,7 +355,7 @@ fn marks(story: &Story<'_>, run_end_ns: u64) -> Vec<(Mark, u64)> {
     marks
 }
 
-/// The width of a pause: larger for a longer one, within limits.
+/// The width for a pause of `ns` nanoseconds. It grows logarithmically from 8 to at most 48 pixels.
 fn gap(ns: u64) -> f64 {
     (8.0 + 4.0 * (1.0 + ns as f64 / 1e6).log2()).min(48.0)
 }

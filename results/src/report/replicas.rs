@@ -19,7 +19,8 @@ use cells::{Cells, ReplicaValue};
 use missing::Missing;
 use picture::KeyPicture;
 
-/// What the template shows of one key.
+/// The template's data for one key: the table of its replicas' final contents, the writes that some lack, and a picture
+/// of its history.
 #[derive(Debug, Serialize)]
 pub(super) struct Replicas {
     /// Whether each replica was read directly.
@@ -58,7 +59,8 @@ struct Row {
     is_wrong: bool,
 }
 
-/// The replicas of an anomaly's key. `None` if it is not about the final state, or the key has no final reads.
+/// Compares the replicas of the key of the finding `subject`, in a run that lasted `run_ns`. `None` if the finding is not
+/// about the final state, or the key has no final reads.
 pub(super) fn replicas(subject: Subject<'_>, run_ns: u64) -> Option<Replicas> {
     let Subject { anomaly, details, contents, .. } = subject;
     let compared = details.replicas.as_ref()?;

@@ -1,4 +1,6 @@
 //! The run's sensitivity: a bar for each kind of mutation, and the reasons why some were not detected.
+//!
+//! A *mutation* is an error injected into a copy of the history. *Sensitivity* is the fraction that the checks detect.
 
 use growler_checker::internal::IndexSort;
 use growler_checker::sensitivity::{Tally, reason};

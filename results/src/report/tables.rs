@@ -85,8 +85,9 @@ fn fault(fault: &FaultEntry) -> Value {
     }
 }
 
-/// JSON as a phrase, with plain fields before nested ones. False fields are left out, true ones are only named, and `shape`
-/// has no label: `isolate, bytes dropped: 81 200`.
+/// Formats JSON as a phrase: `isolate, bytes dropped: 81 200`. Plain fields precede nested objects. Null and false fields
+/// and `pick` are omitted, true ones are only named, and `shape` has no label. Fields that end in `_ns` become durations,
+/// and a `grudge` becomes a list of the cut links.
 fn in_words(value: &Json) -> String {
     match value {
         Json::Null | Json::Bool(false) => String::new(),
@@ -149,7 +150,8 @@ fn recovery(recovery: &Recovery) -> Value {
     }
 }
 
-/// The slowest recovery of each partition (rows) through each node (columns).
+/// A table of the longest time from the healing of a fault to an acknowledged request, for each data partition (rows)
+/// through each node (columns). `None` if no recovery was measured per partition.
 fn matrix(recoveries: &[Recovery]) -> Option<Value> {
     let parts = || recoveries.iter().flat_map(|r| r.per.iter().map(|part| (r.healed_ns, part)));
     let named = |of: fn(&PartRecovery) -> &String| {
@@ -193,7 +195,8 @@ fn settings(test: &TestFile) -> Value {
     system.chain(endpoints).chain(options).chain(versions).chain(host).collect()
 }
 
-/// A setting's value: text as it is, all else as JSON.
+/// Formats a value for a table cell: a string without quotes, null as `–`, an array as a comma-separated list, and
+/// anything else as JSON.
 fn plain(value: &Json) -> String {
     match value {
         Json::Null => "–".to_owned(),

@@ -23,7 +23,8 @@ use priority::{Ranking, citations};
 /// The most that the history adds to the page, in bytes.
 const BYTES_MAX: usize = 20_000_000;
 
-/// What the page's scripts read. Times are microseconds.
+/// The data that the report's scripts read: the encoded operations, and their counts and latencies per time bucket. Times
+/// are in microseconds.
 #[derive(Debug, Serialize)]
 pub(super) struct Data {
     run_us: u64,
@@ -67,8 +68,8 @@ pub(super) fn data(
     (data, sentence)
 }
 
-/// Encodes the operations of an abridged history, which are few enough to need no limit. Also returns the sentence that
-/// says which operations the report holds.
+/// Encodes all loaded operations of a history of which only an excerpt was loaded, without a size limit. Also returns the
+/// sentence that says which operations the report holds.
 fn encode_excerpt(contents: &Contents<'_>, anomalies: &[&Anomaly]) -> (String, String) {
     let all = contents.counts().ops;
     let which = match contents.long() {

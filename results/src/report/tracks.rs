@@ -1,4 +1,6 @@
 //! The run over time: phases, findings, faults, outages, recoveries, leaders, charts and availability, stacked on one axis.
+//!
+//! A *track* is one row of bars along that axis. A fault's *window* is the period in which it was active, in nanoseconds.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -91,7 +93,8 @@ fn anomalies(findings: &Findings) -> Value {
     marks.collect()
 }
 
-/// Marks for the wrong responses of the findings that the page only counts. Each 500th of the axis has at most one.
+/// Marks on the time axis for the wrong responses that the report counts but does not list as findings. Each 500th of the
+/// axis has at most one.
 fn unlisted_anomalies(contents: &Contents<'_>, findings: &Findings, axis: Axis) -> Value {
     const PARTS: u64 = 500;
 
@@ -146,7 +149,8 @@ fn outage(outage: &Outage, axis: Axis) -> Value {
     context! { place => Serde(place), label, about => visible(&outage.explanation) }
 }
 
-/// The tracks of each kind of fault, in the order of their first windows. A fault that was only planned is not `active`.
+/// The tracks of each kind of fault, with several for a kind whose faults overlap. A fault that never began is drawn at
+/// its planned time, with `active` false. Annotations from `growler mark` are omitted.
 fn fault_tracks(contents: &Contents<'_>, axis: Axis) -> Value {
     let windows = contents.faults().filter(|fault| fault.fault != TOLD).filter_map(|fault| {
         let (from, to) = fault.window(axis.run_ns).or(fault.planned)?;
@@ -173,7 +177,8 @@ fn fault_tracks(contents: &Contents<'_>, axis: Axis) -> Value {
     tracks.into()
 }
 
-/// Puts each bar into the first row in which it overlaps no other, or else into the last row.
+/// Distributes bars, each given with its period, over at most `ROWS_MAX` rows. In order of their starts, each goes into
+/// the first row in which it overlaps no other, or else into the last row.
 fn rows(mut bars: Vec<(Range<u64>, Value)>) -> Vec<Vec<Value>> {
     bars.index_sort_by_key(|(times, _)| times.start);
 
@@ -192,7 +197,7 @@ fn take_row(busy_until: &mut [u64; ROWS_MAX], times: Range<u64>) -> usize {
     row
 }
 
-/// The annotations of `growler mark`, in order of their starts.
+/// A bar for each annotation among `windows` that the user added with `growler mark`.
 fn marks(windows: &[((u64, u64), &FaultEntry)], axis: Axis) -> Value {
     let mark = |&((from, to), fault): &((u64, u64), &FaultEntry)| {
         let label = visible(fault.particular().unwrap_or_default());
@@ -213,8 +218,8 @@ pub(super) fn outcome_name(fault: &FaultEntry) -> &'static str {
     fault.outcome.map_or(if fault.actual.is_some() { "recorded" } else { "planned" }, FaultOutcome::name)
 }
 
-/// A bar from each heal until the system served again. `after` is the room for its label, from its end to the next
-/// heal.
+/// A bar from each healing of a fault until the system served again, or else until the measurement was cut short or
+/// reached its deadline. A bar's `after` is the room for its label, from its end to the next healing.
 fn recoveries(contents: &Contents<'_>, axis: Axis) -> Value {
     let recoveries = contents.recoveries().iter();
     let next_heals = recoveries.clone().skip(1).map(|next| next.healed_ns).chain([axis.run_ns]);

@@ -1,4 +1,4 @@
-//! The Markdown bug report for one finding.
+//! The Markdown bug report for one finding. An *exchange* is one recorded request with its response.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -81,7 +81,8 @@ impl BugReport<'_> {
         (sections.map(|section| format!("{}\n", section.trim_end())).join("\n"), after_fault)
     }
 
-    /// A paragraph on the faults and leaders of the finding's time.
+    /// A Markdown paragraph on the faults and leaders at the time of the finding. Empty unless a fault had recently been
+    /// healed or a leader is known.
     fn situation(&self, contents: &Contents<'_>) -> String {
         let Some(situation) = Situation::of(contents, self.check, self.anomaly, true) else {
             return String::new();
@@ -224,8 +225,8 @@ fn step_line(step: &Step<'_>) -> String {
     format!("{}, operation {}: {}", step.time(), step.op.index, clip(&step.sentence(), SENTENCE_CHARS_MAX))
 }
 
-/// A Markdown list of the faults that were active in a period. If there were none, it says so and names the last
-/// earlier one.
+/// A Markdown list of the faults that were active between `from` and `to`, in nanoseconds of the run. If there were none,
+/// it says so and names the last earlier one, or says that the run has no record of its faults.
 fn active_faults(contents: &Contents<'_>, from: u64, to: u64) -> String {
     let end_ns = contents.end_ns();
     let begun: Vec<_> = contents.faults().filter(|fault| fault.overlaps(0, to, end_ns)).collect();
@@ -242,7 +243,8 @@ fn active_faults(contents: &Contents<'_>, from: u64, to: u64) -> String {
     list(lines.into_iter())
 }
 
-/// Renders the most important exchanges until they exceed `EXCHANGE_BYTES_MAX`. The keys are indexes into `exchanges`.
+/// Renders exchanges as Markdown, those that the finding is directly about first, up to and including the one with which
+/// the total exceeds `EXCHANGE_BYTES_MAX`. The keys are indexes into `exchanges`.
 fn exchanges_that_fit(exchanges: &[Exchange]) -> BTreeMap<usize, String> {
     let mut ranked: Vec<_> = exchanges.iter().enumerate().collect();
     ranked.index_sort_by_key(|(_, exchange)| (!exchange.is_primary(), exchange.role));
@@ -260,7 +262,7 @@ fn exchanges_that_fit(exchanges: &[Exchange]) -> BTreeMap<usize, String> {
     shown
 }
 
-/// The page of AWS's API reference for a call.
+/// The URL of the page for the call `api` in AWS's DynamoDB API reference.
 fn reference(api: &str) -> String {
     let service =
         if matches!(api, "DescribeStream" | "GetShardIterator" | "GetRecords") { "streams_" } else { "" };

@@ -1,4 +1,6 @@
-//! What a script replays: a table, its items, and the finding's requests in steps.
+//! The *case* that a finding's reproduction script replays: a table, its initial items, and the finding's requests in *steps*.
+//!
+//! The requests of one step overlapped in time. An *exchange* is one recorded request with its response.
 
 use std::collections::BTreeSet;
 
@@ -117,7 +119,8 @@ const PERMITTED: &str =
     "DynamoDB's documentation does not rule this out, so a script could accuse a correct server";
 const NO_REQUESTS: &str = "the finding has no request that a script can repeat";
 
-/// The parameters of `CreateTable`. A run with `--table` recorded only a `DescribeTable`, whose key schema is enough.
+/// The `CreateTable` parameters for the script's table, from the run's set-up requests. A run with `--table` recorded
+/// only a `DescribeTable`, so they are built from its key schema, with string keys. `None` if neither was recorded.
 fn definition(set_up: &[Request<'_>]) -> Option<Value> {
     let find = |api| set_up.iter().find(|request| request.api() == api);
     if let Some(create) = find("CreateTable") {
@@ -177,10 +180,10 @@ fn keep_one_item(requests: &mut Vec<Request<'_>>, key: Option<&str>) -> Result<(
     Ok(())
 }
 
-/// The requests as the script sends them, each with the times at which it was sent and its response received.
-///
-/// The script follows cursors and segments itself, so the pages of a read become one request. Reads become strongly
-/// consistent where they can, because an eventually consistent read may return any older value.
+/// The requests as the script sends them, in order of time, each with the nanoseconds at which it was sent and its
+/// response received. Only the `REQUESTS_MAX` most relevant are kept. The script follows cursors and segments itself, so
+/// the pages of a read become one request. Reads become strongly consistent except on a global index, because an
+/// eventually consistent read may return any older value.
 fn replayed<'a>(mut requests: Vec<Request<'a>>, table: &Value) -> Vec<(Request<'a>, [u64; 2])> {
     let mut merged: Vec<(Request<'a>, [u64; 2])> = Vec::new();
     requests.index_sort_by_key(|request| (request.exchange.role, request.exchange.secondary));
@@ -210,8 +213,9 @@ fn replayed<'a>(mut requests: Vec<Request<'a>>, table: &Value) -> Vec<(Request<'
     merged
 }
 
-/// Turns requests, each with the times at which it was sent and completed, into the script's steps. Requests that overlapped in
-/// time share a step.
+/// Turns requests, each with the times at which it was sent and completed, into the script's steps. Requests that
+/// overlapped in time share a step. Each entry names its node by index. For `Oracle::Ttl` it also has its Unix time, and
+/// otherwise a write that is only context for the finding is marked `optional`.
 fn steps(requests: Vec<(Request<'_>, [u64; 2])>, test: &TestFile, oracle: Oracle) -> Vec<Vec<Value>> {
     let started_ms = test.timings.started.parse().map_or(0, jiff::Timestamp::as_millisecond);
     let (mut steps, mut busy_until) = (Vec::<Vec<Value>>::new(), 0);
@@ -232,8 +236,10 @@ fn steps(requests: Vec<(Request<'_>, [u64; 2])>, test: &TestFile, oracle: Oracle
     steps
 }
 
-/// Adds the missing use of a `ClientRequestToken`. A finding may hold only one of the token's two uses, if the first
-/// was long before or the second was a duplicate that a fault delivered.
+/// Adds the missing use of each transaction's `ClientRequestToken`, unless a token already occurs twice.
+/// `Script::RepeatToken` appends a copy of the transaction, `Script::ReuseToken` prepends a different one with the same
+/// token, and other scripts add nothing. A finding may hold only one use, if the first was long before or the second was
+/// a duplicate that a fault delivered.
 fn complete_token_pair(steps: &mut Vec<Vec<Value>>, script: Script, table: &Value) {
     let own = steps.iter().flatten().filter(|entry| entry.get("optional").is_none());
     let uses: Vec<Value> = own.filter(|entry| entry["api"] == "TransactWriteItems").cloned().collect();

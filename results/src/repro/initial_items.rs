@@ -1,5 +1,7 @@
 //! Estimates what the table held before a finding's first request. A wrong estimate only makes a script less likely to
 //! see the anomaly.
+//!
+//! The *script* replays the finding's requests. An *image* is an item as a recorded request or response shows it.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +14,9 @@ use crate::files::exchanges::items::{ItemKey, items_in};
 /// The most initial items, which is enough to fill several pages.
 const ITEMS_MAX: usize = 48;
 
-/// The items that the script writes before it replays `requests`, which must be in the order in which they were sent.
+/// The items that the script writes before it replays `requests`, which must be in the order in which they were sent. At
+/// most `ITEMS_MAX` are returned, sorted by key; the item `finding_key` is the last to be left out. `table` holds the
+/// `CreateTable` parameters.
 pub(super) fn estimate(requests: &[Request<'_>], table: &Value, finding_key: Option<&str>) -> Vec<Value> {
     let mut by_relevance: Vec<_> = requests.iter().collect();
     by_relevance.index_sort_by_key(|request| (request.is_nearby(), request.exchange.secondary));
@@ -32,8 +36,9 @@ pub(super) fn estimate(requests: &[Request<'_>], table: &Value, finding_key: Opt
     items
 }
 
-/// Whether an item has only the types that workloads write. The item comes from a faulty server, and even a correct
-/// server need not return another type, such as a set, exactly as it was written.
+/// Whether an item in DynamoDB JSON has only the types that workloads write (`S`, `N`, `L`, `M`), and a string as its
+/// sort key if it has one. The item comes from a faulty server, and even a correct server need not return another type,
+/// such as a set, exactly as it was written.
 fn is_plain_item(item: &Value) -> bool {
     item.get("sk").is_none_or(|sk| sk["S"].is_string())
         && item.as_object().is_some_and(|attributes| attributes.values().all(is_plain))

@@ -1,4 +1,5 @@
-//! Prints a case and the Python modules that it needs as one file. Recorded text appears only inside string literals.
+//! Renders the standalone Python script that reproduces a finding: its *case* (the tables and requests to replay), followed by
+//! the Python modules that it needs. Recorded text appears only inside string literals.
 //!
 //! # Findings of `api`
 //!
@@ -187,7 +188,8 @@ fn inline(module: &str, imports: &mut BTreeSet<String>) -> String {
     format!("\n\n# {}\n{}\n\n{}\n", "-".repeat(100), comment.join("\n"), code.join("\n").trim())
 }
 
-/// Prints JSON as Python, with the recorded table's name replaced by the script's own.
+/// A formatter of JSON as Python literals. It replaces the string `table`, the recorded table's name, with the variable
+/// `TABLE`.
 struct Printer<'a> {
     table: Option<&'a str>,
 }
@@ -231,7 +233,7 @@ impl Printer<'_> {
     }
 }
 
-/// A Python string literal in printable ASCII.
+/// Formats `text` as a Python string literal in printable ASCII, with known secrets masked.
 fn quoted(text: &str) -> String {
     let mut literal = String::from('"');
     for c in masked(text).chars() {

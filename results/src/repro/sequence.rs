@@ -21,7 +21,8 @@ const UNSPECIFIED: &str = "AWS does not document the effect of one of the reques
 const UNREPEATABLE: &str =
     "the expected response depends on more than these requests, such as a write that was throttled";
 
-/// The fields of a script's `CASE`. The error says why there is no script.
+/// The names and values of the fields of `CASE`, the dictionary that tells the Python script what to send and expect. The
+/// error says why `counterexample` can have no script.
 pub(super) fn derive(counterexample: &Counterexample) -> Result<Vec<(&'static str, Value)>, &'static str> {
     let (tables, requests) = renamed(counterexample);
     let (difference, last) = (&counterexample.difference, requests.last().ok_or("it has no requests")?);
@@ -63,7 +64,8 @@ pub(super) fn derive(counterexample: &Counterexample) -> Result<Vec<(&'static st
     ])
 }
 
-/// Renames every table, also one that does not exist, so that a script touches none but its own.
+/// Copies of the counterexample's table schemas and requests, with the tables renamed to `TABLE_PREFIX` and a number from
+/// 1. Tables that do not exist are renamed too, so that a script touches none but its own.
 fn renamed(counterexample: &Counterexample) -> (Vec<Schema>, Vec<Arc<Request>>) {
     let mut names = Vec::<Text>::new();
     let mut rename = |name: &mut Text| {
@@ -105,7 +107,9 @@ struct Model {
 }
 
 impl Model {
-    /// Applies a request, and returns its entry in the case.
+    /// Applies `request` to the model, and returns its entry in the case: its API call and parameters, plus the expected
+    /// stream records or index entries, or whether a write must succeed. Fails if those records or entries depend on a
+    /// write whose effect AWS does not document.
     fn step(&mut self, request: &Arc<Request>) -> Result<Value, &'static str> {
         let mut entry = json!({"api": request.operation(), "params": request.body()});
         match &request.call {
@@ -143,8 +147,9 @@ impl Model {
         Ok(entry)
     }
 
-    /// The entry of a request whose recorded outcome differed from DynamoDB's. The script's result counts only if the
-    /// request has that outcome again.
+    /// The case's entry for a request whose recorded outcome differed from DynamoDB's. The script's result counts only if
+    /// the request has that outcome again. The request is not applied; if it may have written anything, the model's state
+    /// becomes uncertain.
     fn irregular_step(&mut self, request: &Request, irregularity: Irregularity) -> Value {
         let is_rejected =
             irregularity == Irregularity::Rejected && !matches!(request.call, Call::BatchWrite(_));
@@ -197,7 +202,7 @@ impl Model {
     }
 }
 
-/// An item's entry in an index, if it has the index's keys.
+/// The attributes of `item` that `index` projects. `None` if the item lacks one of the index's key attributes.
 fn entry(schema: &Schema, index: &Index, item: &Item) -> Option<Item> {
     let mut entry = item.clone();
     entry.retain(|name, _| schema.projects(index, name));

@@ -1,4 +1,4 @@
-//! The distinct findings of a suite or an audit.
+//! Bug reports and scripts for the distinct findings of a suite or an audit. A *row* is one test of it, with a run per seed.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,7 +1,7 @@
 //! Finds the directories of runs, suites and audits below a directory.
 //!
 //! Symbolic links are never descended into, so the search cannot loop. A link to a run counts only if the run was not
-//! found otherwise, which keeps `latest` from being listed twice.
+//! found otherwise, which keeps `latest` from being listed twice. A *result directory* is that of a run, suite or audit.
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
@@ -21,7 +21,8 @@ pub(super) struct Found {
     pub(super) notes: Vec<String>,
 }
 
-/// Searches `root` and everything below it. Only an unreadable `root` is an error.
+/// Finds the result directories in and below `root`, sorted by path, with a note for each directory that was not
+/// searched. Only an unreadable `root` is an error.
 pub(super) fn search(root: &Path) -> Result<Found, RunError> {
     let real_root = fs::read_dir(root).and_then(|_| root.canonicalize()).map_err(io_error("list", root))?;
 

@@ -1,4 +1,4 @@
-//! The index page: one self-contained table with a relative link to each report. A script adds sorting.
+//! The `index.html` of `growler runs`: one self-contained, sortable table of runs, with a relative link to each report.
 
 use std::fs::File;
 use std::io::{self, ErrorKind, Read};
@@ -49,7 +49,9 @@ pub enum PageError {
     Failed(#[from] ReportError),
 }
 
-/// Writes the page and returns its path. None if there are no entries and no page to update.
+/// Writes `index.html` in `directory` and returns its path. `None` if there are no entries and no earlier index to
+/// update. Fails with `PageError::Skipped` if `directory` is itself a run or a suite, is not writable, or has an
+/// `index.html` that is not such an index.
 pub(super) fn write(
     directory: &Path,
     entries: &[Entry],

@@ -93,7 +93,8 @@ fn joined(items: impl Iterator<Item = impl ToString>) -> String {
     items.map(|item| item.to_string()).collect::<Vec<_>>().join(", ")
 }
 
-/// An entry's cells on three lines: the result, the test and the directory.
+/// Three lines about one run, suite or audit: its start, verdict, name and anomalies; its workload, system, faults,
+/// operations, seed and length; and its directory.
 pub(super) fn summary(entry: &Entry) -> [String; 3] {
     let [start, name, verdict, anomalies, workload, system, faults, operations, seed, length, directory] =
         COLUMNS.map(|column| visible(&(column.text)(entry)).into_owned());
@@ -110,7 +111,8 @@ pub(super) fn summary(entry: &Entry) -> [String; 3] {
     ]
 }
 
-/// A header and a line for each entry. The directory comes last and is never shortened.
+/// The listing as aligned text: a header and a line for each entry. Cells are cut to `CELL_CHARS_MAX` characters, except
+/// the directory, which comes last.
 pub(super) fn lines(entries: &[Entry]) -> Vec<String> {
     let mut lines = vec![String::new(); entries.len() + 1];
     for (at, column) in COLUMNS.iter().enumerate() {

@@ -1,4 +1,6 @@
 //! How the runs of a suite differ from their baselines.
+//!
+//! A *baseline* is a file of known findings that a run is compared with. A *row* is one test of a suite, with a run per seed.
 
 use std::collections::BTreeMap;
 
@@ -38,7 +40,8 @@ impl SuiteBaselines {
         self.replace(row, seed, comparison);
     }
 
-    /// Copies the comparison of a run from `shard`, the shard that ran it.
+    /// Replaces the comparison for `row` and `seed` with that in `shard`, the comparisons of the part of the suite that
+    /// ran it. Removes it if `shard` has none.
     pub fn copy(&mut self, row: &str, seed: u64, shard: &Self) {
         let comparison = shard.of_row(row).iter().find(|comparison| comparison.seed == seed);
         self.replace(row, seed, comparison.cloned());
@@ -65,8 +68,8 @@ impl SuiteBaselines {
         self.0.get(row).map_or(&[], Vec::as_slice)
     }
 
-    /// A digest of how the runs of these rows differ from their baseline. `None` unless they all used the same baseline
-    /// file.
+    /// A summary of how the runs of `rows` differ from their baseline. `None` if no run was compared, or if the runs used
+    /// different baseline files.
     pub(super) fn digest<'r>(&self, rows: impl IntoIterator<Item = &'r str>) -> Option<Digest> {
         let runs = rows.into_iter().flat_map(|row| self.of_row(row));
         let changes: Vec<Changes> = runs.map(|run| run.changes.clone()).collect();
@@ -74,14 +77,15 @@ impl SuiteBaselines {
         Digest::of(&changes).filter(|_| is_shared)
     }
 
-    /// The digest of one row, as notes.
+    /// Lines that say how the runs of `row` differ from their baseline: a headline, then details. Empty if no run was
+    /// compared, or if the runs used different baseline files.
     pub(super) fn notes(&self, row: &str) -> Vec<String> {
         let Some(digest) = self.digest([row]) else { return Vec::new() };
         let details = digest.details();
         [vec![digest.headline], details].concat()
     }
 
-    /// The commands that each rerun one case of this row.
+    /// The distinct commands, at most one per run of `row`, that rerun a test case which differs from the baseline.
     pub(super) fn reruns(&self, row: &str) -> Vec<String> {
         distinct(self.of_row(row).iter().filter_map(|run| run.rerun.as_ref()))
     }

@@ -1,13 +1,13 @@
 //! How one run counts in its suite. This is the only place where a suite overrides a run's verdict.
 //!
-//! A row may be only measured, or may expect a verdict. Neither hides a problem that is unrelated to the system under test:
-//! a defect of growler, an interruption or a failure of the environment always counts, even if a violation outranks it in
-//! the run's own verdict.
+//! A *row*, one test of the suite, may be only measured (its checks do not count), or may expect a verdict. Neither hides a
+//! problem that is unrelated to the system under test: a defect of growler, a usage error, an interruption or a failure of
+//! the environment counts unless it is the expected verdict, even if a violation outranks it in the run's own verdict.
 
 use crate::text::words::join_and;
 use crate::verdict::Verdict;
 
-/// The verdicts of a run.
+/// How a run ended: its verdict, and the other verdicts that also apply to it.
 #[derive(Debug, Clone, Copy)]
 pub struct Ending<'a> {
     /// The run's verdict.

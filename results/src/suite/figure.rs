@@ -1,4 +1,5 @@
-//! A figure in a suite's map: its path, its label, and how several runs are aggregated.
+//! A *figure*: a value from each run's results, which a suite's *map* (a heat map over two options) shows. It has a path, a
+//! label, and a rule for aggregating several runs.
 //!
 //! A path refers to one object per run: the contents of `results.json`, plus `measured`, which has the results for each
 //! additional consistency model by name. So `checks.linearizable.valid` is the run's own check, and
@@ -159,7 +160,8 @@ fn value_at<'a>(document: &'a Value, path: &str) -> Option<&'a Value> {
 }
 
 impl Figure {
-    /// This figure's value in a run. `None` if it is missing, or its divisor is missing or zero.
+    /// The value at this figure's path in `document`, a run's results, divided by the value at `of` for a ratio. `None`
+    /// if a value is missing or, for a ratio, is not a number, or if the divisor is zero.
     #[must_use]
     pub fn of_run(&self, document: &Value) -> Option<Value> {
         let value = value_at(document, &self.path)?;
@@ -168,7 +170,9 @@ impl Figure {
         Some(Value::from(value.as_f64()? / whole))
     }
 
-    /// Aggregates the values of several runs.
+    /// Aggregates the values of several runs, ignoring nulls. Numbers give their mean, minimum or maximum, as `over`
+    /// says. Check results (`true`, `false`, `"unknown"`) are counted. Anything else gives the distinct values as sorted
+    /// text.
     pub(super) fn aggregate<'a>(&self, values: impl IntoIterator<Item = &'a Value>) -> Aggregate {
         let present: Vec<&Value> = values.into_iter().filter(|value| !value.is_null()).collect();
         if present.is_empty() {
@@ -194,7 +198,8 @@ impl Figure {
         Aggregate::Text(words.join(", "))
     }
 
-    /// Formats an aggregate.
+    /// Formats an aggregate: a number in this figure's unit, `–` if it is missing, and for check results the worst of
+    /// `yes`, `unknown` and `no`, with its count if the runs disagree: `no (1 of 3)`.
     pub(super) fn words(&self, whole: &Aggregate) -> String {
         match whole {
             Aggregate::Missing => "–".to_owned(),
@@ -223,7 +228,8 @@ impl Figure {
     }
 }
 
-/// Formats a number to three digits, or from 1000 up as an integer.
+/// Formats a number to three significant digits but at most three decimals, without trailing zeros. From 1000 up it is an
+/// integer, and a non-zero number that would round to 0 is in scientific notation.
 fn digits(number: f64) -> String {
     let size = number.abs();
     if !number.is_finite() {

@@ -2,6 +2,8 @@
 //!
 //! An unfinished run has no verdict, and neither has a suite that is still running or was killed. Paths are relative to the
 //! suite's directory, so that it can be moved or uploaded.
+//!
+//! A *row* is one test with its options, run once per seed. A *shard* is the part of the runs that `--shard I/N` selects.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -165,8 +167,9 @@ pub struct Measured {
 }
 
 impl SuiteFile {
-    /// Call this after setting the verdict of run `run` in row `row`, both indexes. It sets what the run counts as, and
-    /// updates the row's verdict.
+    /// Records that run `run` of row `row`, both indexes, has ended: sets the verdict that it counts as in the suite,
+    /// adds a reason if it missed the row's expected verdict, and updates the row's verdict. Does nothing unless the
+    /// run's own verdict is set.
     pub fn note_end(&mut self, row: usize, run: usize) {
         let Some(row) = self.rows.get_mut(row) else { return };
         let (judge, expect) = (row.judge, row.expect_verdict);
@@ -180,8 +183,8 @@ impl SuiteFile {
         row.verdict = row.runs.iter().filter_map(|run| run.counts_as).reduce(Verdict::combine);
     }
 
-    /// Decides the suite's verdict, once no run is active. Runs that never started make it interrupted, unless a missing or
-    /// unfinished shard explains them, which is a failure of the environment.
+    /// Sets the suite's verdict, the most severe that any run counts as, and its reasons. Call it once no run is active.
+    /// A missing or unfinished shard adds the verdict `environment`; otherwise runs that never started add `interrupted`.
     pub fn conclude(&mut self) {
         let not_started = self.runs().filter(|run| run.verdict.is_none()).count();
         let counted = self.runs().filter_map(|run| run.counts_as).fold(Verdict::Pass, Verdict::combine);
@@ -227,7 +230,8 @@ impl SuiteFile {
         self.rows.iter().filter(|row| self.shard.is_none() || !row.runs.is_empty())
     }
 
-    /// The map to show. Its figures aggregate all seeds, so a shard has none.
+    /// The definition of the suite's heat map. `None` if it has none, and for a shard, since the map aggregates all
+    /// seeds.
     pub(super) fn whole_map(&self) -> Option<&Map> {
         self.map.as_ref().filter(|_| self.shard.is_none())
     }
@@ -273,7 +277,7 @@ impl SuiteFile {
 }
 
 impl Run {
-    /// The path of its page, relative to the suite's directory.
+    /// The path of the run's HTML report, relative to the suite's directory. `None` if the run has no directory.
     pub(super) fn report(&self) -> Option<String> {
         self.run.as_ref().map(|folder| format!("{folder}/index.html"))
     }

@@ -36,7 +36,7 @@ impl SuiteFolder {
         parts.iter().try_for_each(|part| fs::create_dir_all(part).map_err(io_error("create", part)))
     }
 
-    /// The directory at this path, unchecked.
+    /// Wraps `path` as a suite's directory, without checking that it exists.
     #[must_use]
     pub fn at(path: &Path) -> Self {
         Self { path: path.to_owned() }
@@ -65,8 +65,9 @@ impl SuiteFolder {
         Ok(paths.into_iter().rev().map(|path| Self { path }).collect())
     }
 
-    /// Prepares a directory from [`Self::newest_first`] for more runs. It may have been restored from an archive, which
-    /// drops empty directories and may turn symbolic links into copies.
+    /// Prepares a directory from [`Self::newest_first`] for more runs, even if it was restored from an archive: creates missing
+    /// subdirectories, deletes `runs/latest` if it is a copy instead of a link, and points `<out>/latest` at this directory
+    /// unless that is a real directory.
     ///
     /// # Errors
     /// [`RunError::Io`] when a directory or `<out>/latest` cannot be made.
@@ -129,25 +130,25 @@ impl SuiteFolder {
         &self.path
     }
 
-    /// The suite's description and results.
+    /// The path of `suite.json`, which holds the suite's description and results.
     #[must_use]
     pub fn suite_json(&self) -> PathBuf {
         self.path.join("suite.json")
     }
 
-    /// The HTML report.
+    /// The path of `index.html`, the HTML report.
     #[must_use]
     pub fn index_html(&self) -> PathBuf {
         self.path.join("index.html")
     }
 
-    /// The verdicts as JUnit XML.
+    /// The path of `junit.xml`, which holds the verdicts as JUnit XML.
     #[must_use]
     pub fn junit_xml(&self) -> PathBuf {
         self.path.join("junit.xml")
     }
 
-    /// The verdicts in Markdown.
+    /// The path of `summary.md`, which holds the verdicts in Markdown.
     #[must_use]
     pub fn summary_md(&self) -> PathBuf {
         self.path.join("summary.md")
@@ -165,13 +166,13 @@ impl SuiteFolder {
         self.path.join("logs")
     }
 
-    /// The directory of the measurements' results.
+    /// The directory of the results of checking the runs against additional consistency models.
     #[must_use]
     pub fn measured(&self) -> PathBuf {
         self.path.join("measured")
     }
 
-    /// Replaces one of the files.
+    /// Creates or replaces the file at `path` with `bytes`. `path` is used as given, not joined to the suite's directory.
     ///
     /// # Errors
     /// [`RunError::Io`] when it cannot be written. The old file is then unchanged.

@@ -76,7 +76,8 @@ fn cases(suite: &SuiteFile, runs: &SuiteRuns, summary: &Summary) -> TestSuite {
     cases
 }
 
-/// A case for the suite itself, if it fails for a reason other than its runs.
+/// The JUnit case `suite`, an `error` with the type `verdict` and the message `why`, for a suite that fails for a reason
+/// other than its runs.
 fn whole(suite: &SuiteFile, verdict: Verdict, why: &str) -> TestCase {
     let mut status = TestCaseStatus::non_success(NonSuccessKind::Error);
     status.set_type(verdict.name()).set_message(visible(why).as_ref());

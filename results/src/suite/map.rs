@@ -1,4 +1,5 @@
-//! The map of a suite: a row of panels for each figure, and in each panel a cell for each pair of values on the axes.
+//! The heat map of a suite: a row of panels for each *figure* (a value from each run's results), and in each panel a cell for
+//! each pair of values of the two options on the axes.
 //!
 //! A cell's colour ranks its number among all numbers of that figure, so panels can be compared. The cell also shows the
 //! number. Runs that share a cell (seeds, and options that are neither axis nor panel) are aggregated as the figure
@@ -52,7 +53,7 @@ pub struct Drawn {
     pub panels: Vec<Panel>,
 }
 
-/// One grid.
+/// One grid of cells, for one combination of values of the options in `panels`.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Panel {
     /// The option values that select it.
@@ -68,7 +69,7 @@ pub struct Panel {
     pub rows: Vec<(String, Vec<Cell>)>,
 }
 
-/// One cell.
+/// One cell of a panel: a figure's value, aggregated over the runs with one pair of axis values.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Cell {
     /// The formatted number or result.
@@ -79,7 +80,7 @@ pub struct Cell {
     pub row: Option<usize>,
 }
 
-/// Draws a suite's map, if it has one.
+/// Lays out a map for each figure of the suite. Empty if the suite defines no map, or is only a shard.
 #[must_use]
 pub fn draw(suite: &SuiteFile) -> Vec<Drawn> {
     let Some(map) = suite.whole_map() else { return Vec::new() };
@@ -167,7 +168,8 @@ fn cells((y, spots): (String, Vec<UnstyledCell>), figure: &Figure, scale: &Scale
     (y, spots.into_iter().map(cell).collect())
 }
 
-/// Where a row is drawn. A row that lacks a value for an axis is not drawn.
+/// The panel and the axis values of a suite's row, which is one test with its options. A row that lacks a value for an
+/// axis is not drawn.
 struct Coordinates {
     panel: Vec<String>,
     x: String,
@@ -271,7 +273,8 @@ impl Scale {
         }
     }
 
-    /// 0 for the best number, `SHADES - 1` for the worst.
+    /// The shade of `number`, from 0 for the best to `SHADES - 1` for the worst. The scale is logarithmic for times and
+    /// otherwise linear. 0 if all numbers are equal, or `number` is not finite.
     fn shade(&self, number: f64) -> usize {
         let Some((least, most)) = self.ends.filter(|(least, most)| least < most && number.is_finite()) else {
             return 0;

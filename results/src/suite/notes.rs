@@ -1,4 +1,4 @@
-//! The notes of many runs, in the summary of their suite or audit.
+//! The notes of many runs, in the summary of their suite or audit. A *row* is one test of it, with a run per seed.
 
 use std::collections::BTreeMap;
 
@@ -16,8 +16,9 @@ type RowNotes = BTreeMap<String, Vec<String>>;
 type RowNote<'r> = (&'r String, String);
 
 impl Summary {
-    /// Adds the notes of a suite's runs. Minor notes are details, as in a run's own summary. If the rows share no
-    /// baseline, each row's comparison with its own baseline becomes a note.
+    /// Sets the summary's notes to those of the suite's runs, with equal notes of several rows merged. Minor notes go
+    /// into the details, which only `-v` shows. If the rows share no baseline, each row's comparison with its own
+    /// baseline becomes a note.
     pub(super) fn add_suite_notes(&mut self, suite: &SuiteFile) {
         let mut limiting = Vec::new();
         let mut untested = Vec::new();
@@ -43,8 +44,9 @@ impl Summary {
         self.add_detailed_notes(merged(&minor));
     }
 
-    /// Adds the notes on what the runs did not test. Many are condensed into one, because a server that lacks one
-    /// operation gets such a note from many workloads.
+    /// Adds the notes on what the runs did not test. If more than `UNTESTED_MAX` distinct ones remain, they go into the
+    /// details and one note names their rows, because a server that lacks one operation gets such a note from many
+    /// workloads.
     pub(crate) fn add_untested(&mut self, untested: &[RowNote<'_>]) {
         let notes = merged(untested);
         if notes.len() <= UNTESTED_MAX {
@@ -66,7 +68,7 @@ pub(crate) fn with_rows(by_row: &RowNotes) -> Vec<RowNote<'_>> {
     by_row.iter().flat_map(|(row, notes)| notes.iter().map(move |note| (row, note.clone()))).collect()
 }
 
-/// Each note once, after the names of the rows that have it.
+/// A line `rows: note` for each distinct note, where `rows` is a shortened list of the rows that have it.
 pub(crate) fn merged(notes: &[RowNote<'_>]) -> Vec<String> {
     let by_note = grouped(notes.iter().map(|(row, note)| (note, (*row).clone())));
     by_note.into_iter().map(|(note, rows)| format!("{}: {note}", abridged(&rows))).collect()

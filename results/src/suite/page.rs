@@ -79,7 +79,8 @@ struct RowView {
     known: Vec<Finding>,
 }
 
-/// How often a measured consistency model held.
+/// A table cell that says in how many runs of a test an additional consistency model held. It does not affect the
+/// verdict.
 #[derive(Debug, Serialize)]
 struct MeasuredView {
     style: &'static str,
@@ -89,7 +90,7 @@ struct MeasuredView {
     broken: Vec<(u64, String)>,
 }
 
-/// A cell of the table.
+/// The table cell of one run: its verdict, and a link to its report or log.
 #[derive(Debug, Serialize)]
 struct RunView {
     style: &'static str,

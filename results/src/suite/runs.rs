@@ -1,4 +1,6 @@
 //! What the reports of a suite take from the directories of its runs: their diagnostics and faults.
+//!
+//! A *diagnostic* describes a run's findings of one kind. A *row* is one test of the suite, with a run per seed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,8 +34,9 @@ pub struct SuiteRuns {
 }
 
 impl SuiteRuns {
-    /// Reads the runs' directories, and ignores files that are missing or unreadable. The suite's directory is
-    /// untrusted, so links that leave it are not followed.
+    /// Reads the runs' directories, and ignores files that are missing or unreadable. It keeps the diagnostics of at most
+    /// `WITH_DIAGNOSTICS_MAX` runs, failing ones first. The suite's directory is untrusted, so links that leave it are
+    /// not followed.
     #[must_use]
     pub fn read(folder: &SuiteFolder, suite: &SuiteFile) -> Self {
         let mut known = Self { directory: Some(folder.path().display().to_string()), ..Self::default() };
@@ -92,8 +95,8 @@ impl SuiteRuns {
         self.disruptions.as_ref().map(Disruptions::describe).filter(|sentence| !sentence.is_empty())
     }
 
-    /// A clause that names the faults that took effect: `, under kill and partition`. Empty if the faults are not
-    /// known.
+    /// A clause that names the faults that took effect in any run: `, under kill and partition`, or `, without faults`.
+    /// Empty if no run recorded its faults.
     pub(crate) fn under_faults(&self) -> String {
         let Some(kinds) = &self.faults else { return String::new() };
         format!(", {}", under_faults(&Vec::from_iter(kinds.iter().cloned())))

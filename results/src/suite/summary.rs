@@ -53,7 +53,8 @@ impl Summary {
     }
 }
 
-/// The findings of all failing runs by kind, the most severe first. Each is shown by the first run that has it.
+/// One diagnostic for each kind of finding in the runs that count as violations, the most severe first. Each has the
+/// evidence of the first run with that kind, and the total count of all runs. Kinds beyond `KINDS_MAX` are dropped.
 fn findings(suite: &SuiteFile, runs: &SuiteRuns) -> Vec<Diagnostic> {
     let mut merged: Vec<Diagnostic> = Vec::new();
     for (row, run) in suite.runs_with_rows() {
@@ -132,7 +133,7 @@ fn has_tested(run: &Run) -> bool {
     has_operations && run.verdict != Some(Verdict::Usage)
 }
 
-/// `5 pass, 1 violation`, by the runs' own verdicts.
+/// Counts the runs by their own verdicts, not by what they count as in the suite: `5 pass, 1 violation, 2 not started`.
 fn tally(suite: &SuiteFile) -> String {
     let by_verdict = grouped(suite.runs().map(|run| (run.verdict.map_or("not started", Verdict::name), ())));
     let counts: Vec<_> =
@@ -140,7 +141,8 @@ fn tally(suite: &SuiteFile) -> String {
     counts.join(", ")
 }
 
-/// The command that writes a bug report for each kind of finding.
+/// The `growler repro` command that writes a bug report for each kind of finding in the suite. `None` if the suite's
+/// directory is unknown, or no finding has recorded requests.
 pub(crate) fn bug_reports(runs: &SuiteRuns) -> Option<Command> {
     let directory = runs.directory.clone().filter(|_| runs.has_reproducible_finding)?;
     let line = command_line(&["repro".to_owned(), directory]);

@@ -1,4 +1,4 @@
-//! The table of a suite's summary, with a line for each row.
+//! The table of a suite's summary, with a line for each *row*: one test with its options, run once per seed.
 
 use growler_checker::verdict::Validity;
 
@@ -39,7 +39,7 @@ pub(super) fn of(suite: &SuiteFile) -> Table {
     Table { columns, rows }
 }
 
-/// The consistency models that any row measures.
+/// The names of the additional consistency models that any row is checked against for information only, each once.
 pub(super) fn promises(suite: &SuiteFile) -> Vec<String> {
     let all = suite.rows.iter().flat_map(|row| &row.measure).map(|promise| (promise.clone(), ()));
     grouped(all).into_iter().map(|(promise, _)| promise).collect()

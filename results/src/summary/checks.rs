@@ -1,4 +1,7 @@
 //! The lines of a run's checks and objectives, and the figures that show how much it tested.
+//!
+//! Each `Fact` is a labelled line of the run's summary, with optional lines below it. An *objective* is a limit on a
+//! performance figure. *Sensitivity* is the fraction of *mutations*, errors injected into the history, that the checks detect.
 
 use growler_checker::internal::CheckStatus;
 use growler_checker::internal::Stats;
@@ -71,8 +74,9 @@ fn time_to_converge(check: &CheckResult) -> String {
         .unwrap_or_default()
 }
 
-/// Lines that say how far the search for a valid order got, which users of other checkers expect to see. Only a bare
-/// history gets them, since a run has its report for that.
+/// A line for each of up to `REACHES_MAX` keys that says how far the search for a valid order got, which users of other
+/// checkers expect to see. Empty if the results belong to a run, which has its report for that, and not to a history
+/// alone.
 fn reaches(results: &Results, check: &CheckResult) -> Vec<String> {
     let reaches = check.reach.iter().filter(|reach| results.run.is_none() && reach.ordered != Some(0));
     let mut lines = Vec::new();
@@ -103,7 +107,8 @@ pub(super) fn operations(results: &Results) -> Fact {
     )
 }
 
-/// Why operations failed, by function.
+/// The line `not ok`: the number of failed and indeterminate operations, and below it their errors by function. `None` if
+/// no errors were recorded.
 pub(super) fn failures(results: &Results) -> Option<Fact> {
     let lines = failure_lines(&results.failures).into_iter();
     let parts: Vec<_> = lines.map(|(whose, why)| format!("{whose}: {why}")).collect();
@@ -116,7 +121,8 @@ pub(super) fn contention(results: &Results) -> Option<Fact> {
     Some(Fact::new("contention", format!("overlapped another write of the key: {words}")))
 }
 
-/// The lowest sensitivity that counts towards the verdict, with a line for each kind of mutation.
+/// The line `sensitivity`: the lowest of any kind of mutation that counts towards the verdict, and below it a line for
+/// each kind. `None` if sensitivity was not measured.
 pub(super) fn sensitivity(results: &Results) -> Option<Fact> {
     let kinds = by_kind(&results.sensitivity_details);
     if kinds.is_empty() {

@@ -101,8 +101,8 @@ impl Summary {
         }
     }
 
-    /// Adds commands that each rerun a failing case. They become the first next steps, unless the verdict is a pass
-    /// despite those cases.
+    /// Adds the command lines `lines`, each of which reruns one failing case. They go to the front of the suggested next
+    /// steps, or, if the verdict is a pass, after the commands that repeat the test.
     pub(crate) fn add_reruns<'l>(&mut self, lines: impl Iterator<Item = &'l String>) {
         let commands = lines.map(|line| Command { purpose: "rerun one case", line: line.clone() });
         if self.verdict == Some(Verdict::Pass) {
@@ -131,8 +131,8 @@ pub(crate) fn under_faults(kinds: &[String]) -> String {
     format!("under {}", join_and(kinds, "and"))
 }
 
-/// A line that counts the accepted findings for each reason of acceptance, such as
-/// `known findings: 3 wrong-item, 1 lost-write`.
+/// Counts the findings that do not fail the command, with a line for each reason (such as being allowed, or known to the
+/// baseline): `known findings: 3 wrong-item, 1 lost-write`.
 pub(crate) fn accepted_totals<'d>(findings: impl IntoIterator<Item = &'d Diagnostic>) -> Vec<Fact> {
     let accepted = findings.into_iter().filter(|finding| finding.is_accepted());
     let by_label = grouped(accepted.map(|finding| (finding.standing.label().unwrap_or_default(), finding)));

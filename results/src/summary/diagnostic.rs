@@ -73,7 +73,9 @@ impl Diagnostic {
         heading
     }
 
-    /// The lines below the heading, indented and at most `width` wide. Only a command, or text with a link, can be wider.
+    /// The indented lines below the heading: the evidence, the explanation, the notes and the replay command. Unless
+    /// `is_verbose`, a long explanation is cut, and one that only repeats the evidence is omitted. Only a command, or
+    /// text with a link, can be wider than `width`.
     pub(crate) fn body(&self, width: usize, is_verbose: bool) -> Vec<String> {
         let mut lines = columns(&self.evidence, "  ", width);
         let mut explanation = self.explanation_lines(width);
@@ -132,7 +134,7 @@ pub(super) fn totals(findings: &[&Diagnostic]) -> String {
     totals.join(", ")
 }
 
-/// What the macro `diagnostic` draws.
+/// A diagnostic as data for the HTML template macro `diagnostic`.
 #[derive(Debug, Serialize)]
 pub(crate) struct DiagnosticView {
     heading: String,

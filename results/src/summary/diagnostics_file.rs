@@ -1,7 +1,7 @@
 //! `diagnostics.json`, which is not part of the public interface.
 //!
-//! Building a diagnostic needs the history, so each run stores its diagnostics. A suite or a replay can then show them
-//! without reading the history.
+//! A *diagnostic* is the summary's description of one kind of finding. Building it needs the history, so each run stores its
+//! diagnostics. A suite or a replay can then show them without reading the history.
 
 use growler_checker::anomaly;
 use serde::{Deserialize, Serialize};

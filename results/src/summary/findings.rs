@@ -1,4 +1,5 @@
-//! The diagnostics of a run or a history: one for each kind of finding.
+//! The diagnostics of a run or a history: one for each kind of finding. A *diagnostic* is the summary's description of those
+//! findings: a heading, the evidence of the first one, and notes.
 
 use growler_checker::finding::{Facts, Finding, Verification};
 use growler_checker::internal::api::remarks;
@@ -23,7 +24,8 @@ const EXPLANATION_CHARS_MAX: usize = 4_000;
 /// An anomaly, and the name of the check that found it.
 type Found<'c> = (&'c str, &'c Anomaly);
 
-/// The diagnostics in the order of the results: the most severe first, and the accepted ones last.
+/// One diagnostic for each group of findings with the same name and status: the most severe first, and those that do not
+/// fail the run last. Only the first `WITH_EVIDENCE_MAX` get evidence. Empty if there are no results.
 pub(super) fn diagnostics(contents: &Contents<'_>) -> Vec<Diagnostic> {
     let Some(results) = &contents.results else { return Vec::new() };
     let all = results.all_worth_telling().into_iter();
@@ -132,8 +134,9 @@ fn last_lines(contents: &Contents<'_>, crash: &Crash) -> Vec<Vec<String>> {
     log.last_lines(crash.at_ns).into_iter().map(|line| vec![format!("{} logged", log.name), line]).collect()
 }
 
-/// Whether a finding's explanation would only repeat its operations. It must have no diagnosis, and be a divergence of
-/// replicas, or a register's violation of linearizability without a caveat.
+/// Whether a finding's explanation would only repeat its operations. No specific cause may have been diagnosed, and it
+/// must be a divergence of replicas, or a register's violation of linearizability whose counterexample is minimal and
+/// confirmed and whose diagnosis was not skipped.
 fn is_plain_register_finding(finding: &Finding) -> bool {
     let has_caveat = !finding.anomaly.irreducible
         || finding.undiagnosed

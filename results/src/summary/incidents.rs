@@ -1,4 +1,6 @@
 //! Marks the diagnostics that are probably other symptoms of a more severe one, so that one bug reads like one bug.
+//!
+//! A *diagnostic* is the summary's description of one kind of finding. An *incident* is a period in which findings cluster.
 
 use std::collections::BTreeSet;
 
@@ -37,7 +39,8 @@ pub(super) fn mark(diagnostics: &mut [Diagnostic], contents: &Contents<'_>, resu
     }
 }
 
-/// The name and the period, in nanoseconds, of each finding that fails the run and whose time says when something went wrong.
+/// The anomaly name and the period, in nanoseconds, of each finding that fails the run and whose time says when something
+/// went wrong. Only the first `DATED_MAX` findings are examined. Empty for a history without times.
 fn moments<'r>(contents: &Contents<'_>, results: &'r Results) -> Vec<(&'r str, (u64, u64))> {
     if !contents.has_times() {
         return Vec::new();

@@ -76,7 +76,7 @@ fn violated(contents: &Contents<'_>, promised: &str) -> String {
     }
 }
 
-/// Whether a case of `api` failed the run, which can happen even if the finding that counts it is allowed.
+/// Whether a test case of the check `api` failed the run, which can happen even if the finding that counts it is allowed.
 fn has_failing_case(contents: &Contents<'_>) -> bool {
     contents.results.iter().flat_map(|results| &results.typed_reasons).any(|reason| reason.anomaly.is_some())
 }

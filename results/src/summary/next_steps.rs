@@ -24,7 +24,8 @@ pub(super) fn next(contents: &Contents<'_>, first: Option<&Diagnostic>, folder: 
     Vec::from_iter(step)
 }
 
-/// The commands that repeat the run, and its check.
+/// The commands that repeat the test `test`, and that check the history at `folder` again. Each is omitted if it is not
+/// available.
 pub(super) fn again(test: Option<&TestFile>, folder: &str) -> Vec<Command> {
     let run = test.map(|test| Command::repeat(test.command_line()));
     let check = check_line(test, folder).map(|line| Command { purpose: "check its history again", line });
@@ -40,7 +41,8 @@ fn shrink(contents: &Contents<'_>, first: Option<&Diagnostic>, folder: &str) -> 
 }
 
 /// Suggests `growler repro` for the first finding. That needs requests recorded by growler's own client, so for an
-/// external client, or a finding about the run itself, this suggests repeating the test.
+/// external client, or a finding about the run itself, this suggests repeating the test. `None` if there is no finding,
+/// or the first is allowed.
 fn bug_report(test: &TestFile, results: &Results, folder: &str) -> Option<Command> {
     let first =
         results.findings.first().filter(|first| !results.allowed.iter().any(|name| name == first.name()))?;
@@ -61,8 +63,9 @@ fn recheck(test: &TestFile, results: &Results, folder: &str) -> Option<Command> 
     Some(Command { purpose: "check it without a time limit", line })
 }
 
-/// Suggests a longer run if this one did too little. More time helps only if the load ran to its end and its requests
-/// mostly succeeded.
+/// Suggests the same test with a longer `--time` if this run did too little. `None` if more time would not help, because
+/// the load stopped early or too many requests failed, and if the run is one window of a longer test or its command is
+/// unknown.
 fn longer_run(test: &TestFile, results: &Results) -> Option<Command> {
     let is_sound = test.timings.stopped_early.is_none() && results.failed_requests.is_none();
     let coverage = &test.end.as_ref()?.coverage;

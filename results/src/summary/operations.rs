@@ -51,7 +51,8 @@ impl Roles {
     }
 }
 
-/// The rows that show a finding's operations. `None` if the history has none of them.
+/// A row for each of at most `ROWS_MAX` operations of a finding, and one that counts the rest of its proof. `check` names
+/// the check that found `anomaly`. `None` if the history has no operation of the proof.
 pub(super) fn excerpt(contents: &Contents<'_>, check: &str, anomaly: &Anomaly) -> Option<Excerpt> {
     if contents.proof(anomaly).is_empty() {
         return None;
@@ -128,7 +129,7 @@ fn start(op: &Operation<'_>, has_times: bool) -> String {
     if has_times { seconds(op.start_ns()) } else { format!("event {}", op.index) }
 }
 
-/// The node, after its region if it has one.
+/// The node that the operation went through, after its region if it has one. Empty if neither is known.
 fn place(op: &Operation<'_>) -> String {
     let region = op.invocation.extra().region.as_ref().map(ToString::to_string);
     let names: Vec<_> = region.into_iter().chain(op.node().map(str::to_owned)).collect();
@@ -154,7 +155,8 @@ fn call(op: &Operation<'_>, anomaly: &Anomaly) -> String {
     clip(text.trim_end(), CALL_CHARS_MAX)
 }
 
-/// Formats a read of balances that do not fit in a row by their total: `TransactGetItems → a total of 2495`.
+/// Formats a read of bank balances by their total, `TransactGetItems → a total of 2495`, if they are too long for a row.
+/// `None` for a shorter result and for any other operation.
 fn snapshot(op: &Operation<'_>) -> Option<String> {
     let balances = returned(op).filter(|value| is_read(op) && value.to_string().len() > LABEL_CHARS_MAX)?;
     Some(format!("{} → a total of {}", op.api().unwrap_or(op.f()), total(balances)?))
@@ -230,8 +232,8 @@ fn is_read(op: &Operation<'_>) -> bool {
     matches!(op.f(), "read" | FINAL_READ | REPLICA_READ) && CustomCall::of_operation(op).is_none()
 }
 
-/// The `←` remark that points at a wrong response, or at a write that a replica missed. It names the conflicting write
-/// if that is among the rows `shown`.
+/// The `←` remark for `op` if it is a wrong response, or a write that a replica missed, and otherwise `None`. It names
+/// the conflicting write or read if that is among the operations `shown`.
 fn remark(op: &Operation<'_>, shown: &[&Operation<'_>], roles: &Roles) -> Option<String> {
     if roles.missed == Some(op.index) {
         return Some("← a replica missed this write".to_owned());

@@ -1,4 +1,5 @@
-//! The evidence of a finding of `api`: one request per line, and then the expected and the actual result in the same notation.
+//! The evidence of a finding of the check `api`, which compares responses with a model of DynamoDB: one request per line, and
+//! then the expected and the actual result in the same notation.
 
 use growler_checker::finding::Facts;
 use growler_checker::internal::api::{Excerpts, request_summaries, result_summary};

@@ -1,4 +1,4 @@
-//! The summary of a run, or of a bare history.
+//! The summary of a run, or of a *bare history*: a history file without a run's directory.
 
 use std::path::Path;
 
@@ -123,7 +123,8 @@ impl Summary {
         self.add_detailed_notes(minor);
     }
 
-    /// The reasons that no diagnostic shows. A case of `api` may fail under another name than the finding that counts it.
+    /// The reasons for the verdict that the summary's findings do not show. These include a failed test case of the check
+    /// `api` whose anomaly name differs from that of every failing finding.
     fn unexplained_reasons(&self, results: &Results) -> Vec<String> {
         let is_shown = |name: &String| self.failing().any(|finding| finding.kind == *name);
         let of_cases = results
@@ -147,7 +148,7 @@ impl Summary {
     }
 }
 
-/// The notes that do not limit the verdict.
+/// The text of the notes in `results` that are only details and do not limit the verdict.
 #[must_use]
 pub fn minor_notes(results: &Results) -> Vec<String> {
     let minor = results.typed_notes.iter().filter(|note| is_minor(note, results));
@@ -173,7 +174,8 @@ fn is_minor(note: &Note, results: &Results) -> bool {
     }
 }
 
-/// Whether broader test coverage could have changed the verdict.
+/// Whether broader test coverage could have changed the verdict. False only if the environment failed, or a finding that
+/// is not accepted made the verdict a violation.
 fn depends_on_coverage(results: &Results) -> bool {
     match results.verdict {
         Verdict::Environment => false,
@@ -202,7 +204,8 @@ fn without_history<'h>(run: &RunFolder, results: &Results) -> Contents<'h> {
     }
 }
 
-/// A history with the results of checking it, which may differ from those that its run stored.
+/// Combines `history` with `results`, which may differ from those that its run stored. With a `run`, it adds the run's
+/// settings, faults and node records; without one, the faults are inferred from the history.
 fn checked<'h>(history: &'h History<'_>, run: Option<&RunFolder>, results: &Results) -> Contents<'h> {
     let mut contents = match run {
         Some(run) => without_history(run, results),

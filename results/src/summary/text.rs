@@ -18,7 +18,7 @@ const HEADINGS_MAX: usize = 4;
 
 /// A short summary shows fewer findings in full if it would take more lines than this, so that the verdict stays on the screen.
 const LINES_MAX: usize = 30;
-/// The lines around a summary and its findings: the verdict, two empty ones, the report and the directory.
+/// The number of lines around a summary and its findings: the verdict, two empty ones, the report and the directory.
 const FRAME_LINES: usize = 5;
 
 /// How to lay a summary out.
@@ -56,7 +56,9 @@ impl Layout {
 }
 
 impl Summary {
-    /// The lines that follow the verdict, redacted and escaped.
+    /// The summary as redacted and escaped lines, to print below the verdict: reasons, what was tested, findings,
+    /// results, notes and the suggested next commands. Unless `layout` is verbose, the findings are condensed so that all
+    /// fits in about `LINES_MAX` lines.
     #[must_use]
     pub fn lines(&self, layout: Layout) -> Vec<String> {
         let mut lines = self.opening_lines(layout);
@@ -104,7 +106,8 @@ impl Summary {
         lines
     }
 
-    /// Only the findings, indented to appear below another line.
+    /// The lines of the findings alone, indented by two spaces to appear below another line. Unless `layout` is verbose,
+    /// they are condensed and only those that fail the command are shown.
     #[must_use]
     pub fn indented_findings(&self, layout: Layout) -> Vec<String> {
         let narrower = Layout { columns: Some(layout.width() - 2), ..layout };
@@ -113,7 +116,7 @@ impl Summary {
     }
 
     /// The lines of the findings: all of them in full if the layout is verbose, and otherwise only those that fail the
-    /// command, in about `room` lines.
+    /// command, in about `room` lines. Probable symptoms of a more severe finding are then only counted.
     fn finding_lines(&self, layout: Layout, room: usize) -> Vec<String> {
         let width = layout.width();
         if layout.is_verbose {

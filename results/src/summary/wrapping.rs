@@ -60,7 +60,8 @@ pub(crate) fn columns(rows: &[Vec<String>], indent: &str, width: usize) -> Vec<S
     lines
 }
 
-/// The indent of a wrapped row's later lines: the start of the last column, or near `margin` if that leaves too little room.
+/// The indent of a wrapped row's later lines, given the columns' `widths` and the first line's indent `margin`: the start
+/// of the last column, or `margin` plus 4 if that leaves fewer than `LAST_COLUMN_MIN` characters within `width`.
 fn hanging_indent(widths: &[usize], margin: usize, width: usize) -> usize {
     let used = widths.iter().filter(|widest| **widest > 0);
     let before_last: usize = used.rev().skip(1).map(|widest| widest + GAP.len()).sum();

@@ -11,7 +11,7 @@ use serde::Serialize;
 use super::redaction::known::{masked, masked_json};
 use super::visible::{one_line, visible};
 
-/// Like [`visible()`], but line breaks stay.
+/// Redacts secrets and escapes invisible characters, but keeps line breaks.
 fn lines(text: &str) -> String {
     masked(text).split('\n').map(one_line).collect::<Vec<_>>().join("\n")
 }
@@ -49,7 +49,8 @@ fn escaped_word(word: &str) -> String {
     out.replace("://", "&#58;//").replace("www.", "www&#46;")
 }
 
-/// A code block whose fence is longer than any run of backticks in it.
+/// A Markdown code block of `text`, tagged with `language`. Its fence is longer than any run of backticks in the text.
+/// Tabs and line breaks stay, and other invisible characters are escaped.
 pub(crate) fn code_block(language: &str, text: &str) -> String {
     // A command must stay as it is, to be copied, and may be indented with tabs.
     let text = masked(text).split('\t').map(lines).collect::<Vec<_>>().join("\t");
@@ -73,7 +74,7 @@ pub(crate) fn html(out: &mut Output, state: &mut State, value: &Value) -> Result
     }
 }
 
-/// The contents of a JSON file: indented, with a final newline.
+/// Serializes `value` as the contents of a JSON file: indented, redacted, and with a final newline.
 ///
 /// # Errors
 /// When the value cannot be written as JSON.
@@ -81,7 +82,7 @@ pub fn json_file(value: &impl Serialize) -> serde_json::Result<String> {
     Ok(masked_json(serde_json::to_string_pretty(value)?) + "\n")
 }
 
-/// A line of JSON Lines for a terminal.
+/// Serializes `value` as one line of JSON, without a newline, that is redacted and safe to print on a terminal.
 ///
 /// # Errors
 /// When the value cannot be written as JSON.

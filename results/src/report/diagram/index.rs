@@ -1,4 +1,4 @@
-//! An index beside its table over time.
+//! The diagram of a read of a DynamoDB secondary index that contradicts the table.
 //!
 //! Two lanes for one item: its writes and reads in the table, and what each read of the index showed of it. The axis keeps
 //! the order of events but not their distances, since a write takes milliseconds and an index may lag for minutes.
@@ -15,7 +15,8 @@ use super::table::{Link, Part, Summary, api, delay, find, fold, is_write, json, 
 use super::{Diagram, Subject};
 use crate::text::words::{counted, seconds};
 
-/// Consecutive reads of the index with equal results share a bar. This many such bars precede the contradicting read.
+/// The most bars that are drawn for index reads before the contradicting one. Consecutive reads with equal results share
+/// a bar.
 const RUNS_MAX: usize = 2;
 
 #[derive(Debug, Serialize)]
@@ -80,7 +81,7 @@ pub(super) fn draw(subject: Subject<'_>, facts: &IndexFacts) -> Option<Diagram> 
     Some(Diagram::new("index.html", &view))
 }
 
-/// The values of an item's entries in a read of an index.
+/// The values of the entries for the item `key` that the index read `read` returned, in ascending order.
 fn entries<'h>(read: &Operation<'h>, key: &str) -> Vec<&'h Value> {
     let all = read.result().map_or(&[][..], list).iter().flat_map(list);
     let mut values: Vec<_> = all.filter(|entry| entry[0] == key).map(|entry| &entry[1]).collect();
@@ -99,7 +100,8 @@ impl<'h> IndexFinding<'h> {
         index_key(&self.key, value.as_i64()?)
     }
 
-    /// Formats a value with its index key: `611 under p3`.
+    /// Formats a value of the item with its index key: `611 under p3`, or `611, no index key`. An object is formatted as
+    /// `name=value` pairs, and anything else as JSON.
     fn state(&self, value: &Value) -> String {
         match self.index_key(value) {
             Some(key) => format!("{value} under {key}"),
@@ -137,7 +139,8 @@ impl<'h> IndexFinding<'h> {
         delay.map(|delay| format!(", {delay} after {} {action}", api(operation))).unwrap_or_default()
     }
 
-    /// Describes the entry that the index should have had after `operation` on the table.
+    /// Describes the entry that the index should have had after `operation` on the table. Adds
+    /// `or the result of a later write` if another write may have been applied between it and the end of the index read.
     fn expected(&self, operation: &Operation<'_>) -> String {
         let value = value(operation);
         let entry = match self.index_key(value) {
@@ -202,8 +205,9 @@ impl<'h> IndexFinding<'h> {
         })
     }
 
-    /// The bars of the table's lane: the cited operations, the last writes up to the index read, and a strongly
-    /// consistent read of the table that confirms their result.
+    /// The bars of the table's lane: the operations that the finding cites, the last writes up to the index read, and the
+    /// nearest strongly consistent read of their result. If all of these ended before the index read began, a
+    /// `no later write` bar follows. `on_item` holds all operations on the item.
     fn table_lane(&self, on_item: &[&'h Operation<'h>]) -> Vec<Bar> {
         let is_cited = |op: &Operation<'_>| self.cited.iter().any(|cited| cited.index == op.index);
         let begun = self.writes.partition_point(|write| Some(write.call) < self.read.ret);
@@ -245,8 +249,9 @@ impl<'h> IndexFinding<'h> {
         bars
     }
 
-    /// The bars of the index's lane, for the reads invoked after history position `from`, and the number of reads that
-    /// are left out. Consecutive reads with equal results share a bar.
+    /// The bars of the index's lane, and the number of earlier reads that are not drawn. The bars show the contradicting
+    /// read, the last reads of the item's partition before it that were invoked after history position `from`, and the
+    /// next read unless a write intervenes. Consecutive reads with equal results share a bar.
     fn index_lane(&self, operations: &'h [Operation<'h>], from: usize) -> (Vec<Bar>, usize) {
         let partition = self.key.rsplit_once('/').map(|(pk, _)| pk);
         let covers = |op: &&Operation<'_>| {

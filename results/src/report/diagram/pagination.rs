@@ -27,7 +27,7 @@ struct View {
     /// When the read ran, and the request parameters that its pages share, such as `IndexName`.
     request: String,
     rows: Vec<Row>,
-    /// A skipped item whose place is unknown.
+    /// The key of a skipped item whose expected position is unknown.
     unplaced: Option<String>,
     evidence: Vec<Evidence>,
 }
@@ -46,7 +46,7 @@ struct Member {
     is_marked: bool,
 }
 
-/// One entry in a page's row: an item, the place of a skipped item, or a count of omitted items.
+/// One entry in a page's row: an item, the position of a skipped item, or a count of omitted items.
 #[derive(Debug, Clone, Serialize)]
 struct Chip {
     class: &'static str,

@@ -34,18 +34,18 @@ impl Quote {
     }
 }
 
-/// The API call, or the function where the history names none.
+/// The name of the operation's API call, such as `GetItem`, or its `f` if the history names no API call.
 pub(super) fn call(op: &Operation<'_>) -> String {
     op.api().map_or_else(|| text(op.f()), str::to_owned)
 }
 
-/// Like `call`, as the subject of a sentence: `GetItem`, or `a read`.
+/// Names an operation as the subject of a sentence: its API call (`GetItem`), or else its `f` with an article (`a read`).
 pub(super) fn caller(op: &Operation<'_>) -> String {
     let article = if op.f() == "add" { "an" } else { "a" };
     op.api().map_or_else(|| format!("{article} {}", call(op)), str::to_owned)
 }
 
-/// Text from the history, shortened and escaped.
+/// Shortens text from the history for display, and escapes its invisible characters.
 pub(super) fn text(text: &str) -> String {
     visible(&clipped(text)).into_owned()
 }

@@ -1,4 +1,4 @@
-//! A counter or balance against the range that it could have had.
+//! Diagrams that compare an observed counter value or account balance with the range of values that the history allows.
 
 pub(super) mod bank;
 mod chart;

@@ -62,7 +62,7 @@ struct Delivery<'h> {
     record: StreamRecord,
 }
 
-/// The writes and records of the item of a finding.
+/// The writes to the item that a finding is about, and the item's stream records in the order of delivery.
 struct Log<'h> {
     key: String,
     writes: BTreeMap<Change, &'h Operation<'h>>,
@@ -121,7 +121,7 @@ impl<'h> Log<'h> {
         Some(Self { key: text(&key.to_string()), deliveries: deliveries.collect(), writes })
     }
 
-    /// The position of the first record of a change.
+    /// The index in `deliveries` of the first record of `change`. `None` if it was never delivered.
     fn position(&self, change: Change) -> Option<usize> {
         self.deliveries.iter().position(|one| one.record.change() == Some(change))
     }

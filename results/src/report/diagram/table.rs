@@ -13,7 +13,7 @@ use crate::text::words::{displayed, duration};
 /// The most characters shown of a key or value.
 const TEXT_CHARS_MAX: usize = 64;
 
-/// The contradiction in words.
+/// A violation in words: a headline, what was expected, and what was observed.
 #[derive(Debug, Serialize)]
 pub(super) struct Summary {
     pub(super) headline: String,
@@ -39,7 +39,8 @@ impl Link {
     }
 }
 
-/// An operation that facts cite. None if the history lacks it.
+/// Looks up `op`, a finding's reference to an operation, in the history. `None` if `op` has no index or the history lacks
+/// it.
 pub(super) fn find<'a>(subject: Subject<'a>, op: Op) -> Option<&'a Operation<'a>> {
     subject.contents.operation(op.index()?)
 }

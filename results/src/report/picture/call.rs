@@ -1,4 +1,4 @@
-//! An operation's request and response, short enough for a bar.
+//! Formats an operation's request and response as the two short lines on its bar in the picture of a counterexample.
 
 use growler_checker::dynamodb::global_table::FINAL_READ;
 use growler_checker::history::{Event, Operation, Outcome, is_transaction};
@@ -18,7 +18,8 @@ pub(super) fn short(text: &str) -> String {
     fitted(text, VALUE_CHARS_MAX)
 }
 
-/// Formats a value. Null is absence, and a long list shows only its end.
+/// Formats a value, shortened to fit a bar. Null becomes `nothing`, an object becomes `{name:value …}`, and a list of
+/// more than four elements shows only its last element and its length.
 pub(super) fn text(value: &Value) -> String {
     match value {
         Value::Null => "nothing".to_owned(),
@@ -33,7 +34,7 @@ pub(super) fn text(value: &Value) -> String {
     }
 }
 
-/// The value that a write sets; null for a delete.
+/// The value that a `write` or `cas` sets, whatever its outcome; null for a delete. `None` for any other operation.
 pub(super) fn written<'h>(op: &Operation<'h>) -> Option<&'h Value> {
     match op.f() {
         "write" => Some(op.argument()),
@@ -42,12 +43,13 @@ pub(super) fn written<'h>(op: &Operation<'h>) -> Option<&'h Value> {
     }
 }
 
-/// The value that a condition requires.
+/// The value that a `cas` expects to find; null if it requires the item to be absent. `None` for any other operation.
 pub(super) fn required<'h>(op: &Operation<'h>) -> Option<&'h Value> {
     op.argument().get(0).filter(|_| op.f() == "cas")
 }
 
-/// The register value that a response observed: by a read, an old image, or a condition that held.
+/// The register value that the operation observed: the result of a read, a returned old image, or the expected value of a
+/// successful `cas`. `None` if it observed none.
 pub(super) fn seen<'h>(op: &Operation<'h>) -> Option<&'h Value> {
     if matches!(op.f(), "read" | FINAL_READ) {
         return returned(op);
@@ -55,13 +57,13 @@ pub(super) fn seen<'h>(op: &Operation<'h>) -> Option<&'h Value> {
     op.observed().or_else(|| required(op).filter(|_| op.outcome() == Outcome::Ok))
 }
 
-/// The API call, or else the function: `GetItem`.
+/// The name of the operation's API call, such as `GetItem`. Without one, its `f`, or `delete` for a write of null.
 pub(super) fn name(op: &Operation<'_>) -> String {
     let is_delete = op.f() == "write" && op.argument().is_null();
     short(op.api().unwrap_or(if is_delete { "delete" } else { op.f() }))
 }
 
-/// The call with the value that it writes: `PutItem 17`.
+/// The name of the operation's call, followed by the value that it writes unless that is null or absent: `PutItem 17`.
 pub(super) fn request(op: &Operation<'_>) -> String {
     let value = written(op).filter(|value| !value.is_null());
     value.map_or_else(|| name(op), |value| format!("{} {}", name(op), text(value)))
@@ -117,7 +119,8 @@ fn steps(transaction: &Value) -> String {
     words.join(", ")
 }
 
-/// A bar's second line: the key if `with_key`, a transaction's steps, the old image or the error, and the node.
+/// A bar's second line: whichever apply of the key (if `with_key`), a transaction's steps, the old image or the error, a
+/// qualifier such as `eventual`, `final` or `short TTL`, and the node, joined by ` · `.
 pub(super) fn detail(op: &Operation<'_>, with_key: bool) -> String {
     let key = op.key().filter(|_| with_key).map(|key| short(&key.to_string()));
     let steps = Some(payload(op)).filter(|value| is_transaction(value)).map(steps);

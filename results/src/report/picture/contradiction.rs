@@ -1,6 +1,7 @@
 //! Why a finding's wrong response is impossible, in a headline and a callout.
 //!
 //! The finding names that response and the operation that it contradicts. This module only puts them into words.
+//! The *callout* is the short label that the picture of the counterexample attaches to the wrong operation.
 
 use growler_checker::anomaly::descriptor::Descriptor;
 use growler_checker::anomaly::{self, admits, dynamodb};
@@ -78,7 +79,8 @@ fn applied<'h>(op: &Operation<'h>) -> Option<&'h Value> {
     written(op).filter(|_| op.outcome() == Outcome::Ok)
 }
 
-/// How a response showed a value: `returned 12`.
+/// A phrase for how `op` observed `value`: `returned 12`, `returned 12 as the old value`, `found no item`, or
+/// `passed its condition (value = 12)`.
 fn showed(op: &Operation<'_>, value: &Value) -> String {
     match (op.f(), op.observed()) {
         ("read" | FINAL_READ, _) => format!("returned {}", text(value)),
@@ -117,7 +119,8 @@ impl<'h> PicturedFinding<'_, 'h> {
         if self.anomaly.key.is_some() { format!("{} on {}", name(op), self.key) } else { name(op) }
     }
 
-    /// Adds the arrows of the finding's cycle.
+    /// Extends `found` to cite each pair of operations in the finding's cycle that is in the picture, with an arrow where
+    /// one preceded the other.
     fn with_cycle(&self, found: Contradiction) -> Contradiction {
         let steps = self.anomaly.cycle.iter().take(self.all.len());
         let steps = steps.filter_map(|step| self.get(step.ended).zip(self.get(step.began)));
@@ -183,7 +186,8 @@ impl<'h> PicturedFinding<'_, 'h> {
         Some(Contradiction::new(poll, headline, callout).citing(witness, poll))
     }
 
-    /// Explains a response that contradicts its own request, so that no other operation is needed. `None` for any other
+    /// Explains a response that is wrong regardless of other operations: its outcome contradicts its condition, it
+    /// returns its own write as the old value, or its item mixes attributes of several writes. `None` for any other
     /// response.
     fn alone(&self) -> Option<Contradiction> {
         let Self { wrong: op, key, .. } = self;

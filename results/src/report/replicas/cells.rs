@@ -59,7 +59,8 @@ impl Cell {
     }
 }
 
-/// The cells of each response in `answers`, in the same order.
+/// A row of cells (value, version, vector clock, timestamp, sibling count) for each read in `answers`, in the same order.
+/// What differs between the reads is marked.
 pub(super) fn side_by_side(answers: &[Operation<'_>]) -> Vec<Cells> {
     let extras: Vec<Option<&Extra>> = answers.iter().map(|op| answered(op).map(Event::extra)).collect();
     let column = |of: fn(&Extra) -> Option<Cell>| {
@@ -98,7 +99,8 @@ fn answered<'a>(op: &Operation<'a>) -> Option<&'a Event> {
     op.completion.filter(|_| op.outcome() == Outcome::Ok)
 }
 
-/// Marks the cells that differ from the most common content. Missing responses are ignored.
+/// Sets `differs` on the cells that differ from the most common content, or on all if there is a tie. `None` entries are
+/// ignored.
 fn marked(mut cells: Vec<Option<Cell>>) -> Vec<Option<Cell>> {
     let texts = |cell: &Cell| cell.lines.iter().map(|line| line.text.clone()).collect::<Vec<_>>();
     let mut votes: BTreeMap<Vec<String>, usize> = BTreeMap::new();
@@ -114,7 +116,8 @@ fn marked(mut cells: Vec<Option<Cell>>) -> Vec<Option<Cell>> {
     cells
 }
 
-/// The cells of the values. A list also shows the elements that it lacks.
+/// A cell for the value that each read in `answers` returned, marked if it differs from the most common one. A list also
+/// shows which elements of the other lists it lacks. A read that did not succeed shows `no response`.
 fn values(answers: &[Operation<'_>]) -> Vec<Cell> {
     let lists: Vec<Option<BTreeSet<String>>> =
         answers.iter().map(|op| elements(&answered(op)?.value)).collect();
@@ -142,7 +145,8 @@ fn values(answers: &[Operation<'_>]) -> Vec<Cell> {
     answers.iter().zip(cells).map(|(op, cell)| cell.unwrap_or_else(|| unanswered(op))).collect()
 }
 
-/// Describes an absent value. One with a version is a tombstone.
+/// Describes an absent value: `nothing (a tombstone)` if its metadata `extra` has a version that is a non-empty string,
+/// and otherwise `nothing`.
 fn nothing(extra: &Extra) -> String {
     let tombstone =
         extra.version.as_ref().is_some_and(|version| version.as_str().is_some_and(|v| !v.is_empty()));
@@ -165,7 +169,7 @@ fn listed<'t>(elements: impl IntoIterator<Item = &'t String>) -> String {
     elements.join(", ")
 }
 
-/// The sibling versions, one per line.
+/// The cell for a version, with a line for each of its `|`-separated siblings. An empty version is shown as `none`.
 fn version(version: &Version) -> Cell {
     let Some(text) = version.as_str() else { return Cell::of(version.to_string()) };
     let text = if text.is_empty() { "none" } else { text };

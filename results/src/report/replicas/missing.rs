@@ -26,7 +26,7 @@ pub(super) struct Missing {
     forgetful: bool,
 }
 
-/// One acknowledged write.
+/// A row of the table: one acknowledged write, and which replicas hold it, have superseded it, or lack it.
 #[derive(Debug, Serialize)]
 pub(super) struct Write {
     pub(super) index: u64,

@@ -17,7 +17,7 @@ use crate::plan::FaultEntry;
 use crate::report::axis::{TimeTick, round_times, rounded};
 use crate::text::words::seconds;
 
-/// The measures that depend on the window's width, in pixels.
+/// The dimensions of one variant of the picture, for a wide or a narrow window. Lengths are in pixels.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Frame {
     width: f64,
@@ -54,7 +54,7 @@ const MARKS_MAX: usize = 2_000;
 /// The margin before the period that is shown, as a fraction of its length.
 const BEFORE: f64 = 0.05;
 
-/// What the template draws. Everything in pixels.
+/// The laid-out picture of one key's history, for the template to draw. Lengths are in pixels.
 #[derive(Debug, Serialize)]
 pub(super) struct KeyPicture {
     width: f64,
@@ -146,8 +146,10 @@ impl Scale {
     }
 }
 
-/// Draws the key's operations, `of_key`, between two times of a run that lasted `run_ns`. `answers` are its final reads, and
-/// `held` their values as text. `wrong` is the index of the read to mark as wrong.
+/// Lays out the key's operations, `of_key`, and `faults` from `from_ns` to `to_ns` of a run that lasted `run_ns`.
+/// `answers` are the key's final reads, and `held` their values as text. `wrong` is the history index of the read to mark
+/// as wrong. The writes in `missing` are highlighted. Failed writes are omitted, and only the last `MARKS_MAX` others are
+/// drawn.
 pub(super) fn draw(
     of_key: &[Operation<'_>],
     (answers, held): (&[Operation<'_>], &[ReplicaValue]),
@@ -212,7 +214,8 @@ fn node<'a>(op: &Operation<'a>) -> &'a str {
     op.node().unwrap_or("?")
 }
 
-/// The lanes, with the value of each node's last response.
+/// A lane for each of `nodes`, starting at the y coordinate `top`, with the value of the node's last read in `answers`.
+/// `held` has those reads' values, in the same order.
 fn lanes(
     nodes: &[&str],
     answers: &[Operation<'_>],
@@ -303,7 +306,7 @@ fn marks(
     marks
 }
 
-/// Shortens text to a width.
+/// Cuts `text` to the characters that fit in `width` pixels, and appends `…` if it was longer.
 fn fitted(text: &str, width: f64) -> String {
     match text.char_indices().nth((width / LETTER) as usize) {
         Some((end, _)) => format!("{}…", text[..end].trim_end()),

@@ -62,7 +62,9 @@ struct Table<'h> {
     last_start: u64,
 }
 
-/// Encodes `operations`, out of the `all` that the history has, in at most `limit` bytes.
+/// Encodes `operations` as base64 of at most `limit` bytes. The header also gets `all`, the number of operations in the
+/// whole history, `citations`, the findings that cite each operation, and `sentence`, which tells the reader which
+/// operations are included.
 ///
 /// # Errors
 /// If they do not fit, an estimate of how many would. It is less than their number, unless that is 0.

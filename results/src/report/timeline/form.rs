@@ -2,8 +2,8 @@
 //! form's *slots*.
 //!
 //! For example, the form of `cas [3, 4]` has the argument `[␁,␁]`, and its slots hold 3 and 4, which are *atoms* (JSON
-//! scalars). A slot is written as a control character, which JSON text never contains. This module is the one place
-//! that knows where a value names a key.
+//! scalars). A slot is written as a control character, which JSON text never contains. Only this module knows
+//! where a value names a key.
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
@@ -64,7 +64,7 @@ pub(super) struct Splitter<'h> {
     key: Vec<u8>,
 }
 
-/// Where the keys are in a value.
+/// The structure of a JSON value, which says where in it the keys are.
 #[derive(Clone, Copy)]
 enum Shape {
     /// The value contains no keys.
@@ -143,8 +143,8 @@ impl<'h> Splitter<'h> {
     }
 }
 
-/// Borrows the value, or decodes a temporary copy of a packed one. Dereferencing a packed value would keep it decoded
-/// for as long as the history lives.
+/// Borrows the value, or decodes a temporary copy if it is stored in compact form (a transaction, or JSON text).
+/// Dereferencing such a value would keep it decoded for as long as the history lives.
 fn unpacked(value: &LazyValue) -> Cow<'_, Value> {
     if value.is_transaction() || value.is_text() {
         Cow::Owned(value.to_value())
@@ -177,8 +177,8 @@ impl Walk<'_> {
         (self.fill)(Slot::Key(str::from_utf8(self.key).unwrap_or_default()));
     }
 
-    /// Appends the value's form to `text`, and passes its slots to `fill`. The history's reader bounds the depth of the
-    /// recursion.
+    /// Appends the form of `value` to `text`, and passes the contents of its slots to `fill`. `shape` says which parts of
+    /// the value are keys. The history's reader bounds the depth of the recursion.
     fn value(&mut self, value: &Value, shape: Shape, text: &mut String) {
         match (value, shape) {
             (_, Shape::Key) => {

@@ -1,8 +1,8 @@
 //! Chooses the operations that a report keeps when not all fit, and says what it left out.
 //!
-//! Operations are ranked by `Tier`. Within a tier, those closest in time to a finding come first, or the earliest if
-//! there are no findings. This keeps whole periods, whereas a random sample could keep a read without the write that
-//! explains it.
+//! Operations are ranked in *tiers*: cited by a finding, near one in time, on a finding's key, failed or indeterminate, and
+//! the rest. Within a tier, those closest in time to a finding come first, or the earliest if there are no findings. This
+//! keeps whole periods, whereas a random sample could keep a read without the write that explains it.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -18,7 +18,8 @@ const NEAR_NS: u64 = 1_000_000_000;
 /// The numbers of the findings that cite an operation, by its index.
 pub(super) type Citations = BTreeMap<u64, Vec<usize>>;
 
-/// Collects the operations that each finding cites. `anomalies` must be in the order of their numbers.
+/// Maps the index of each operation in a finding's proof or context to the numbers of those findings. `anomalies` are
+/// numbered from 1, in the order given.
 pub(super) fn citations(anomalies: &[&Anomaly]) -> Citations {
     let mut citations = Citations::new();
     for (anomaly, number) in anomalies.iter().zip(1..) {
@@ -134,7 +135,8 @@ impl Ranking {
     }
 }
 
-/// The time between the operation and the closest of the sorted `moments`; 0 if one falls within it.
+/// The nanoseconds between the operation and the closest of the sorted times `moments`; 0 if one falls within it. `None`
+/// if `moments` is empty.
 fn distance(moments: &[u64], op: &Operation<'_>) -> Option<u64> {
     let (start, end) = (op.start_ns(), op.end_ns().unwrap_or(op.start_ns()));
     let (before, after) = moments.split_at(moments.partition_point(|&moment| moment < start));

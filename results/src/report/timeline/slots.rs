@@ -43,7 +43,7 @@ fn zigzag(number: i64) -> u64 {
     ((number << 1) ^ (number >> 63)).cast_unsigned()
 }
 
-/// Numbers distinct entries in order of first use.
+/// A set of distinct entries, each with an id that counts from 0 in order of first use.
 pub(super) struct Dictionary<T> {
     ids: HashMap<T, usize>,
     /// The sum of the entries' sizes.
@@ -93,7 +93,8 @@ struct Edit {
     add: usize,
 }
 
-/// The encoded slots of all operations so far.
+/// The encoder of the operations' keys and values: the columns of codes written so far, and the dictionaries and per-key
+/// state that the next codes depend on.
 #[derive(Default)]
 pub(super) struct Slots {
     pub(super) key_codes: Column,

@@ -1,4 +1,4 @@
-//! The recorded pages of one Query or Scan, and the place among them of an item that they lack.
+//! The recorded pages of one Query or Scan, and the position among them of an item that they lack.
 
 use std::collections::BTreeMap;
 
@@ -12,10 +12,10 @@ use crate::report::diagram::table::{list, text};
 /// How far back, in operations, `Pages::of` searches for the first operation of a request.
 const OPERATIONS_MAX: usize = 5_000;
 
-/// How many other Scans that returned an item are examined to find its place.
+/// The most other Scans that are examined to infer where a skipped item belongs.
 const WITNESSES_MAX: usize = 32;
 
-/// An item or a cursor.
+/// The key of a returned item, or a cursor (`ExclusiveStartKey` or `LastEvaluatedKey`).
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Item {
     /// The key in the history's notation: `pk` or `pk/sk`.
@@ -75,7 +75,8 @@ impl Page {
         if self.request["ScanIndexForward"] == false { one.sk > other.sk } else { one.sk < other.sk }
     }
 
-    /// An expression of the request, with its values filled in.
+    /// The expression in the request's field `member`, such as `FilterExpression`, with the placeholders of string values
+    /// replaced by those values. `None` if the request has no such field.
     pub(super) fn expression(&self, member: &str) -> Option<String> {
         let fill = |word: &str| match &self.request["ExpressionAttributeValues"][word]["S"] {
             Value::Null => word.to_owned(),
@@ -159,7 +160,8 @@ impl Pages {
         self.items().filter(move |(_, item)| item.key == key)
     }
 
-    /// The place where a Query of the table should have returned the item `key`, going by the order of sort keys.
+    /// The position at which a Query of the table should have returned the item `key`, going by the order of sort keys.
+    /// `None` for a Scan or a Query of an index, or if the position is ambiguous.
     pub(super) fn place_in_query(&self, key: &str) -> Option<ItemPosition> {
         let (pk, sk) = key.rsplit_once('/')?;
         let first = self.list.first().filter(|page| page.is_query && page.request["IndexName"].is_null())?;
@@ -168,8 +170,9 @@ impl Pages {
         self.place(covers, |item| (item.pk == pk).then(|| first.precedes(item, &missing)))
     }
 
-    /// The place where this Scan should have returned the item `key`. A Scan has no documented order, so the place is
-    /// inferred from another Scan that did return the item, which is returned too.
+    /// The position at which the Scan `read` should have returned the item `key`, and the other Scan from which it was
+    /// inferred. A Scan has no documented order, so this uses the nearest Scan with the same `TotalSegments` that
+    /// returned the item and determines a position. `None` if there is none.
     pub(super) fn place_in_scan<'h>(
         &self,
         key: &str,
@@ -200,11 +203,11 @@ impl Pages {
         })
     }
 
-    /// Finds the place of a missing item: just after the last item or cursor that precedes it.
+    /// Finds the position of a missing item: just after the last item or cursor that precedes it.
     ///
     /// `covers` selects the pages that could hold the item. `is_before` says whether another item precedes it, or
     /// returns `None` if that is unknown. The result is `None` if the answers contradict each other or allow several
-    /// places.
+    /// positions.
     fn place(
         &self,
         covers: impl Fn(&Page) -> bool,

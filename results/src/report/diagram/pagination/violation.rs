@@ -1,4 +1,4 @@
-//! Marks the facts of a finding in the pages of its read, and describes them.
+//! Describes a finding about a paginated Query or Scan, and selects the parts of its pages that the diagram highlights.
 
 use growler_checker::finding::Facts;
 use growler_checker::history::{Operation, Outcome, TRANSACTION};
@@ -18,7 +18,7 @@ use crate::text::words::{counted, seconds};
 /// The most operations that are quoted to show that a skipped item existed.
 const EVIDENCE_MAX: usize = 3;
 
-/// A sentence about another operation.
+/// A sentence that supports the finding of a skipped item: a link to another operation, and what that operation did.
 #[derive(Debug, Serialize)]
 pub(super) struct Evidence {
     link: Link,
@@ -33,7 +33,7 @@ pub(super) struct Violation {
     pub(super) items: Vec<(ItemPosition, &'static str)>,
     /// The marked members of requests and responses, each as a page's index and a name such as `Limit`.
     pub(super) members: Vec<(usize, &'static str)>,
-    /// The key of a skipped item, and its place if the history shows one.
+    /// The key of a skipped item, and its expected position if the history shows one.
     pub(super) skipped: Option<(String, Option<ItemPosition>)>,
     pub(super) evidence: Vec<Evidence>,
 }
@@ -72,7 +72,7 @@ pub(super) fn of_diagnosis(subject: Subject<'_>) -> Option<Located<'_>> {
         Facts::Diagnosis(DiagnosisFacts::SkippedAccount { read, account }) => {
             marked(subject, *read, &|case| case.skipped(&case.key_of_account(account)?))
         }
-        // The data model saw only the item's values, so its two places are looked up in the pages.
+        // The data model saw only the item's values, so its two positions are looked up in the pages.
         Facts::Diagnosis(DiagnosisFacts::RepeatedItem { read, key, .. }) => marked(subject, *read, &|case| {
             let mut places = case.pages.find(key.as_str()?).map(|(place, _)| place);
             case.repeated(places.next()?, places.next()?)
@@ -81,7 +81,7 @@ pub(super) fn of_diagnosis(subject: Subject<'_>) -> Option<Located<'_>> {
     }
 }
 
-/// A finding and its read.
+/// A finding, with the Query or Scan that it is about and the pages of that read.
 #[derive(Clone, Copy)]
 struct PageFinding<'a> {
     subject: Subject<'a>,
@@ -149,7 +149,7 @@ impl PageFinding<'_> {
         }
     }
 
-    /// The key of the item at a place.
+    /// The key, formatted for display, of item number `slot` on page number `at`. Both count from 0.
     fn name(&self, (at, slot): ItemPosition) -> Option<String> {
         Some(text(&self.pages.list.get(at)?.items.get(slot)?.key))
     }
@@ -261,7 +261,8 @@ impl PageFinding<'_> {
     }
 }
 
-/// Evidence that the item `key` existed: a value that `operation` wrote or observed, with the verb that says which.
+/// A non-null value that `operation` wrote to or observed in the item `key`, with a verb that says which: `wrote`,
+/// `returned` or `returned the old item`. Of a failed operation, only the old item counts.
 fn sighting<'h>(operation: &Operation<'h>, key: &str) -> Option<(&'static str, &'h Value)> {
     let result = returned(operation);
     let own = match operation.f() {

@@ -60,12 +60,13 @@ pub(super) struct Term {
     class: &'static str,
 }
 
-/// Formats a gap: `1 too low`.
+/// Formats a gap, which is negative if the value is below the range: `1 too low`, `2 too high`.
 pub(super) fn gap_words(gap: i128) -> String {
     format!("{} too {}", gap.abs(), if gap < 0 { "low" } else { "high" })
 }
 
-/// The verb for an operation's value. An increment reports the value from before its change, so it `found` that value.
+/// The verb for the value that an operation observed: `found` for an increment, which reports the value from before its
+/// change, and otherwise `returned`.
 pub(super) fn verb(op: &Operation<'_>) -> &'static str {
     if op.f() == "add" { "found" } else { "returned" }
 }
@@ -134,8 +135,9 @@ fn beginning(series: &Series<'_>, since: usize, until: usize, gap: i128) -> usiz
     since
 }
 
-/// The band's range just before position `from`, and its steps from there on. Before any step, the band is the single
-/// value `start`.
+/// Splits `band`, a list of history positions with the range allowed from each on, at position `from`. Returns the range
+/// just before `from` (the single value `start` if no step precedes it) and the remaining steps. If there are very many,
+/// neighbouring steps are merged.
 fn steps(band: &[(usize, Range)], start: i128, from: usize) -> (Range, Vec<(usize, Range)>) {
     let (before, steps) = band.split_at(band.partition_point(|step| step.0 < from));
     let first = before.last().map_or(Range { low: start, high: start }, |step| step.1);
@@ -152,7 +154,8 @@ fn steps(band: &[(usize, Range)], start: i128, from: usize) -> (Range, Vec<(usiz
     (first, steps.chunks(group).map(envelope).collect())
 }
 
-/// Draws a response that is outside its bounds, among the others of its series.
+/// Lays out the chart for the wrong response that `bounds` describes. `series` holds the changes and other responses of
+/// the same counter or account. `None` if the response is not in the history.
 pub(super) fn chart(contents: &Contents<'_>, bounds: &Bounds, series: &Series<'_>) -> Option<Chart> {
     let seen = &Observation { op: *contents.operation(bounds.read)?, value: bounds.observed.0, delta: 0 };
     let base = bounds.base.and_then(|index| contents.operation(index));

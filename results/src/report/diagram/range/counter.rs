@@ -1,4 +1,4 @@
-//! A counter's response outside its range, and two increments that found the same value.
+//! The diagram of a counter anomaly: a response outside the allowed range, or two increments that started from one value.
 
 use growler_checker::history::Operation;
 use growler_checker::internal::details::{Bounds, Observation, Series};
