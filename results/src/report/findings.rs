@@ -270,13 +270,13 @@ fn incidents_of(findings: &[Finding]) -> Option<Incidents> {
 
 fn by_incident(findings: Vec<Finding>, incidents: &Incidents) -> impl Iterator<Item = Group> {
     let parts = grouped(findings.into_iter().map(|finding| (finding.incident_index(incidents), finding)));
-    parts.into_iter().map(|(index, told)| {
+    parts.into_iter().map(|(index, members)| {
         let Incident { from_ns, to_ns } = incidents.all()[index];
-        let kinds = grouped(told.iter().map(|finding| (&finding.kind, ())));
+        let kinds = grouped(members.iter().map(|finding| (&finding.kind, ())));
         let kinds = kinds.into_iter().map(|(kind, all)| (kind.clone(), all.len())).collect();
 
         let incident = Some(IncidentHeading { number: index + 1, from_ns, to_ns, kinds });
-        Group { incident, count: told.len(), listed: told.len(), told }
+        Group { incident, count: members.len(), listed: members.len(), told: members }
     })
 }
 
@@ -292,11 +292,11 @@ fn by_kind(
     let kinds: Vec<String> = parts.iter().map(|((kind, _), _)| kind.clone()).chain(in_incidents).collect();
 
     let mut groups = Vec::new();
-    for ((kind, _), told) in parts {
+    for ((kind, _), alike) in parts {
         // Incidents, or a baseline's new and known findings, may divide one name.
         let is_divided = kinds.iter().filter(|other| **other == kind).count() > 1;
-        let (count, listed) = if is_divided { (told.len(), told.len()) } else { counts(contents, &kind) };
-        groups.push(Group { incident: None, count, listed, told });
+        let (count, listed) = if is_divided { (alike.len(), alike.len()) } else { counts(contents, &kind) };
+        groups.push(Group { incident: None, count, listed, told: alike });
     }
     groups
 }

@@ -173,11 +173,11 @@ fn lay_out(story: &Story<'_>, contradiction: Option<&Contradiction>, run_end_ns:
     let culprit = contradiction.and_then(|found| step_of(found.culprit));
     let arrows = contradiction.iter().flat_map(|found| &found.arrows);
     let arrows: Vec<_> = arrows.filter_map(|&(from, to)| step_of(from).zip(step_of(to))).collect();
-    let (places, end) = places(story, &bars, &arrows, run_end_ns);
+    let (positions, end) = places(story, &bars, &arrows, run_end_ns);
     let stretch = ((WIDTH - GUTTER) / end).clamp(1.0, 2.5);
     let end = rounded(end * stretch);
     let x_of = |mark: Mark| {
-        places.iter().find(|(m, _, _)| *m == mark).map(|(_, _, x)| rounded(GUTTER + x * stretch))
+        positions.iter().find(|(m, _, _)| *m == mark).map(|(_, _, x)| rounded(GUTTER + x * stretch))
     };
     let top = BAND_ROW * story.faults.len() as f64 + 4.0;
     let callout_lane = culprit.map(|step| bars[step].0);
@@ -209,7 +209,7 @@ fn lay_out(story: &Story<'_>, contradiction: Option<&Contradiction>, run_end_ns:
         arrows: arrows.iter().map(|&(from, to)| arrow(&bars[from], &bars[to])).collect(),
         bars,
         bands: bands.collect(),
-        ticks: ticks(story, &places, stretch, end),
+        ticks: ticks(story, &positions, stretch, end),
         lanes: names.into_iter().enumerate().map(|(lane, label)| Lane { y: y_of(lane), label }).collect(),
         headline: contradiction.map(|found| found.headline.clone()),
         callout,
@@ -301,7 +301,7 @@ fn places(
     arrows: &[(usize, usize)],
     run_end_ns: u64,
 ) -> (Vec<(Mark, u64, f64)>, f64) {
-    let mut places = Vec::new();
+    let mut positions = Vec::new();
     let mut x: f64 = 10.0;
     let mut before = story.span.0;
     let (mut starts, mut ends) = (BTreeMap::new(), BTreeMap::new());
@@ -323,12 +323,12 @@ fn places(
             }
             Mark::FaultStart(_) | Mark::FaultEnd(_) => {}
         }
-        places.push((mark, ns, x));
+        positions.push((mark, ns, x));
     }
     let open = story.steps.iter().enumerate().filter(|(_, step)| step.op.completion.is_none());
     let open = open.map(|(i, _)| starts.get(&i).copied().unwrap_or(0.0) + bars[i].1.width);
     let end = open.fold(x + 10.0, f64::max);
-    (places, end)
+    (positions, end)
 }
 
 /// The starts and ends of the story's operations in history order, each with its time in nanoseconds. The start and end
@@ -360,9 +360,9 @@ fn gap(ns: u64) -> f64 {
     (8.0 + 4.0 * (1.0 + ns as f64 / 1e6).log2()).min(48.0)
 }
 
-/// The ticks of the time axis, at as many of the marks in `places` as have room for a label. `stretch` scales the marks'
+/// The ticks of the time axis, at as many of the marks in `positions` as have room for a label. `stretch` scales the marks'
 /// positions. A label that would pass the right edge, `end`, is put left of its tick.
-fn ticks(story: &Story<'_>, places: &[(Mark, u64, f64)], stretch: f64, end: f64) -> Vec<Tick> {
+fn ticks(story: &Story<'_>, positions: &[(Mark, u64, f64)], stretch: f64, end: f64) -> Vec<Tick> {
     if story.span.1 == 0 {
         // The history has no times.
         return Vec::new();
@@ -370,7 +370,7 @@ fn ticks(story: &Story<'_>, places: &[(Mark, u64, f64)], stretch: f64, end: f64)
     let digits = if story.span.1 - story.span.0 < 20_000_000 { 5 } else { 3 };
     let mut ticks = Vec::new();
     let mut free_from = 0.0;
-    for (_, ns, x) in places {
+    for (_, ns, x) in positions {
         let x = x * stretch;
         let last = x + TICK > end;
         let from = if last { x - TICK } else { x };

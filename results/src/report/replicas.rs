@@ -69,9 +69,9 @@ pub(super) fn replicas(subject: Subject<'_>, run_ns: u64) -> Option<Replicas> {
     let answers: Vec<_> =
         compared.reads.iter().map(|&read| contents.operation(read).copied()).collect::<Option<_>>()?;
     let missing = missing::missing(anomaly, compared, &of_key, contents.plan.as_ref(), run_ns);
-    let told = missing.first_ns().into_iter().chain(named(anomaly, &of_key).map(Operation::start_ns));
+    let starts = missing.first_ns().into_iter().chain(named(anomaly, &of_key).map(Operation::start_ns));
     let since = answers.iter().map(Operation::start_ns).min()?;
-    let from = told.chain([since]).min()?;
+    let from = starts.chain([since]).min()?;
     let to = answers.iter().filter_map(Operation::end_ns).max().unwrap_or(since);
     let faults: Vec<&FaultEntry> = contents.faults().filter(|f| f.overlaps(from, to, run_ns)).collect();
     let rows = rows(anomaly, &answers, details.wrong);

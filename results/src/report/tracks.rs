@@ -143,10 +143,10 @@ fn kind_of(fault: &FaultEntry) -> &str {
 
 /// The bar of an outage. Its label gives the whole length, even if the outage began in an earlier window.
 fn outage(outage: &Outage, axis: Axis) -> Value {
-    let place = axis.interval(outage.start_ns, outage.end_ns);
+    let interval = axis.interval(outage.start_ns, outage.end_ns);
     let label =
         format!("outage of {}{}", duration(outage.length_ns), if outage.is_over { "" } else { " so far" });
-    context! { place => Serde(place), label, about => visible(&outage.explanation) }
+    context! { place => Serde(interval), label, about => visible(&outage.explanation) }
 }
 
 /// The tracks of each kind of fault, with several for a kind whose faults overlap. A fault that never began is drawn at
@@ -233,9 +233,9 @@ fn recoveries(contents: &Contents<'_>, axis: Axis) -> Value {
             (None, None) => (format!("> {took}"), format!("not within {took}")),
         };
         let about = format!("healed at {}; every partition through every node: {words}", seconds(healed));
-        let [place, after] =
+        let [interval, after] =
             [(healed, end), (end, next_heal)].map(|(from, to)| Serde(axis.interval(from, to)));
-        context! { place, label, about, after }
+        context! { place => interval, label, about, after }
     });
     measured.collect()
 }
@@ -273,14 +273,14 @@ fn strip((what, name, part): (&str, &String, &Part), axis: Axis) -> Value {
     let mut from = 0;
     for chunk in part.seconds.chunk_by(PartialEq::eq) {
         let to = from + chunk.len() as u64;
-        let place = Serde(axis.interval(from * part.second_ns, to * part.second_ns));
+        let interval = Serde(axis.interval(from * part.second_ns, to * part.second_ns));
         match chunk[0] {
             Second::Unasked => {}
-            Second::Served => runs.push(context! { place, state => "served" }),
+            Second::Served => runs.push(context! { place => interval, state => "served" }),
             Second::Refused => {
                 let about =
                     format!("{} s with failed requests", (to - from) * (part.second_ns / 1_000_000_000));
-                runs.push(context! { place, state => "refused", about });
+                runs.push(context! { place => interval, state => "refused", about });
             }
         }
         from = to;

@@ -23,10 +23,10 @@ impl SuiteRepro {
     #[must_use]
     pub fn all(folder: &SuiteFolder, suite: &SuiteFile) -> Vec<Self> {
         let (mut all, mut names) = (Vec::new(), BTreeSet::new());
-        for (place, row) in suite.rows.iter().enumerate() {
+        for (index, row) in suite.rows.iter().enumerate() {
             let mut name = folder_name(&row.name).unwrap_or_else(|_| "row".to_owned());
             while !names.insert(name.clone()) {
-                name += &format!("-{}", place + 1);
+                name += &format!("-{}", index + 1);
             }
             all.extend(Self::of_row(folder, row, &name));
         }

@@ -52,8 +52,8 @@ impl SuiteBaselines {
         runs.retain(|earlier| earlier.seed != seed);
         if let Some(comparison) = comparison {
             // Parallel runs end in any order.
-            let place = runs.partition_point(|other| other.seed < seed);
-            runs.insert(place, comparison);
+            let position = runs.partition_point(|other| other.seed < seed);
+            runs.insert(position, comparison);
         }
         if !runs.is_empty() {
             self.0.insert(row.to_owned(), runs);

@@ -239,13 +239,13 @@ fn digits(number: f64) -> String {
         let sign = if number < 0.0 { "−" } else { "" };
         return format!("{sign}{}", words::count(size.round() as u64));
     }
-    let places = match size {
+    let decimals = match size {
         99.95.. => 0,
         9.995.. => 1,
         0.9995.. => 2,
         _ => 3,
     };
-    let text = format!("{number:.places$}");
+    let text = format!("{number:.decimals$}");
     let short = if text.contains('.') { text.trim_end_matches('0').trim_end_matches('.') } else { &text };
     if short == "0" && size > 0.0 { format!("{number:.1e}") } else { short.to_owned() }
 }

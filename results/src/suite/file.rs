@@ -192,10 +192,10 @@ impl SuiteFile {
         for row in &self.rows {
             reasons.extend(row.runs.iter().filter(|run| run.fails()).map(|run| reason(row, run)));
         }
-        let untold = reasons.len().saturating_sub(LISTED_MAX);
+        let omitted = reasons.len().saturating_sub(LISTED_MAX);
         reasons.truncate(LISTED_MAX);
-        if untold > 0 {
-            reasons.push(format!("and {untold} more runs"));
+        if omitted > 0 {
+            reasons.push(format!("and {omitted} more runs"));
         }
         let verdict = if !self.merge_problems().is_empty() {
             reasons.extend_from_slice(self.merge_problems());

@@ -119,25 +119,25 @@ fn drawn(suite: &SuiteFile, map: &Map, figure: &Figure) -> Drawn {
 }
 
 fn grids(suite: &SuiteFile, map: &Map, figure: &Figure) -> Vec<Grid> {
-    let places: Vec<(usize, Coordinates)> = suite
+    let located: Vec<(usize, Coordinates)> = suite
         .rows
         .iter()
         .enumerate()
         .filter_map(|(at, row)| Some((at, Coordinates::of(row, map)?)))
         .collect();
     let grid = |panel: Vec<String>| {
-        let here: Vec<_> = places.iter().filter(|(_, place)| place.panel == panel).collect();
-        let xs = axis(here.iter().map(|(_, place)| &place.x));
-        let ys = axis(here.iter().map(|(_, place)| &place.y));
+        let here: Vec<_> = located.iter().filter(|(_, point)| point.panel == panel).collect();
+        let xs = axis(here.iter().map(|(_, point)| &point.x));
+        let ys = axis(here.iter().map(|(_, point)| &point.y));
         let spot = |x: &String, y: &String| {
             let found: Vec<usize> =
-                here.iter().filter(|(_, place)| place.x == *x && place.y == *y).map(|(at, _)| *at).collect();
+                here.iter().filter(|(_, point)| point.x == *x && point.y == *y).map(|(at, _)| *at).collect();
             spot(suite, figure, &found)
         };
         let rows = ys.iter().map(|y| (y.clone(), xs.iter().map(|x| spot(x, y)).collect())).collect();
         Grid { panel, xs, rows }
     };
-    distinct(places.iter().map(|(_, place)| &place.panel)).into_iter().map(grid).collect()
+    distinct(located.iter().map(|(_, point)| &point.panel)).into_iter().map(grid).collect()
 }
 
 fn coloured(grids: Vec<Grid>, map: &Map, figure: &Figure, scale: &Scale) -> Vec<Panel> {

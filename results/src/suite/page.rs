@@ -108,7 +108,7 @@ struct Finding {
     links: Vec<(String, String)>,
 }
 
-fn row_view(suite: &SuiteFile, row: &Row, place: usize, promises: &[String]) -> RowView {
+fn row_view(suite: &SuiteFile, row: &Row, number: usize, promises: &[String]) -> RowView {
     let style = match row.verdict {
         None => "waiting",
         Some(Verdict::Pass) if !row.judge || row.runs.iter().any(Run::is_skipped) => "measured",
@@ -126,7 +126,7 @@ fn row_view(suite: &SuiteFile, row: &Row, place: usize, promises: &[String]) -> 
     });
     let (unexpected, known): (Vec<&Run>, Vec<&Run>) = row.runs.iter().partition(|run| run.fails());
     RowView {
-        place,
+        place: number,
         name: row.name.clone(),
         style,
         sign: if style == "measured" { "·" } else { row.verdict.map_or("–", Verdict::sign) },

@@ -70,11 +70,11 @@ fn without_evidence(contents: &Contents<'_>, results: &Results, (check, anomaly)
     let headline = finding.and_then(|finding| requests::title(&finding.facts));
     // The key of a finding of `api` is only the name of a table.
     let key = anomaly.key.as_ref().filter(|_| headline.is_none());
-    let place = key.map(|key| format!(" on {}", clipped(&key.to_string())));
+    let on_key = key.map(|key| format!(" on {}", clipped(&key.to_string())));
 
     Diagnostic {
         kind: anomaly.kind.clone(),
-        subject: format!("{}{}", anomaly.kind, place.unwrap_or_default()),
+        subject: format!("{}{}", anomaly.kind, on_key.unwrap_or_default()),
         title: headline.unwrap_or_else(|| meaning::title(&anomaly.kind).to_owned()),
         standing: results.standing(anomaly),
         has_steps: !anomaly.dependencies.is_empty(),

@@ -69,7 +69,7 @@ fn draw((read, pages, violation): violation::Located<'_>) -> Option<Diagram> {
         read: Link::to(read),
         request: format!("{} to {}{members}", seconds(read.start_ns()), seconds(read.end_ns()?)),
         rows: rows(&pages, &violation, &marked),
-        unplaced: violation.skipped.filter(|(_, place)| place.is_none()).map(|(key, _)| key),
+        unplaced: violation.skipped.filter(|(_, position)| position.is_none()).map(|(key, _)| key),
         summary: violation.summary,
         evidence: violation.evidence,
     };
@@ -77,12 +77,12 @@ fn draw((read, pages, violation): violation::Located<'_>) -> Option<Diagram> {
 }
 
 fn marked_pages(violation: &Violation) -> Vec<usize> {
-    let places = violation
+    let positions = violation
         .items
         .iter()
-        .map(|(place, _)| *place)
+        .map(|(position, _)| *position)
         .chain(violation.skipped.iter().filter_map(|gap| gap.1));
-    places.map(|(page, _)| page).chain(violation.members.iter().map(|(page, _)| *page)).collect()
+    positions.map(|(page, _)| page).chain(violation.members.iter().map(|(page, _)| *page)).collect()
 }
 
 /// Formats the members of a page's request that decide which items it returns, and in which order. Each is preceded by ` · `.
@@ -137,7 +137,7 @@ fn row(at: usize, page: &Page, violation: &Violation) -> Row {
 fn chips(at: usize, page: &Page, violation: &Violation) -> Vec<Chip> {
     let chip = |(slot, item): (usize, &Item)| {
         let label =
-            violation.items.iter().find(|(place, _)| *place == (at, slot)).map_or("", |(_, label)| label);
+            violation.items.iter().find(|(marked, _)| *marked == (at, slot)).map_or("", |(_, label)| label);
         Chip { class: if label.is_empty() { "plain" } else { "wrong" }, text: item.name(), label }
     };
     let mut chips: Vec<Chip> = page.items.iter().enumerate().map(chip).collect();

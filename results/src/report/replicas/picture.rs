@@ -269,8 +269,8 @@ fn marks(
     let mut free: Vec<(f64, f64)> = Vec::new();
     let mut marks = Vec::new();
     for op in written {
-        let told = missing.writes.iter().find(|write| write.index == op.invocation.index);
-        let role = match told {
+        let listed = missing.writes.iter().find(|write| write.index == op.invocation.index);
+        let role = match listed {
             Some(write) if !write.missing.is_empty() => "missing",
             Some(_) => "held",
             None => "",

@@ -190,12 +190,12 @@ impl Pages {
         scans.index_sort_by_key(|scan| scan.call.abs_diff(read.call));
         scans.into_iter().take(WITNESSES_MAX).find_map(|scan| {
             let other = Self::of(scan, operations)?;
-            let (place, _) = other.find(key).next()?;
+            let (position, _) = other.find(key).next()?;
             let page =
-                Some(&other.list[place.0]).filter(|page| page.request["TotalSegments"] == *segments)?;
+                Some(&other.list[position.0]).filter(|page| page.request["TotalSegments"] == *segments)?;
             let in_segment = other.items().filter(|((at, _), _)| other.list[*at].segment == page.segment);
             let is_before: BTreeMap<_, _> =
-                in_segment.map(|(at, item)| (&item.key, at < place)).collect_tree();
+                in_segment.map(|(at, item)| (&item.key, at < position)).collect_tree();
             Some((
                 self.place(|own| own.segment == page.segment, |item| is_before.get(&item.key).copied())?,
                 scan,

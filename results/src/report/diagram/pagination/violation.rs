@@ -74,8 +74,8 @@ pub(super) fn of_diagnosis(subject: Subject<'_>) -> Option<Located<'_>> {
         }
         // The data model saw only the item's values, so its two positions are looked up in the pages.
         Facts::Diagnosis(DiagnosisFacts::RepeatedItem { read, key, .. }) => marked(subject, *read, &|case| {
-            let mut places = case.pages.find(key.as_str()?).map(|(place, _)| place);
-            case.repeated(places.next()?, places.next()?)
+            let mut positions = case.pages.find(key.as_str()?).map(|(position, _)| position);
+            case.repeated(positions.next()?, positions.next()?)
         }),
         _ => None,
     }
@@ -188,11 +188,11 @@ impl PageFinding<'_> {
             let predicate = format!("{verb} {name} = {}, and {when}.", json(value));
             evidence.push(Evidence { link: Link::to(op), predicate });
         }
-        let mut place = pages.place_in_query(key);
+        let mut position = pages.place_in_query(key);
         if let Some((gap, scan)) = pages.place_in_scan(key, read, self.subject.contents.operations) {
             let predicate = format!("at {} returned it at the marked place.", seconds(scan.start_ns()));
             evidence.push(Evidence { link: Link::to(scan), predicate });
-            place = Some(gap);
+            position = Some(gap);
         }
         let (items, count) = (counted(pages.items().count(), "item"), counted(pages.list.len(), "page"));
         let violation = Violation::new(
@@ -200,7 +200,7 @@ impl PageFinding<'_> {
             format!("{name} on one of the pages: no delete explains its absence"),
             format!("{items} on {count}, without {name}"),
         );
-        Some(Violation { skipped: Some((name, place)), evidence, ..violation })
+        Some(Violation { skipped: Some((name, position)), evidence, ..violation })
     }
 
     fn repeated(&self, first: ItemPosition, again: ItemPosition) -> Option<Violation> {
@@ -218,14 +218,14 @@ impl PageFinding<'_> {
         Some(Violation { items: vec![(first, "first"), (again, "again")], ..violation })
     }
 
-    fn unwanted(&self, place: ItemPosition, predicate: &str, label: &'static str) -> Option<Violation> {
-        let name = self.name(place)?;
+    fn unwanted(&self, position: ItemPosition, predicate: &str, label: &'static str) -> Option<Violation> {
+        let name = self.name(position)?;
         let violation = Violation::new(
             format!("{} returned item {name}, which {predicate}", api(self.read)),
             format!("no {name} in this response"),
-            format!("{name} on {}", self.pages.list[place.0].name()),
+            format!("{name} on {}", self.pages.list[position.0].name()),
         );
-        Some(Violation { items: vec![(place, label)], ..violation })
+        Some(Violation { items: vec![(position, label)], ..violation })
     }
 
     fn wrong_cursor(&self, at: usize, page: &Page, is_full: bool) -> Option<Violation> {
