@@ -135,8 +135,8 @@ fn last_lines(contents: &Contents<'_>, crash: &Crash) -> Vec<Vec<String>> {
 }
 
 /// Whether a finding's explanation would only repeat its operations. No specific cause may have been diagnosed, and it
-/// must be a divergence of replicas, or a register's violation of linearizability whose counterexample is minimal and
-/// confirmed and whose diagnosis was not skipped.
+/// must be a divergence of replicas, or a register's violation of linearizability with a minimal, confirmed
+/// counterexample and no limit that ended the search for its cause.
 fn is_plain_register_finding(finding: &Finding) -> bool {
     let has_caveat = !finding.anomaly.irreducible
         || finding.undiagnosed
